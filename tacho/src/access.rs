@@ -1,4 +1,4 @@
-//! How a running process is reached, for the commands that ask one.
+//! Connection flags and error messages for the commands that query a running process.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,13 +11,13 @@ use tachometer::config::Secret;
 
 use crate::terminal::escape;
 
-/// The environment variable of a bearer token.
+/// The environment variable that holds the bearer token.
 pub const TOKEN: &str = "TACHO_TOKEN";
 
-/// Where `tacho raft` listens unless told otherwise.
+/// The default address of `tacho raft`.
 pub const DEFAULT_URL: &str = "http://127.0.0.1:9464";
 
-/// The largest answer that is read, in bytes.
+/// The maximum size of a response, in bytes.
 const MAX_BYTES: usize = 256 << 20;
 
 #[derive(Clone, Debug, Args)]
@@ -38,10 +38,11 @@ pub struct Access {
 }
 
 impl Access {
-    /// The process at `url`.
+    /// Creates a client for the process at `url`.
     ///
     /// # Errors
-    /// A file cannot be read, or the URL is none.
+    ///
+    /// Fails if the token or CA file cannot be read, or the URL is invalid.
     pub fn backend(&self, url: &str) -> anyhow::Result<Backend> {
         let mut builder = Backend::builder(url).time_limit(self.timeout).max_bytes(MAX_BYTES);
         if let Some(path) = &self.ca_file {
@@ -58,8 +59,8 @@ impl Access {
     }
 }
 
-/// What went wrong with a call to `url`, and what to do.
-pub fn in_words(url: &str, error: &BackendError) -> anyhow::Error {
+/// Explains a failed request to `url`, and suggests a fix.
+pub fn explain_error(url: &str, error: &BackendError) -> anyhow::Error {
     match error {
         BackendError::Unreachable { reason, .. } => anyhow!(
             "cannot connect to {url}: {reason}\nCheck that the process is running and listens at \
@@ -82,29 +83,30 @@ pub fn in_words(url: &str, error: &BackendError) -> anyhow::Error {
     }
 }
 
-/// What to do about a process that asks who is there.
+/// The error for a process that requires credentials.
 pub fn denied(url: &str) -> anyhow::Error {
     anyhow!(
         "{url} requires credentials\nProvide a bearer token with --token-file or the variable {TOKEN}."
     )
 }
 
-/// What a flag says of where a process is, as a URL: `HOST:PORT` is one of `http`.
+/// Adds `http://` to an address that has no scheme.
 ///
 /// # Errors
-/// It is a number, which may be a port or a name.
-pub fn with_scheme(place: &str) -> Result<String, String> {
-    let is_number = !place.is_empty() && place.bytes().all(|byte| byte.is_ascii_digit());
-    match place.contains("://") || place.starts_with("unix:") {
-        _ if is_number => {
-            Err(format!("a number is not a URL; for a local port, use 127.0.0.1:{place}"))
-        }
-        true => Ok(place.to_owned()),
-        false => Ok(format!("http://{place}")),
+///
+/// Fails on a bare number, which could be either a port or a name.
+pub fn with_scheme(address: &str) -> Result<String, String> {
+    let is_number = !address.is_empty() && address.bytes().all(|byte| byte.is_ascii_digit());
+    if is_number {
+        Err(format!("a number is not a URL; for a local port, use 127.0.0.1:{address}"))
+    } else if address.contains("://") || address.starts_with("unix:") {
+        Ok(address.to_owned())
+    } else {
+        Ok(format!("http://{address}"))
     }
 }
 
-/// A URL that a process can be asked at.
+/// Parses a flag's value as the URL of a process.
 pub fn url(text: &str) -> Result<String, String> {
     if text.contains('@') {
         return Err(
@@ -113,20 +115,20 @@ pub fn url(text: &str) -> Result<String, String> {
                 .to_owned(),
         );
     }
-    // A word alone is rather a mistake than a host.
+    // A bare word is more likely a mistake than a host name.
     let is_word = text.bytes().all(|byte| byte.is_ascii_alphabetic());
     let url = if is_word { text.to_owned() } else { with_scheme(text)? };
     Backend::new(&*url)
         .map(|_| url.clone())
         .map_err(|error| match error {
             tachometer::Error::InvalidSetting { reason, .. } => reason,
-            // Of the machine, not of the text: told when it is asked.
+            // Other errors concern the machine, not the URL. The first request reports them.
             _ => String::new(),
         })
         .or_else(|reason| if reason.is_empty() { Ok(url) } else { Err(reason) })
 }
 
-/// A length of time that the query API can tell: it counts milliseconds.
+/// Parses a duration of at least a millisecond, the resolution of the query API.
 pub fn duration(text: &str) -> Result<Duration, String> {
     match crate::text::duration(text)? {
         short if short.as_millis() == 0 => {

@@ -1,7 +1,8 @@
 //! `tacho bench`: every recording path against its hardware baseline, in one run.
 //!
-//! Path and baseline take turns, round by round, so that a machine whose speed drifts hits both alike; what is printed is
-//! the median of each and the ratio of the medians. Compare ratios between machines, never nanoseconds.
+//! Each path is interleaved with its baseline, so that drift in the machine's speed affects both
+//! equally. The report has both medians and their ratio. Only ratios are comparable between
+//! machines.
 
 use std::cell::RefCell;
 use std::fmt;
@@ -34,7 +35,7 @@ pub struct BenchArgs {
     pub json: bool,
 }
 
-/// What a run measured.
+/// The results of a benchmark run.
 #[derive(Clone, Debug, Serialize)]
 pub struct Report {
     pub machine: Machine,
@@ -55,7 +56,7 @@ fn with_results<S: Serializer>(rows: &[Row], serializer: S) -> Result<S::Ok, S::
     serializer.collect_seq(rows.iter().map(|row| WithResult { row, met: row.meets_its_limit() }))
 }
 
-/// Runs all benches that `args` asks for.
+/// Runs the benchmarks that `args` selects.
 pub fn run(args: &BenchArgs) -> anyhow::Result<Report> {
     let mut rows = Vec::new();
     let known = RefCell::new(Vec::new());
@@ -63,8 +64,8 @@ pub fn run(args: &BenchArgs) -> anyhow::Result<Report> {
         known.borrow_mut().push(name.to_owned());
         name.contains(&args.only)
     };
-    // First: what the others leave behind (shards, series) would be read by each of the cluster's
-    // cuts.
+    // Run this first, or every cut of the cluster would also read the shards and series that the
+    // other benchmarks leave behind.
     let is_raft_wanted = wanted("raft_compare") | wanted("raft_compare_no_probe");
     let raft = if is_raft_wanted { Some(raft(args.rounds)?) } else { None };
     paths::run(args.rounds, &wanted, &mut rows);

@@ -140,7 +140,7 @@ pub struct RunArgs {
 }
 
 impl RunArgs {
-    /// The flags of a comparison of `rounds`, each leg of which takes `leg`.
+    /// The flags for a comparison of `rounds` rounds, whose trials each last `leg`.
     pub fn comparison(clients: usize, rounds: u32, leg: Duration) -> Self {
         Self {
             clients,
@@ -255,7 +255,7 @@ pub struct HotStuffArgs {
     pub slow_network: Option<Duration>,
 }
 
-/// More clients than this only wait for each other.
+/// More clients than this would only queue behind each other.
 const CLIENTS_LIMIT: usize = 100_000;
 
 fn clients(text: &str) -> Result<usize, String> {
@@ -265,7 +265,7 @@ fn clients(text: &str) -> Result<usize, String> {
     }
 }
 
-/// More in a second is not told apart by the clock that clients wait by.
+/// The clients' timer cannot resolve a higher rate.
 const RATE_LIMIT: u32 = 10_000_000;
 
 fn rate(text: &str) -> Result<NonZeroU32, String> {
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn the_definition_is_sound() {
+    fn command_definition_is_valid() {
         <Cli as CommandFactory>::command().debug_assert();
     }
 
@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn hotstuff_has_the_same_flags_and_its_own() {
+    fn hotstuff_accepts_common_and_specific_flags() {
         let line = "tacho hotstuff --clients 7 --for 9s --stop-replica --byzantine-replica 4s --slow-network";
         let Command::HotStuff(args) = Cli::parse_from(line.split_whitespace()).command() else {
             panic!("{line} is another command");
@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn flags_that_make_no_sense_are_refused() {
+    fn invalid_flags_are_rejected() {
         let lines = [
             "tacho --clients 0",
             "tacho --for 0s",

@@ -1,4 +1,4 @@
-//! Runs what the command line asks for, and prints what it came to.
+//! Dispatches a subcommand and prints its result.
 
 use std::fmt::Display;
 
@@ -38,7 +38,7 @@ pub fn run(command: &Command) -> anyhow::Result<()> {
     }
 }
 
-/// Prints the report, and fails if the run did.
+/// Runs a soak test and prints its report. Returns an error if the test failed.
 fn soak(args: &SoakArgs) -> anyhow::Result<()> {
     let report = run::runtime(args.workers)?.block_on(soak::run(args))?;
     print(&report, args.json)?;

@@ -1,10 +1,12 @@
-//! `tacho` runs a real Raft or HotStuff cluster under load and shows what the `tachometer` engine sees of it.
+//! `tacho` runs a real Raft or HotStuff cluster under load and monitors it with `tachometer`.
 //!
-//! `cli` reads the command line, and `command` does what it says. `run` and `compare` are the two things that the commands `raft` and
-//! `hotstuff` do, with any `system`; the clusters themselves are a crate of their own, `tacho-clusters`. `soak` runs a workload for long, and
-//! `artifact` shows what it left; `bench` measures the engine alone; `query` asks a process that runs, `top` looks at one, `open` at what one
-//! left, and `fleet` reads many; `generate` writes files for Grafana and Prometheus. `monitor` is the engine that measures a run; `report`
-//! turns its last snapshot into figures.
+//! `cli` parses the command line and `command` dispatches it. The `raft` and `hotstuff` commands
+//! use `run` or `compare` on a `system`; the clusters themselves are in the `tacho-clusters` crate.
+//! `monitor` holds the engine that measures a run, and `report` summarizes its last snapshot.
+//!
+//! `soak` runs a long workload, and `artifact` shows its results. `bench` measures the engine
+//! alone. `query` and `top` inspect a running process, `open` serves a persisted history, and
+//! `fleet` scrapes many processes. `generate` writes files for Grafana and Prometheus.
 
 pub use tacho_clusters::{clock, hotstuff, load, processor, raft, timeline};
 

@@ -1,5 +1,4 @@
-//! Where metrics are served: `--listen`, bound before a run starts so that a busy port is told at
-//! once.
+//! The `--listen` flag. The listener is bound before a run starts, so that a busy port fails early.
 
 use std::str::FromStr;
 
@@ -7,11 +6,11 @@ use tachometer::config::{Config, ListenerConfig};
 use tachometer::serve::{Address, ListenerBuilder};
 use tachometer::{Error, Listener, Monitor, StartError};
 
-/// An address, or nowhere.
+/// The address to listen on, or `off`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Listen {
     Off,
-    /// As `address` of `[listener]`.
+    /// An address in the syntax of `address` under `[listener]`.
     At(String),
 }
 
@@ -38,7 +37,7 @@ impl std::fmt::Display for Listen {
     }
 }
 
-/// `configured`, with the place that `listen` says in the stead of theirs, if it says one.
+/// Returns `configured`, overridden by `listen` if that flag was given.
 pub fn settings(listen: Option<Listen>, configured: &ListenerConfig) -> ListenerConfig {
     let mut settings = configured.clone();
     match listen {
@@ -64,7 +63,8 @@ pub fn serve(
     })
 }
 
-/// Adds advice to an error from binding a listener. `otherwise` names an alternative to choosing another address.
+/// Adds advice to an error from binding a listener. `otherwise` names an alternative to choosing
+/// another address.
 pub fn explain(error: Error, settings: &ListenerConfig, otherwise: &str) -> anyhow::Error {
     if !matches!(error, Error::Io { .. }) {
         return error.into();
@@ -75,7 +75,7 @@ pub fn explain(error: Error, settings: &ListenerConfig, otherwise: &str) -> anyh
     ))
 }
 
-/// Where `path` of `listener`, which was bound as `settings` say, is to be found.
+/// Describes where to find `path` on `listener`, which was bound with `settings`.
 pub fn place(settings: &ListenerConfig, listener: &Listener, path: &str) -> String {
     let scheme = if settings.is_encrypted() { "https" } else { "http" };
     let path = format!("{}{path}", settings.prefix.trim_end_matches('/'));
@@ -90,7 +90,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_or_off_is_read() {
+    fn parses_an_address_or_off() {
         assert_eq!("off".parse(), Ok(Listen::Off));
         for address in ["127.0.0.1:80", "localhost:80", "[::1]:0", "unix:/run/tacho.sock"] {
             assert_eq!(address.parse(), Ok(Listen::At(address.to_owned())));
@@ -100,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn a_busy_port_says_what_to_do() {
+    fn busy_port_error_suggests_a_fix() {
         let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let registry = tachometer::Registry::new();
         let builder = Monitor::builder().registry(&registry).listen(taken.local_addr().unwrap());

@@ -1,6 +1,6 @@
-//! The line that is refreshed every second while a run goes on, on standard error.
+//! The status line that a run prints to standard error every second.
 //!
-//! On a terminal the line overwrites itself; elsewhere each is a line of its own.
+//! On a terminal it is updated in place. Otherwise each update is a new line.
 
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
@@ -10,20 +10,20 @@ use crate::terminal::escape;
 use crate::text::{grouped, short};
 use crate::timeline::Moment;
 
-/// What one line shows.
+/// The values in one status line.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Reading {
     pub elapsed: Duration,
     pub per_second: f64,
-    /// The latency that [`Words`] name, during the last second; `None` without metrics.
+    /// The p99 of the latency in [`Words`] over the last second, or `None` without metrics.
     pub p99: Option<Duration>,
-    /// How the system stands.
+    /// The state of the cluster.
     pub standing: String,
     pub retried: u64,
     pub failed: u64,
 }
 
-/// The line as text.
+/// Formats a status line.
 pub fn line(words: &Words, reading: &Reading) -> String {
     let seconds = reading.elapsed.as_secs();
     let rate = grouped(reading.per_second as u64);
@@ -39,7 +39,7 @@ pub fn line(words: &Words, reading: &Reading) -> String {
     line
 }
 
-/// Where lines go.
+/// Prints status lines to standard error.
 #[derive(Debug)]
 pub struct Display {
     is_terminal: bool,
@@ -50,17 +50,17 @@ impl Display {
         Self { is_terminal: io::stderr().is_terminal() }
     }
 
-    /// Shows moments above the line, and the line.
+    /// Prints new events, followed by the status line.
     pub fn show(&self, words: &Words, moments: &[Moment], reading: &Reading) {
         self.show_line(moments, &line(words, reading));
     }
 
-    /// Whether each line takes the place of the one before.
+    /// Returns whether each line replaces the previous one.
     pub fn overwrites(&self) -> bool {
         self.is_terminal
     }
 
-    /// As [`Display::show`], with a line of another sort.
+    /// Like [`Display::show`], with a preformatted line.
     pub fn show_line(&self, moments: &[Moment], line: &str) {
         let (mut text, line) = (String::new(), escape(line));
         for moment in moments {
@@ -70,7 +70,7 @@ impl Display {
         print(&text);
     }
 
-    /// Leaves the last line as it is and goes to the next.
+    /// Ends the last status line, so that later output does not overwrite it.
     pub fn finish(&self) {
         if self.is_terminal {
             print("\n");
@@ -82,7 +82,7 @@ impl Display {
     }
 }
 
-/// A run goes on when nobody reads its standard error any more.
+/// Ignores errors, so that a run continues after its standard error is closed.
 fn print(text: &str) {
     let mut out = io::stderr().lock();
     let _ = out.write_all(text.as_bytes()).and_then(|()| out.flush());
@@ -95,7 +95,7 @@ mod tests {
     const WORDS: Words = <crate::raft::cluster::Cluster as crate::system::System>::WORDS;
 
     #[test]
-    fn a_line_says_how_fast_it_goes_and_how_it_stands() {
+    fn line_shows_rate_and_cluster_state() {
         let reading = Reading {
             elapsed: Duration::from_secs(12),
             per_second: 412_345.6,

@@ -6,7 +6,7 @@ use clap::Parser;
 use tacho::cli::Cli;
 use tacho::{bench, command, terminal};
 
-/// Counts allocations, for `tacho bench`; about a nanosecond each.
+/// Counts allocations for `tacho bench`, at about a nanosecond each.
 #[global_allocator]
 static ALLOCATOR: bench::CountingAllocator = bench::CountingAllocator;
 

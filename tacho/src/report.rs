@@ -1,4 +1,4 @@
-//! From a run's last snapshot to the figures of its summary.
+//! Builds the figures of a run's summary from its last snapshot.
 
 use std::time::Duration;
 
@@ -12,17 +12,17 @@ use crate::monitor::Cost;
 use crate::summary::{Distribution, Fact};
 use crate::text::{grouped, mebibytes, short};
 
-/// Name in the summary, name of the histogram, labels that choose among its series.
+/// A row's title, its histogram's name, and the labels that select its series.
 pub type Row = (&'static str, &'static str, &'static [(&'static str, &'static str)]);
 
-/// The distributions of a run, all replicas merged; those without a value are left out.
+/// Returns the non-empty distributions of a run, merged across replicas.
 pub fn distributions(last: &Snapshot, rows: &[Row]) -> Vec<Distribution> {
     rows.iter()
         .filter_map(|(title, name, labels)| distribution(last, title, name, labels))
         .collect()
 }
 
-/// One distribution under its title; `None` without a value.
+/// Returns one distribution, or `None` if it has no values.
 pub fn distribution(
     last: &Snapshot,
     title: &str,
@@ -43,12 +43,12 @@ pub fn distribution(
     })
 }
 
-/// The 99th percentile between two snapshots, of all replicas.
+/// Returns the 99th percentile between two snapshots, across all replicas.
 pub fn p99(earlier: &Snapshot, later: &Snapshot, histogram: &str) -> Option<Duration> {
     later.since(earlier).histogram(histogram).ok()?.quantile_duration(0.99)
 }
 
-/// What the engine says of itself.
+/// Summarizes the engine's self-monitoring metrics.
 pub fn facts(last: &Snapshot, cost: Cost) -> Vec<Fact> {
     let counter = |name: &str| grouped(last.counter(name).unwrap_or(0));
     let gauge = |name: &str| last.gauge(name).unwrap_or(0.0) as u64;
@@ -63,7 +63,7 @@ pub fn facts(last: &Snapshot, cost: Cost) -> Vec<Fact> {
         ("incomplete cuts", counter("tachometer_incomplete_cuts_total")),
         ("cut wait, p99", p99("tachometer_cut_wait_seconds")),
         ("generation, p99", p99("tachometer_generation_seconds")),
-        ("processor time", processor(last, cost)),
+        ("processor time", cpu_share(last, cost)),
         ("shards", grouped(gauge("tachometer_shards"))),
         ("address space reserved", mebibytes(gauge("tachometer_arena_bytes"))),
         ("overflow records", counter("tachometer_overflow_records_total")),
@@ -74,7 +74,7 @@ pub fn facts(last: &Snapshot, cost: Cost) -> Vec<Fact> {
     facts.into_iter().map(|(name, value)| Fact { name: name.to_owned(), value }).collect()
 }
 
-/// What the history took, and what its rules did.
+/// Summarizes the size of the history and the number of rule evaluations.
 pub fn kept(history: &History, rules: &RuleManager) -> [Fact; 2] {
     let (bytes, series) = (mebibytes(history.bytes() as u64), grouped(history.series() as u64));
     let (evaluations, failures) = rules.read(|rules| {
@@ -86,13 +86,13 @@ pub fn kept(history: &History, rules: &RuleManager) -> [Fact; 2] {
     [fact("history", format!("{bytes}, {series} series")), fact("rules", rules)]
 }
 
-/// How telling a handler of alerts went.
+/// Summarizes the notifications sent to one alert handler.
 pub fn told(handler: &HandlerStatus) -> Fact {
     let value = delivered(handler.sent, handler.dropped, handler.waiting);
     Fact { name: format!("alerts to {}", handler.handler), value }
 }
 
-/// What became of what was pushed, target by target.
+/// Summarizes the deliveries to each push target.
 pub fn pushed(flush: &Flush) -> impl Iterator<Item = Fact> {
     flush.targets.iter().map(|target| {
         let mut value = delivered(target.sent, target.dropped, target.waiting);
@@ -103,18 +103,18 @@ pub fn pushed(flush: &Flush) -> impl Iterator<Item = Fact> {
     })
 }
 
-/// What became of what was to be sent.
+/// Formats the counts of sent, dropped and pending messages.
 fn delivered(sent: u64, dropped: u64, waiting: usize) -> String {
     let mut text = format!("{} sent", grouped(sent));
-    for (count, what) in [(dropped, "given up"), (waiting as u64, "left")] {
+    for (count, outcome) in [(dropped, "given up"), (waiting as u64, "left")] {
         if count > 0 {
-            text += &format!(", {} {what}", grouped(count));
+            text += &format!(", {} {outcome}", grouped(count));
         }
     }
     text
 }
 
-/// How many values the histograms of the run hold.
+/// Counts the values in all histograms of the run.
 fn values(last: &Snapshot) -> u64 {
     let count = |value| match value {
         Value::Histogram(histogram) => histogram.count(),
@@ -123,18 +123,18 @@ fn values(last: &Snapshot) -> u64 {
     last.series().map(|series| count(series.value)).sum()
 }
 
-/// The share of one processor that the engine's thread took: as the system counts it, else by how
-/// long its generations took.
-fn processor(last: &Snapshot, cost: Cost) -> String {
+/// Formats the share of one core that the engine's thread used. Without CPU times from the
+/// operating system, it uses the time spent taking snapshots.
+fn cpu_share(last: &Snapshot, cost: Cost) -> String {
     let generations = || {
         let found = last.histogram("tachometer_generation_seconds");
         found.map_or(0.0, |found| found.sum_exported())
     };
     let seconds = cost.processor.map_or_else(generations, |time| time.as_secs_f64());
-    format!("{:.3} % of one", 100.0 * seconds / cost.wall.as_secs_f64())
+    format!("{:.3} % of one core", 100.0 * seconds / cost.wall.as_secs_f64())
 }
 
-/// A value of `unit`, as people read it.
+/// Formats a value in a readable form for its unit.
 pub fn shown(value: u64, unit: Unit) -> String {
     match unit {
         Unit::Nanoseconds => short(Duration::from_nanos(value)),
@@ -149,7 +149,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_are_shown_in_what_people_count_in() {
+    fn values_are_formatted_by_unit() {
         assert_eq!(shown(1_500, Unit::None), "1,500");
         assert_eq!(shown(400_000_000, Unit::Billionths), "0.4");
     }

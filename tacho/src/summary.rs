@@ -1,4 +1,4 @@
-//! What a run comes to: plain figures and rows in, a table or JSON out.
+//! The summary of a run, as a table or JSON.
 
 use std::fmt;
 use std::num::NonZeroU32;
@@ -15,7 +15,7 @@ use crate::system::Words;
 use crate::text::{grouped, rate, short};
 use crate::timeline::{Moment, as_seconds};
 
-/// One distribution over the whole run, its values in the unit that was recorded.
+/// One distribution over the whole run, with values in the recorded unit.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Distribution {
     pub name: String,
@@ -28,8 +28,19 @@ pub struct Distribution {
     pub max: u64,
 }
 
+impl Distribution {
+    /// The row's title in the table. Programs select rows in the JSON by `name`, so that is fixed.
+    fn title(&self) -> &str {
+        match self.name.as_str() {
+            "commands a commit" => "commands per commit",
+            "transactions a block" => "transactions per block",
+            name => name,
+        }
+    }
+}
+
 impl Serialize for Distribution {
-    /// Values are numbers of seconds, bytes, or things.
+    /// Serializes values in base units: seconds, bytes or counts.
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let value = |value| value as f64 / self.unit.divisor() as f64;
         let mut map = serializer.serialize_map(None)?;
@@ -44,24 +55,24 @@ impl Serialize for Distribution {
     }
 }
 
-/// A figure with its name, as the engine reports on itself.
+/// A named figure from the engine's self-monitoring.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Fact {
     pub name: String,
     pub value: String,
 }
 
-/// What was run.
+/// The configuration of a run.
 #[derive(Clone, Debug, Serialize)]
 pub struct Setup {
-    /// What it is made of, in words.
+    /// A description of the cluster.
     #[serde(rename = "setup")]
     pub text: String,
     /// Where Raft keeps its log.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub log: Option<LogKind>,
     pub clients: usize,
-    /// Operations a second that clients were to begin.
+    /// The target rate, in operations per second.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rate: Option<NonZeroU32>,
     #[serde(skip)]
@@ -87,18 +98,18 @@ pub struct Summary {
     pub acknowledged: u64,
     pub failed: u64,
     pub retried: u64,
-    /// Operations acknowledged.
+    /// Acknowledged operations per second.
     pub per_second: f64,
     pub distributions: Vec<Distribution>,
-    /// What measuring cost; empty without metrics.
+    /// The cost of measuring. Empty without metrics.
     pub engine: Vec<Fact>,
     pub events: Vec<Moment>,
-    /// Events beyond those that are kept.
+    /// The number of events dropped at the limit.
     pub events_not_kept: u64,
 }
 
 impl Summary {
-    /// The result without anything that an engine measured.
+    /// Creates a summary without the engine's measurements.
     pub fn new(setup: Setup, duration: Duration, totals: Totals) -> Self {
         Self {
             setup,
@@ -138,7 +149,7 @@ impl fmt::Display for Summary {
     }
 }
 
-/// Figures with their names, a line each.
+/// Writes one named figure per line.
 pub fn write_facts(
     f: &mut fmt::Formatter<'_>,
     facts: impl IntoIterator<Item = (impl fmt::Display, impl fmt::Display)>,
@@ -146,7 +157,7 @@ pub fn write_facts(
     facts.into_iter().try_for_each(|(name, value)| writeln!(f, "  {name:<28}{value:>14}"))
 }
 
-/// What happened, and how much of it was `not_kept`; nothing if nothing did.
+/// Writes the events, if any, and the number that were dropped.
 pub fn write_events(f: &mut fmt::Formatter<'_>, events: &[Moment], not_kept: u64) -> fmt::Result {
     if !events.is_empty() {
         writeln!(f, "\nevents")?;
@@ -158,7 +169,7 @@ pub fn write_events(f: &mut fmt::Formatter<'_>, events: &[Moment], not_kept: u64
     }
 }
 
-/// The table of distributions; nothing without one.
+/// Writes the table of distributions, if there are any.
 pub fn write_distributions(f: &mut fmt::Formatter<'_>, rows: &[Distribution]) -> fmt::Result {
     if rows.is_empty() {
         return Ok(());
@@ -169,7 +180,7 @@ pub fn write_distributions(f: &mut fmt::Formatter<'_>, rows: &[Distribution]) ->
     }
     writeln!(f)?;
     for row in rows {
-        write!(f, "  {:<28}{:>11}", row.name, grouped(row.count))?;
+        write!(f, "  {:<28}{:>11}", row.title(), grouped(row.count))?;
         for quantile in [row.p50, row.p90, row.p99, row.p999, row.max] {
             write!(f, "{:>11}", shown(quantile, row.unit))?;
         }
@@ -233,6 +244,15 @@ events
     1.5s  node 2, the leader, was shut down
 ";
         assert_eq!(summary().to_string(), expected);
+    }
+
+    #[test]
+    fn json_keeps_the_name_of_a_row_with_another_title() {
+        let mut summary = summary();
+        summary.distributions[0].name = "commands a commit".to_owned();
+        assert!(summary.to_string().contains("commands per commit"), "{summary}");
+        let json = serde_json::to_value(summary).unwrap();
+        assert_eq!(json["distributions"][0]["name"], "commands a commit");
     }
 
     #[test]

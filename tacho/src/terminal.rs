@@ -1,6 +1,8 @@
-//! Everything that `tacho` prints goes through here, so that control characters in labels, files and responses are escaped.
+//! Everything that `tacho` prints goes through here, so that control characters in labels, files
+//! and responses are escaped.
 //!
-//! [`print`] and [`note`] keep line feeds and tabs. Foreign text that has to stay on one line goes through [`escape`] first.
+//! [`print`] and [`note`] keep line feeds and tabs. Foreign text that has to stay on one line goes
+//! through [`escape`] first.
 
 use std::fmt::Display;
 use std::io::{self, Write as _};
@@ -12,7 +14,7 @@ pub(crate) use tachometer_engine::diagnostics::{escape, needs_escape};
 /// Writes a result to standard output. JSON keeps its value, because the escapes are those of JSON.
 pub(crate) fn print(text: &str) -> anyhow::Result<()> {
     match io::stdout().write_all(escape_lines(text).as_bytes()) {
-        // The reader has seen enough.
+        // The reader closed the pipe, as `head` does.
         Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
         written => written.context("cannot print the result"),
     }

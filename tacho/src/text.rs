@@ -1,4 +1,4 @@
-//! Figures as people read and write them.
+//! Formats and parses numbers and durations for the command line.
 
 use std::time::Duration;
 
@@ -35,23 +35,24 @@ pub fn mebibytes(bytes: u64) -> String {
     format!("{:.1} MiB", bytes as f64 / f64::from(1 << 20))
 }
 
-/// `count` per second over `duration`; 0 over no time.
+/// Returns `count` per second over `duration`, or 0 if `duration` is zero.
 pub fn rate(count: u64, duration: Duration) -> f64 {
     if duration.is_zero() { 0.0 } else { count as f64 / duration.as_secs_f64() }
 }
 
-/// What can be added to any moment of a clock.
-const LONGEST: Duration = Duration::from_secs(100 * 366 * 86_400);
+/// The longest accepted duration, which can be added to any instant without overflow.
+const MAX_DURATION: Duration = Duration::from_secs(100 * 366 * 86_400);
 
-/// A length of time that is not zero, as a flag's value.
+/// Parses a flag's value as a non-zero duration.
 ///
 /// # Errors
-/// What is wrong with it, and how to write one.
+///
+/// Describes the problem and the expected syntax.
 pub fn duration(text: &str) -> Result<Duration, String> {
     let hint = "use a duration such as 500ms, 30s, 5m or 24h";
     match text.parse::<Span>()?.0 {
         duration if duration.is_zero() => Err(format!("the duration must not be zero; {hint}")),
-        duration if duration > LONGEST => {
+        duration if duration > MAX_DURATION => {
             Err(format!("the duration is longer than 100 years; {hint}"))
         }
         duration => Ok(duration),
@@ -77,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn durations_are_neither_zero_nor_endless() {
+    fn zero_and_huge_durations_are_rejected() {
         assert_eq!(duration("1m 500us"), Ok(Duration::from_micros(60_000_500)));
         for (text, reason) in [
             ("0s", "must not be zero"),
@@ -92,7 +93,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_over_no_time_is_no_rate() {
+    fn rate_over_zero_duration_is_zero() {
         assert_eq!(rate(5, Duration::ZERO), 0.0);
         assert_eq!(rate(500, Duration::from_millis(250)), 2_000.0);
     }

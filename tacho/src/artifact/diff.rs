@@ -1,7 +1,7 @@
 //! `tacho artifact diff`: two runs, side by side.
 //!
-//! Runs may have different lengths: counters are compared by their rates. Quantiles are those of the merged buckets of each run,
-//! exact within their precision.
+//! Runs may differ in length, so counters are compared by rate. Quantiles come from each run's
+//! merged buckets, and are exact within the histogram's precision.
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Write as _};
@@ -10,24 +10,24 @@ use tachometer::testing::artifact::Run;
 use tachometer::{HistogramSnapshot, Unit};
 
 use super::flat::{Row, quantile, rows};
-use super::show::{levels, signed, told, verdict};
+use super::show::{format_fact, levels, signed, verdict};
 use crate::terminal::escape;
 use crate::text::{grouped, mebibytes, short};
 
-const NAME: usize = 48;
+const NAME_WIDTH: usize = 48;
 
-/// What differs between the two, as text; with `all`, also what does not.
+/// Formats the differences between two runs. With `all`, unchanged values are included.
 pub fn diff(before: &Run, after: &Run, all: bool) -> String {
     let mut out = String::new();
-    // Writing to a string does not fail; as everywhere here.
-    let _ = write_heads(&mut out, before, after);
+    // Writing to a `String` cannot fail.
+    let _ = write_headings(&mut out, before, after);
     let _ = write_facts(&mut out, before, after, all);
     let _ = write_memory(&mut out, before, after);
     let _ = write_metrics(&mut out, before, after, all);
     out
 }
 
-fn write_heads(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
+fn write_headings(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
     for (name, run) in [("before", before), ("after", after)] {
         writeln!(
             out,
@@ -52,14 +52,14 @@ fn write_facts(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt::R
     ];
     let names: BTreeSet<&String> = before.facts.keys().chain(after.facts.keys()).collect();
     for name in names {
-        let fact = |run: &Run| run.facts.get(name).map(told);
+        let fact = |run: &Run| run.facts.get(name).map(format_fact);
         rows.push((escape(name).into_owned(), fact(before), fact(after)));
     }
     rows.retain(|(_, before, after)| all || before != after);
     if rows.is_empty() {
         return Ok(());
     }
-    writeln!(out, "\n{:<NAME$}{:>18}{:>18}", "facts", "before", "after")?;
+    writeln!(out, "\n{:<NAME_WIDTH$}{:>18}{:>18}", "facts", "before", "after")?;
     for (name, before, after) in rows {
         let text = |fact: Option<String>| fact.unwrap_or("-".to_owned());
         writeln!(out, "  {name:<46}{:>18}{:>18}", text(before), text(after))?;
@@ -89,17 +89,17 @@ fn write_memory(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
 }
 
 fn header(out: &mut String, title: &str) -> fmt::Result {
-    writeln!(out, "\n{title:<NAME$}{:>18}{:>18}{:>12}", "before", "after", "change")
+    writeln!(out, "\n{title:<NAME_WIDTH$}{:>18}{:>18}{:>12}", "before", "after", "change")
 }
 
-/// A figure of both runs, and by how much the one is more than the other.
+/// Writes one value from both runs, with the relative change.
 fn row(
     out: &mut String,
     name: &str,
     [before, after]: [Option<f64>; 2],
-    shown: impl Fn(f64) -> String,
+    format_value: impl Fn(f64) -> String,
 ) -> fmt::Result {
-    let text = |value: Option<f64>| value.map_or("-".to_owned(), &shown);
+    let text = |value: Option<f64>| value.map_or("-".to_owned(), &format_value);
     let change = match (before, after) {
         (Some(before), Some(after)) if before == after => "=".to_owned(),
         (Some(before), Some(after)) if before != 0.0 => {
@@ -113,7 +113,7 @@ fn row(
 fn write_metrics(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt::Result {
     let (rows_before, rows_after) = (rows(before, all), rows(after, all));
     let names: BTreeSet<&String> = rows_before.keys().chain(rows_after.keys()).collect();
-    let (mut rates, mut stands, mut distributions) = (String::new(), String::new(), String::new());
+    let (mut rates, mut gauges, mut distributions) = (String::new(), String::new(), String::new());
     let seconds = |run: &Run| run.duration.as_secs_f64().max(1e-9);
     for name in names {
         let found = [rows_before.get(name), rows_after.get(name)];
@@ -140,14 +140,14 @@ fn write_metrics(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt:
         if level != [None; 2] && (all || level[0] != level[1]) {
             let level = level
                 .map(|level| level.map_or("-".to_owned(), |(least, most)| levels(least, most)));
-            writeln!(stands, "  {name:<46}{:>18}{:>18}", level[0], level[1])?;
+            writeln!(gauges, "  {name:<46}{:>18}{:>18}", level[0], level[1])?;
         }
         if histogram.iter().flatten().any(|histogram| all || !histogram.is_empty()) {
             write_distribution(&mut distributions, name, histogram, unit)?;
         }
     }
     let parts =
-        [("counters, per second", rates), ("levels", stands), ("distributions", distributions)];
+        [("counters, per second", rates), ("levels", gauges), ("distributions", distributions)];
     for (title, part) in parts.into_iter().filter(|(_, part)| !part.is_empty()) {
         header(out, title)?;
         out.push_str(&part);

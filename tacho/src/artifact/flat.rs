@@ -1,4 +1,4 @@
-//! A run's metrics as rows: metric by metric with all series together, or series by series.
+//! Converts a run's metrics to rows, one per metric or one per series.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -8,19 +8,20 @@ use tachometer::{HistogramSnapshot, JsonValue, Kind, Unit};
 
 use crate::terminal::escape;
 
-/// What one row shows.
+/// The value in one row.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Row<'a> {
-    /// A count that rises, in the recorded unit.
+    /// A counter's total, in the recorded unit.
     Counter(u64),
     FloatCounter(f64),
-    /// A value that stands: the least and the greatest of all series.
+    /// The minimum and maximum of a gauge across its series.
     Level(f64, f64),
     Histogram(Cow<'a, HistogramSnapshot>),
 }
 
-/// The rows of a run by name, with their units. Counters are added up, histograms merged without loss; a sum of levels (terms, times,
-/// indices) would say nothing. Infos, and which state of a set holds, are not shown but by series.
+/// Returns a run's rows by name, with their units. Counters are summed and histograms are merged
+/// losslessly. Gauges keep their range, because a sum of terms, times or indices is meaningless.
+/// Info metrics and state sets only appear with `by_series`.
 pub fn rows(run: &Run, by_series: bool) -> BTreeMap<String, (Unit, Row<'_>)> {
     let mut rows: BTreeMap<String, (Unit, Row<'_>)> = BTreeMap::new();
     let families = run.metrics.iter().flat_map(|metrics| &metrics.families);
@@ -31,9 +32,10 @@ pub fn rows(run: &Run, by_series: bool) -> BTreeMap<String, (Unit, Row<'_>)> {
         for series in &family.series {
             let labels: Vec<String> =
                 series.labels.iter().map(|(key, value)| format!("{key}={value:?}")).collect();
-            let name = match by_series && !labels.is_empty() {
-                true => format!("{}{{{}}}", family.name, labels.join(",")),
-                false => family.name.clone(),
+            let name = if by_series && !labels.is_empty() {
+                format!("{}{{{}}}", family.name, labels.join(","))
+            } else {
+                family.name.clone()
             };
             let name = escape(&name).into_owned();
             let row = match &series.value {
@@ -42,11 +44,11 @@ pub fn rows(run: &Run, by_series: bool) -> BTreeMap<String, (Unit, Row<'_>)> {
                 JsonValue::UpDownCounter(count) => Row::Level(*count as f64, *count as f64),
                 JsonValue::Gauge(value) => Row::Level(*value, *value),
                 JsonValue::Histogram(histogram) => Row::Histogram(Cow::Borrowed(histogram)),
-                // A value of a later version.
+                // Skip value types added by later versions.
                 _ => continue,
             };
             match rows.get_mut(&name) {
-                Some((_, there)) => add(there, row),
+                Some((_, existing)) => add(existing, row),
                 None => drop(rows.insert(name, (family.unit, row))),
             }
         }
@@ -54,7 +56,8 @@ pub fn rows(run: &Run, by_series: bool) -> BTreeMap<String, (Unit, Row<'_>)> {
     rows
 }
 
-/// A quantile in the recorded unit. If only explicit buckets are known, it is interpolated as in PromQL and there is no maximum.
+/// A quantile in the recorded unit. If only explicit buckets are known, it is interpolated as in
+/// PromQL and there is no maximum.
 pub fn quantile(histogram: &HistogramSnapshot, q: f64) -> Option<f64> {
     match histogram.explicit().filter(|_| histogram.max().is_none()) {
         Some(_) if q >= 1.0 => None,
@@ -63,18 +66,18 @@ pub fn quantile(histogram: &HistogramSnapshot, q: f64) -> Option<f64> {
     }
 }
 
-fn add(there: &mut Row<'_>, row: Row<'_>) {
-    match (there, row) {
+fn add(existing: &mut Row<'_>, row: Row<'_>) {
+    match (existing, row) {
         (Row::Counter(all), Row::Counter(one)) => *all = all.saturating_add(one),
         (Row::FloatCounter(all), Row::FloatCounter(one)) => *all += one,
         (Row::Level(least, most), Row::Level(low, high)) => {
             (*least, *most) = (least.min(low), most.max(high));
         }
         (Row::Histogram(all), Row::Histogram(one)) => {
-            // Series of one metric have one precision; a file in which they have not was tampered with, and the first counts.
+            // Precisions only differ in a file that was edited. The first series then wins.
             let _ = all.to_mut().merge(&one);
         }
-        // Nor are they of one type.
+        // The same applies to series of different types.
         _ => {}
     }
 }

@@ -1,4 +1,4 @@
-//! `tacho artifact`: what runs came to, from the files that they left.
+//! `tacho artifact`: shows and compares the result files of runs.
 
 pub mod diff;
 pub mod flat;
@@ -40,7 +40,7 @@ pub enum ArtifactCommand {
     },
 }
 
-/// Runs one of the commands, and returns what it has to say.
+/// Runs a subcommand and returns its output.
 pub fn run(command: &ArtifactCommand) -> anyhow::Result<String> {
     Ok(match command {
         ArtifactCommand::Pack { directory, file } => pack(directory, file)?,

@@ -10,21 +10,21 @@ use crate::report::shown;
 use crate::terminal::escape;
 use crate::text::{grouped, mebibytes, short};
 
-/// Events that are shown without `--all`, of each end.
+/// The number of events shown from each end of a run, without `--all`.
 const EVENTS: usize = 20;
 
-/// What the run came to, as text.
+/// Formats the results of a run.
 pub fn show(run: &Run, all: bool) -> String {
     let mut out = String::new();
-    // Writing to a string does not fail; as everywhere here.
-    let _ = write_head(&mut out, run);
+    // Writing to a `String` cannot fail.
+    let _ = write_heading(&mut out, run);
     let _ = write_memory(&mut out, run);
     let _ = write_metrics(&mut out, run, all);
     let _ = write_events(&mut out, run, all);
     out
 }
 
-/// The verdict in words.
+/// Formats the run's status and error.
 pub fn verdict(run: &Run) -> String {
     let mut text = run.status.to_string();
     if run.status == Status::Running {
@@ -36,7 +36,7 @@ pub fn verdict(run: &Run) -> String {
     text
 }
 
-fn write_head(out: &mut String, run: &Run) -> std::fmt::Result {
+fn write_heading(out: &mut String, run: &Run) -> std::fmt::Result {
     writeln!(out, "{}: {}", escape(&run.name), verdict(run))?;
     // RFC 3339 ends with the year 9999.
     let started = match run.started.as_secs() {
@@ -53,7 +53,7 @@ fn write_head(out: &mut String, run: &Run) -> std::fmt::Result {
     row("started", &started)?;
     row("duration", &short(run.duration))?;
     for (name, fact) in &run.facts {
-        row(&escape(name), &told(fact))?;
+        row(&escape(name), &format_fact(fact))?;
     }
     let counts = [
         (run.panics, "panics"),
@@ -83,8 +83,8 @@ fn write_memory(out: &mut String, run: &Run) -> std::fmt::Result {
 fn write_metrics(out: &mut String, run: &Run, all: bool) -> std::fmt::Result {
     let rows = rows(run, all);
     if rows.is_empty() {
-        let why = if run.metrics_left_out { "dropped at the limit" } else { "none" };
-        return writeln!(out, "\nmetrics: {why}");
+        let reason = if run.metrics_left_out { "dropped at the limit" } else { "none" };
+        return writeln!(out, "\nmetrics: {reason}");
     }
     writeln!(out, "\n{:<48}{:>16}{:>14}", "counters and gauges", "", "per second")?;
     for (name, (unit, row)) in &rows {
@@ -92,7 +92,7 @@ fn write_metrics(out: &mut String, run: &Run, all: bool) -> std::fmt::Result {
             Row::Counter(count) => {
                 let rate =
                     *count as f64 / unit.divisor() as f64 / run.duration.as_secs_f64().max(1e-9);
-                writeln!(out, "  {name:<46}{:>16}{rate:>14.1}", counted(*count, *unit))?;
+                writeln!(out, "  {name:<46}{:>16}{rate:>14.1}", format_count(*count, *unit))?;
             }
             Row::FloatCounter(total) => {
                 let rate = total / run.duration.as_secs_f64().max(1e-9);
@@ -127,15 +127,15 @@ pub fn signed(value: f64, unit: Unit) -> String {
     format!("{}{}", if value < 0.0 { "-" } else { "" }, shown(value.abs().round() as u64, unit))
 }
 
-/// What a fact says.
-pub fn told(fact: &Fact) -> String {
+/// Formats the value of a fact.
+pub fn format_fact(fact: &Fact) -> String {
     match fact {
         Fact::Number(number) => figure(*number),
         other => escape(&other.to_string()).into_owned(),
     }
 }
 
-/// A number without digits that nobody reads.
+/// Formats a number with thousands separators, or with three decimals if it is fractional.
 pub fn figure(number: f64) -> String {
     match number {
         _ if number.is_finite() && number.fract() != 0.0 => format!("{number:.3}"),
@@ -144,16 +144,13 @@ pub fn figure(number: f64) -> String {
     }
 }
 
-/// The levels of several series.
+/// Formats the range of a gauge across its series.
 pub fn levels(least: f64, most: f64) -> String {
-    match least == most {
-        true => figure(least),
-        false => format!("{} to {}", figure(least), figure(most)),
-    }
+    if least == most { figure(least) } else { format!("{} to {}", figure(least), figure(most)) }
 }
 
-/// A count, in seconds where it counts nanoseconds.
-pub fn counted(count: u64, unit: Unit) -> String {
+/// Formats a count, in seconds if its unit is nanoseconds.
+pub fn format_count(count: u64, unit: Unit) -> String {
     match unit {
         Unit::Nanoseconds => format!("{:.3} s", count as f64 / 1e9),
         _ => grouped(count),
@@ -166,11 +163,11 @@ fn write_events(out: &mut String, run: &Run, all: bool) -> std::fmt::Result {
     }
     writeln!(out, "\nevents")?;
     let count = run.events.len();
-    let left_out = if all { 0 } else { count.saturating_sub(2 * EVENTS) };
+    let omitted = if all { 0 } else { count.saturating_sub(2 * EVENTS) };
     for (index, event) in run.events.iter().enumerate() {
-        if left_out > 0 && (EVENTS..count - EVENTS).contains(&index) {
+        if omitted > 0 && (EVENTS..count - EVENTS).contains(&index) {
             if index == EVENTS {
-                writeln!(out, "  … {} more (--all) …", grouped(left_out as u64))?;
+                writeln!(out, "  … {} more (--all) …", grouped(omitted as u64))?;
             }
             continue;
         }
@@ -202,11 +199,11 @@ mod tests {
     }
 
     #[test]
-    fn figures_have_the_digits_that_one_reads() {
+    fn numbers_are_formatted_for_reading() {
         let shown = [0.0, 46_228.0, 1_977.660_89, -3.0, f64::NAN, 1e300].map(figure);
         assert_eq!(shown[..4], ["0", "46,228", "1977.661", "-3"]);
         assert_eq!((&*shown[4], shown[5].len()), ("NaN", 301));
         assert_eq!((levels(2.0, 2.0), levels(-1.0, 1.5)), ("2".into(), "-1 to 1.500".into()));
-        assert_eq!(told(&Fact::Text("12s".into())), "12s");
+        assert_eq!(format_fact(&Fact::Text("12s".into())), "12s");
     }
 }

@@ -1,8 +1,9 @@
-//! What ratios that scatter say together, and how surely.
+//! Estimates the centre of a set of noisy ratios, with a confidence interval.
 //!
-//! Nothing is assumed of how they scatter but that each is as likely to be off by a factor upwards as downwards, which is so when
-//! both sides of a ratio are measured the same way, in turns. So one round that something else disturbed has no more weight than
-//! any other. The estimate is Hodges and Lehmann's, the interval that of Wilcoxon's signed ranks.
+//! The only assumption is that a ratio is as likely to be too high by some factor as too low. That
+//! holds when both sides are measured in the same way and interleaved. The method is rank-based, so
+//! a disturbed round has no extra weight: it uses the Hodges-Lehmann estimator and the interval of
+//! the Wilcoxon signed-rank test.
 
 use std::fmt;
 
@@ -10,22 +11,22 @@ use serde::Serialize;
 
 use super::median;
 
-/// How seldom the interval may lie beside what is estimated, on either side: together 5 %.
-const RISK: f64 = 0.025;
+/// The probability that the true value lies beyond one end of the interval: 5 % for both ends.
+const TAIL_PROBABILITY: f64 = 0.025;
 
-/// What some ratios are scattered about.
+/// The estimated centre of a set of ratios.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
 pub struct Estimate {
     pub ratio: f64,
-    /// Where it lies, with a confidence of 95 %; `None` where five ratios or fewer cannot tell.
+    /// The 95 % confidence interval, or `None` if there are fewer than six ratios.
     pub interval: Option<(f64, f64)>,
 }
 
 impl Estimate {
-    /// Of ratios above zero.
+    /// Computes the estimate. All ratios must be positive.
     pub fn of(ratios: impl IntoIterator<Item = f64>) -> Self {
         let logs: Vec<f64> = ratios.into_iter().map(f64::ln).collect();
-        // Of each with each, and with itself.
+        // The Walsh averages: the mean of every pair, including each value with itself.
         let pairs = logs
             .iter()
             .enumerate()
@@ -38,11 +39,11 @@ impl Estimate {
     }
 }
 
-/// How many of the sorted means of `count` values lie outside of the interval on each side; `None` if even the outermost are not
-/// surely outside.
+/// Returns how many of the sorted pairwise means of `count` values lie outside each end of the
+/// interval, or `None` if there are too few values for an interval.
 ///
-/// If values scatter about zero, each rank by distance from it belongs to a positive one half of the time; as many means are
-/// positive as the ranks of positive values sum up to.
+/// For values that are symmetric about zero, each rank by magnitude is positive with probability
+/// one half. The number of positive means equals the sum of the positive ranks.
 fn means_outside(count: usize) -> Option<usize> {
     let mut chances = vec![0.0; count * (count + 1) / 2 + 1];
     chances[0] = 1.0;
@@ -55,7 +56,7 @@ fn means_outside(count: usize) -> Option<usize> {
     let mut at_most = 0.0;
     let unlikely = chances.iter().take_while(|chance| {
         at_most += **chance;
-        at_most <= RISK
+        at_most <= TAIL_PROBABILITY
     });
     unlikely.count().checked_sub(1)
 }
@@ -75,8 +76,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_interval_is_the_one_of_the_tables() {
-        // Critical values of the signed-rank test, two-sided, 5 %; the interval begins at the mean after so many.
+    fn interval_matches_published_critical_values() {
+        // Two-sided 5 % critical values of the signed-rank test. The interval excludes this many
+        // means at each end.
         let table =
             [(5, None), (6, Some(0)), (7, Some(2)), (8, Some(3)), (10, Some(8)), (20, Some(52))];
         for (count, critical) in table {
@@ -90,7 +92,7 @@ mod tests {
     }
 
     #[test]
-    fn a_round_that_was_disturbed_has_no_more_weight() {
+    fn outliers_have_no_extra_weight() {
         let calm: Vec<f64> = (0..40).map(|at| 0.995 * 1.01_f64.powi(at % 5 - 2)).collect();
         let mut disturbed = calm.clone();
         (disturbed[7], disturbed[23]) = (0.1, 30.0);
@@ -103,7 +105,7 @@ mod tests {
     }
 
     #[test]
-    fn the_interval_has_what_is_sought_as_often_as_it_says() {
+    fn interval_has_95_percent_coverage() {
         let mut state = 7_u64;
         let mut uniform = || {
             state = state
@@ -117,7 +119,7 @@ mod tests {
             let (from, to) = Estimate::of(ratios).interval.unwrap();
             within += i32::from((from..=to).contains(&0.9));
         }
-        // Four standard deviations of such a count on each side of 95 %.
+        // The tolerance is four standard deviations of the coverage.
         let share = f64::from(within) / f64::from(trials);
         assert!((share - 0.95).abs() < 0.02, "{share}");
     }

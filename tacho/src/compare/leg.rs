@@ -67,25 +67,25 @@ pub fn round(with: &[Leg], without: &[Leg]) -> Round {
 pub struct Piece {
     pub done: u64,
     pub took: Duration,
-    pub used: Used,
+    pub used: CpuTime,
 }
 
 /// CPU time.
 #[derive(Clone, Copy, Debug)]
-pub struct Used {
+pub struct CpuTime {
     pub process: Duration,
     /// The time of busy-polling threads, and the part of it that was useful work.
-    restless: Duration,
-    worked: Duration,
+    polling: Duration,
+    useful_polling: Duration,
     engine: Option<Duration>,
 }
 
-impl Used {
+impl CpuTime {
     pub fn so_far() -> Self {
         Self {
             process: process_time(),
-            restless: restless_time(),
-            worked: worked_time(),
+            polling: restless_time(),
+            useful_polling: worked_time(),
             engine: threads_time(|name| name.starts_with(AGGREGATOR)),
         }
     }
@@ -94,15 +94,15 @@ impl Used {
         let engine = self.engine.zip(before.engine);
         Self {
             process: self.process.saturating_sub(before.process),
-            restless: self.restless.saturating_sub(before.restless),
-            worked: self.worked.saturating_sub(before.worked),
+            polling: self.polling.saturating_sub(before.polling),
+            useful_polling: self.useful_polling.saturating_sub(before.useful_polling),
             engine: engine.map(|(now, then)| now.saturating_sub(then)),
         }
     }
 
     /// The CPU time of the process, excluding busy polling.
     fn needed(self) -> Duration {
-        (self.process + self.worked).saturating_sub(self.restless)
+        (self.process + self.useful_polling).saturating_sub(self.polling)
     }
 }
 

@@ -15,7 +15,7 @@ use tachometer::config::{Config, ProcessConfig};
 use tachometer::rules::RuleFile;
 
 use super::Round;
-use super::leg::{self, Leg, Piece, Used};
+use super::leg::{self, CpuTime, Leg, Piece};
 use crate::alerts;
 use crate::listen::Listen;
 use crate::load::Load;
@@ -35,21 +35,21 @@ const DURATION: Duration = Duration::from_secs(1);
 const WARM_UP: Duration = Duration::from_millis(1_200);
 
 /// The timeout for that first response.
-const FIRST_ANSWER: Duration = Duration::from_secs(30);
+const FIRST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The polling interval while waiting for responses.
-const MOMENT: Duration = Duration::from_millis(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// The delay before each leg, in which operations from the previous leg complete.
-const SETTLING: Duration = Duration::from_millis(100);
+const SETTLE_TIME: Duration = Duration::from_millis(100);
 
 /// Under a paced load the CPUs are mostly idle, and CPU time per operation drifts by a tenth within
 /// a second. The legs are then interleaved in pieces of this length, each after a shorter delay.
 const PIECE: Duration = Duration::from_millis(50);
-const OPERATION: Duration = Duration::from_millis(5);
+const PACED_SETTLE_TIME: Duration = Duration::from_millis(5);
 
 /// The comparison fails after this many consecutive legs without a response.
-const STALLS: u32 = 3;
+const MAX_STALLS: u32 = 3;
 
 /// The state of the instrumentation during a leg.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -198,7 +198,7 @@ impl<'a, S: System> Legs<'a, S> {
         }
         *stalled += 1;
         self.consecutive_stalls += 1;
-        if self.consecutive_stalls == STALLS {
+        if self.consecutive_stalls == MAX_STALLS {
             let (operation, took) = (S::WORDS.operation, self.duration);
             bail!("no {operation} was acknowledged in {took:?}; increase --for");
         }
@@ -220,49 +220,49 @@ impl<'a, S: System> Legs<'a, S> {
         let flags = self.args.run();
         let load = Load::paced(&system, flags.clients, flags.rate);
         let began = Instant::now();
-        while load.totals().acknowledged == 0 && began.elapsed() < FIRST_ANSWER {
-            tokio::time::sleep(MOMENT).await;
+        while load.totals().acknowledged == 0 && began.elapsed() < FIRST_RESPONSE_TIMEOUT {
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         tokio::time::sleep(WARM_UP).await;
         Ok((system, load))
     }
 
-    /// Whether clients keep to a rate.
+    /// Returns whether the clients send at a fixed rate.
     fn is_paced(&self) -> bool {
         self.args.run().rate.is_some()
     }
 
-    /// Waits until what was under way before a leg is done.
+    /// Waits for the previous leg's in-flight operations to finish.
     async fn settle(&self, load: &Load) {
         if self.is_paced() {
-            return tokio::time::sleep(OPERATION).await;
+            return tokio::time::sleep(PACED_SETTLE_TIME).await;
         }
-        tokio::time::sleep(SETTLING).await;
-        burst_over(load).await;
+        tokio::time::sleep(SETTLE_TIME).await;
+        wait_for_end_of_burst(load).await;
     }
 
-    /// What `load` comes to in `time`; `None` if the process is asked to end before.
+    /// Measures `load` for `time`. Returns `None` if the process is interrupted first.
     async fn measure(&mut self, load: &Load, time: Duration) -> Option<Piece> {
-        let (mut before, began) = (Used::so_far(), Instant::now());
-        // Without what it took to ask for the rest.
+        let (mut before, began) = (CpuTime::so_far(), Instant::now());
+        // Read this again, to exclude the cost of reading the other clocks.
         before.process = process_time();
         let done_before = load.totals().acknowledged;
         let end = self.requests.ended(Some(time)).await;
         if !self.is_paced() {
-            burst_over(load).await;
+            wait_for_end_of_burst(load).await;
         }
         let done = load.totals().acknowledged - done_before;
-        let (took, used) = (began.elapsed(), Used::so_far().since(before));
+        let (took, used) = (began.elapsed(), CpuTime::so_far().since(before));
         (end == End::Over).then_some(Piece { done, took, used })
     }
 }
 
-/// Waits until nobody is answered for a moment after somebody was: a block answers many clients at once, and a leg that had a part of
-/// them more or less would differ by that. Where answers come without a break it does not wait for long.
-async fn burst_over(load: &Load) {
+/// Waits for the end of a burst of responses. A block acknowledges many clients at once, so a leg
+/// that ended within a burst would be skewed. Gives up soon if responses are continuous.
+async fn wait_for_end_of_burst(load: &Load) {
     let (mut last, mut has_begun) = (load.totals().acknowledged, false);
     for _ in 0..100 {
-        tokio::time::sleep(MOMENT).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
         let now = load.totals().acknowledged;
         if has_begun && now == last {
             break;

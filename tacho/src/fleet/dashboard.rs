@@ -1,4 +1,4 @@
-//! The control plane's answers about event stores: overview, time series, top entities.
+//! The control plane's endpoints for event stores: overview, time series and top entities.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -11,16 +11,16 @@ use tachometer::declare::{Bundle, Series};
 use tachometer::query::{Answer, Query, Settings, Source};
 use tachometer::serve::{EndpointError, EndpointRequest, rate_window};
 
-/// Points of a time series at most.
-const POINTS: u32 = 300;
-/// The shortest range that a rate is taken over.
-const SHORTEST: Duration = Duration::from_secs(60);
-/// The longest range that can be asked for.
-const LONGEST: Duration = Duration::from_secs(30 * 86_400);
-/// The most entities that can be asked for.
-const ENTITIES: usize = 100;
+/// The maximum number of points in a time series.
+const MAX_POINTS: u32 = 300;
+/// The shortest query range, and the shortest rate window.
+const MIN_RANGE: Duration = Duration::from_secs(60);
+/// The longest query range.
+const MAX_RANGE: Duration = Duration::from_secs(30 * 86_400);
+/// The maximum number of entities in a response.
+const MAX_ENTITIES: usize = 100;
 
-/// What entities can be: what is asked for, the counter, and its label.
+/// The values of the `by` parameter, each with its counter and label.
 const ENTITIES_BY: [(&str, &str, &str); 6] = [
     ("event_type", "events_ingested_by_type", "event_type"),
     ("projection", "projection_events_processed", "projection"),
@@ -30,19 +30,19 @@ const ENTITIES_BY: [(&str, &str, &str); 6] = [
     ("node", "events_ingested_total", "instance"),
 ];
 
-/// How a core node does.
+/// The health of a core node.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Node {
     pub name: String,
     pub healthy: bool,
 }
 
-/// What answers.
+/// Serves the dashboard endpoints from a query source.
 pub struct Dashboard {
     source: Arc<dyn Source>,
     settings: Settings,
     bundle: Bundle,
-    /// How far polls are apart.
+    /// The scrape interval.
     interval: Duration,
 }
 
@@ -52,17 +52,17 @@ impl std::fmt::Debug for Dashboard {
     }
 }
 
-type Answered = Result<Value, EndpointError>;
+type JsonResult = Result<Value, EndpointError>;
 
 impl Dashboard {
-    /// Answers from `source`, where event stores' series begin with `prefix`.
+    /// Creates a dashboard over `source`, in which the event stores' series start with `prefix`.
     pub fn new(source: Arc<dyn Source>, prefix: &str, interval: Duration) -> Self {
         let bundle = EventStoreMetrics::declaration_as(prefix);
         Self { source, settings: Settings::default(), bundle, interval }
     }
 
-    /// `/api/v1/dashboard/overview`: all event stores together. What nothing is known of is `null`.
-    pub fn overview(&self, nodes: &[Node]) -> Answered {
+    /// `/api/v1/dashboard/overview`: totals across all event stores. Unknown values are `null`.
+    pub fn overview(&self, nodes: &[Node]) -> JsonResult {
         let p = self.bundle.prefix();
         let w = seconds(self.window());
         let rate = |window: &str| format!("sum(rate({p}events_ingested_total[{window}]))");
@@ -102,15 +102,15 @@ impl Dashboard {
         }))
     }
 
-    /// `/api/v1/dashboard/timeseries?metric=&range=`: one series of the bundle over all nodes; of counters a second's worth, of
-    /// histograms the p95.
-    pub fn timeseries(&self, request: &EndpointRequest<'_>) -> Answered {
+    /// `/api/v1/dashboard/timeseries?metric=&range=`: one metric across all nodes. Counters become
+    /// rates per second, and histograms their p95.
+    pub fn timeseries(&self, request: &EndpointRequest<'_>) -> JsonResult {
         let name = request.parameter("metric").ok_or_else(|| {
-            bad("the parameter `metric` is required; give a metric name, such as events_ingested_total")
+            bad_request("the parameter `metric` is required; give a metric name, such as events_ingested_total")
         })?;
         let series = self.series(name)?;
         let range = range(request, Duration::from_secs(3_600))?;
-        let step = (range / POINTS).max(self.interval).max(Duration::from_secs(1));
+        let step = (range / MAX_POINTS).max(self.interval).max(Duration::from_secs(1));
         let step_ms = i64::try_from(step.as_millis()).unwrap_or(i64::MAX);
         let end = now_ms() / step_ms * step_ms;
         let start = end - i64::try_from(range.as_millis()).unwrap_or(i64::MAX);
@@ -141,18 +141,22 @@ impl Dashboard {
         }))
     }
 
-    /// `/api/v1/dashboard/top_entities?by=&limit=&range=`: who had the most events.
-    pub fn top_entities(&self, request: &EndpointRequest<'_>) -> Answered {
+    /// `/api/v1/dashboard/top_entities?by=&limit=&range=`: the entities with the most events.
+    pub fn top_entities(&self, request: &EndpointRequest<'_>) -> JsonResult {
         let by = request.parameter("by").unwrap_or("event_type");
         let known = ENTITIES_BY.iter().find(|(name, ..)| *name == by);
         let Some((_, counter, label)) = known else {
             let names: Vec<_> = ENTITIES_BY.iter().map(|(name, ..)| *name).collect();
-            return Err(bad(format!("`by` is {by:?}; expected one of {}", names.join(", "))));
+            return Err(bad_request(format!(
+                "`by` is {by:?}; expected one of {}",
+                names.join(", ")
+            )));
         };
         let limit = request.parameter("limit").unwrap_or("10");
-        let limit = limit.parse().ok().filter(|limit| (1..=ENTITIES).contains(limit));
-        let limit =
-            limit.ok_or_else(|| bad(format!("`limit` must be a number from 1 to {ENTITIES}")))?;
+        let limit = limit.parse().ok().filter(|limit| (1..=MAX_ENTITIES).contains(limit));
+        let limit = limit.ok_or_else(|| {
+            bad_request(format!("`limit` must be a number from 1 to {MAX_ENTITIES}"))
+        })?;
         let range = range(request, Duration::from_secs(300))?;
         let (p, w) = (self.bundle.prefix(), seconds(range));
         let counter = format!("{p}{counter}");
@@ -175,7 +179,7 @@ impl Dashboard {
         Ok(json!({"by": by, "range_seconds": span, "entities": entities}))
     }
 
-    /// A series of the bundle, by its name with or without prefix.
+    /// Finds a series of the bundle by name, with or without the prefix.
     fn series(&self, name: &str) -> Result<&Series, EndpointError> {
         let mut all = self.bundle.series().iter().filter(|series| series.expression().is_none());
         let found = all.clone().find(|series| series.full_name() == name);
@@ -191,7 +195,8 @@ impl Dashboard {
         })
     }
 
-    /// The p95 over all nodes: HDR histograms and native ones are merged, of others the buckets.
+    /// Returns a query for the p95 across all nodes. It merges HDR and native histograms, and falls
+    /// back to classic buckets.
     fn quantile(&self, histogram: &str, window: &str) -> String {
         let p = self.bundle.prefix();
         format!(
@@ -200,16 +205,16 @@ impl Dashboard {
         )
     }
 
-    /// Over what rates are taken: long enough for some polls.
+    /// The rate window, which covers at least four scrapes.
     fn window(&self) -> Duration {
-        SHORTEST.max(self.interval * 4)
+        MIN_RANGE.max(self.interval * 4)
     }
 
     fn instant(&self, query: &str) -> Result<Answer, EndpointError> {
         Ok(Query::parse(query)?.instant(&*self.source, now_ms(), &self.settings)?)
     }
 
-    /// The one number of a query; `None` if nothing is known.
+    /// Evaluates a query to a single finite number, or `None` if there is no data.
     fn number(&self, query: &str) -> Result<Option<f64>, EndpointError> {
         Ok(match self.instant(query)? {
             Answer::Vector(samples) => samples.first().and_then(|sample| sample.value.as_float()),
@@ -220,27 +225,29 @@ impl Dashboard {
     }
 }
 
-/// Now, in milliseconds since 1970.
+/// The current Unix time in milliseconds.
 pub fn now_ms() -> i64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
-fn bad(why: impl Into<String>) -> EndpointError {
-    EndpointError::BadRequest(why.into())
+fn bad_request(reason: impl Into<String>) -> EndpointError {
+    EndpointError::BadRequest(reason.into())
 }
 
-/// As PromQL writes it.
+/// Formats a duration for PromQL, in whole seconds.
 fn seconds(span: Duration) -> String {
     format!("{}s", span.as_secs().max(1))
 }
 
 fn range(request: &EndpointRequest<'_>, default: Duration) -> Result<Duration, EndpointError> {
     let Some(text) = request.parameter("range") else { return Ok(default) };
-    let wrong = |why: String| bad(format!("`range`: {why}; write it as 15m, 1h or 7d"));
-    let range = text.parse::<Span>().map_err(wrong)?.0;
-    match (SHORTEST..=LONGEST).contains(&range) {
-        true => Ok(range),
-        false => Err(wrong("the range must be from 1m to 30d".to_owned())),
+    let invalid =
+        |reason: String| bad_request(format!("`range`: {reason}; write it as 15m, 1h or 7d"));
+    let range = text.parse::<Span>().map_err(invalid)?.0;
+    if (MIN_RANGE..=MAX_RANGE).contains(&range) {
+        Ok(range)
+    } else {
+        Err(invalid("the range must be from 1m to 30d".to_owned()))
     }
 }

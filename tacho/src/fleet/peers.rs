@@ -1,29 +1,31 @@
-//! Which peer is slow against the others, by one measure after the other.
+//! Ranks peers by how slow they are relative to the rest of their group, for several measures.
 //!
-//! "The others" are those of the same group: the followers that one leader sees, or all members by their own series. A ratio
-//! of 1 is as fast as their median.
+//! A group is either the followers that one leader observes, or all members if each reports its own
+//! series. A ratio of 1 means as fast as the median of the others.
 
 use std::collections::BTreeMap;
 
 use tachometer::query::{Answer, Query, QueryError, Settings, Source};
 
-/// What peers are compared by: its name, the query, the labels that name the peer (the first that is there), whether each instance
-/// is a group of its own, and below what nobody is slow, in seconds.
+/// A measure by which peers are compared. The first label in `peer` that is present names the peer.
+/// With `per_instance`, each instance is a separate group. Values below `floor`, in seconds, count
+/// as `floor`.
 struct Measure {
     name: &'static str,
     query: &'static str,
     peer: &'static [&'static str],
-    own_group: bool,
+    per_instance: bool,
     floor: f64,
 }
 
-/// Each histogram is queried in both its native and its classic form, since a backend may store either.
+/// Each histogram is queried in both its native and its classic form, since a backend may store
+/// either.
 const MEASURES: [Measure; 3] = [
     Measure {
         name: "follower_lag",
         query: "max by (instance, node, follower) (raft_follower_lag_seconds)",
         peer: &["follower"],
-        own_group: true,
+        per_instance: true,
         floor: 0.001,
     },
     Measure {
@@ -31,7 +33,7 @@ const MEASURES: [Measure; 3] = [
         query: "histogram_quantile(0.5, sum by (instance, node, peer) (rate(hotstuff_peer_latency_seconds[1m]))) or \
                 histogram_quantile(0.5, sum by (instance, node, peer, le) (rate(hotstuff_peer_latency_seconds_bucket[1m])))",
         peer: &["peer"],
-        own_group: true,
+        per_instance: true,
         floor: 0.000_1,
     },
     Measure {
@@ -39,12 +41,12 @@ const MEASURES: [Measure; 3] = [
         query: "histogram_quantile(0.5, sum by (instance, node) (rate(raft_log_append_duration_seconds[1m]))) or \
                 histogram_quantile(0.5, sum by (instance, node, le) (rate(raft_log_append_duration_seconds_bucket[1m])))",
         peer: &["node", "instance"],
-        own_group: false,
+        per_instance: false,
         floor: 0.000_01,
     },
 ];
 
-/// How slow one peer is.
+/// The slowness of one peer by one measure.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Slowness {
     pub instance: String,
@@ -53,7 +55,7 @@ pub struct Slowness {
     pub ratio: f64,
 }
 
-/// Ranks all peers that `source` has something about, the slowest first.
+/// Ranks all peers that have data in `source`, slowest first.
 pub fn rank(
     source: &dyn Source,
     now_ms: i64,
@@ -61,7 +63,7 @@ pub fn rank(
 ) -> Result<Vec<Slowness>, QueryError> {
     let mut all = Vec::new();
     for measure in &MEASURES {
-        // The queries are constants, which a test parses.
+        // The queries are constants, and a test checks that they parse.
         let answer = Query::parse(measure.query)?.instant(source, now_ms, settings)?;
         let Answer::Vector(samples) = answer else { continue };
         let mut groups: BTreeMap<String, Vec<(String, String, f64)>> = BTreeMap::new();
@@ -71,7 +73,7 @@ pub fn rank(
             let value = sample.value.as_float().filter(|value| value.is_finite());
             if let (Some(peer), Some(value)) = (peer, value) {
                 let own = format!("{}\0{}", label("instance"), label("node"));
-                let group = if measure.own_group { own } else { String::new() };
+                let group = if measure.per_instance { own } else { String::new() };
                 let member = (label("instance").to_owned(), peer.to_owned(), value);
                 groups.entry(group).or_default().push(member);
             }
@@ -92,7 +94,7 @@ pub fn rank(
     Ok(all)
 }
 
-/// The middle, the mean of the two in the middle; `None` of nothing.
+/// Returns the median, or `None` if there are no values.
 fn median(mut values: Vec<f64>) -> Option<f64> {
     values.sort_by(f64::total_cmp);
     let half = values.len() / 2;
@@ -127,14 +129,14 @@ mod tests {
     }
 
     #[test]
-    fn every_query_can_be_read() {
+    fn every_query_parses() {
         for measure in &MEASURES {
             Query::parse(measure.query).unwrap();
         }
     }
 
     #[test]
-    fn the_median_is_in_the_middle() {
+    fn median_handles_odd_even_and_empty_inputs() {
         assert_eq!(median(vec![]), None);
         assert_eq!(median(vec![3.0, 1.0, 2.0]), Some(2.0));
         assert_eq!(median(vec![4.0, 1.0, 2.0, 3.0]), Some(2.5));

@@ -1,4 +1,4 @@
-//! The fleet's own endpoints at its listener.
+//! The endpoints that `tacho fleet` adds to its listener.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -11,7 +11,7 @@ use tachometer::serve::{EndpointAnswer, EndpointError, EndpointRequest};
 use super::Shared;
 use super::dashboard::Dashboard;
 
-/// Adds them. Each request is recorded in the control plane's series.
+/// Adds the dashboard endpoints, whose requests are recorded in the control plane's metrics.
 pub(super) fn add(
     builder: ListenerBuilder,
     dashboard: Dashboard,
@@ -23,32 +23,33 @@ pub(super) fn add(
     let (path, answers) = of("overview");
     let builder = builder.endpoint(
         path,
-        recorded(&control_plane, move |_| {
+        instrumented(&control_plane, move |_| {
             let nodes = shared.nodes.lock().clone();
             answers.overview(&nodes)
         }),
     );
     let (path, answers) = of("timeseries");
     let builder = builder
-        .endpoint(path, recorded(&control_plane, move |request| answers.timeseries(request)));
+        .endpoint(path, instrumented(&control_plane, move |request| answers.timeseries(request)));
     let (path, answers) = of("top_entities");
-    builder.endpoint(path, recorded(&control_plane, move |request| answers.top_entities(request)))
+    builder
+        .endpoint(path, instrumented(&control_plane, move |request| answers.top_entities(request)))
 }
 
-/// Answers in JSON, and records the request.
-fn recorded<A: Fn(&EndpointRequest<'_>) -> Result<Value, EndpointError>>(
+/// Wraps a handler so that it responds with JSON and records each request.
+fn instrumented<A: Fn(&EndpointRequest<'_>) -> Result<Value, EndpointError>>(
     control_plane: &ControlPlaneMetrics,
-    answer: A,
+    handler: A,
 ) -> impl Fn(&EndpointRequest<'_>) -> Result<EndpointAnswer, EndpointError> + use<A> {
     let metrics = control_plane.clone();
     move |request| {
-        let began = Instant::now();
-        let answered = answer(request).map(|json| EndpointAnswer::json(json.to_string()));
-        // HEAD is answered as GET is.
+        let start = Instant::now();
+        let response = handler(request).map(|json| EndpointAnswer::json(json.to_string()));
+        // HEAD requests are counted as GET.
         let (method, path) = ("GET", request.path());
-        let status = answered.as_ref().err().map_or(200, EndpointError::status).to_string();
+        let status = response.as_ref().err().map_or(200, EndpointError::status).to_string();
         metrics.http_requests.at([method, path, &status]).inc();
-        metrics.http_request_duration.at([method, path]).record_duration(began.elapsed());
-        answered
+        metrics.http_request_duration.at([method, path]).record_duration(start.elapsed());
+        response
     }
 }

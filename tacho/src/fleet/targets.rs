@@ -1,4 +1,5 @@
-//! Who is read: targets of the command line and of the configuration, and how a set of sources follows them.
+//! Collects scrape targets from the command line and the configuration, and keeps the running
+//! sources in sync with them.
 
 use std::collections::BTreeMap;
 use std::str::FromStr;
@@ -12,13 +13,13 @@ use tachometer::source::{PageSource, Source, Sources};
 use super::known::Checked;
 use crate::access;
 
-/// The label by which series say whose they are, as Prometheus calls it.
+/// The label that identifies a series' target, as in Prometheus.
 const INSTANCE: &str = "instance";
 
 /// A target of the command line: `NAME=URL`, `URL`, or `HOST:PORT`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
-    /// What its series carry as `instance`.
+    /// The value of the `instance` label on its series.
     pub name: String,
     pub url: String,
 }
@@ -50,7 +51,8 @@ impl FromStr for Target {
 /// All targets, by name.
 pub type Wanted = BTreeMap<String, SourceConfig>;
 
-/// The targets of the command line and those of `config`, each with `interval` unless it has its own.
+/// Merges the targets of the command line and of `config`. `interval` is the default scrape
+/// interval.
 pub fn wanted(targets: &[Target], config: &Config, interval: Duration) -> anyhow::Result<Wanted> {
     let given = targets.iter().map(|target| {
         let page = SourceConfig {
@@ -75,31 +77,32 @@ pub fn wanted(targets: &[Target], config: &Config, interval: Duration) -> anyhow
     Ok(wanted)
 }
 
-/// Has `sources` poll what is wanted, and leaves those alone that stay as they are. What cannot be polled is left out, and
-/// said. `now` is what is polled afterwards.
+/// Updates `sources` to poll the `wanted` targets, without restarting unchanged ones, and records
+/// the active targets in `active`. A target that cannot be added is skipped, and the first such
+/// error is returned.
 pub fn follow(
     sources: &Sources,
-    now: &mut Wanted,
+    active: &mut Wanted,
     wanted: &Wanted,
     checked: impl Fn(Box<dyn Source>) -> Checked,
 ) -> anyhow::Result<()> {
-    now.retain(|name, known| {
-        let stays = wanted.get(name) == Some(known);
-        if !stays {
+    active.retain(|name, known| {
+        let is_unchanged = wanted.get(name) == Some(known);
+        if !is_unchanged {
             sources.remove(name);
         }
-        stays
+        is_unchanged
     });
     let mut result = Ok(());
     for (name, config) in wanted {
-        if now.contains_key(name) {
+        if active.contains_key(name) {
             continue;
         }
         let added = config
             .source(name)
             .and_then(|(source, poll)| sources.add(checked(source), poll.up_metric(true)));
         match added {
-            Ok(()) => drop(now.insert(name.clone(), config.clone())),
+            Ok(()) => drop(active.insert(name.clone(), config.clone())),
             Err(error) => {
                 result =
                     result.and(Err(error).with_context(|| format!("cannot scrape target {name}")));
@@ -114,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn targets_are_read_as_people_write_them() {
+    fn targets_parse_in_every_supported_form() {
         let read = |text: &str| text.parse::<Target>().map(|target| (target.name, target.url));
         let expected = |name: &str, url: &str| Ok((name.to_owned(), url.to_owned()));
         assert_eq!(read("a:9464"), expected("a:9464", "http://a:9464/metrics"));
@@ -127,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn two_of_a_name_are_refused() {
+    fn duplicate_names_are_rejected() {
         let config = Config::parse("[sources.n1]\ntype = \"page\"\nurl = \"http://b:1/\"").unwrap();
         let targets = ["n1=a:1".parse().unwrap()];
         let error = wanted(&targets, &config, Duration::from_secs(5)).unwrap_err();

@@ -1,5 +1,6 @@
-//! What the page shows of a directory: the panels of the catalogue's bundles, and of the program's own metrics those that their names
-//! and types suggest, as its declaration is not there.
+//! Chooses the dashboard panels for a history directory. Catalogue bundles keep their declared
+//! panels. The application's declarations are unavailable, so its panels are derived from metric
+//! names and types.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,29 +11,30 @@ use tachometer::{Kind, Unit, catalogue};
 
 use super::ms;
 
-/// So many panels of a program's own group are seen at once; the others are folded up.
+/// The number of panels shown for each group of application metrics. The rest are collapsed.
 const HEADLINES: usize = 6;
 
-/// The catalogue's bundles that something was recorded of. Others' panels would be empty, and their rules miss metrics.
+/// Returns the catalogue bundles that have data. The others would have empty panels and rules with
+/// missing metrics.
 pub(super) fn known(
     source: &dyn Source,
     (from, to): (Duration, Duration),
 ) -> anyhow::Result<Vec<Bundle>> {
     let names = source.label_values("__name__", &[], ms(from), ms(to))?;
-    let is_there = |bundle: &Bundle| {
+    let has_data = |bundle: &Bundle| {
         let mut series = bundle.series().iter().map(|series| series.full_name());
         series.any(|name| names.binary_search_by(|known| (**known).cmp(name)).is_ok())
     };
-    Ok(catalogue::declarations().into_iter().filter(is_there).map(Bundle::where_present).collect())
+    Ok(catalogue::declarations().into_iter().filter(has_data).map(Bundle::where_present).collect())
 }
 
-/// A bundle for each first word of the names that none of `known` has.
+/// Groups the metrics that are not in `known` into bundles, by the first word of their names.
 pub(super) fn own(source: &dyn Source, known: &[Bundle]) -> Vec<Bundle> {
     let mut groups: BTreeMap<String, Vec<Metadata>> = BTreeMap::new();
     for metric in source.metadata(None) {
         let name = &metric.metric;
         let is_known = known.iter().any(|one| one.series().iter().any(|s| s.full_name() == name));
-        // What rules record has no words, or a colon.
+        // Skip the results of recording rules, whose names have a colon or only one word.
         let is_plain = name.bytes().all(|byte| byte == b'_' || byte.is_ascii_alphanumeric());
         let word = name.split_once('_').map(|(word, _)| word).filter(|word| !word.is_empty());
         let Some(word) = word.filter(|word| is_plain && !is_known && *word != "tachometer") else {
@@ -47,8 +49,8 @@ pub(super) fn own(source: &dyn Source, known: &[Bundle]) -> Vec<Bundle> {
 
 fn bundle(prefix: &str, metrics: &[Metadata]) -> Bundle {
     let series = metrics.iter().enumerate().map(|(nth, metric)| {
-        // Declarations are static in programs; here they are as many as there are metrics, once.
-        let fixed = |text: &str| -> &'static str { text.to_owned().leak() };
+        // Declarations need static strings. This leaks a few per metric, once.
+        let leaked = |text: &str| -> &'static str { text.to_owned().leak() };
         let name = metric.metric.strip_prefix(prefix).unwrap_or(&metric.metric);
         let kind = match metric.kind {
             "counter" => Kind::Counter,
@@ -63,9 +65,9 @@ fn bundle(prefix: &str, metrics: &[Metadata]) -> Bundle {
             "ratio" => Unit::Ratio,
             _ => Unit::None,
         };
-        let help = fixed(&metric.help);
+        let help = leaked(&metric.help);
         let one =
-            Series::recorded(fixed(name), help).of(kind, |_| Vec::new()).unit(unit).asks(help);
+            Series::recorded(leaked(name), help).of(kind, |_| Vec::new()).unit(unit).asks(help);
         if nth < HEADLINES && kind != Kind::Info { one.headline() } else { one }
     });
     let series = series.collect();

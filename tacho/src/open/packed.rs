@@ -1,4 +1,4 @@
-//! A history directory as one file to send: a gzipped tar archive of its segments.
+//! Packs a history directory into one file, a gzipped tar archive of its segments, and unpacks it.
 
 use std::cell::Cell;
 use std::fs::File;
@@ -17,10 +17,11 @@ use crate::limits::{
 };
 use crate::output;
 
-/// How the names of segments end.
-const SEGMENT: &str = ".history";
+/// The file name suffix of a segment.
+const SEGMENT_SUFFIX: &str = ".history";
 
-/// Packs what `directory` has now into `file`, while its process may go on. An existing `file` is not replaced.
+/// Archives the current contents of `directory` to `file`. The process that writes the directory
+/// can keep running. An existing `file` is not replaced.
 pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
     let cannot = || format!("cannot archive {}", directory.display());
     let cannot_make = || format!("cannot create {}", file.display());
@@ -35,10 +36,10 @@ pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
     for entry in directory.read_dir().with_context(cannot)? {
         let entry = entry.with_context(cannot)?;
         let name = entry.file_name();
-        if !name.to_string_lossy().ends_with(SEGMENT) {
+        if !name.to_string_lossy().ends_with(SEGMENT_SUFFIX) {
             continue;
         }
-        // Old ones are deleted meanwhile, and the newest grows.
+        // The process may delete old segments and append to the newest at any time.
         let segment = match File::open(entry.path()) {
             Err(error) if error.kind() == ErrorKind::NotFound => continue,
             opened => opened.with_context(|| format!("cannot read {}", entry.path().display()))?,
@@ -68,7 +69,7 @@ pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
     ))
 }
 
-/// Unpacks what [`pack`] made. The folder goes with the value.
+/// Unpacks an archive from [`pack`] into a temporary directory, which is deleted on drop.
 pub fn unpack(file: &Path) -> anyhow::Result<TempDir> {
     let cannot = || {
         format!("cannot read {}; expected an archive from `tacho artifact pack`", file.display())
@@ -96,8 +97,8 @@ pub fn unpack(file: &Path) -> anyhow::Result<TempDir> {
         ensure!(total <= limit, "{} unpacks to more than {limit} bytes; {advice}", file.display());
         left.set(entry.size());
         let path = entry.path().with_context(cannot)?.into_owned();
-        // Whatever else is in it, and wherever that is to go, is left alone.
-        let name = path.file_name().filter(|name| name.to_string_lossy().ends_with(SEGMENT));
+        // Extract only segments, and ignore the directories in their paths.
+        let name = path.file_name().filter(|name| name.to_string_lossy().ends_with(SEGMENT_SUFFIX));
         let copied = match name.filter(|_| entry.header().entry_type().is_file()) {
             Some(name) => File::create(folder.path().join(name))
                 .and_then(|mut out| io::copy(&mut entry, &mut out)),

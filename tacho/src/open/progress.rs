@@ -8,24 +8,26 @@ const STEP: u64 = 20;
 /// Prints a line when a step begins and after each fifth of it.
 #[derive(Debug)]
 pub(super) struct Progress {
-    what: String,
+    title: String,
     next: u64,
 }
 
 impl Progress {
-    pub(super) fn new(what: impl Into<String>) -> Progress {
-        Progress { what: what.into(), next: 0 }
+    pub(super) fn new(title: impl Into<String>) -> Progress {
+        Progress { title: title.into(), next: 0 }
     }
 
     pub(super) fn show(&mut self, done: u64, total: u64) {
-        self.line(done, total).into_iter().for_each(terminal::note_line);
+        if let Some(line) = self.line(done, total) {
+            terminal::note_line(line);
+        }
     }
 
     fn line(&mut self, done: u64, total: u64) -> Option<String> {
         let percent = done.saturating_mul(100).checked_div(total)? / STEP * STEP;
         (percent >= self.next).then(|| {
             self.next = percent + STEP;
-            format!("{}: {percent} %", self.what)
+            format!("{}: {percent} %", self.title)
         })
     }
 }

@@ -1,4 +1,4 @@
-//! Several histories side by side: each series carries the name of the one that it is of.
+//! A query source that combines several histories, and labels each series with its history's name.
 
 use std::sync::Arc;
 
@@ -7,9 +7,9 @@ use tachometer::query::{
     Content, Distribution, Increase, Labels, Matcher, Metadata, QueryError, Series, Source,
 };
 
-const LABEL: &str = "instance";
-/// What a series' own label of that name becomes, as in Prometheus.
-const OWN: &str = "exported_instance";
+const INSTANCE: &str = "instance";
+/// The new name for a series' existing `instance` label, as in Prometheus.
+const EXPORTED_INSTANCE: &str = "exported_instance";
 
 /// Histories and their names.
 #[derive(Debug)]
@@ -28,18 +28,20 @@ impl Source for Side {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-        let is_ours = |matcher: &&Matcher| [LABEL, OWN].contains(&matcher.name());
-        let theirs: Vec<Matcher> = matchers.iter().filter(|one| !is_ours(one)).cloned().collect();
-        let of_name = |name: &str| {
-            let mut asked = matchers.iter().filter(|one| one.name() == LABEL);
-            asked.all(|one| one.matches_value(name))
+        let is_instance_matcher =
+            |matcher: &&Matcher| [INSTANCE, EXPORTED_INSTANCE].contains(&matcher.name());
+        let forwarded: Vec<Matcher> =
+            matchers.iter().filter(|one| !is_instance_matcher(one)).cloned().collect();
+        let is_selected = |name: &str| {
+            let mut on_instance = matchers.iter().filter(|one| one.name() == INSTANCE);
+            on_instance.all(|one| one.matches_value(name))
         };
         let mut found: Vec<Arc<dyn Series>> = Vec::new();
-        for (name, history) in self.0.iter().filter(|(name, _)| of_name(name)) {
-            for series in history.select(&theirs, from_ms, to_ms)? {
+        for (name, history) in self.0.iter().filter(|(name, _)| is_selected(name)) {
+            for series in history.select(&forwarded, from_ms, to_ms)? {
                 let labels = with_name(series.labels(), name);
                 if matchers.iter().all(|one| one.matches(&labels)) {
-                    found.push(Arc::new(Named { labels, series }));
+                    found.push(Arc::new(Relabelled { labels, series }));
                 }
             }
         }
@@ -56,17 +58,19 @@ impl Source for Side {
 }
 
 fn with_name(labels: &Labels, name: &str) -> Labels {
-    let own = labels.iter().map(|(label, value)| (if label == LABEL { OWN } else { label }, value));
-    Labels::new(own.chain([(LABEL, name)]))
+    let own = labels
+        .iter()
+        .map(|(label, value)| (if label == INSTANCE { EXPORTED_INSTANCE } else { label }, value));
+    Labels::new(own.chain([(INSTANCE, name)]))
 }
 
-/// A series with other labels.
-struct Named {
+/// A series with replaced labels.
+struct Relabelled {
     labels: Labels,
     series: Arc<dyn Series>,
 }
 
-impl Series for Named {
+impl Series for Relabelled {
     fn labels(&self) -> &Labels {
         &self.labels
     }

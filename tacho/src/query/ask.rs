@@ -1,4 +1,4 @@
-//! The question, and what went wrong with it, in words and with what to do.
+//! Sends a query, and formats its result or error.
 
 use std::time::Duration;
 
@@ -11,13 +11,14 @@ use super::{QueryArgs, mark, show};
 use crate::access;
 use crate::terminal;
 
-/// Points of a range unless its step is given.
-const POINTS: u32 = 60;
+/// The number of points in a range query without `--step`.
+const DEFAULT_POINTS: u32 = 60;
 
-/// What the process says, as text to print. What is to be said of the answer goes to the error output.
+/// Runs the query and returns the text to print. Warnings and notes go to standard error.
 ///
 /// # Errors
-/// It does not answer, or does not like the question: in words, with what to do.
+///
+/// Fails with advice if the process does not respond or rejects the query.
 pub fn ask(args: &QueryArgs) -> anyhow::Result<String> {
     let (answer, notes) = noted(|| answer(args));
     for (kind, texts) in [("warning", notes.warnings), ("note", notes.infos)] {
@@ -32,14 +33,15 @@ pub fn ask(args: &QueryArgs) -> anyhow::Result<String> {
 
 fn answer(args: &QueryArgs) -> anyhow::Result<String> {
     let backend = args.access.backend(&args.url)?;
-    let failed = |error: BackendError| in_words(args, &error);
-    let (answer, asked) = match args.range {
-        // Without a time it is the process's own now: of a history that was opened, its end.
+    let failed = |error: BackendError| explain(args, &error);
+    let (answer, evaluated_at) = match args.range {
+        // Without `--at`, the process uses its current time, or the end of an opened history.
         None => (backend.instant(&args.expression, args.at).map_err(failed)?, args.at),
         Some(range) => {
             let end = args.at.map_or_else(|| now(&backend), Ok).map_err(failed)?;
-            // Points of a whole number of milliseconds.
-            let step = args.step.unwrap_or_else(|| (range / POINTS).max(Duration::from_millis(1)));
+            // The API needs a step of at least a millisecond.
+            let step =
+                args.step.unwrap_or_else(|| (range / DEFAULT_POINTS).max(Duration::from_millis(1)));
             let start = end.saturating_sub(ms(range));
             let answer = backend.range(&args.expression, (start, end), ms(step));
             (answer.map_err(failed)?, Some(end))
@@ -50,34 +52,35 @@ fn answer(args: &QueryArgs) -> anyhow::Result<String> {
     }
     if show::is_empty(&answer) {
         let newest = now(&backend).map_err(failed)?;
-        return Ok(show::nothing(asked.unwrap_or(newest), newest));
+        return Ok(show::nothing(evaluated_at.unwrap_or(newest), newest));
     }
-    let at = asked.or_else(|| show::time_of(&answer)).unwrap_or_default();
+    let at = evaluated_at.or_else(|| show::time_of(&answer)).unwrap_or_default();
     let (times, _) = noted(|| times(&backend, args, &answer, at));
     Ok(show::text(&answer, times.as_ref(), at))
 }
 
-/// The process's time, up to which it has data.
+/// Returns the process's current time, which is where its data ends.
 fn now(backend: &Backend) -> Result<i64, BackendError> {
     backend.instant("time()", None).map(|answer| show::time_of(&answer).unwrap_or_default())
 }
 
-/// When the samples of an instant query are from: known of series with a metric's name, which no operation has changed.
+/// Queries the timestamps of an instant query's samples. They are only known for series that still
+/// have a metric name, and so were not changed by an operation.
 fn times(backend: &Backend, args: &QueryArgs, answer: &Answer, at: i64) -> Option<Answer> {
     let Answer::Vector(samples) = answer else { return None };
     if samples.is_empty() || samples.iter().any(|sample| sample.labels.metric().is_none()) {
         return None;
     }
-    // Without it there is a column less, and nothing is wrong.
+    // A failure only omits the age column.
     backend.instant(&format!("timestamp({})", args.expression), Some(at)).ok()
 }
 
-fn in_words(args: &QueryArgs, error: &BackendError) -> anyhow::Error {
+fn explain(args: &QueryArgs, error: &BackendError) -> anyhow::Error {
     match error {
         BackendError::Answered { kind, reason, .. } if kind == "bad_data" => {
             anyhow!("{}", mark::marked(&args.expression, &terminal::escape(reason)))
         }
-        _ => access::in_words(&args.url, error),
+        _ => access::explain_error(&args.url, error),
     }
 }
 

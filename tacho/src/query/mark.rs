@@ -1,4 +1,4 @@
-//! Where an expression or a file cannot be read: its line, with a mark under the place.
+//! Shows the location of a parse error: the offending line, with a caret under the column.
 
 use std::path::Path;
 
@@ -6,14 +6,14 @@ use tachometer::limits::{MAX_CONFIG_BYTES, MAX_RULE_FILE_BYTES};
 use tachometer_engine::diagnostics::escape_lines;
 use tachometer_input::{read_file, text::decoded};
 
-/// Errors that are shown with their line of the file.
+/// The maximum number of errors that get an excerpt from the file.
 const MAX_EXCERPTS: usize = 100;
-/// A longer line is not shown.
+/// Longer lines get no excerpt.
 const MAX_EXCERPT_BYTES: usize = 4 << 10;
 
-/// What is wrong, and the expression with a mark under the place, if the reason says where.
+/// Formats an expression and its error, with a caret if `reason` has a position.
 pub fn marked(expression: &str, reason: &str) -> String {
-    let Some((line, column, reason)) = place(reason) else {
+    let Some((line, column, reason)) = parse_position(reason) else {
         let reason = reason.strip_prefix("invalid parameter \"query\": ").unwrap_or(reason);
         return format!("{expression}\n{reason}");
     };
@@ -27,7 +27,7 @@ pub fn marked(expression: &str, reason: &str) -> String {
     format!("cannot parse the expression:\n{out}{reason}")
 }
 
-/// An error about files, and behind each of its lines the one that it is about.
+/// Adds an excerpt after each line of `error` that names a position in a file.
 pub fn in_files(error: &str) -> String {
     let shown =
         |(index, line): (usize, &str)| match (index < MAX_EXCERPTS).then(|| source(line)).flatten()
@@ -41,7 +41,7 @@ pub fn in_files(error: &str) -> String {
 }
 
 fn mark(text: &str, column: usize) -> String {
-    // A tab stays one, so that the mark stands under its character.
+    // Keep tabs, so that the caret lines up with its character.
     let blank = |char: char| if char == '\t' { '\t' } else { ' ' };
     let before: String = text.chars().take(column - 1).collect();
     // An escaped character is printed as several.
@@ -49,8 +49,9 @@ fn mark(text: &str, column: usize) -> String {
     format!("  {before}^")
 }
 
-/// Line and column, from one, of `invalid parameter "query": 1:5: parse error: …`, and the rest.
-fn place(reason: &str) -> Option<(usize, usize, &str)> {
+/// Splits `invalid parameter "query": 1:5: parse error: …` into the one-based line and column, and
+/// the message.
+fn parse_position(reason: &str) -> Option<(usize, usize, &str)> {
     let (before, rest) = reason.split_once(": parse error: ")?;
     let (line, column) = numbers(before.rsplit(' ').next()?)?;
     Some((line, column, rest))
@@ -62,8 +63,8 @@ fn numbers(text: &str) -> Option<(usize, usize)> {
     (line > 0 && column > 0).then_some((line, column))
 }
 
-/// The line of a file that an error names, as `rules.yml:7:` or `tacho.toml:7:9:`, and the column that it is about. Of an expression in the file
-/// the error has the place within it.
+/// Returns the source line and column for an error that names `rules.yml:7:` or `tacho.toml:7:9:`.
+/// Positions within an expression are translated to positions in the file.
 fn source(error: &str) -> Option<(String, usize)> {
     let mut names = error.split(' ').filter_map(|word| {
         let (path, rest) = word.strip_suffix(':')?.split_once(':')?;
@@ -78,17 +79,19 @@ fn source(error: &str) -> Option<(String, usize)> {
     let text = decoded(&text).ok()?;
     let at = |line: usize| text.lines().nth(line.checked_sub(1)?);
     let first = at(line)?;
-    let said =
+    let reported =
         error.rsplit_once("(column ").and_then(|(_, rest)| rest.strip_suffix(')')?.parse().ok());
-    let column = said.or(column);
-    let Some((within, inner, _)) = place(error) else { return Some((first.to_owned(), column?)) };
+    let column = reported.or(column);
+    let Some((within, inner, _)) = parse_position(error) else {
+        return Some((first.to_owned(), column?));
+    };
     let begins = column.or_else(|| {
         let (before, value) = first.split_once("expr:")?;
         Some((before.len() + 6 + value.len() - value.trim_start().len()).max(1))
     })?;
     let value = first.get(begins - 1..)?;
     if value.starts_with(['|', '>']) {
-        // The lines below, without what all of them are indented by.
+        // A YAML block scalar starts on the next line, and its positions exclude the indentation.
         let indented = |text: &str| text.len() - text.trim_start().len();
         return Some((at(line + within)?.to_owned(), indented(at(line + 1)?) + inner));
     }
@@ -101,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_mark_stands_where_the_reason_says() {
+    fn caret_points_at_the_reported_position() {
         let own = tachometer::query::Query::parse("x ++ * y").unwrap_err().to_string();
         assert!(marked("x ++ * y", &own).contains("  x ++ * y\n       ^\n"), "{own}");
         let reason = "invalid parameter \"query\": 1:5: parse error: unclosed left parenthesis";
@@ -110,13 +113,13 @@ mod tests {
         let lines =
             marked("a +\n\t) b", "invalid parameter \"query\": 2:2: parse error: unexpected");
         assert!(lines.contains("  a +\n  \t) b\n  \t^\nunexpected"), "{lines}");
-        // Beyond the text, and nothing that is a place.
+        // A column beyond the text, and an invalid position.
         assert!(marked("a", "1:99: parse error: x").ends_with('x'));
         assert!(marked("a", "0:0: parse error: x").contains("0:0"));
     }
 
     #[test]
-    fn errors_about_files_have_their_line() {
+    fn file_errors_include_the_source_line() {
         let folder = tempfile::tempdir().unwrap();
         let file = folder.path().join("rules.yml");
         std::fs::write(

@@ -1,7 +1,6 @@
-//! `tacho query`: asks a running process what its metrics were, in PromQL, and prints what it says for people or programs.
+//! `tacho query`: sends a PromQL query to a running process, and prints the result as text or JSON.
 //!
-//! `ask` is the question and what went wrong with it, in words; `show` prints answers; `mark` finds where an expression cannot be
-//! read.
+//! `ask` sends the query, `show` formats results, and `mark` points at parse errors.
 
 mod ask;
 mod mark;

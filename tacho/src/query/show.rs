@@ -1,4 +1,4 @@
-//! Answers, for people and for programs.
+//! Formats query results as tables or JSON.
 
 use std::collections::HashMap;
 use std::fmt::Write as _;
@@ -10,16 +10,17 @@ use tachometer::query::{Answer, Distribution, Labels, METRIC_NAME, Sample, Sampl
 use crate::terminal::escape;
 use crate::text::short;
 
-/// The lowest to the highest.
+/// Sparkline characters, from lowest to highest.
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
-/// Columns are padded to at most this many characters, so that one long label does not lengthen every row.
+/// Columns are padded to at most this many characters, so that one long label does not lengthen
+/// every row.
 const MAX_COLUMN_WIDTH: usize = 512;
-/// Bars of a whole table. Series that have different timestamps each add to the width of all rows.
+/// The maximum number of bars in a table. Every distinct timestamp widens all rows.
 const MAX_BARS: usize = 1 << 24;
 
-/// An answer for people: a row for each series, with how long before `at_ms` its sample is from, where `times` (the answer to
-/// `timestamp(…)`) knows it; of ranges, a row with a line of bars.
+/// Formats a result as a table with one row per series. If `times` has the result of
+/// `timestamp(…)`, a column shows each sample's age at `at_ms`. Range results get a sparkline.
 pub fn text(answer: &Answer, times: Option<&Answer>, at_ms: i64) -> String {
     match answer {
         Answer::Scalar { value, .. } => format!("{}\n", number(*value)),
@@ -37,7 +38,9 @@ pub fn text(answer: &Answer, times: Option<&Answer>, at_ms: i64) -> String {
                 rows.push(vec![series(&sample.labels), value, age]);
             }
             if times.is_empty() {
-                rows.iter_mut().for_each(|row| row.truncate(2));
+                for row in &mut rows {
+                    row.truncate(2);
+                }
             }
             table(&rows)
         }
@@ -45,11 +48,10 @@ pub fn text(answer: &Answer, times: Option<&Answer>, at_ms: i64) -> String {
             let head = ["SERIES", "FIRST", "LAST", "MIN", "MAX", "POINTS", ""];
             let mut rows = vec![head.map(str::to_owned).to_vec()];
             let times = all_times(ranges);
-            let (times, note) = match times.len().saturating_mul(ranges.len()) <= MAX_BARS {
-                true => (&times[..], ""),
-                false => {
-                    (&[][..], "too many points to draw; query fewer series or a shorter range\n")
-                }
+            let (times, note) = if times.len().saturating_mul(ranges.len()) <= MAX_BARS {
+                (&times[..], "")
+            } else {
+                (&[][..], "too many points to draw; query fewer series or a shorter range\n")
             };
             rows.extend(ranges.iter().map(|range| row(range, times)));
             table(&rows) + note
@@ -66,18 +68,19 @@ pub fn is_empty(answer: &Answer) -> bool {
     }
 }
 
-/// What is said of an answer without series to a question about `at_ms`, where the data end at `newest_ms`.
+/// The message for an empty result at `at_ms`, when the data ends at `newest_ms`.
 pub fn nothing(at_ms: i64, newest_ms: i64) -> String {
-    let (at, newest) = (moment(at_ms), moment(newest_ms));
-    match at_ms > newest_ms {
-        true => format!(
+    let (at, newest) = (format_time(at_ms), format_time(newest_ms));
+    if at_ms > newest_ms {
+        format!(
             "no series match at {at}: the data ends at {newest}; omit --at to query that time\n"
-        ),
-        false => format!("no series match at {at}\n"),
+        )
+    } else {
+        format!("no series match at {at}\n")
     }
 }
 
-/// When an instant query was evaluated, as far as its answer tells.
+/// Returns the evaluation time of an instant query, if its result contains it.
 pub fn time_of(answer: &Answer) -> Option<i64> {
     match answer {
         Answer::Scalar { time_ms, .. } | Answer::Text { time_ms, .. } => Some(*time_ms),
@@ -86,7 +89,7 @@ pub fn time_of(answer: &Answer) -> Option<i64> {
     }
 }
 
-/// Seconds since 1970 by series.
+/// The timestamp of each series, in Unix milliseconds.
 fn times_of(answer: &Answer) -> HashMap<Labels, i64> {
     let Answer::Vector(samples) = answer else { return HashMap::new() };
     let time = |sample: &Sample| sample.as_float().map(|seconds| (seconds * 1000.0) as i64);
@@ -117,7 +120,7 @@ fn all_times(ranges: &[SampleRange]) -> Vec<i64> {
 }
 
 fn row(range: &SampleRange, times: &[i64]) -> Vec<String> {
-    // Of distributions the counts: they have no one number that says more.
+    // Plot histograms by their count, the most informative single number.
     let counts = range.histograms.iter().map(|(time, histogram)| (*time, histogram.count()));
     let mut points: Vec<(i64, f64)> = range.floats.iter().copied().chain(counts).collect();
     points.sort_unstable_by_key(|point| point.0);
@@ -137,13 +140,13 @@ fn row(range: &SampleRange, times: &[i64]) -> Vec<String> {
     ]
 }
 
-/// A bar for each time; a blank where there is no number.
+/// Draws a bar for each time, or a blank where there is no value.
 fn bars(points: &[(i64, f64)], times: &[i64], (low, high): (f64, f64)) -> String {
     let bar = |time: &i64| {
         let point = points.binary_search_by_key(time, |point| point.0).ok();
         match point.map(|at| points[at].1) {
             Some(value) if value.is_finite() && high > low => {
-                // Halves, so that the distance of the largest numbers is still one.
+                // Halve the values, so that the difference of extreme values cannot overflow.
                 let part = (value / 2.0 - low / 2.0) / (high / 2.0 - low / 2.0);
                 BARS[((part * 7.0).round() as usize).min(7)]
             }
@@ -156,7 +159,7 @@ fn bars(points: &[(i64, f64)], times: &[i64], (low, high): (f64, f64)) -> String
     times.iter().map(bar).collect::<String>().trim_end().to_owned()
 }
 
-/// Columns aligned: the first to the left, numbers to the right, bars as they are.
+/// Aligns the first column to the left and numbers to the right. Bars are not padded.
 fn table(rows: &[Vec<String>]) -> String {
     let columns = rows.first().map_or(0, Vec::len);
     let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max();
@@ -185,7 +188,7 @@ fn distribution(histogram: &Distribution) -> String {
     format!("count {count}, sum {sum}, p50 {p50}, p99 {p99}")
 }
 
-/// A number in at most six figures, or as many as a whole number has.
+/// Formats a number with six significant figures, or all digits of an integer.
 fn number(value: f64) -> String {
     if value.is_infinite() {
         return if value > 0.0 { "+Inf" } else { "-Inf" }.to_owned();
@@ -199,9 +202,10 @@ fn number(value: f64) -> String {
     }
     let digits = (5 - size.log10().floor() as i32).clamp(0, 12) as usize;
     let text = format!("{value:.digits$}");
-    match text.contains('.') {
-        true => text.trim_end_matches('0').trim_end_matches('.').to_owned(),
-        false => text,
+    if text.contains('.') {
+        text.trim_end_matches('0').trim_end_matches('.').to_owned()
+    } else {
+        text
     }
 }
 
@@ -215,17 +219,17 @@ fn age(ms: i64) -> String {
     }
 }
 
-fn moment(ms: i64) -> String {
+fn format_time(ms: i64) -> String {
     let at =
         u64::try_from(ms).ok().and_then(|ms| UNIX_EPOCH.checked_add(Duration::from_millis(ms)));
-    // The last that can be written is in the year 9999.
+    // RFC 3339 ends with the year 9999.
     match at.filter(|_| ms < 253_402_300_800_000) {
         Some(at) => humantime::format_rfc3339_millis(at).to_string(),
         None => format!("{} s", ms as f64 / 1000.0),
     }
 }
 
-/// An answer for programs: the `data` of Prometheus's API.
+/// Converts a result to the `data` field of the Prometheus API.
 pub fn data(answer: &Answer) -> Value {
     let point = |time: i64, value: Value| json!([time as f64 / 1000.0, value]);
     let float = |time: i64, value: f64| point(time, json!(exact(value)));
@@ -280,7 +284,7 @@ pub fn data(answer: &Answer) -> Value {
     json!({"resultType": kind, "result": result})
 }
 
-/// A number in all its figures, as the API writes it.
+/// Formats a number at full precision, as the API does.
 fn exact(value: f64) -> String {
     match value {
         f64::INFINITY => "+Inf".to_owned(),

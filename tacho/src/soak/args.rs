@@ -12,7 +12,7 @@ use crate::hotstuff::trouble;
 use crate::raft::config::LogKind;
 use crate::text::duration;
 
-/// What is driven.
+/// The workload of a soak test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum WorkloadKind {
     /// A three-node Raft cluster. Faults stop the leader or isolate a follower.
@@ -94,18 +94,19 @@ pub struct SoakArgs {
     pub workers: u16,
 }
 
-/// The time between two faults, if there are any.
+/// The mean time between faults, or `None` for no faults.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Faults(pub Option<Duration>);
 
-// So that what is long enough for the one is so for the other.
+// An interval that is valid for Raft faults must also be valid for HotStuff faults.
 const _: () = assert!(faults::SHORTEST_MEAN.as_secs() >= trouble::SHORTEST.as_secs());
 
 impl SoakArgs {
-    /// Whether flags go together.
+    /// Checks that the flags are compatible.
     ///
     /// # Errors
-    /// Which do not, and why.
+    ///
+    /// Names the conflicting flags and the reason.
     pub fn check(&self) -> anyhow::Result<()> {
         let is_hotstuff = self.workload == WorkloadKind::HotStuff;
         if is_hotstuff && self.faults.0.is_some_and(|mean| mean > trouble::LONGEST) {
@@ -117,7 +118,7 @@ impl SoakArgs {
         Ok(())
     }
 
-    /// What fails the run.
+    /// Returns the limits that fail the run.
     pub fn limits(&self) -> Limits {
         Limits {
             memory_growth: self.max_memory_growth,
@@ -146,7 +147,7 @@ fn rate(text: &str) -> Result<f64, String> {
     }
 }
 
-/// A share from 0 to 1, or in percent.
+/// Parses a fraction from 0 to 1, or a percentage.
 pub(super) fn share(text: &str) -> Result<f64, String> {
     let (digits, whole) = match text.strip_suffix('%') {
         Some(digits) => (digits.trim_end(), 100.0),

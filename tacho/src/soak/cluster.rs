@@ -1,6 +1,6 @@
-//! A cluster as a workload: clients with contents and times of the seed, and what is done to it.
+//! Runs a cluster as a workload, with seeded clients and injected faults.
 //!
-//! `raft` and `hotstuff` say how theirs differ: [`Soaked`].
+//! The `raft` and `hotstuff` modules implement [`SoakCluster`] for their clusters.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -22,27 +22,27 @@ use crate::system::{Course, System, Tasks};
 
 const CLIENTS: u32 = 64;
 
-/// What soaks of clusters differ in.
-pub trait Soaked: System {
-    /// As `--workload` and the artifact name it.
+/// The parts of a soak test that depend on the cluster.
+pub trait SoakCluster: System {
+    /// The name used by `--workload` and in the artifact.
     const NAME: &'static str;
 
-    /// The greatest content of an operation; the least is 0.
-    const CONTENTS: u64;
+    /// The largest payload value of an operation. The smallest is 0.
+    const MAX_PAYLOAD: u64;
 
-    /// The settings that matter to it besides clients and faults, for the artifact.
+    /// Settings to record in the artifact, in addition to clients and faults.
     fn facts(_: &SoakArgs) -> Vec<(&'static str, Fact)> {
         Vec::new()
     }
 
-    /// Starts it, measured into the registry of `setting`.
+    /// Starts the cluster, recording into the registry of `setting`.
     fn begin(setting: &Setting) -> impl Future<Output = anyhow::Result<Self>>;
 
-    /// A client. Each has a `number` of its own.
+    /// Creates a client. Each client has a unique `number`.
     fn writer(&self, number: u32) -> impl Writer;
 
-    /// Does what the seed has in store for it, `mean` apart, until the run is over.
-    fn inflict(
+    /// Injects seeded faults, `mean` apart on average, until the run ends.
+    fn inject_faults(
         self: Arc<Self>,
         seed: u64,
         mean: Duration,
@@ -50,27 +50,27 @@ pub trait Soaked: System {
     ) -> impl Future<Output = anyhow::Result<()>> + Send + 'static;
 }
 
-/// A client with one operation under way at a time.
+/// A client with one operation in flight at a time.
 pub trait Writer: Send + 'static {
-    /// Whether the operation succeeded.
+    /// Performs one operation and returns whether it succeeded.
     fn write(&mut self, content: u64) -> impl Future<Output = bool> + Send;
 }
 
-/// A cluster, its clients, and what is done to it.
+/// A running cluster with its clients and fault injector.
 #[derive(Debug)]
-pub struct Driven<S> {
+pub struct ClusterWorkload<S> {
     system: Arc<S>,
     stop: watch::Sender<bool>,
     clients: JoinSet<()>,
     faults: Tasks,
 }
 
-impl<S: Soaked> Workload for Driven<S> {
+impl<S: SoakCluster> Workload for ClusterWorkload<S> {
     const NAME: &'static str = S::NAME;
 
     fn facts(args: &SoakArgs) -> Vec<(&'static str, Fact)> {
-        let told = |mean| humantime::format_duration(mean).to_string();
-        let faults = args.faults.0.map_or("off".to_owned(), told);
+        let format_mean = |mean| humantime::format_duration(mean).to_string();
+        let faults = args.faults.0.map_or("off".to_owned(), format_mean);
         let clients = args.clients.unwrap_or(CLIENTS);
         let mut facts = vec![("clients", clients.into()), ("faults", faults.into())];
         facts.extend(S::facts(args));
@@ -83,7 +83,7 @@ impl<S: Soaked> Workload for Driven<S> {
         let mut clients = JoinSet::new();
         let count = setting.clients.unwrap_or(CLIENTS);
         for number in 0..count {
-            let contents = Values::uniform(0, S::CONTENTS)?;
+            let contents = Values::uniform(0, S::MAX_PAYLOAD)?;
             let pace = Pace::of(setting.seed, number.into(), count, setting.rate, contents)?;
             let (writer, operations) = (system.writer(number), setting.operations.clone());
             clients.spawn(write_until(stopped.clone(), writer, pace, operations));
@@ -91,7 +91,7 @@ impl<S: Soaked> Workload for Driven<S> {
         let mut faults = Tasks::new();
         if let Some(mean) = setting.faults {
             let course = Course { timeline: setting.timeline.clone(), stopped };
-            faults.spawn(system.clone().inflict(setting.seed, mean, course));
+            faults.spawn(system.clone().inject_faults(setting.seed, mean, course));
         }
         Ok(Self { system, stop, clients, faults })
     }
@@ -107,7 +107,7 @@ impl<S: Soaked> Workload for Driven<S> {
     }
 
     async fn stop(self) -> anyhow::Result<()> {
-        // An error means that no task is left to hear of it.
+        // Sending only fails if all tasks have already exited.
         let _ = self.stop.send(true);
         load::finish(self.clients).await;
         run::end(self.system, self.faults).await
@@ -124,15 +124,16 @@ async fn write_until(
         let turn = pace.next_turn();
         if let Some(due) = turn.due {
             tokio::select! {
-                // An error means that the run is over just as well.
+                // A closed channel also means that the run has ended.
                 _ = stop.changed() => return,
                 () = tokio::time::sleep_until(due.into()) => {}
             }
         }
         let began = turn.due.unwrap_or_else(Instant::now);
-        match writer.write(turn.content).await {
-            true => operations.succeeded(began.elapsed()),
-            false => operations.failed(),
+        if writer.write(turn.content).await {
+            operations.succeeded(began.elapsed());
+        } else {
+            operations.failed();
         }
     }
 }

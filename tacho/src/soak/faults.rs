@@ -1,6 +1,6 @@
-//! The faults of a seed: when, of what kind, for how long, and which of the followers.
+//! Derives the time, kind, duration and target of each Raft fault from a seed.
 //!
-//! The plan is the same for a seed; who leads when a fault comes is not ours to say.
+//! A seed always gives the same plan, but the plan cannot control which node is the leader.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,28 +13,28 @@ use crate::raft::kills;
 use crate::system::Course;
 use crate::timeline::Happening;
 
-/// The shortest time between two faults, on average, that leaves time for an election and a restart.
+/// The shortest mean time between faults that allows for an election and a restart.
 pub const SHORTEST_MEAN: Duration = Duration::from_secs(2);
 
-/// At least so long is between the end of a fault and the next.
-const PEACE: Duration = Duration::from_secs(1);
+/// The minimum time between the end of one fault and the start of the next.
+const MIN_GAP: Duration = Duration::from_secs(1);
 
-/// How long a follower is cut off.
+/// The range of durations for which a follower is isolated.
 const ISOLATED_MS: (u64, u64) = (500, 5_000);
 
-/// Something that is done to the cluster.
+/// A fault to inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Fault {
-    /// After the fault before it is over.
+    /// The delay after the end of the previous fault.
     pub after: Duration,
     pub kind: FaultKind,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FaultKind {
-    /// The leader is shut down, and comes back.
+    /// Stops the leader and restarts it.
     KillLeader,
-    /// The `follower`th node after the leader is cut off from its peers for a while.
+    /// Temporarily isolates the `follower`th node after the leader from its peers.
     Isolate { follower: u64, lasts: Duration },
 }
 
@@ -42,19 +42,19 @@ pub enum FaultKind {
 pub fn plan(seed: u64, mean: Duration) -> impl Iterator<Item = Fault> {
     let mut random = Random::stream(seed, "faults", 0);
     std::iter::from_fn(move || {
-        // All are drawn each time, so that one kind's draws do not move the other's.
-        let gap = mean.saturating_sub(PEACE).mul_f64(random.exponential().min(10.0));
+        // Draw every value each time, so that the kind of one fault does not shift later draws.
+        let gap = mean.saturating_sub(MIN_GAP).mul_f64(random.exponential().min(10.0));
         let (kills, follower) = (random.chance(0.5), 1 + random.below(NODES - 1));
         let (shortest, longest) = ISOLATED_MS;
         let lasts = Duration::from_millis(shortest + random.below(longest - shortest));
         let kind =
             if kills { FaultKind::KillLeader } else { FaultKind::Isolate { follower, lasts } };
-        Some(Fault { after: PEACE + gap, kind })
+        Some(Fault { after: MIN_GAP + gap, kind })
     })
 }
 
-/// Does what `plan` says until the run is over; then nobody is cut off.
-pub async fn inflict(
+/// Injects the planned faults until the run ends. No node remains isolated afterwards.
+pub async fn inject_faults(
     plan: impl Iterator<Item = Fault>,
     cluster: Arc<Cluster>,
     course: Course,
@@ -62,7 +62,7 @@ pub async fn inflict(
     let Course { timeline, stopped: mut stop } = course;
     for fault in plan {
         tokio::select! {
-            // An error means that the run is over just as well.
+            // A closed channel also means that the run has ended.
             _ = stop.changed() => return Ok(()),
             () = tokio::time::sleep(fault.after) => {}
         }
@@ -90,18 +90,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seed_has_one_plan() {
+    fn plan_is_determined_by_the_seed() {
         let first = |seed| plan(seed, Duration::from_secs(10)).take(400).collect::<Vec<_>>();
         assert_eq!(first(3), first(3));
         assert_ne!(first(3), first(4));
         let all = first(3);
         let mean = all.iter().map(|fault| fault.after).sum::<Duration>() / 400;
-        // Nine seconds of an exponential distribution and one: off by half a second on average.
+        // One second plus an exponential with a mean of nine. The standard error is half a second.
         assert!((8.0..12.0).contains(&mean.as_secs_f64()), "{mean:?}");
         let kills = all.iter().filter(|fault| fault.kind == FaultKind::KillLeader).count();
         assert!((150..250).contains(&kills), "{kills}");
         for fault in all {
-            assert!(fault.after >= PEACE);
+            assert!(fault.after >= MIN_GAP);
             if let FaultKind::Isolate { follower, lasts } = fault.kind {
                 assert!((1..NODES).contains(&follower));
                 assert!((0.5..5.0).contains(&lasts.as_secs_f64()), "{lasts:?}");

@@ -1,9 +1,9 @@
-//! The HotStuff cluster as a workload: clients with values of the seed, and a replica that is stopped now and then.
+//! The HotStuff workload: clients write seeded values while one replica is stopped periodically.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::cluster::{Soaked, Writer};
+use super::cluster::{SoakCluster, Writer};
 use super::workload::Setting;
 use crate::hotstuff::client::Client;
 use crate::hotstuff::cluster::Cluster;
@@ -11,11 +11,11 @@ use crate::hotstuff::config::ClusterConfig;
 use crate::hotstuff::trouble::{self, Trouble};
 use crate::system::Course;
 
-impl Soaked for Cluster {
+impl SoakCluster for Cluster {
     const NAME: &'static str = "hotstuff";
 
-    // Of all 2^64 values there is no uniform distribution: see `Values::uniform`.
-    const CONTENTS: u64 = u64::MAX - 1;
+    // `Values::uniform` cannot cover all 2^64 values.
+    const MAX_PAYLOAD: u64 = u64::MAX - 1;
 
     async fn begin(setting: &Setting) -> anyhow::Result<Self> {
         Cluster::start(ClusterConfig { metrics: Some(setting.registry().clone()) }).await
@@ -25,7 +25,7 @@ impl Soaked for Cluster {
         AccountWriter { client: self.client(), account: number.into() }
     }
 
-    async fn inflict(
+    async fn inject_faults(
         self: Arc<Self>,
         _: u64,
         span: Duration,
@@ -35,7 +35,7 @@ impl Soaked for Cluster {
     }
 }
 
-/// A client with an account of its own.
+/// A client that writes to its own account.
 struct AccountWriter {
     client: Client,
     account: u64,

@@ -1,4 +1,4 @@
-//! What fails a soak: limits on what it came to so far, judged every minute and at its end.
+//! The limits that fail a soak test. They are checked every minute and at the end.
 
 use std::str::FromStr;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::text::{grouped, mebibytes, short};
 /// How much memory may grow.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Growth {
-    /// As a part of what it was.
+    /// A fraction of the initial size.
     Share(f64),
     Bytes(u64),
 }
@@ -22,17 +22,17 @@ impl FromStr for Growth {
         let hint = || "use a value such as 20% or 64MiB".to_owned();
         if let Some(digits) = text.strip_suffix('%') {
             let percent: f64 = digits.trim_end().parse().map_err(|_| hint())?;
-            let is_sound = percent.is_finite() && percent >= 0.0;
-            return if is_sound { Ok(Self::Share(percent / 100.0)) } else { Err(hint()) };
+            let is_valid = percent.is_finite() && percent >= 0.0;
+            return if is_valid { Ok(Self::Share(percent / 100.0)) } else { Err(hint()) };
         }
-        // A number alone may be either.
+        // A bare number is ambiguous between a percentage and bytes.
         let has_unit = text.ends_with(char::is_alphabetic);
         let bytes = if has_unit { parse_size(text).ok() } else { None };
         bytes.map(Self::Bytes).ok_or_else(hint)
     }
 }
 
-/// What fails the run; `None` for what does not.
+/// The limits of a run. `None` disables a limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Limits {
     pub memory_growth: Option<Growth>,
@@ -40,17 +40,17 @@ pub struct Limits {
     pub p99: Option<Duration>,
 }
 
-/// What a run came to so far.
+/// The results of a run so far.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Standing {
+pub struct Results {
     pub succeeded: u64,
     pub failed: u64,
     pub p99: Option<Duration>,
-    /// Resident memory when the run was warm, and now.
+    /// Resident memory in bytes, after warm-up and now.
     pub memory: Option<(u64, u64)>,
 }
 
-impl Standing {
+impl Results {
     /// The share of operations that failed.
     pub fn error_rate(&self) -> f64 {
         self.failed as f64 / (self.succeeded + self.failed).max(1) as f64
@@ -58,9 +58,9 @@ impl Standing {
 }
 
 impl Limits {
-    /// The limits that are broken, each as a sentence.
-    pub fn broken(&self, standing: &Standing) -> Vec<String> {
-        let memory = self.memory_growth.zip(standing.memory).and_then(|(limit, (then, now))| {
+    /// Returns a message for each exceeded limit.
+    pub fn broken(&self, results: &Results) -> Vec<String> {
+        let memory = self.memory_growth.zip(results.memory).and_then(|(limit, (then, now))| {
             let allowed = match limit {
                 Growth::Share(share) => (then as f64 * share) as u64,
                 Growth::Bytes(bytes) => bytes,
@@ -73,20 +73,20 @@ impl Limits {
                 )
             })
         });
-        let errors = self.error_rate.filter(|limit| standing.error_rate() > *limit).map(|limit| {
-            let (failed, all) = (standing.failed, standing.failed + standing.succeeded);
+        let errors = self.error_rate.filter(|limit| results.error_rate() > *limit).map(|limit| {
+            let (failed, all) = (results.failed, results.failed + results.succeeded);
             let (failed, all) = (grouped(failed), grouped(all));
-            let percent = 100.0 * standing.error_rate();
+            let percent = 100.0 * results.error_rate();
             format!(
                 "{failed} of {all} operations failed, {percent:.4} %; the limit is {:.4} %",
                 100.0 * limit
             )
         });
-        let p99 = self.p99.zip(standing.p99).filter(|(limit, is)| is > limit);
-        let p99 = p99.map(|(limit, is)| {
+        let p99 = self.p99.zip(results.p99).filter(|(limit, actual)| actual > limit);
+        let p99 = p99.map(|(limit, actual)| {
             format!(
                 "the 99th percentile of latency is {}; the limit is {}",
-                short(is),
+                short(actual),
                 short(limit)
             )
         });
@@ -115,21 +115,21 @@ mod tests {
     }
 
     #[test]
-    fn each_limit_is_broken_by_what_is_beyond_it_alone() {
-        let standing = Standing {
+    fn limits_fail_only_when_exceeded() {
+        let results = Results {
             succeeded: 9_990,
             failed: 10,
             p99: Some(Duration::from_millis(20)),
             memory: Some((100 * MIB, 120 * MIB)),
         };
         let none = Limits::default();
-        assert_eq!(none.broken(&standing), [""; 0]);
+        assert_eq!(none.broken(&results), [""; 0]);
         let at = Limits {
             memory_growth: Some(Growth::Share(0.2)),
             error_rate: Some(0.001),
             p99: Some(Duration::from_millis(20)),
         };
-        assert_eq!(at.broken(&standing), [""; 0], "at a limit is within it");
+        assert_eq!(at.broken(&results), [""; 0], "at a limit is within it");
         let below = Limits {
             memory_growth: Some(Growth::Bytes(20 * MIB - 1)),
             error_rate: Some(0.0009),
@@ -140,10 +140,10 @@ mod tests {
             "10 of 10,000 operations failed, 0.1000 %; the limit is 0.0900 %",
             "the 99th percentile of latency is 20.0 ms; the limit is 19.0 ms",
         ];
-        assert_eq!(below.broken(&standing), expected);
-        let unknown = Standing { p99: None, memory: None, failed: 0, ..standing };
+        assert_eq!(below.broken(&results), expected);
+        let unknown = Results { p99: None, memory: None, failed: 0, ..results };
         assert_eq!(below.broken(&unknown), [""; 0]);
-        let shrunk = Standing { memory: Some((120 * MIB, 100 * MIB)), ..unknown };
+        let shrunk = Results { memory: Some((120 * MIB, 100 * MIB)), ..unknown };
         assert_eq!(below.broken(&shrunk), [""; 0]);
     }
 }

@@ -1,12 +1,13 @@
-//! `tacho soak`: a workload for a long time, with a seed, and limits that fail it.
+//! `tacho soak`: runs a seeded workload for a long time, and fails if it exceeds a limit.
 //!
 //! ```text
 //! args ─► run ─► workload (record, raft, …) ─► operations ─► engine ─► judge ─► report, artifact, progress
 //!                    ▲ seed: load and faults       every one is counted and timed
 //! ```
 //!
-//! A [`workload::Workload`] starts, says when it is broken, and stops; what it does it tells to [`operations::Operations`]. `run` is
-//! the same for all of them; [`cluster`] is what those with clusters share; [`judge`] has the limits; [`faults`] the kills and isolations of a seed.
+//! A [`workload::Workload`] starts, checks itself and stops, and records each operation in
+//! [`operations::Operations`]. `run` drives any workload, and [`cluster`] has the code shared by
+//! the cluster workloads. [`judge`] checks the limits, and [`faults`] plans the Raft faults.
 
 pub mod args;
 pub mod cluster;

@@ -1,21 +1,21 @@
-//! Where a workload tells what it did: every operation is counted and timed, in the engine itself.
+//! The metrics that count and time every operation of a workload.
 
 use std::time::Duration;
 
 use tachometer::{Counter, EnumFamily, Error, Histogram, Registry, Snapshot, Unit};
 
-use super::judge::Standing;
+use super::judge::Results;
 
 tachometer::labels! {
-    /// What became of an operation.
+    /// The outcome of an operation.
     pub enum Outcome("result") { Succeeded = "ok", Failed = "failed" }
 }
 
 const TOTAL: &str = "soak_operations_total";
-/// Of the operations that succeeded.
+/// The latency histogram of successful operations.
 pub const LATENCY: &str = "soak_operation_duration_seconds";
 
-/// The operations of a soak. Clones are the same.
+/// The operation metrics of a soak test. Clones record into the same series.
 #[derive(Clone, Debug)]
 pub struct Operations {
     total: EnumFamily<Counter, Outcome>,
@@ -30,22 +30,22 @@ impl Operations {
         Ok(Self { total, latency: latency.histogram()? })
     }
 
-    /// One came to its end, and took so long.
+    /// Records a successful operation and its latency.
     pub fn succeeded(&self, took: Duration) {
         self.latency.record_duration(took);
         self.total.at(Outcome::Succeeded).inc();
     }
 
-    /// One failed.
+    /// Records a failed operation.
     pub fn failed(&self) {
         self.total.at(Outcome::Failed).inc();
     }
 }
 
-/// What the operations came to, in a snapshot; without memory.
-pub fn standing(snapshot: &Snapshot) -> Standing {
+/// Reads the operation results from a snapshot. The memory is left unset.
+pub fn results(snapshot: &Snapshot) -> Results {
     let count = |result| snapshot.counter_with(TOTAL, &[("result", result)]).unwrap_or(0);
     let latency = snapshot.histogram(LATENCY).ok();
     let p99 = latency.and_then(|latency| latency.quantile_duration(0.99));
-    Standing { succeeded: count("ok"), failed: count("failed"), p99, memory: None }
+    Results { succeeded: count("ok"), failed: count("failed"), p99, memory: None }
 }

@@ -1,10 +1,10 @@
-//! When a client's operations begin: as fast as it is answered, or at times of a seed's own.
+//! Schedules a client's operations: back to back, or at seeded arrival times.
 
 use std::time::{Duration, Instant};
 
 use tachometer::testing::{Arrivals, ClosedLoop, LoopClient, OpenLoop, Random, Values};
 
-/// One client's operations, without end.
+/// An endless schedule of one client's operations.
 #[derive(Debug)]
 pub struct Pace {
     began: Instant,
@@ -20,14 +20,15 @@ enum Load {
 /// One operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Turn {
-    /// When it is to begin, and its latency with it; `None`: at once.
+    /// The scheduled start, from which latency is measured, or `None` to start immediately.
     pub due: Option<Instant>,
-    /// What it carries.
+    /// The operation's payload.
     pub content: u64,
 }
 
 impl Pace {
-    /// That of the client with `number` of `clients`, at `rate` operations a second of all of them.
+    /// Creates the schedule for client `number` of `clients`. `rate` is the total number of
+    /// operations per second across all clients.
     pub fn of(
         seed: u64,
         number: u64,
@@ -37,9 +38,9 @@ impl Pace {
     ) -> Result<Self, tachometer::Error> {
         let load = match rate {
             Some(rate) => {
-                let own = Random::stream(seed, "client", number).next_u64();
+                let client_seed = Random::stream(seed, "client", number).next_u64();
                 let arrivals = Arrivals::poisson(rate / f64::from(clients.max(1)))?;
-                Load::Open(Box::new(OpenLoop::new(own, arrivals, contents)))
+                Load::Open(Box::new(OpenLoop::new(client_seed, arrivals, contents)))
             }
             None => {
                 let load = ClosedLoop::new(seed, Values::fixed(0), contents);
@@ -51,7 +52,7 @@ impl Pace {
 
     /// The next operation.
     pub fn next_turn(&mut self) -> Turn {
-        // Neither ends: a Poisson process and a client go on for ever.
+        // Both iterators are infinite, so the fallbacks are never used.
         match &mut self.load {
             Load::Open(load) => {
                 let next = load.next();
@@ -71,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_seed_has_the_same_operations_each_time() {
+    fn operations_are_determined_by_the_seed() {
         let turns = |seed, rate| {
             let values = Values::uniform(0, 1_000).unwrap();
             let mut pace = Pace::of(seed, 3, 4, rate, values).unwrap();

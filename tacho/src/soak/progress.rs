@@ -1,31 +1,31 @@
-//! How far a soak is: a bar with the time that is left.
+//! The progress bar of a soak test, with the remaining time.
 
 use std::time::Duration;
 
 use crate::text::{grouped, mebibytes, short};
 
-/// Characters of the bar.
+/// The width of the bar, in characters.
 const WIDTH: usize = 24;
 
-/// What a line shows.
+/// The values in one progress line.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Progress {
     pub elapsed: Duration,
     pub whole: Duration,
     pub per_second: f64,
-    /// Of the operations since the line before.
+    /// The p99 latency since the previous line.
     pub p99: Option<Duration>,
     pub failed: u64,
     pub resident: Option<u64>,
 }
 
-/// The line as text.
+/// Formats a progress line.
 pub fn line(progress: &Progress) -> String {
     let Progress { elapsed, whole, .. } = *progress;
     let part = (elapsed.as_secs_f64() / whole.as_secs_f64()).clamp(0.0, 1.0);
     let done = (part * WIDTH as f64) as usize;
     let bar = "█".repeat(done) + &"░".repeat(WIDTH - done);
-    // Rounded up: it is over when there is nothing left.
+    // Round up, so that zero only appears when the run has ended.
     let left = whole.saturating_sub(elapsed).as_secs_f64().ceil() as u64;
     let left = humantime::format_duration(Duration::from_secs(left)).to_string();
     let mut line = format!("{bar} {:>3.0} %  {left} left", (100.0 * part).floor());
@@ -45,7 +45,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_says_how_far_it_is_and_what_is_left() {
+    fn line_shows_progress_and_remaining_time() {
         let progress = Progress {
             elapsed: Duration::from_millis(900_500),
             whole: Duration::from_secs(3_600),

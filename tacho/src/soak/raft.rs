@@ -1,4 +1,4 @@
-//! The Raft cluster as a workload: clients with keys of the seed, and its faults.
+//! The Raft workload: clients write to seeded keys while faults are injected.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use tachometer::testing::artifact::Fact;
 
 use super::args::SoakArgs;
-use super::cluster::{Soaked, Writer};
+use super::cluster::{SoakCluster, Writer};
 use super::faults;
 use super::workload::Setting;
 use crate::raft::client::Client;
@@ -14,13 +14,13 @@ use crate::raft::cluster::Cluster;
 use crate::raft::config::ClusterConfig;
 use crate::system::Course;
 
-/// Clients write to this many keys; the state and its snapshots stay this small.
+/// The number of distinct keys, which bounds the size of the state and its snapshots.
 const KEYS: u64 = 16_384;
 
-impl Soaked for Cluster {
+impl SoakCluster for Cluster {
     const NAME: &'static str = "raft";
 
-    const CONTENTS: u64 = KEYS - 1;
+    const MAX_PAYLOAD: u64 = KEYS - 1;
 
     fn facts(args: &SoakArgs) -> Vec<(&'static str, Fact)> {
         vec![("log", args.log.to_string().into())]
@@ -37,13 +37,13 @@ impl Soaked for Cluster {
         KeyWriter { client: self.client(), number, writes: 0 }
     }
 
-    async fn inflict(
+    async fn inject_faults(
         self: Arc<Self>,
         seed: u64,
         mean: Duration,
         course: Course,
     ) -> anyhow::Result<()> {
-        faults::inflict(faults::plan(seed, mean), self, course).await
+        faults::inject_faults(faults::plan(seed, mean), self, course).await
     }
 }
 
@@ -55,7 +55,7 @@ struct KeyWriter {
 
 impl Writer for KeyWriter {
     async fn write(&mut self, key: u64) -> bool {
-        // Tells in every value who wrote it and when.
+        // Each value identifies its writer and its position in that writer's sequence.
         let value = (u128::from(self.number) << 64 | u128::from(self.writes)).to_le_bytes();
         self.writes += 1;
         self.client.put(key, value).await.is_ok()

@@ -1,7 +1,9 @@
-//! The engine itself as a workload: threads that come and go record in every way that there is, and each snapshot is checked.
+//! The engine itself as a workload: short-lived threads use every recording path, and snapshots are
+//! verified.
 //!
-//! An operation is a batch of records. Every second: no more batches are finished than were started, and what is recorded in
-//! groups is there in whole groups. At the end: counters and histograms have exactly what the threads say that they recorded.
+//! An operation is a batch of updates. A check every second verifies that no more batches finished
+//! than started, and that no group is partly visible. At the end, counters and histograms must
+//! equal the threads' own tallies.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -22,19 +24,19 @@ use super::workload::{Setting, Workload};
 
 const THREADS: u32 = 2;
 
-/// Records of each kind in one operation.
+/// The number of updates of each kind in one operation.
 const BATCH: u64 = 64;
 
-/// The mean life of a thread; then another takes its place, and its shard.
-const LIFE: Duration = Duration::from_millis(1_500);
+/// The mean lifetime of a thread. Its successor reuses its shard.
+const MEAN_LIFETIME: Duration = Duration::from_millis(1_500);
 
-/// Peers that the dynamic family hears of; it has room for half of them.
+/// The number of distinct peers. The dynamic family has capacity for half of them.
 const PEERS: u64 = 64;
 
-/// How long a thread sleeps at most before it looks whether the run is over.
-const NAP: Duration = Duration::from_millis(20);
+/// The longest that a thread sleeps before it checks whether the run has ended.
+const MAX_SLEEP: Duration = Duration::from_millis(20);
 
-/// What threads record through.
+/// The handles that the threads record through.
 #[derive(Clone, Debug)]
 struct Handles {
     started: Counter,
@@ -45,7 +47,7 @@ struct Handles {
     by_peer: Family<Counter, 1>,
 }
 
-/// What was recorded, by those who did.
+/// The totals that the threads count independently of the engine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Tally {
     batches: u64,
@@ -105,7 +107,7 @@ impl Handles {
     }
 }
 
-/// What a complete snapshot must show.
+/// Checks the invariants of a complete snapshot.
 fn check(now: &Snapshot) -> anyhow::Result<()> {
     let count = |name: &str| now.counter(name).unwrap_or(0);
     let (started, finished) =
@@ -122,7 +124,7 @@ fn check(now: &Snapshot) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Threads at work.
+/// The running workload.
 #[derive(Debug)]
 pub struct Record {
     engine: Arc<Engine>,
@@ -168,12 +170,12 @@ impl Workload for Record {
             bail!("a thread exited unexpectedly");
         }
         let now = self.engine.refresh();
-        // One that is not complete says so, and promises less.
+        // The invariants are not guaranteed in an incomplete snapshot.
         if now.is_complete() { check(&now) } else { Ok(()) }
     }
 
     async fn stop(self) -> anyhow::Result<()> {
-        // Relaxed: threads only look whether it is set.
+        // Relaxed: the flag publishes no other data.
         self.is_over.store(true, Ordering::Relaxed);
         let Self { lanes, engine, tally, .. } = self;
         let joined = tokio::task::spawn_blocking(move || lanes.into_iter().try_for_each(join));
@@ -200,7 +202,7 @@ fn join(lane: JoinHandle<anyhow::Result<()>>) -> anyhow::Result<()> {
     lane.join().map_err(|_| anyhow::anyhow!("a workload thread panicked"))?
 }
 
-/// One thread after the other, until the run is over.
+/// Runs one recording thread after another until the run ends.
 struct Lane {
     seed: u64,
     number: u64,
@@ -218,12 +220,13 @@ impl Lane {
         let mut thread = self.number;
         while !self.is_over() {
             let mut random = Random::stream(self.seed, "record", thread);
-            let life = LIFE.mul_f64(random.exponential());
-            // A thread of its own, so that shards are given back and taken up again.
+            let lifetime = MEAN_LIFETIME.mul_f64(random.exponential());
+            // Use a new thread, so that shards are released and reused.
             let recorded = std::thread::scope(|scope| {
-                let live = || self.live(life, &mut random, &sizes);
+                let record_for = || self.record_for(lifetime, &mut random, &sizes);
                 let worker = std::thread::Builder::new().name("soak-worker".to_owned());
-                let worker = worker.spawn_scoped(scope, live).context("cannot start a thread")?;
+                let worker =
+                    worker.spawn_scoped(scope, record_for).context("cannot start a thread")?;
                 worker.join().map_err(|_| anyhow::anyhow!("a recording thread panicked"))
             })?;
             let mut all = self.tally.lock().unwrap_or_else(PoisonError::into_inner);
@@ -237,16 +240,16 @@ impl Lane {
         Ok(())
     }
 
-    fn live(&mut self, life: Duration, random: &mut Random, sizes: &Values) -> Tally {
-        let born = Instant::now();
+    fn record_for(&mut self, lifetime: Duration, random: &mut Random, sizes: &Values) -> Tally {
+        let spawned_at = Instant::now();
         let mut tally = Tally::default();
-        while born.elapsed() < life && !self.is_over() {
+        while spawned_at.elapsed() < lifetime && !self.is_over() {
             let turn = self.pace.next_turn();
             while let Some(due) = turn.due.filter(|due| *due > Instant::now()) {
                 if self.is_over() {
                     return tally;
                 }
-                std::thread::sleep(due.saturating_duration_since(Instant::now()).min(NAP));
+                std::thread::sleep(due.saturating_duration_since(Instant::now()).min(MAX_SLEEP));
             }
             let began = turn.due.unwrap_or_else(Instant::now);
             self.handles.batch(turn.content, random, sizes, &mut tally);

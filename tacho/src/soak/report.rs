@@ -1,4 +1,4 @@
-//! What a soak came to: figures in, a table or JSON out.
+//! The report of a soak test, as a table or JSON.
 
 use std::fmt;
 use std::time::Duration;
@@ -27,16 +27,16 @@ impl Reading {
     }
 }
 
-/// Rows of memory that are printed.
+/// The number of memory readings to print.
 const ROWS: usize = 24;
 
-/// What became of a soak.
+/// The outcome of a soak test.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
     Passed,
-    /// It was asked to end before its time; until then everything held.
+    /// Interrupted before its end, with no failure until then.
     Stopped,
-    /// Why, a sentence each.
+    /// Failed, with one message per reason.
     Failed(Vec<String>),
 }
 
@@ -63,16 +63,16 @@ pub struct Report {
     pub succeeded: u64,
     pub failed: u64,
     pub per_second: f64,
-    /// Of the operations that succeeded; `None` if none did.
+    /// The latency of successful operations, or `None` if there were none.
     pub latency: Option<Distribution>,
     pub memory: Vec<Reading>,
     pub events: Vec<Moment>,
-    /// Events beyond those that are kept.
+    /// The number of events dropped at the limit.
     pub events_not_kept: u64,
 }
 
 impl Report {
-    /// What failed it, as one text.
+    /// Joins the reasons for a failure into one message.
     pub fn error(&self) -> Option<String> {
         (!self.errors.is_empty()).then(|| self.errors.join("; "))
     }
@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_report_says_what_failed_and_what_it_took() {
+    fn report_shows_failures_and_resource_use() {
         let reading = |at, mib: u64| {
             let memory =
                 ProcessMemory { resident_bytes: mib << 20, virtual_bytes: mib << 24, threads: 9 };

@@ -1,4 +1,4 @@
-//! The run of a soak, the same for all workloads.
+//! The main loop of a soak test, shared by all workloads.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,9 +10,9 @@ use tachometer::{Engine, Registry, Snapshot};
 use tokio::time::MissedTickBehavior;
 
 use super::args::{SoakArgs, WorkloadKind};
-use super::cluster::Driven;
-use super::judge::{Limits, Standing};
-use super::operations::{LATENCY, Operations, standing};
+use super::cluster::ClusterWorkload;
+use super::judge::{Limits, Results};
+use super::operations::{LATENCY, Operations, results};
 use super::progress::{self, Progress};
 use super::record::Record;
 use super::report::{Reading, Report, Verdict};
@@ -24,26 +24,27 @@ use crate::text::rate;
 use crate::timeline::Timeline;
 use crate::{hotstuff, raft, report};
 
-/// How often the run is looked at.
-const LOOK: Duration = Duration::from_secs(1);
+/// The interval between checks of the workload.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How often memory is read and limits are judged, and how often a line is printed where none overwrites itself.
+/// The interval between memory readings and limit checks, and the longest between progress lines
+/// when not on a terminal.
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// Readings of memory that are kept for the report.
-const MEMORY_KEPT: usize = 2_000;
+/// The maximum number of memory readings kept for the report.
+const MAX_MEMORY_READINGS: usize = 2_000;
 
-/// Runs a soak. A limit that is broken is no error of this: the report says it.
+/// Runs a soak test. An exceeded limit appears in the report, not as an error.
 pub async fn run(args: &SoakArgs) -> anyhow::Result<Report> {
     args.check()?;
     match args.workload {
-        WorkloadKind::Raft => soak::<Driven<raft::cluster::Cluster>>(args).await,
-        WorkloadKind::HotStuff => soak::<Driven<hotstuff::cluster::Cluster>>(args).await,
+        WorkloadKind::Raft => soak::<ClusterWorkload<raft::cluster::Cluster>>(args).await,
+        WorkloadKind::HotStuff => soak::<ClusterWorkload<hotstuff::cluster::Cluster>>(args).await,
         WorkloadKind::Record => soak::<Record>(args).await,
     }
 }
 
-/// What a soak has besides its workload.
+/// The state of a soak test, apart from its workload.
 struct Soak<'a> {
     args: &'a SoakArgs,
     seed: u64,
@@ -52,25 +53,25 @@ struct Soak<'a> {
     artifact: Option<Artifact>,
     limits: Limits,
     memory: Vec<Reading>,
-    /// Resident memory once the run was warm.
+    /// Resident memory after warm-up, in bytes.
     warm: Option<u64>,
-    /// Moments that were told.
-    told: usize,
+    /// The number of timeline events already reported.
+    reported_events: usize,
 }
 
 async fn soak<W: Workload>(args: &SoakArgs) -> anyhow::Result<Report> {
-    let seed = args.seed.unwrap_or_else(drawn_seed);
+    let seed = args.seed.unwrap_or_else(random_seed);
     terminal::note_line(format_args!("soak of {}, seed {seed}", W::NAME));
-    // First, so that a file that cannot be written is told before anything is started.
+    // Create the artifact first, so that an unwritable file fails before anything starts.
     let artifact =
         args.artifact.as_ref().map(|file| artifact::<W>(args, seed).create(file)).transpose()?;
     match begin::<W>(args, seed).await {
         Ok((setting, workload)) => {
             let Setting { engine, timeline, .. } = setting;
             let limits = args.limits();
-            let (memory, warm, told) = (Vec::new(), None, 0);
-            Soak { args, seed, engine, timeline, artifact, limits, memory, warm, told }
-                .go(workload)
+            let (memory, warm, reported_events) = (Vec::new(), None, 0);
+            Soak { args, seed, engine, timeline, artifact, limits, memory, warm, reported_events }
+                .run_workload(workload)
                 .await
         }
         Err(error) => {
@@ -82,10 +83,10 @@ async fn soak<W: Workload>(args: &SoakArgs) -> anyhow::Result<Report> {
     }
 }
 
-/// A seed for a run that was given none.
-fn drawn_seed() -> u64 {
+/// Picks a seed for a run without `--seed`.
+fn random_seed() -> u64 {
     use std::hash::{BuildHasher as _, RandomState};
-    // Short enough to be typed again.
+    // Keep it short enough to retype.
     RandomState::new().hash_one(std::process::id()) % 1_000_000_000
 }
 
@@ -125,24 +126,24 @@ async fn begin<W: Workload>(args: &SoakArgs, seed: u64) -> anyhow::Result<(Setti
 }
 
 impl Soak<'_> {
-    async fn go<W: Workload>(mut self, mut workload: W) -> anyhow::Result<Report> {
+    async fn run_workload<W: Workload>(mut self, mut workload: W) -> anyhow::Result<Report> {
         let watched = self.watch(&mut workload).await;
         let duration = self.timeline.elapsed();
-        // While it works: what it gives back at its end is not what it takes.
+        // Read this before stopping the workload, which frees memory.
         self.read_memory();
         let stopped = workload.stop().await;
         let last = self.engine.stop();
-        self.tell();
-        let standing = self.standing(&last);
+        self.report_events();
+        let results = self.results(&last);
         let (end, mut errors) = match watched {
             Ok((end, broken)) => (Some(end), broken),
             Err(error) => (None, vec![format!("{error:#}")]),
         };
         errors.extend(stopped.err().map(|error| format!("{error:#}")));
         if errors.is_empty() {
-            errors.extend(self.limits.broken(&standing));
+            errors.extend(self.limits.broken(&results));
         }
-        if standing.succeeded == 0 {
+        if results.succeeded == 0 {
             errors.push(format!("no operation succeeded in {duration:.1?}"));
         }
         if let Some(panics @ 1..) = self.artifact.as_ref().map(Artifact::panics) {
@@ -153,16 +154,16 @@ impl Soak<'_> {
             Some(End::Asked) => Verdict::Stopped,
             _ => Verdict::Passed,
         };
-        let per_second = rate(standing.succeeded, duration);
+        let per_second = rate(results.succeeded, duration);
         let report = Report {
             workload: W::NAME,
             seed: self.seed,
             status,
             errors,
             duration,
-            operations: standing.succeeded + standing.failed,
-            succeeded: standing.succeeded,
-            failed: standing.failed,
+            operations: results.succeeded + results.failed,
+            succeeded: results.succeeded,
+            failed: results.failed,
             per_second,
             latency: report::distribution(&last, "latency", LATENCY, &[]),
             memory: self.memory,
@@ -175,15 +176,16 @@ impl Soak<'_> {
         Ok(report)
     }
 
-    /// Until it is over: how it ended, and the limits that ended it. An error if the workload is broken.
+    /// Monitors the run until it ends. Returns how it ended and the exceeded limits, or an error if
+    /// the workload failed.
     async fn watch<W: Workload>(&mut self, workload: &mut W) -> anyhow::Result<(End, Vec<String>)> {
         let whole = self.args.duration;
         let display = Display::on_standard_error();
-        let plain_every = MINUTE.min(whole / 10).max(LOOK);
+        let plain_every = MINUTE.min(whole / 10).max(CHECK_INTERVAL);
         let warm_after = MINUTE.min(whole / 10);
         let end = ended(Some(whole));
         tokio::pin!(end);
-        let mut ticks = tokio::time::interval(LOOK);
+        let mut ticks = tokio::time::interval(CHECK_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         self.read_memory();
         let (mut seen, mut next_minute, mut next_line) =
@@ -203,18 +205,18 @@ impl Soak<'_> {
             if let Some(artifact) = &self.artifact {
                 artifact.metrics(&now);
             }
-            let moments = self.tell();
+            let moments = self.report_events();
             if display.overwrites() || elapsed >= next_line || !moments.is_empty() {
                 let line = progress::line(&progress(&seen, &now, elapsed, whole));
                 display.show_line(&moments, &line);
                 next_line = elapsed + plain_every;
-                // The engine's seconds are not ours: at times there is no new snapshot yet.
+                // The engine ticks independently, so this may still be the previous snapshot.
                 seen = now.clone();
             }
             if elapsed >= next_minute {
                 next_minute += MINUTE;
                 self.read_memory();
-                let broken = self.limits.broken(&self.standing(&now));
+                let broken = self.limits.broken(&self.results(&now));
                 if !broken.is_empty() {
                     break Ok((End::Over, broken));
                 }
@@ -224,17 +226,17 @@ impl Soak<'_> {
         result
     }
 
-    /// What the run came to so far.
-    fn standing(&self, snapshot: &Snapshot) -> Standing {
+    /// Returns the results so far.
+    fn results(&self, snapshot: &Snapshot) -> Results {
         let now = self.memory.last().map(|reading| reading.resident_bytes);
-        Standing { memory: self.warm.zip(now), ..standing(snapshot) }
+        Results { memory: self.warm.zip(now), ..results(snapshot) }
     }
 
-    /// Reads the process's memory; what is resident.
+    /// Records a memory reading and returns the resident bytes.
     fn read_memory(&mut self) -> Option<u64> {
         let memory = ProcessMemory::read()?;
-        if self.memory.len() == MEMORY_KEPT {
-            // Every second one goes: they lie further apart.
+        if self.memory.len() == MAX_MEMORY_READINGS {
+            // Drop every second reading, which halves the resolution.
             let mut number = 0;
             self.memory.retain(|_| {
                 number += 1;
@@ -248,10 +250,10 @@ impl Soak<'_> {
         Some(memory.resident_bytes)
     }
 
-    /// Puts into the artifact what happened since the last time.
-    fn tell(&mut self) -> Vec<crate::timeline::Moment> {
-        let moments = self.timeline.since(self.told);
-        self.told += moments.len();
+    /// Returns the events since the last call, and adds them to the artifact.
+    fn report_events(&mut self) -> Vec<crate::timeline::Moment> {
+        let moments = self.timeline.since(self.reported_events);
+        self.reported_events += moments.len();
         if let Some(artifact) = &self.artifact {
             for moment in &moments {
                 artifact.event(moment.happening.name(), moment.happening.to_string());
@@ -264,7 +266,7 @@ impl Soak<'_> {
 fn progress(seen: &Snapshot, now: &Snapshot, elapsed: Duration, whole: Duration) -> Progress {
     let since = now.since(seen);
     let latency = since.histogram(LATENCY).ok();
-    let (before, all) = (standing(seen).succeeded, standing(now));
+    let (before, all) = (results(seen).succeeded, results(now));
     Progress {
         elapsed,
         whole,

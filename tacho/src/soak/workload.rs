@@ -1,4 +1,4 @@
-//! What a soak drives.
+//! The interface between a soak test and its workload.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,50 +12,52 @@ use super::operations::Operations;
 use crate::raft::config::LogKind;
 use crate::timeline::Timeline;
 
-/// What a workload is started with.
+/// The settings that a workload starts with.
 #[derive(Clone, Debug)]
 pub struct Setting {
-    /// Load and faults are drawn from it, each from a [`Random::stream`](tachometer::testing::Random::stream) of its own.
+    /// The seed for the load and the faults, which each use a separate
+    /// [`Random::stream`](tachometer::testing::Random::stream).
     pub seed: u64,
-    /// Clients that work at the same time; `None`: what the workload sees fit.
+    /// The number of concurrent clients, or `None` for the workload's default.
     pub clients: Option<u32>,
-    /// Operations a second of all clients; `None`: each as fast as it is answered.
+    /// Total operations per second, or `None` to send each one as soon as the last completes.
     pub rate: Option<f64>,
-    /// The time between two faults, on average; `None`: there are none.
+    /// The mean time between faults, or `None` for no faults.
     pub faults: Option<Duration>,
     pub log: LogKind,
-    /// Where temporary folders are made; `None`: the system's choice.
+    /// The parent of temporary directories, or `None` for the system's default.
     pub folder: Option<PathBuf>,
-    /// What the run is measured by, on a registry of its own.
+    /// The engine that measures the run, with a private registry.
     pub engine: Arc<Engine>,
-    /// Where every operation is told.
+    /// The metrics in which the workload records every operation.
     pub operations: Operations,
-    /// Where what happens is told: faults, elections.
+    /// The log of events, such as faults and elections.
     pub timeline: Arc<Timeline>,
 }
 
 impl Setting {
-    /// Where the workload registers what it measures besides its operations.
+    /// Returns the registry for the workload's additional metrics.
     pub fn registry(&self) -> &Registry {
         self.engine.registry()
     }
 }
 
-/// Something that works until it is stopped, and tells each operation to [`Setting::operations`].
+/// A load that runs until it is stopped, and records each operation in [`Setting::operations`].
 #[allow(async_fn_in_trait, reason = "used in this package alone, on one task")]
 pub trait Workload: Sized {
-    /// As `--workload` and the artifact name it.
+    /// The name used by `--workload` and in the artifact.
     const NAME: &'static str;
 
-    /// The settings that matter to it, for the artifact.
+    /// Settings to record in the artifact.
     fn facts(args: &SoakArgs) -> Vec<(&'static str, Fact)>;
 
-    /// Begins to work.
+    /// Starts the load.
     async fn start(setting: &Setting) -> anyhow::Result<Self>;
 
-    /// Called every second: an error if it is broken, which fails the run. An operation that fails is no such error.
+    /// Called every second. An error fails the run, so it must not report a single failed
+    /// operation.
     async fn check(&mut self) -> anyhow::Result<()>;
 
-    /// Ends, within some seconds; when it returns nothing is recorded any more. An error if something is found wrong.
+    /// Stops within a few seconds, after which nothing is recorded. Fails if a final check does.
     async fn stop(self) -> anyhow::Result<()>;
 }

@@ -1,4 +1,4 @@
-//! Four HotStuff replicas as the commands see them.
+//! The [`System`] implementation for the HotStuff cluster.
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use crate::report::Row;
 use crate::summary::Setup;
 use crate::text::grouped;
 
-/// The rows of the summary, in its order.
+/// The rows of the summary, in display order.
 const ROWS: &[Row] = &[
     ("client, end to end", "hotstuff_end_to_end_duration_seconds", &[]),
     ("transaction to commit", "hotstuff_transaction_confirmation_duration_seconds", &[]),
@@ -49,7 +49,7 @@ impl System for Cluster {
     const WORDS: Words = Words {
         operations: "transactions",
         operation: "transaction",
-        // See `priority`.
+        // The replicas busy-poll, so CPU time does not scale with the rate. See `priority`.
         stated_rate: None,
         latency: ("end to end", "hotstuff_end_to_end_duration_seconds"),
         rows: ROWS,

@@ -1,6 +1,7 @@
-//! What the commands `raft` and `hotstuff` have in common: a cluster that is started, loaded, disturbed, shown, and stopped.
+//! The interface that the `raft` and `hotstuff` commands use to start a cluster, inject faults,
+//! show its state and stop it.
 //!
-//! [`run`](crate::run) and [`compare`](crate::compare) do that with any [`System`].
+//! [`run`](crate::run) and [`compare`](crate::compare) work with any [`System`].
 
 use std::fmt;
 use std::future::Future;
@@ -25,10 +26,11 @@ pub trait System: Target + Send + Sync + Sized + 'static {
     /// Its command's flags.
     type Args: Flags;
 
-    /// How it is spoken of.
+    /// The names and rows used in its output.
     const WORDS: Words;
 
-    /// Starts it, measured into `metrics` if that is given. Of what is too much to time each, one in `sample_every` is.
+    /// Starts the cluster, recording into `metrics` if given. Frequent operations are timed once in
+    /// every `sample_every`.
     fn start(
         args: &Self::Args,
         metrics: Option<&Registry>,
@@ -38,19 +40,19 @@ pub trait System: Target + Send + Sync + Sized + 'static {
     /// The latencies that are timed for only a sample of operations.
     fn sampled(sample_every: NonZeroU32) -> Vec<Sampled>;
 
-    /// Starts what the flags ask to be done to it while it runs.
+    /// Starts the faults that the flags request.
     fn disturb(self: &Arc<Self>, args: &Self::Args, course: &Course) -> Tasks;
 
-    /// Has it record nothing from now on, or go on recording.
+    /// Pauses or resumes recording.
     fn pause(&self, is_paused: bool);
 
-    /// How it stands, as the last part of a line.
+    /// Describes the cluster's state for the status line.
     fn standing(&self) -> impl Future<Output = String>;
 
-    /// An error if a part of it that should run has stopped by itself.
+    /// Fails if a part of the cluster has stopped unexpectedly.
     fn check(&self) -> impl Future<Output = anyhow::Result<()>>;
 
-    /// Stops it and removes what it stored.
+    /// Stops the cluster and deletes its data.
     fn shutdown(self) -> impl Future<Output = anyhow::Result<()>>;
 }
 
@@ -58,7 +60,7 @@ pub trait System: Target + Send + Sync + Sized + 'static {
 pub trait Flags {
     fn run(&self) -> &RunArgs;
 
-    /// What is run, as the summary tells it.
+    /// Describes the run for the summary.
     fn setup(&self) -> Setup;
 }
 
@@ -75,20 +77,20 @@ impl fmt::Display for Sampled {
     }
 }
 
-/// How a system is spoken of.
+/// The names, metrics and rules that differ between systems.
 #[derive(Clone, Copy, Debug)]
 pub struct Words {
-    /// What clients do: `writes`.
+    /// The plural name of a client operation, such as `writes`.
     pub operations: &'static str,
-    /// One of them: `write`.
+    /// The singular name, such as `write`.
     pub operation: &'static str,
-    /// Operations a second for which a comparison tells the processor time of metrics; `None` where processor time does not tell
-    /// it, because threads never rest.
+    /// The rate, in operations per second, at which a comparison states the CPU cost of metrics.
+    /// `None` if busy-polling threads make that figure meaningless.
     pub stated_rate: Option<f64>,
-    /// The latency that the line shows, and the histogram that has it.
+    /// The title and histogram name of the latency in the status line.
     pub latency: (&'static str, &'static str),
     /// The distributions of the summary.
     pub rows: &'static [Row],
-    /// The rules that come with tachometer.
+    /// Returns the built-in rules.
     pub rules: fn() -> anyhow::Result<Vec<RuleFile>>,
 }

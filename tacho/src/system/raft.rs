@@ -1,4 +1,4 @@
-//! A Raft cluster as the commands see it.
+//! The [`System`] implementations for one Raft group and for many.
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use crate::report::Row;
 use crate::summary::Setup;
 use crate::text::grouped;
 
-/// The rows of the summary, in its order.
+/// The rows of the summary, in display order.
 const ROWS: &[Row] = &[
     ("client write, sampled", "tacho_write_duration_seconds", &[]),
     ("proposal to commit, sampled", "raft_commit_latency_seconds", &[]),
@@ -133,7 +133,9 @@ impl System for Groups {
     }
 
     fn pause(&self, is_paused: bool) {
-        self.members().all().iter().for_each(|group| group.pause_recording(is_paused));
+        for group in self.members().all() {
+            group.pause_recording(is_paused);
+        }
     }
 
     async fn standing(&self) -> String {
@@ -160,7 +162,7 @@ fn config(args: &RaftArgs, metrics: Option<&Registry>, sample_every: NonZeroU32)
     ClusterConfig { metrics, parent_folder, sample_every, ..ClusterConfig::new(args.log) }
 }
 
-/// Starts the faults that the flags ask for.
+/// Starts the faults that the flags request.
 fn faults(nodes: &Arc<impl Nodes>, args: &RaftArgs, course: &Course) -> Tasks {
     let mut tasks = Tasks::new();
     if let Some(interval) = args.kill_leader_every {
@@ -193,7 +195,7 @@ mod tests {
     use crate::raft::config::LogKind;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn the_standing_says_who_leads_and_who_lags() {
+    async fn status_shows_the_leader_and_follower_lag() {
         let config = ClusterConfig { metrics: None, ..ClusterConfig::new(LogKind::Memory) };
         let cluster = Cluster::start(config).await.expect("the cluster starts");
         let text = cluster.standing().await;

@@ -25,7 +25,7 @@ pub(super) struct RawAlert {
     active_at: Option<String>,
 }
 
-/// The worst and newest first.
+/// Groups alerts by cause, with the most severe and most recent first.
 pub(super) fn by_cause(alerts: &[RawAlert], now: Duration) -> Vec<Alert> {
     let labels: Vec<Labels> = alerts.iter().map(|alert| Labels::new(&alert.labels)).collect();
     let state = |alert: &RawAlert| match &*alert.state {
@@ -51,10 +51,10 @@ pub(super) fn by_cause(alerts: &[RawAlert], now: Duration) -> Vec<Alert> {
     found
 }
 
-/// The worst first.
+/// Severities, from the most severe.
 const SEVERITIES: [&str; 3] = ["page", "critical", "warning"];
 
-/// What all alerts of a cause say, the first before the others.
+/// Merges the alerts of one cause into a row, taking the name and summary from the first.
 fn alert(all: &[&RawAlert], node: Option<String>, now: Duration) -> Alert {
     let first = all[0];
     let severity = |alert: &RawAlert| alert.labels.get("severity").cloned().unwrap_or_default();
@@ -67,7 +67,7 @@ fn alert(all: &[&RawAlert], node: Option<String>, now: Duration) -> Alert {
     let others = first.labels.iter();
     let others =
         others.filter(|(name, _)| !["alertname", "severity", "component"].contains(&&***name));
-    // What several say, each of itself, names none of them.
+    // Show only the labels on which all alerts agree.
     let others =
         others.filter(|(name, value)| all.iter().all(|one| one.labels.get(*name) == Some(value)));
     let others: Vec<String> = others.map(|(name, value)| format!("{name}={value}")).collect();

@@ -80,7 +80,9 @@ pub(super) fn undeclared(
     let own = metadata.iter().filter(|(name, _)| is_own(name));
     let mut panels: Vec<Declared> =
         own.filter_map(|(name, all)| default_panel(name, &all.first()?.kind)).collect();
-    panels.iter_mut().take(HEADLINES).for_each(|panel| panel.headline = true);
+    for panel in panels.iter_mut().take(HEADLINES) {
+        panel.headline = true;
+    }
     let mut sections: BTreeMap<String, Vec<Declared>> = BTreeMap::new();
     for panel in panels {
         let word = panel.metric.split(['_', ':']).next().unwrap_or_default();

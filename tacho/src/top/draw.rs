@@ -1,4 +1,4 @@
-//! Draws a page: what the process says, as the person looks at it.
+//! Draws one screen from the process's data and the user's selection.
 
 use std::time::Duration;
 
@@ -14,18 +14,19 @@ use super::view::{Alert, Line, Panel, View};
 use crate::terminal::needs_escape;
 use crate::text::grouped;
 
-/// Alerts that are shown before the others are only counted.
-const ALERTS: usize = 5;
-/// Lines of a panel that are shown before the others are only counted; of a timeline more, because each is a member.
-const LINES: usize = 4;
-const TIMELINE_LINES: usize = 9;
-/// A terminal as wide as this has two columns of panels.
+/// The maximum number of alerts shown. The rest are only counted.
+const MAX_ALERTS: usize = 5;
+/// The maximum number of lines shown in a panel. A timeline gets more, because each line is a
+/// cluster member.
+const MAX_LINES: usize = 4;
+const MAX_TIMELINE_LINES: usize = 9;
+/// The minimum terminal width for two columns of panels.
 const TWO_COLUMNS: u16 = 100;
-/// The widest name of a line.
-const NAME: usize = 30;
-/// None is as high as a row, so that charts one below the other are told apart.
+/// The maximum width of a line's name.
+const MAX_NAME_WIDTH: usize = 30;
+/// No bar fills its row, so that stacked charts stay distinguishable.
 const BARS: [&str; 7] = ["▁", "▂", "▃", "▄", "▅", "▆", "▇"];
-/// The colours of states, and of whatever else must be told apart.
+/// The colours that distinguish states.
 const COLOURS: [Color; 6] = [
     Color::DarkGray,
     Color::Green,
@@ -34,8 +35,8 @@ const COLOURS: [Color; 6] = [
     Color::LightMagenta,
     Color::Cyan,
 ];
-/// The rows of the lowest panel, at the end of the page: a border, and a line.
-const LOWEST: u16 = 3;
+/// The minimum height of a panel: its borders and one line.
+const MIN_PANEL_HEIGHT: u16 = 3;
 
 pub fn page(frame: &mut Frame<'_>, view: &View, state: &State) {
     let alerts = alerts(view);
@@ -48,18 +49,20 @@ pub fn page(frame: &mut Frame<'_>, view: &View, state: &State) {
         Constraint::Min(3),
         Constraint::Length(1),
     ];
-    let [head, firing, tabs, asked, panels, foot] = Layout::vertical(parts).areas(frame.area());
+    let [head, firing, tabs, query_area, panels, foot] =
+        Layout::vertical(parts).areas(frame.area());
     frame.render_widget(Paragraph::new(heading(view, state)), head);
     frame.render_widget(Paragraph::new(alerts), firing);
     frame.render_widget(Paragraph::new(tab_line(view, state, tabs.width)), tabs);
     match &view.answer {
-        Some(Ok(panel)) => draw_panel(frame, panel, asked),
-        Some(Err(error)) => frame.render_widget(Paragraph::new(error.as_str()).red(), asked),
+        Some(Ok(panel)) => draw_panel(frame, panel, query_area),
+        Some(Err(error)) => frame.render_widget(Paragraph::new(error.as_str()).red(), query_area),
         None => {}
     }
     let last = draw_panels(frame, view, state, panels);
     frame.render_widget(Paragraph::new(keys(view, state, last)), foot);
-    // Ratatui drops control characters, but not bidirectional controls. Escaping them here would break the layout.
+    // Ratatui drops control characters, but not bidirectional controls. Escaping them here would
+    // break the layout.
     for cell in &mut frame.buffer_mut().content {
         if cell.symbol().contains(needs_escape) {
             let symbol = cell.symbol().replace(needs_escape, "");
@@ -68,8 +71,8 @@ pub fn page(frame: &mut Frame<'_>, view: &View, state: &State) {
     }
 }
 
-/// Grounds and not letters, where it matters: yellow letters cannot be read on white.
-fn of_severity(name: &str) -> Style {
+/// Warnings use a background colour, because yellow text is unreadable on white.
+fn severity_style(name: &str) -> Style {
     match name {
         "healthy" => Style::new().green(),
         "warning" | "degraded" | "pending" | "unknown" => Style::new().black().on_yellow(),
@@ -82,19 +85,19 @@ fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
     let health = &view.health;
     let mut first = vec![Span::from(view.url.as_str()).bold(), Span::from(" ")];
     if let Some(why) = &view.lost {
-        first.push(Span::styled(" GONE ", of_severity("failing")));
+        first.push(Span::styled(" GONE ", severity_style("failing")));
         first.push(Span::from(format!(" {why}")).red());
         return vec![Row::from(first), Row::from("Showing the last data received.").dim()];
     }
     if view.is_silent() {
         let silence = figures::seconds(view.silence);
-        first.push(Span::styled(format!(" NO RESPONSE for {silence} "), of_severity("failing")));
+        first.push(Span::styled(format!(" NO RESPONSE for {silence} "), severity_style("failing")));
         return vec![Row::from(first), Row::from("Showing the last data received.").dim()];
     }
-    first.push(Span::styled(format!(" {} ", view.status()), of_severity(view.status())));
+    first.push(Span::styled(format!(" {} ", view.status()), severity_style(view.status())));
     if health.is_stale() {
         first.push(Span::from(" "));
-        first.push(Span::styled(" STALE ", of_severity("failing")));
+        first.push(Span::styled(" STALE ", severity_style("failing")));
     }
     if let Some((end, ago)) = health.ended() {
         let (end, ago) = (humantime::format_rfc3339_seconds(end), figures::seconds(ago));
@@ -107,12 +110,12 @@ fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
     }
     if state.is_paused() {
         first.push(Span::from("  "));
-        first.push(Span::styled(" PAUSED ", of_severity("warning")));
+        first.push(Span::styled(" PAUSED ", severity_style("warning")));
     }
     let mut second: Vec<Span<'_>> = Vec::new();
     for component in &health.components {
         second.push(Span::from(format!("{} ", component.name)));
-        second.push(Span::styled(component.shown(), of_severity(component.shown())));
+        second.push(Span::styled(component.shown(), severity_style(component.shown())));
         second.push(Span::from("  "));
     }
     if let Some(why) = &health.why {
@@ -124,9 +127,9 @@ fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
 /// The rows below the heading: problems of monitoring itself, and then the alerts.
 fn alerts(view: &View) -> Vec<Row<'_>> {
     let problem = |label, text: String| {
-        Row::from(vec![Span::styled(label, of_severity("warning")), Span::from(text)])
+        Row::from(vec![Span::styled(label, severity_style("warning")), Span::from(text)])
     };
-    let degraded = view.health.degraded.iter().take(ALERTS);
+    let degraded = view.health.degraded.iter().take(MAX_ALERTS);
     let mut rows: Vec<_> =
         degraded.map(|one| problem("degraded", format!(" {}", one.what))).collect();
     match &view.alerts_error {
@@ -142,22 +145,22 @@ fn causes(alerts: &[Alert]) -> Vec<Row<'_>> {
     }
     let mut rows: Vec<Row<'_>> = alerts
         .iter()
-        .take(ALERTS)
+        .take(MAX_ALERTS)
         .map(|alert| {
             let style = match &*alert.state {
-                "firing" => of_severity(&alert.severity),
+                "firing" => severity_style(&alert.severity),
                 _ => Style::new().dim(),
             };
             let age = alert.age.and_then(|age| Duration::try_from_secs_f64(age).ok());
             let age = age.map(figures::seconds);
             let others =
                 if alert.others == 0 { String::new() } else { format!(" +{}", alert.others) };
-            // What tells it from others comes before what a narrow terminal cuts.
-            let whose = alert.node.as_deref().unwrap_or(&alert.labels);
+            // Put the node or labels first, so that a narrow terminal does not cut them off.
+            let subject = alert.node.as_deref().unwrap_or(&alert.labels);
             Row::from(vec![
                 Span::styled(format!("{:8} ", alert.state), style),
                 Span::styled(format!("{:9}", alert.severity), style),
-                Span::from(if whose.is_empty() { String::new() } else { format!("{whose} ") })
+                Span::from(if subject.is_empty() { String::new() } else { format!("{subject} ") })
                     .bold(),
                 Span::from(match alert.groups {
                     0 | 1 => String::new(),
@@ -169,20 +172,20 @@ fn causes(alerts: &[Alert]) -> Vec<Row<'_>> {
             ])
         })
         .collect();
-    if alerts.len() > ALERTS {
-        let pending = alerts[ALERTS..].iter().filter(|alert| alert.state != "firing").count();
+    if alerts.len() > MAX_ALERTS {
+        let pending = alerts[MAX_ALERTS..].iter().filter(|alert| alert.state != "firing").count();
         let pending = if pending == 0 { String::new() } else { format!(", {pending} pending") };
-        rows.push(Row::from(format!("… and {} more{pending}", alerts.len() - ALERTS)).dim());
+        rows.push(Row::from(format!("… and {} more{pending}", alerts.len() - MAX_ALERTS)).dim());
     }
     rows
 }
 
-/// The tabs around the one that is looked at.
+/// Draws the tab bar, scrolled to include the selected tab.
 fn tab_line<'a>(view: &'a View, state: &State, width: u16) -> Row<'a> {
     let mut first = state.tab();
-    let mut room = usize::from(width).saturating_sub(16);
-    while first > 0 && view.tabs.get(first).is_some_and(|tab| tab.chars().count() + 2 < room) {
-        room -= view.tabs[first].chars().count() + 2;
+    let mut available = usize::from(width).saturating_sub(16);
+    while first > 0 && view.tabs.get(first).is_some_and(|tab| tab.chars().count() + 2 < available) {
+        available -= view.tabs[first].chars().count() + 2;
         first -= 1;
     }
     let mut spans = Vec::new();
@@ -190,9 +193,10 @@ fn tab_line<'a>(view: &'a View, state: &State, width: u16) -> Row<'a> {
         spans.push(Span::from("‹ ").dim());
     }
     for (nth, tab) in view.tabs.iter().enumerate().skip(first) {
-        let style = match nth == state.tab() {
-            true => Style::new().add_modifier(Modifier::REVERSED),
-            false => Style::new().add_modifier(Modifier::DIM),
+        let style = if nth == state.tab() {
+            Style::new().add_modifier(Modifier::REVERSED)
+        } else {
+            Style::new().add_modifier(Modifier::DIM)
         };
         spans.push(Span::styled(tab.as_str(), style));
         spans.push(Span::from("  "));
@@ -200,7 +204,8 @@ fn tab_line<'a>(view: &'a View, state: &State, width: u16) -> Row<'a> {
     Row::from(spans)
 }
 
-/// What keys do; and which panels are seen, of a view that has more: `last` is the number of the lowest.
+/// Draws the key help and, if some panels are hidden, the visible range. `last` is the number of
+/// the last visible panel.
 fn keys<'a>(view: &View, state: &'a State, last: usize) -> Row<'a> {
     if let Some(text) = state.typing() {
         return Row::from(vec![
@@ -212,9 +217,10 @@ fn keys<'a>(view: &View, state: &'a State, last: usize) -> Row<'a> {
     }
     let range = humantime::format_duration(state.range()).to_string();
     let all = view.panels.len();
-    let seen = match last - state.top.min(last) < all {
-        true => format!(" {}–{last} of {all}", state.top + 1),
-        false => String::new(),
+    let seen = if last - state.top.min(last) < all {
+        format!(" {}–{last} of {all}", state.top + 1)
+    } else {
+        String::new()
     };
     Row::from(format!(
         "{range}  ←→ sections  ↑↓ panels{seen}  + - range  / PromQL  space pause  q quit"
@@ -229,31 +235,32 @@ fn answer_height(answer: &Result<Panel, String>) -> u16 {
     }
 }
 
-/// Rows of a panel, with its border.
+/// The height of a panel, including its border.
 fn height(panel: &Panel) -> u16 {
-    let most = if panel.kind == "timeline" { TIMELINE_LINES } else { LINES };
+    let most = if panel.kind == "timeline" { MAX_TIMELINE_LINES } else { MAX_LINES };
     let lines = panel.lines.len().clamp(1, most)
         + usize::from(panel.lines.len() > most || panel.omitted > 0);
     u16::try_from(lines + 2).unwrap_or(u16::MAX)
 }
 
-/// Draws as many as there is room for; says the number of the last.
+/// Draws as many panels as fit, and returns the number of the last one.
 fn draw_panels(frame: &mut Frame<'_>, view: &View, state: &State, area: Rect) -> usize {
     if view.panels.is_empty() {
         let text = "The process has no metrics to show yet. Press / to enter a PromQL query.";
         frame.render_widget(Paragraph::new(text).dim().wrap(Wrap { trim: true }), area);
         return 0;
     }
-    let columns: Vec<Rect> = match area.width >= TWO_COLUMNS {
-        true => Layout::horizontal([Constraint::Fill(1); 2]).split(area).to_vec(),
-        false => vec![area],
+    let columns: Vec<Rect> = if area.width >= TWO_COLUMNS {
+        Layout::horizontal([Constraint::Fill(1); 2]).split(area).to_vec()
+    } else {
+        vec![area]
     };
-    // Row by row, so that neighbours begin side by side.
+    // Fill row by row, so that adjacent panels align at the top.
     let mut y = area.y;
     let mut last = state.top.min(view.panels.len());
     for row in view.panels[last..].chunks(columns.len()) {
         let left = area.bottom() - y;
-        if left < LOWEST {
+        if left < MIN_PANEL_HEIGHT {
             break;
         }
         let tall = row.iter().map(height).max().unwrap_or(0).min(left);
@@ -267,20 +274,20 @@ fn draw_panels(frame: &mut Frame<'_>, view: &View, state: &State, area: Rect) ->
 }
 
 fn draw_panel(frame: &mut Frame<'_>, panel: &Panel, area: Rect) {
-    let is_met = panel.lines.iter().any(|line| panel.is_beyond(line));
-    let style = if is_met { Style::new().red() } else { Style::new().dim() };
+    let exceeds_threshold = panel.lines.iter().any(|line| panel.is_beyond(line));
+    let style = if exceeds_threshold { Style::new().red() } else { Style::new().dim() };
     let title = Span::from(format!(" {} ", panel.title)).bold();
     let block = Block::bordered().border_type(BorderType::Rounded).border_style(style).title(title);
     let inner = block.inner(area);
     frame.render_widget(block, area);
     let (all, rows) = (panel.lines.len() + panel.omitted, usize::from(inner.height));
-    // Better one line than the word that there are some.
+    // With space for only one row, show a line rather than the number of omitted lines.
     let shown = if all <= rows { all } else { rows.saturating_sub(1).max(1) };
     let shown = shown.min(panel.lines.len());
     let lines: Vec<(&Line, String)> =
         panel.lines.iter().take(shown).map(|line| (line, newest(panel, line))).collect();
     let widest = |width: fn(&(&Line, String)) -> usize| lines.iter().map(width).max().unwrap_or(0);
-    let name = widest(|(line, _)| line.name.chars().count()).min(NAME);
+    let name = widest(|(line, _)| line.name.chars().count()).min(MAX_NAME_WIDTH);
     let value = widest(|(_, value)| value.chars().count());
     let mut rows: Vec<Row<'_>> = lines
         .iter()
@@ -298,7 +305,7 @@ fn draw_panel(frame: &mut Frame<'_>, panel: &Panel, area: Rect) {
     frame.render_widget(Paragraph::new(rows), inner);
 }
 
-/// The newest value, as it is written.
+/// Formats the latest value of a line.
 fn newest(panel: &Panel, line: &Line) -> String {
     match (line.last(), panel.states.is_empty()) {
         (None, _) => "-".to_owned(),
@@ -307,7 +314,7 @@ fn newest(panel: &Panel, line: &Line) -> String {
     }
 }
 
-/// Name, chart and newest value; as wide as said are the name, and all of it.
+/// Draws a line's name, chart and latest value, given the widths of the name and of the whole row.
 fn line_row<'a>(
     panel: &Panel,
     line: &Line,
@@ -316,24 +323,23 @@ fn line_row<'a>(
 ) -> Row<'a> {
     let name = shortened(&line.name, name_width);
     let gap = usize::from(name_width > 0);
-    let room = usize::from(width).saturating_sub(name_width + gap + last.chars().count() + 1);
+    let available = usize::from(width).saturating_sub(name_width + gap + last.chars().count() + 1);
     let style = if panel.is_beyond(line) { Style::new().red().bold() } else { Style::new().bold() };
     let mut spans = vec![Span::from(format!("{name:name_width$}{:gap$}", ""))];
-    match panel.states.is_empty() {
-        // What stood out must be seen, however narrow the chart.
-        true => spans.push(Span::from(sparkline(&fitted(&line.points, room, greatest))).cyan()),
-        false => {
-            let newest = |points: &[Option<f64>]| points.iter().rev().copied().flatten().next();
-            let points = fitted(&line.points, room, newest);
-            spans.extend(points.iter().map(|point| state_cell(panel, *point)));
-        }
+    if panel.states.is_empty() {
+        // Use each cell's maximum, so that spikes stay visible in a narrow chart.
+        spans.push(Span::from(sparkline(&resample(&line.points, available, greatest))).cyan());
+    } else {
+        let newest = |points: &[Option<f64>]| points.iter().rev().copied().flatten().next();
+        let points = resample(&line.points, available, newest);
+        spans.extend(points.iter().map(|point| state_cell(panel, *point)));
     }
     spans.push(Span::styled(format!(" {last}"), style));
     Row::from(spans)
 }
 
-/// A name of labels in so many letters. Their values tell lines apart, so their names go first; then the beginning, which most have in
-/// common.
+/// Shortens a list of labels to `most` characters. The values distinguish lines, so the label names
+/// are dropped first, and then the start of the text, which lines often share.
 fn shortened(name: &str, most: usize) -> String {
     if name.chars().count() <= most {
         return name.to_owned();
@@ -348,18 +354,18 @@ fn shortened(name: &str, most: usize) -> String {
     }
 }
 
-/// The points of a line in so many cells, over all of its time; `pick` says what stands for those that share one.
-fn fitted(
+/// Resamples `points` to `available` cells. `pick` combines the points that share a cell.
+fn resample(
     points: &[Option<f64>],
-    room: usize,
+    available: usize,
     pick: impl Fn(&[Option<f64>]) -> Option<f64>,
 ) -> Vec<Option<f64>> {
     let cell = |nth: usize| {
-        let from = nth * points.len() / room;
-        let to = ((nth + 1) * points.len() / room).max(from + 1);
+        let from = nth * points.len() / available;
+        let to = ((nth + 1) * points.len() / available).max(from + 1);
         pick(points.get(from..to).unwrap_or_default())
     };
-    (0..room).map(cell).collect()
+    (0..available).map(cell).collect()
 }
 
 fn greatest(points: &[Option<f64>]) -> Option<f64> {
@@ -374,7 +380,7 @@ fn state_name(panel: &Panel, value: f64) -> String {
     nth_state(panel, value).map_or_else(|| value.to_string(), |nth| panel.states[nth].1.clone())
 }
 
-/// A state as its first letter on a colour.
+/// Draws a state as its first letter on a coloured background.
 fn state_cell(panel: &Panel, point: Option<f64>) -> Span<'static> {
     let Some(value) = point else { return Span::from(" ") };
     match nth_state(panel, value) {
@@ -386,7 +392,7 @@ fn state_cell(panel: &Panel, point: Option<f64>) -> Span<'static> {
     }
 }
 
-/// Values between the least and the greatest as bars; what is not there is a gap.
+/// Draws values as bars scaled to their range, with gaps for missing values.
 fn sparkline(points: &[Option<f64>]) -> String {
     let values = || points.iter().flatten().copied().filter(|value| value.is_finite());
     let least = values().fold(f64::INFINITY, f64::min).min(0.0);
@@ -394,7 +400,7 @@ fn sparkline(points: &[Option<f64>]) -> String {
     let span = greatest - least;
     let bar = |value: f64| {
         let part = if span > 0.0 { (value - least) / span } else { 0.0 };
-        // As values are finite, so is the part; a cast keeps within bounds.
+        // The values are finite, and the cast saturates, so the index stays in bounds.
         BARS[((part * 6.0).round() as usize).min(6)]
     };
     let cell = |point: &Option<f64>| match point {

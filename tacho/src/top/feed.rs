@@ -1,4 +1,4 @@
-//! Asks a process for what is looked at: health, alerts, bundles, and the panels of one tab.
+//! Fetches the data for a screen: health, alerts, bundles and the panels of one tab.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,15 +13,15 @@ use tachometer_input::json::Document;
 
 use super::alerts::{Alerts, by_cause};
 use super::bundles::{self, Bundle, Declared};
-use super::state::{POINTS, Wanted};
+use super::state::{POINTS, Selection};
 use super::view::{Health, Line, Panel, View};
 use super::worst::{self, Order};
-use crate::access::{denied, in_words};
+use crate::access::{denied, explain_error};
 use crate::limits::MAX_TOP_RESPONSE_VALUES;
 
 /// The maximum number of series that are kept for one expression.
-const LINES: usize = 64;
-/// The number of points in a chart that merges more than [`LINES`] histograms.
+const MAX_LINES: usize = 64;
+/// The number of points in a chart that merges more than [`MAX_LINES`] histograms.
 const COARSE_POINTS: i64 = 10;
 
 /// The times at which a chart is evaluated.
@@ -56,7 +56,7 @@ fn parse<T: DeserializeOwned>(text: &str) -> anyhow::Result<T> {
     Ok(serde_json::from_str(text)?)
 }
 
-/// A process, and what it declares.
+/// A connection to a process, with its cached bundle declarations.
 #[derive(Debug)]
 pub struct Feed {
     backend: Backend,
@@ -64,9 +64,9 @@ pub struct Feed {
     bundles: Option<Vec<Bundle>>,
     /// Panels for the metrics of a service that has no bundle of its own.
     undeclared: Option<Bundle>,
-    /// As the process had it when it was asked.
+    /// The process's time at the last poll.
     now: Duration,
-    /// What was shown last.
+    /// The last view that was read.
     last: View,
 }
 
@@ -83,12 +83,13 @@ impl Feed {
         }
     }
 
-    /// What the process says now.
+    /// Polls the process and returns the current view.
     ///
     /// # Errors
-    /// It does not answer: in words, with what to do.
-    pub fn read(&mut self, wanted: &Wanted) -> anyhow::Result<View> {
-        let failed = |error: BackendError| in_words(&self.url, &error);
+    ///
+    /// Fails with advice if the process does not respond.
+    pub fn read(&mut self, wanted: &Selection) -> anyhow::Result<View> {
+        let failed = |error: BackendError| explain_error(&self.url, &error);
         let (status, health) = self.backend.get("/health", &[]).map_err(failed)?;
         let health = match parse::<Health>(&health) {
             Ok(health) if status != 404 => health,
@@ -96,9 +97,9 @@ impl Feed {
             _ => Health { status: "unknown".to_owned(), ..Health::default() },
         };
         self.now = health.now();
-        // Those of a process that was started anew may be others.
-        let began_anew = health.generation < self.last.health.generation;
-        if self.bundles.is_none() || began_anew || self.last.lost.is_some() {
+        // A restarted process may declare different bundles.
+        let has_restarted = health.generation < self.last.health.generation;
+        if self.bundles.is_none() || has_restarted || self.last.lost.is_some() {
             self.bundles = Some(self.json("/api/v1/bundles")?);
         }
         // Metrics can appear at any time, because a `static` is registered when it is first used.
@@ -123,8 +124,8 @@ impl Feed {
         Ok(view)
     }
 
-    /// What was said last, and that nothing newer is to be had.
-    pub fn without(&mut self, error: &anyhow::Error) -> View {
+    /// Returns the last view, marked as disconnected with `error`.
+    pub fn disconnected(&mut self, error: &anyhow::Error) -> View {
         let text = error.to_string();
         self.last.lost = Some(text.lines().next().unwrap_or_default().to_owned());
         self.last.clone()
@@ -132,7 +133,7 @@ impl Feed {
 
     fn json<T: DeserializeOwned>(&self, path: &str) -> anyhow::Result<T> {
         let (status, text) =
-            self.backend.get(path, &[]).map_err(|error| in_words(&self.url, &error))?;
+            self.backend.get(path, &[]).map_err(|error| explain_error(&self.url, &error))?;
         if status != 200 {
             return Err(anyhow!(
                 "{}{path} returned status {status}\nThe process must serve the dashboard (feature \
@@ -146,7 +147,7 @@ impl Feed {
         Ok(reply.data)
     }
 
-    /// The active alerts. A process that has no rules has none.
+    /// Fetches the active alerts. A process without rules responds with 404.
     fn alerts(&self) -> anyhow::Result<Alerts> {
         match self.backend.get("/api/v1/alerts", &[])? {
             (200, text) => Ok(parse::<Reply<Alerts>>(&text)?.data),
@@ -179,7 +180,7 @@ impl Feed {
         }
     }
 
-    fn panel(&self, declared: &Declared, wanted: &Wanted) -> Panel {
+    fn panel(&self, declared: &Declared, wanted: &Selection) -> Panel {
         let mut panel = Panel {
             title: declared.title.clone(),
             question: declared.question.clone(),
@@ -197,26 +198,29 @@ impl Feed {
         // The expressions of alerts come first, one for each threshold.
         let watched = declared.thresholds.len();
         for (nth, target) in declared.targets.iter().enumerate() {
-            // The process puts a time for `$window`: it knows what it has.
+            // The process substitutes `$window`, because it knows the resolution of its history.
             let order = Order::of(declared, nth);
-            let grid = if nth >= watched && histograms > LINES { coarse } else { fine };
+            let grid = if nth >= watched && histograms > MAX_LINES { coarse } else { fine };
             // A quantile of all histograms is a single series.
             let is_merged = nth >= watched && histograms > 0 && target.is_quantile();
             let total = if is_merged { 1 } else { self.count(&target.expression, grid) };
-            let narrowed = (total > LINES).then(|| self.narrow(&target.expression, order, grid));
+            let narrowed =
+                (total > MAX_LINES).then(|| self.narrow(&target.expression, order, grid));
             let expression = narrowed.flatten().unwrap_or_else(|| target.expression.clone());
             // The worst series often share a group or a node, which must still be named.
             let own = declared.labels.iter().map(|label| &*label.name);
-            let named = own.chain(["group", "node", "replica"]).filter(|_| total > LINES);
+            let named = own.chain(["group", "node", "replica"]).filter(|_| total > MAX_LINES);
             match self.lines(&expression, (&target.legend, &named.collect::<Vec<_>>()), grid, order)
             {
                 Ok((mut lines, found)) => {
                     if nth < watched {
-                        lines.iter_mut().for_each(|line| line.threshold = Some(nth));
+                        for line in &mut lines {
+                            line.threshold = Some(nth);
+                        }
                     }
                     // An alert's expression is hidden if the panel has expressions of its own.
                     if nth >= watched || declared.targets.len() == watched {
-                        let found = if total > LINES { total.max(found) } else { found };
+                        let found = if total > MAX_LINES { total.max(found) } else { found };
                         panel.omitted += found - lines.len();
                     }
                     panel.lines.append(&mut lines);
@@ -232,7 +236,8 @@ impl Feed {
                 }
             }
         }
-        // What is wrong comes first. What alerts watch is left out while it is well and there are others.
+        // List lines beyond a threshold first. Hide alert expressions that are within theirs,
+        // unless the panel has no other lines.
         let has_others = panel.lines.iter().any(|line| line.threshold.is_none());
         let mut lines = std::mem::take(&mut panel.lines);
         lines.retain(|line| line.threshold.is_none() || !has_others || panel.is_beyond(line));
@@ -241,8 +246,8 @@ impl Feed {
         panel
     }
 
-    /// What a person's own expression comes to.
-    fn answer(&self, expression: &str, wanted: &Wanted) -> Result<Panel, String> {
+    /// Evaluates an expression that the user typed.
+    fn answer(&self, expression: &str, wanted: &Selection) -> Result<Panel, String> {
         let grid = Grid::new(self.now, wanted.range, POINTS);
         let (lines, found) = self.lines(expression, ("", &[]), grid, Order::Highest)?;
         let omitted = found - lines.len();
@@ -292,7 +297,7 @@ impl Feed {
         };
         // Among many series, the worst are often what one replica reports about another.
         let is_small_timeline = matches!(order, Order::States(_)) && labels.is_empty();
-        let series = if is_small_timeline { own_views(series) } else { series };
+        let series = if is_small_timeline { self_reports(series) } else { series };
         let mut differing = differing(&series);
         differing.extend(labels.iter().map(|&label| label.to_owned()));
         let line = |one: &SampleRange| {
@@ -307,17 +312,19 @@ impl Feed {
         };
         let mut lines: Vec<Line> = series.iter().map(line).collect();
         order.sort(&mut lines);
-        lines.truncate(LINES);
+        lines.truncate(MAX_LINES);
         Ok((lines, series.len()))
     }
 }
 
-/// Of replicas that each tell of all nodes, what each tells of itself, as on the page.
-pub(super) fn own_views(mut series: Vec<SampleRange>) -> Vec<SampleRange> {
-    let told = |one: &SampleRange| Some(one.labels.get("node")? == one.labels.get("replica")?);
-    let own = series.iter().filter(|one| told(one) == Some(true)).count();
-    if own > 1 && series.iter().all(|one| told(one).is_some()) {
-        series.retain(|one| told(one) == Some(true));
+/// If several replicas each report on all nodes, keeps only each one's report on itself, as the
+/// dashboard does.
+pub(super) fn self_reports(mut series: Vec<SampleRange>) -> Vec<SampleRange> {
+    let is_self_report =
+        |one: &SampleRange| Some(one.labels.get("node")? == one.labels.get("replica")?);
+    let own = series.iter().filter(|one| is_self_report(one) == Some(true)).count();
+    if own > 1 && series.iter().all(|one| is_self_report(one).is_some()) {
+        series.retain(|one| is_self_report(one) == Some(true));
         for one in &mut series {
             one.labels = Labels::new(one.labels.iter().filter(|(name, _)| *name != "replica"));
         }
@@ -339,23 +346,23 @@ fn differing(series: &[SampleRange]) -> BTreeSet<String> {
     values.into_iter().filter(differs).map(|(name, _)| name.to_owned()).collect()
 }
 
-/// By the legend, and the labels in which the series differs from the others and that are not in it already; of one
-/// series alone, nothing.
+/// Names a series by the legend, plus the distinguishing labels that the legend does not use. A
+/// lone series needs no labels.
 fn named(series: &SampleRange, legend: &str, differing: &BTreeSet<String>) -> String {
     let mut name = legend.to_owned();
-    let mut said = BTreeSet::new();
+    let mut in_legend = BTreeSet::new();
     for (label, value) in series.labels.iter() {
-        for place in [format!("{{{{{label}}}}}"), format!("{{{{ {label} }}}}")] {
-            if name.contains(&place) {
-                name = name.replace(&place, value);
-                said.insert(label);
+        for placeholder in [format!("{{{{{label}}}}}"), format!("{{{{ {label} }}}}")] {
+            if name.contains(&placeholder) {
+                name = name.replace(&placeholder, value);
+                in_legend.insert(label);
             }
         }
     }
     let others = series
         .labels
         .iter()
-        .filter(|(label, _)| differing.contains(*label) && !said.contains(label));
+        .filter(|(label, _)| differing.contains(*label) && !in_legend.contains(label));
     for (label, value) in others {
         let part = match label {
             "__name__" => value.to_owned(),

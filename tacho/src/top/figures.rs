@@ -1,4 +1,4 @@
-//! Numbers of panels, as people read them.
+//! Formats the values shown in panels.
 
 use std::time::Duration;
 
@@ -7,18 +7,22 @@ use crate::text::short;
 const THOUSANDS: [&str; 5] = ["", "k", "M", "G", "T"];
 const BINARY: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
 
-/// Whole seconds, as a person waits for them.
+/// Formats a duration in whole seconds.
 pub fn seconds(duration: Duration) -> String {
     humantime::format_duration(Duration::from_secs(duration.as_secs())).to_string()
 }
 
-/// A value in the unit of its panel.
+/// Formats a value in its panel's unit.
 pub fn value(value: f64, unit: &str) -> String {
     if !value.is_finite() {
-        return match value.is_nan() {
-            true => "NaN".to_owned(),
-            false => if value > 0.0 { "+Inf" } else { "-Inf" }.to_owned(),
+        let text = if value.is_nan() {
+            "NaN"
+        } else if value > 0.0 {
+            "+Inf"
+        } else {
+            "-Inf"
         };
+        return text.to_owned();
     }
     match unit {
         "seconds" => match Duration::try_from_secs_f64(value.abs()) {

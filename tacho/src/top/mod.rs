@@ -1,7 +1,8 @@
-//! `tacho top`: a running process in the terminal: health, alerts, and the panels that its bundles declare.
+//! `tacho top`: shows a running process's health, alerts and panels in the terminal.
 //!
-//! `feed` asks the process, `view` is what it says, `state` is what the person looks at, `draw` draws both, `figures` writes numbers.
-//! `bundles` describes the panels, `worst` selects and orders their series, and `alerts` groups alerts by cause.
+//! `feed` polls the process, `view` holds its data, and `state` holds the user's selection. `draw`
+//! renders both, and `figures` formats numbers. `bundles` describes the panels, `worst` selects and
+//! orders their series, and `alerts` groups alerts by cause.
 
 mod alerts;
 mod bundles;
@@ -25,17 +26,17 @@ use ratatui::crossterm::event::{self, Event, KeyEventKind};
 
 use crate::access::{Access, DEFAULT_URL, duration, url};
 use feed::Feed;
-use state::{State, Wanted};
+use state::{Selection, State};
 use view::View;
 
-/// How often the process is asked.
+/// The interval between polls.
 const INTERVAL: Duration = Duration::from_secs(1);
 /// The longest pause after slow queries.
 const LONGEST_INTERVAL: Duration = Duration::from_secs(2);
-/// How long a key may wait until it is seen, when nothing else happens.
-const PATIENCE: Duration = Duration::from_millis(50);
-/// The size of a page that is not a terminal's.
-const PAGE: (u16, u16) = (120, 48);
+/// How long to wait for a key before redrawing.
+const KEY_POLL_TIMEOUT: Duration = Duration::from_millis(50);
+/// The screen size when the output is not a terminal.
+const PLAIN_SIZE: (u16, u16) = (120, 48);
 
 #[derive(Clone, Debug, Args)]
 pub struct TopArgs {
@@ -56,43 +57,44 @@ pub struct TopArgs {
     pub access: Access,
 }
 
-/// Shows the process until the person has seen enough.
+/// Shows the process until the user quits.
 ///
 /// # Errors
-/// The process does not answer at the beginning, or the terminal cannot be used.
+///
+/// Fails if the process does not respond to the first poll, or the terminal cannot be used.
 pub fn run(args: &TopArgs) -> anyhow::Result<()> {
     let mut feed = Feed::new(args.access.backend(&args.url)?, &args.url);
     let mut state = State::new(args.range);
-    // Here, so that a wrong address is told in words and not on a screen of its own.
+    // Poll before entering the alternate screen, so that a wrong address gives a plain error.
     let first = feed.read(&state.wanted())?;
     if args.once || !io::stdout().is_terminal() {
         return print(&first, &mut state);
     }
-    let (asked, questions) = mpsc::channel();
-    let (said, answers) = mpsc::channel();
+    let (selection_tx, selections) = mpsc::channel();
+    let (view_tx, views) = mpsc::channel();
     std::thread::Builder::new()
         .name("tacho-feed".to_owned())
-        .spawn(move || follow(&mut feed, &questions, &said))
+        .spawn(move || poll_loop(&mut feed, &selections, &view_tx))
         .context("cannot start a thread")?;
     let mut terminal = ratatui::try_init().context("cannot use the terminal")?;
-    let shown = show(&mut terminal, first, &mut state, &asked, &answers);
+    let shown = show(&mut terminal, first, &mut state, &selection_tx, &views);
     ratatui::restore();
     shown
 }
 
-/// Asks for what is wanted, each second and when that changes.
-fn follow(feed: &mut Feed, questions: &Receiver<Wanted>, answers: &Sender<View>) {
-    let Ok(mut wanted) = questions.recv() else { return };
+/// Polls the process every second, and whenever the selection changes.
+fn poll_loop(feed: &mut Feed, selections: &Receiver<Selection>, views: &Sender<View>) {
+    let Ok(mut wanted) = selections.recv() else { return };
     loop {
         let started = Instant::now();
-        let view = feed.read(&wanted).unwrap_or_else(|error| feed.without(&error));
-        if answers.send(view).is_err() {
+        let view = feed.read(&wanted).unwrap_or_else(|error| feed.disconnected(&error));
+        if views.send(view).is_err() {
             return;
         }
         // Slow queries are repeated less often, so that they do not keep the process busy.
-        match questions.recv_timeout(started.elapsed().clamp(INTERVAL, LONGEST_INTERVAL)) {
-            // The newest alone.
-            Ok(next) => wanted = questions.try_iter().last().unwrap_or(next),
+        match selections.recv_timeout(started.elapsed().clamp(INTERVAL, LONGEST_INTERVAL)) {
+            // Only the latest selection matters.
+            Ok(next) => wanted = selections.try_iter().last().unwrap_or(next),
             Err(mpsc::RecvTimeoutError::Timeout) => {}
             Err(mpsc::RecvTimeoutError::Disconnected) => return,
         }
@@ -103,27 +105,27 @@ fn show(
     terminal: &mut ratatui::DefaultTerminal,
     mut view: View,
     state: &mut State,
-    questions: &Sender<Wanted>,
-    answers: &Receiver<View>,
+    selections: &Sender<Selection>,
+    views: &Receiver<View>,
 ) -> anyhow::Result<()> {
     let mut wanted = state.wanted();
     let lost = "the polling thread exited";
-    questions.send(wanted.clone()).context(lost)?;
-    let mut heard = Instant::now();
+    selections.send(wanted.clone()).context(lost)?;
+    let mut last_response = Instant::now();
     loop {
-        if let Some(newest) = answers.try_iter().last() {
-            heard = Instant::now();
+        if let Some(newest) = views.try_iter().last() {
+            last_response = Instant::now();
             if !state.is_paused() {
                 view = newest;
             }
         }
-        view.silence = heard.elapsed();
+        view.silence = last_response.elapsed();
         state.fit(&view);
-        // Shown at once by terminals that know how, and not as it comes.
+        // A synchronized update prevents flicker on terminals that support it.
         let drawn = io::stdout()
             .sync_update(|_| terminal.draw(|frame| draw::page(frame, &view, state)).map(drop));
         drawn.and_then(|drawn| drawn).context("cannot draw")?;
-        if event::poll(PATIENCE).context("cannot read keyboard input")?
+        if event::poll(KEY_POLL_TIMEOUT).context("cannot read keyboard input")?
             && let Event::Key(key) = event::read().context("cannot read keyboard input")?
             && key.kind == KeyEventKind::Press
             && state.key(key, &view)
@@ -132,18 +134,18 @@ fn show(
         }
         if state.wanted() != wanted {
             wanted = state.wanted();
-            questions.send(wanted.clone()).context(lost)?;
+            selections.send(wanted.clone()).context(lost)?;
         }
     }
 }
 
-/// One page as plain text.
+/// Prints one screen as plain text.
 fn print(view: &View, state: &mut State) -> anyhow::Result<()> {
     state.fit(view);
-    crate::terminal::print(&page(view, state, PAGE)?)
+    crate::terminal::print(&page(view, state, PLAIN_SIZE)?)
 }
 
-/// What a terminal of this size would show, without colours.
+/// Renders a screen of the given size, without colours.
 fn page(view: &View, state: &State, (width, height): (u16, u16)) -> anyhow::Result<String> {
     let mut terminal = Terminal::new(TestBackend::new(width, height))?;
     terminal.draw(|frame| draw::page(frame, view, state))?;

@@ -1,4 +1,4 @@
-//! What the person looks at, and what keys do.
+//! The user's selection, and the key bindings that change it.
 
 use std::time::Duration;
 
@@ -6,10 +6,10 @@ use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
 use super::view::View;
 
-/// Points of a chart.
+/// The number of points in a chart.
 pub const POINTS: i64 = 60;
 
-/// The ranges that + and - go through.
+/// The time ranges that `+` and `-` step through.
 const RANGES: [Duration; 7] = [
     Duration::from_secs(60),
     Duration::from_secs(300),
@@ -20,9 +20,9 @@ const RANGES: [Duration; 7] = [
     Duration::from_secs(24 * 3_600),
 ];
 
-/// What has to be asked for.
+/// The part of the state that determines which data to fetch.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Wanted {
+pub struct Selection {
     pub tab: usize,
     pub range: Duration,
     pub expression: Option<String>,
@@ -36,7 +36,7 @@ pub struct State {
     pub top: usize,
     paused: bool,
     expression: Option<String>,
-    /// What is being typed.
+    /// The expression being typed, if the prompt is open.
     typing: Option<String>,
 }
 
@@ -45,8 +45,8 @@ impl State {
         State { tab: 0, range, top: 0, paused: false, expression: None, typing: None }
     }
 
-    pub fn wanted(&self) -> Wanted {
-        Wanted { tab: self.tab, range: self.range, expression: self.expression.clone() }
+    pub fn wanted(&self) -> Selection {
+        Selection { tab: self.tab, range: self.range, expression: self.expression.clone() }
     }
 
     pub fn tab(&self) -> usize {
@@ -65,13 +65,13 @@ impl State {
         self.typing.as_deref()
     }
 
-    /// Keeps within what there is.
+    /// Clamps the tab and the scroll position to those that exist in `view`.
     pub fn fit(&mut self, view: &View) {
         self.tab = self.tab.min(view.tabs.len().saturating_sub(1));
         self.top = self.top.min(view.panels.len().saturating_sub(1));
     }
 
-    /// Takes a key; says whether it was the last.
+    /// Handles a key, and returns whether to quit.
     pub fn key(&mut self, key: KeyEvent, view: &View) -> bool {
         if key.modifiers.contains(KeyModifiers::CONTROL) && key.code == KeyCode::Char('c') {
             return true;
@@ -95,9 +95,11 @@ impl State {
             KeyCode::Char('q') | KeyCode::Esc => return true,
             KeyCode::Char('/') => self.typing = Some(self.expression.clone().unwrap_or_default()),
             KeyCode::Char(' ') => self.paused = !self.paused,
-            KeyCode::Tab | KeyCode::Right | KeyCode::Char('l') => self.turn((self.tab + 1) % tabs),
+            KeyCode::Tab | KeyCode::Right | KeyCode::Char('l') => {
+                self.select_tab((self.tab + 1) % tabs)
+            }
             KeyCode::BackTab | KeyCode::Left | KeyCode::Char('h') => {
-                self.turn((self.tab + tabs - 1) % tabs);
+                self.select_tab((self.tab + tabs - 1) % tabs);
             }
             KeyCode::Down | KeyCode::Char('j') => self.top += 1,
             KeyCode::Up | KeyCode::Char('k') => self.top = self.top.saturating_sub(1),
@@ -111,7 +113,7 @@ impl State {
         false
     }
 
-    fn turn(&mut self, tab: usize) {
+    fn select_tab(&mut self, tab: usize) {
         (self.tab, self.top) = (tab, 0);
     }
 

@@ -4,7 +4,7 @@ use ratatui::crossterm::event::{KeyCode, KeyEvent, KeyModifiers};
 
 use tachometer::query::{Labels, SampleRange};
 
-use super::feed::own_views;
+use super::feed::self_reports;
 use super::state::State;
 use super::view::{Alert, Component, Degradation, Health, Line, Panel, Threshold, View};
 use super::{figures, page};
@@ -95,17 +95,17 @@ fn a_page_has_health_alerts_and_panels() {
 }
 
 #[test]
-fn a_page_says_when_data_are_old_and_when_the_process_is_gone() {
+fn screen_flags_stale_data_and_a_lost_process() {
     let state = State::new(Duration::from_secs(300));
     let mut view = view();
     view.health.age_seconds = Some(9.0);
     assert!(drawn(&view, &state).contains("STALE"));
     view.silence = Duration::from_secs(5);
     assert!(drawn(&view, &state).contains("NO RESPONSE for 5s"));
-    view.lost = Some("nobody answers".into());
+    view.lost = Some("connection refused".into());
     let text = drawn(&view, &state);
     assert!(
-        text.contains(" GONE  nobody answers") && text.contains("last data received"),
+        text.contains(" GONE  connection refused") && text.contains("last data received"),
         "{text}"
     );
 }
@@ -145,7 +145,7 @@ fn an_expression_and_its_error_are_shown() {
 }
 
 #[test]
-fn small_terminals_do_no_harm() {
+fn small_terminals_do_not_panic() {
     let mut state = State::new(Duration::from_secs(300));
     state.top = 99;
     for size in [(1, 1), (10, 3), (40, 8), (300, 5)] {
@@ -154,7 +154,7 @@ fn small_terminals_do_no_harm() {
 }
 
 #[test]
-fn keys_turn_scroll_widen_ask_and_end() {
+fn keys_navigate_query_pause_and_quit() {
     let view = view();
     let mut state = State::new(Duration::from_secs(300));
     let press = |state: &mut State, code| {
@@ -166,11 +166,15 @@ fn keys_turn_scroll_widen_ask_and_end() {
     assert_eq!(state.wanted().tab, 1);
     press(&mut state, KeyCode::Tab);
     assert_eq!(state.wanted().tab, 0);
-    (0..9).for_each(|_| assert!(!press(&mut state, KeyCode::Down)));
+    for _ in 0..9 {
+        assert!(!press(&mut state, KeyCode::Down));
+    }
     assert_eq!(state.top, 2);
     press(&mut state, KeyCode::Char('+'));
     assert_eq!(state.wanted().range, Duration::from_secs(900));
-    (0..9).for_each(|_| assert!(!press(&mut state, KeyCode::Char('-'))));
+    for _ in 0..9 {
+        assert!(!press(&mut state, KeyCode::Char('-')));
+    }
     assert_eq!(state.wanted().range, Duration::from_secs(60));
     for key in ['/', 'u', 'q', 'x'] {
         assert!(!press(&mut state, KeyCode::Char(key)));
@@ -179,7 +183,7 @@ fn keys_turn_scroll_widen_ask_and_end() {
     assert_eq!((state.typing(), state.wanted().expression), (Some("uq"), None));
     press(&mut state, KeyCode::Enter);
     assert_eq!(state.wanted().expression.as_deref(), Some("uq"));
-    // What is open is closed first.
+    // Escape closes the query before it quits.
     assert!(!press(&mut state, KeyCode::Esc));
     assert_eq!(state.wanted().expression, None);
     press(&mut state, KeyCode::Char(' '));
@@ -188,17 +192,17 @@ fn keys_turn_scroll_widen_ask_and_end() {
 }
 
 #[test]
-fn replicas_that_tell_of_all_nodes_have_a_row_each() {
-    let told = |node: &str, replica: &str| SampleRange {
+fn replicas_reporting_on_all_nodes_get_one_row_each() {
+    let report = |node: &str, replica: &str| SampleRange {
         labels: Labels::new([("node", node), ("replica", replica)]),
         floats: vec![(0, 1.0)],
         histograms: Vec::new(),
     };
-    let all = vec![told("1", "1"), told("2", "1"), told("1", "2"), told("2", "2")];
-    let own: Vec<_> = own_views(all).into_iter().map(|one| one.labels).collect();
+    let all = vec![report("1", "1"), report("2", "1"), report("1", "2"), report("2", "2")];
+    let own: Vec<_> = self_reports(all).into_iter().map(|one| one.labels).collect();
     assert_eq!(own, [Labels::new([("node", "1")]), Labels::new([("node", "2")])]);
-    // One alone is all that is known of the others.
-    assert_eq!(own_views(vec![told("1", "1"), told("2", "1")]).len(), 2);
+    // With a single reporter, its view of the other nodes is all there is.
+    assert_eq!(self_reports(vec![report("1", "1"), report("2", "1")]).len(), 2);
 }
 
 #[test]
@@ -218,7 +222,7 @@ fn figures_have_their_unit() {
 }
 
 #[test]
-fn names_keep_what_tells_them_apart() {
+fn shortened_names_stay_distinct() {
     let mut view = view();
     view.panels = vec![Panel {
         title: "Calls".into(),

@@ -34,7 +34,7 @@ const CROSS_SERIES: [&str; 12] = [
     "topk",
 ];
 
-/// Which values of a series are the worst.
+/// The rule that selects the worst values of a series.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Order<'a> {
     Highest,
@@ -71,7 +71,7 @@ impl<'a> Order<'a> {
     pub fn sort(self, lines: &mut [Line]) {
         let badness = |line: &Line| {
             let latest = line.last().filter(|value| !value.is_nan());
-            // Adding zero turns -0 into 0, which `total_cmp` would tell apart.
+            // Adding zero turns -0 into 0, because `total_cmp` distinguishes them.
             latest.map_or(f64::NEG_INFINITY, |value| self.badness(value) + 0.0)
         };
         lines.sort_by(|a, b| badness(b).total_cmp(&badness(a)).then_with(|| a.name.cmp(&b.name)));
