@@ -74,7 +74,7 @@ impl Document {
             }],
         });
         let is_valid = bounds.is_sorted_by(|a, b| a < b)
-            && bounds.len() <= tachometer::limits::MAX_BUCKETS
+            && bounds.len() <= tachometer::limits::MAX_ADAPTER_BUCKETS
             && counts.iter().map(|count| u64::from(*count)).chain([self.count]).is_sorted()
             && self.count <= tachometer::limits::MAX_JSON_COUNT;
         let read = JsonSnapshot::parse(document.to_string().as_bytes());

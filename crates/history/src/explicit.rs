@@ -5,7 +5,7 @@
 //! rows is the difference of two such floats; see [`Reading::float_sum`](crate::reading::Reading::float_sum).
 
 use tachometer_engine::columns::{Gain, HistogramExt as _, Parts, Sums, most_ordinals};
-use tachometer_engine::limits::MAX_BUCKETS;
+use tachometer_engine::limits::MAX_ADAPTER_BUCKETS;
 use tachometer_engine::{Definition, ExplicitBuckets, HistogramSnapshot, Kind, Precision};
 
 /// The number of ordinals that precede the HDR buckets, or `None` if this is not a float histogram.
@@ -15,7 +15,7 @@ pub(crate) fn buckets(of: &Definition) -> Option<usize> {
 
 /// The largest number of ordinals that a histogram of any kind has.
 pub(crate) fn ordinal_limit(precision: Precision) -> usize {
-    MAX_BUCKETS + 1 + most_ordinals(precision)
+    MAX_ADAPTER_BUCKETS + 1 + most_ordinals(precision)
 }
 
 /// The number of values in a gain of the histogram `of`.

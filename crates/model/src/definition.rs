@@ -5,7 +5,7 @@
 
 use super::durations::DurationScale;
 use crate::error::Error;
-use crate::limits::{MAX_BUCKETS, MAX_HELP_BYTES};
+use crate::limits::{MAX_ADAPTER_BUCKETS, MAX_BUCKETS, MAX_HELP_BYTES};
 use crate::names::check_metric_name;
 use std::fmt;
 use tachometer_kernel::histogram::Shape;
@@ -232,14 +232,14 @@ impl Buckets {
             );
             return Err(Error::InvalidSetting { setting: "buckets", reason });
         }
-        Buckets::check_float_bounds(bounds, name)
+        Buckets::check_float_bounds(bounds, name, MAX_BUCKETS)
     }
 
-    pub(crate) fn check_float_bounds(bounds: &[f64], name: &str) -> Result<(), Error> {
+    fn check_float_bounds(bounds: &[f64], name: &str, limit: usize) -> Result<(), Error> {
         let invalid = |reason: String| Error::InvalidSetting { setting: "buckets", reason };
-        if bounds.len() > MAX_BUCKETS {
+        if bounds.len() > limit {
             return Err(invalid(format!(
-                "{name} has {} bounds, but the limit is {MAX_BUCKETS}; use fewer bounds, which \
+                "{name} has {} bounds, but the limit is {limit}; use fewer bounds, which \
                  does not reduce the histogram's internal precision",
                 bounds.len()
             )));
@@ -408,7 +408,9 @@ impl DefinitionExt for Definition {
             });
         }
         match self.kind {
-            Kind::FloatHistogram => Buckets::check_float_bounds(self.bounds(), &self.name),
+            Kind::FloatHistogram => {
+                Buckets::check_float_bounds(self.bounds(), &self.name, MAX_ADAPTER_BUCKETS)
+            }
             _ => self.buckets.check(&self.name),
         }
     }
@@ -477,7 +479,7 @@ const RESERVED: [&str; 3] = ["_bucket", "_count", "_sum"];
 
 /// Checks the bounds of the float histogram `name`, which may be negative.
 pub fn check_float_bounds(bounds: &[f64], name: &str) -> Result<(), Error> {
-    Buckets::check_float_bounds(bounds, name)
+    Buckets::check_float_bounds(bounds, name, MAX_BUCKETS)
 }
 
 /// Checks the bounds of the histogram `name`.

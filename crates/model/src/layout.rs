@@ -73,6 +73,10 @@ impl fmt::Debug for ValueSource {
     }
 }
 
+// Only the aggregator calls callbacks and reads pages. Encoders hold layouts, and programs may use encoders across `catch_unwind`.
+impl std::panic::RefUnwindSafe for ValueSource {}
+impl std::panic::UnwindSafe for ValueSource {}
+
 impl ValueSource {
     /// The source of a series of `kind` in `slot`.
     pub fn of(kind: Kind, slot: usize) -> ValueSource {
@@ -273,11 +277,6 @@ impl SeriesLayout {
         }
     }
 }
-
-// A layout is immutable. It refers to callbacks and pages, but only the aggregator uses those. Encoders hold a layout, and
-// programs may use encoders across `catch_unwind`.
-impl std::panic::RefUnwindSafe for Layout {}
-impl std::panic::UnwindSafe for Layout {}
 
 impl Layout {
     /// An empty layout with an identity of its own.

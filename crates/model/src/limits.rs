@@ -8,6 +8,8 @@ pub const MAX_HELP_BYTES: usize = 4096;
 pub const MAX_LABEL_VALUE_BYTES: usize = 4096;
 /// The maximum number of `le` bounds that a histogram exports.
 pub const MAX_BUCKETS: usize = 512;
+/// The maximum number of bounds of a histogram that is recorded through the interface of another library.
+pub const MAX_ADAPTER_BUCKETS: usize = 1 << 16;
 /// The maximum number of values in a decoded histogram. The counts of 256 such histograms can be
 /// added without overflow.
 pub const MAX_JSON_COUNT: u64 = 1 << 55;

@@ -89,7 +89,7 @@ proptest! {
                 Operation::Send(lost) => lost,
             };
             let snapshot = engine.refresh();
-            let (columns, diff) = (&snapshot.columns, cursor.diff(&snapshot));
+            let (columns, diff) = (snapshot.columns(), cursor.diff(&snapshot));
             let live = series_of(&columns.layout);
 
             let ended = diff.ended().iter().map(|ended| {

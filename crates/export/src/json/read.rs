@@ -11,7 +11,7 @@ use std::time::Duration;
 use tachometer_engine::columns::HistogramExt as _;
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::columns::{Parts, Sums, hdr_v2, is_histogram, octaves_of};
-use tachometer_engine::limits::{MAX_BUCKETS, MAX_JSON_COUNT};
+use tachometer_engine::limits::{MAX_ADAPTER_BUCKETS, MAX_BUCKETS, MAX_JSON_COUNT};
 use tachometer_engine::{Error, ExplicitBuckets, HistogramSnapshot, Kind, Snapshot, Unit};
 use tachometer_input::Allowance;
 use tachometer_input::limits::MAX_DECODED_BYTES;
@@ -179,13 +179,13 @@ fn family(node: &Node<'_>, allowance: &Allowance, keep_bytes: usize) -> Result<J
         _ => node.optional("bounds").filter(|_| is_histogram(kind)),
     };
     // One more than the limit is enough to be found invalid.
-    let read =
-        |list: Node<'_>| list.items()?.take(MAX_BUCKETS + 1).map(|one| one.float()).collect();
+    let limit = if kind == Kind::FloatHistogram { MAX_ADAPTER_BUCKETS } else { MAX_BUCKETS };
+    let read = |list: Node<'_>| list.items()?.take(limit + 1).map(|one| one.float()).collect();
     let bounds: Option<Vec<f64>> = bounds.map(read).transpose()?;
     let explicit = bounds.as_deref().filter(|_| kind == Kind::FloatHistogram).unwrap_or_default();
     let is_ascending = explicit.is_sorted_by(|a, b| a < b);
-    if explicit.len() > MAX_BUCKETS || !is_ascending || !explicit.iter().all(|it| it.is_finite()) {
-        let expected = format!("a list of at most {MAX_BUCKETS} finite numbers in ascending order");
+    if explicit.len() > limit || !is_ascending || !explicit.iter().all(|it| it.is_finite()) {
+        let expected = format!("a list of at most {limit} finite numbers in ascending order");
         return Err(node.field("bounds")?.expected(&expected));
     }
     let mut all = Vec::new();

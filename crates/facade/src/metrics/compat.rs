@@ -4,7 +4,7 @@ use crate::names::exporter_name;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tachometer_engine::adapter::configured_buckets;
-use tachometer_engine::limits::MAX_BUCKETS;
+use tachometer_engine::limits::MAX_ADAPTER_BUCKETS;
 use tachometer_engine::naming::check_summary;
 use tachometer_engine::{Error, Registry, SummarySettings, Unit};
 
@@ -91,9 +91,9 @@ impl PrometheusCompat {
                 let reason = format!("{bounds:?} is not a list of finite, ascending numbers");
                 return Err(Error::InvalidSetting { setting: "buckets", reason });
             }
-            if bounds.len() > MAX_BUCKETS {
+            if bounds.len() > MAX_ADAPTER_BUCKETS {
                 let reason = format!(
-                    "{} bounds are more than the limit of {MAX_BUCKETS}; use fewer",
+                    "{} bounds are more than the limit of {MAX_ADAPTER_BUCKETS}; use fewer",
                     bounds.len()
                 );
                 return Err(Error::InvalidSetting { setting: "buckets", reason });

@@ -181,7 +181,8 @@ mod tests {
 
     #[test]
     fn lost_heartbeats_are_bounded_and_expire_although_later_ones_are_answered() {
-        let all = RaftMetrics::register(&Registry::new()).unwrap();
+        let registry = Registry::new();
+        let all = RaftMetrics::register(&registry).unwrap();
         let (peer, mut requests, now) = (all.peer("2"), Requests::default(), Stamp::now());
         let counters = peer.requests(Rpc::AppendEntries);
         for read in 0..MAX_PENDING + 3 {

@@ -175,7 +175,8 @@ fn limits_and_idle_timeouts_apply_to_summaries() {
 fn bad_settings_and_conflicts_are_reported() {
     let registry = Registry::new();
     let with = |settings| Recorder::new(&registry).unwrap().prometheus_compat(settings);
-    let too_many: Vec<_> = (0..=tachometer::limits::MAX_BUCKETS).map(|n| n as f64).collect();
+    let too_many: Vec<_> =
+        (0..=tachometer::limits::MAX_ADAPTER_BUCKETS).map(|n| n as f64).collect();
     for bounds in [&[][..], &[2.0, 1.0], &[1.0, 1.0], &[f64::NAN], &too_many] {
         assert!(with(PrometheusCompat::new().buckets(bounds)).is_err(), "{bounds:?}");
     }
@@ -333,4 +334,15 @@ fn a_second_copy_of_a_process_metric_is_not_a_conflict() {
             assert_eq!(refused(), 2);
         });
     }
+}
+
+#[test]
+fn a_histogram_may_have_more_bounds_than_a_native_one() {
+    let (registry, bounds) = (Registry::new(), Vec::from_iter((1..=2_000).map(f64::from)));
+    let settings = PrometheusCompat::new().buckets(&bounds);
+    let recorder = Recorder::new(&registry).unwrap().prometheus_compat(settings).unwrap();
+    let engine = by_hand(&registry);
+    with_local_recorder(&recorder, || histogram!("size").record(1_499.5));
+    let text = test_support::page_of(&engine);
+    assert!(text.contains("size_bucket{le=\"1499.0\"} 0\nsize_bucket{le=\"1500.0\"} 1\n"));
 }

@@ -12,7 +12,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use tachometer_engine::columns::most_ordinals;
 use tachometer_engine::columns::precision_of;
-use tachometer_engine::limits::{MAX_BUCKETS, MAX_HELP_BYTES, MAX_LABELS, MAX_NAME_BYTES};
+use tachometer_engine::limits::{MAX_ADAPTER_BUCKETS, MAX_HELP_BYTES, MAX_LABELS, MAX_NAME_BYTES};
 use tachometer_engine::naming::{Labels, check_metric_name};
 use tachometer_engine::{Buckets, Definition, Kind};
 
@@ -275,7 +275,7 @@ fn definition(input: &mut Input<'_>) -> Result<Definition, &'static str> {
 
 fn bounds(input: &mut Input<'_>) -> Result<Buckets, &'static str> {
     let count = input.count()?;
-    if count > MAX_BUCKETS {
+    if count > MAX_ADAPTER_BUCKETS {
         return Err("a histogram has too many bounds");
     }
     let words = input.take(8 * count)?.chunks_exact(8).filter_map(<[u8]>::first_chunk);

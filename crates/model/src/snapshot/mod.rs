@@ -214,7 +214,7 @@ impl Snapshot {
         })
     }
 
-    /// Returns the value of a gauge, summed over its series.
+    /// Returns the value of a gauge or a float counter, summed over its series.
     ///
     /// # Errors
     /// Returns an error if there is no gauge with that name.
@@ -228,7 +228,7 @@ impl Snapshot {
     /// Returns an error if there is no such series.
     pub fn gauge_with(&self, name: &str, labels: &[(&str, &str)]) -> Result<f64, Error> {
         self.total(name, labels, Kind::Gauge, f64::add, |value| match value {
-            Value::Gauge(value) => Some(value),
+            Value::Gauge(value) | Value::FloatCounter(value) => Some(value),
             _ => None,
         })
     }

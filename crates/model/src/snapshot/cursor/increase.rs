@@ -180,6 +180,7 @@ fn subtract<C: Copy + Into<u64>>(cells: &mut [u64], was: &[C]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::definition::explicit_definition;
 
     #[test]
     fn differences_tell_whether_a_count_fell() {
@@ -198,12 +199,6 @@ mod tests {
             assert!(!rose || cells.iter().copied().eq(wanted), "{cells:?}");
         }
     }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::definition::explicit_definition;
 
     #[test]
     fn explicit_buckets_are_subtracted_until_one_of_them_falls() {
