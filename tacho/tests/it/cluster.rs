@@ -1,4 +1,4 @@
-//! The cluster under load and under attack: in both kinds of log, nothing acknowledged is lost.
+//! The Raft cluster under load and faults. Neither kind of log loses an acknowledged write.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -76,7 +76,7 @@ async fn assert_kept(cluster: &Cluster, acknowledged: &Writes) {
     assert!(state.revision >= acknowledged.len() as u64);
 }
 
-/// Entries enough for several snapshots are written under load.
+/// Writes enough entries under load for several snapshots.
 async fn runs_and_compacts(log: LogKind) {
     let config = ClusterConfig { snapshot_after_entries: 300, ..ClusterConfig::new(log) };
     let cluster = cluster_with(config).await;
@@ -129,7 +129,7 @@ async fn kills_lose_no_acknowledged_write_on_disk() {
     survives_kills(LogKind::Disk).await;
 }
 
-/// All nodes at once, with something half-written at the end of each log.
+/// Restarts all nodes together, each with a partial record at the end of its log.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_whole_cluster_comes_back_from_disk_with_torn_tails() {
     let config = ClusterConfig { snapshot_after_entries: 200, ..ClusterConfig::new(LogKind::Disk) };
@@ -150,7 +150,7 @@ async fn a_whole_cluster_comes_back_from_disk_with_torn_tails() {
     cluster.shutdown().await.expect("the cluster stops");
 }
 
-/// Leaves the beginning of a record, as a crash in the middle of a write does.
+/// Appends a partial record, as a crash during a write would.
 fn tear_tail(cluster: &Cluster, id: NodeId) {
     use std::io::Write;
     let folder = cluster.node_folder(id).expect("the log is on disk");
@@ -191,8 +191,8 @@ async fn an_isolated_follower_catches_up_by_snapshot() {
     assert!(rows("proposal to commit, sampled").next().is_some_and(|row| row.count >= 1_000));
 }
 
-/// Every series of the catalogue tells something when everything happens that a cluster goes
-/// through, and no page contradicts itself meanwhile.
+/// Every series in the catalogue gets a value once the cluster has gone through all its faults, and
+/// every scrape on the way is consistent.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn every_metric_of_the_catalogue_is_filled() {
     let (monitor, address) = served(tacho::alerts::shipped);
@@ -218,8 +218,8 @@ async fn every_metric_of_the_catalogue_is_filled() {
     kills::kill_leader(&cluster, &Timeline::begin()).await.expect("another node leads");
 
     let page = Page::scrape(address);
-    page.assert_histograms_hold_together();
-    missing.retain(|name| !page.tells(&format!("raft_{name}")));
+    page.assert_histograms_are_consistent();
+    missing.retain(|name| !page.has_data(&format!("raft_{name}")));
     assert!(missing.is_empty(), "never filled: {missing:?}");
     let every = |series: &Sample| series.has("group", "demo/0") && series.has("cluster", "tacho");
     assert!(page.samples("raft_running").all(every));
@@ -228,11 +228,11 @@ async fn every_metric_of_the_catalogue_is_filled() {
     assert_eq!(Page::scrape(address).sum("raft_running"), 0.0);
 }
 
-/// Looks at the page while the cluster works. What happened later is never there without what it
-/// followed from, though different threads of different nodes recorded the two.
+/// Scrapes the running cluster and checks causality: an effect never appears without its cause,
+/// even though different nodes' threads record them.
 fn scrape(address: SocketAddr, missing: &mut BTreeSet<&str>) -> Page {
     let page = Page::scrape(address);
-    missing.retain(|name| !page.tells(&format!("raft_{name}")));
+    missing.retain(|name| !page.has_data(&format!("raft_{name}")));
     let sent = page.sum("raft_append_entries_sent_total");
     let received = page.sum("raft_append_entries_received_total");
     assert!(received <= sent, "{received} calls received of {sent} sent");
@@ -245,7 +245,7 @@ fn scrape(address: SocketAddr, missing: &mut BTreeSet<&str>) -> Page {
     page
 }
 
-/// Calls `follower` as a leader of long ago would.
+/// Sends `follower` a request with a stale term.
 async fn send_stale_entries(cluster: &Cluster, leader: NodeId, follower: NodeId) {
     let mut network = Network { node: leader, router: cluster.router() };
     let request = AppendEntriesRequest {

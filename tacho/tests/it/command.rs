@@ -74,33 +74,33 @@ fn a_measured_run_has_figures_in_its_summary() {
     assert_eq!((fact("incomplete cuts"), fact("overflow records")), ("0".into(), "0".into()));
 }
 
-/// Starts a run and waits for the line of its standard error that `wanted` finds something in.
+/// Starts a run and waits for the first line of standard error that `wanted` accepts.
 fn started<T>(line: &str, wanted: impl Fn(&str) -> Option<T>) -> (Child, T) {
     let mut command = tacho(line);
     let mut child =
         command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("the command runs");
     let mut lines = BufReader::new(child.stderr.take().expect("a pipe")).lines();
     let found = lines.find_map(|line| wanted(&line.expect("text"))).expect("the line comes");
-    // The rest is read too, so that the run can go on writing.
+    // Drain the rest, so that the run never blocks on the pipe.
     std::thread::spawn(move || lines.for_each(drop));
     (child, found)
 }
 
 #[test]
-fn metrics_are_served_while_a_run_goes_on() {
+fn metrics_are_served_during_a_run() {
     let line = format!("--clients 8 --log memory --for 90s --listen {}", free_address());
     let (mut child, address) = started(&line, served);
-    // Served before there is a cluster, and all the time that there is one.
+    // The listener starts before the cluster, so poll until there is a commit.
     let is_filled = |page: &Page| page.sum("raft_commit_latency_seconds_count") > 0.0;
     let page = wait_for("a commit", || Some(Page::scrape(address)).filter(is_filled));
-    page.assert_histograms_hold_together();
+    page.assert_histograms_are_consistent();
     assert!(Page::scrape(address).sum("tachometer_generations_total") > 0.0);
     interrupt(&child);
     assert!(child.wait().expect("it ends").success());
     assert!(TcpStream::connect(address).is_err());
 }
 
-/// The address that a run serves at, from the line in which it says so.
+/// Parses the address from the line that announces the listener.
 fn served(line: &str) -> Option<SocketAddr> {
     let address = line.strip_prefix("metrics at http://")?.strip_suffix("/metrics")?;
     Some(address.parse().expect("an address"))
@@ -132,7 +132,7 @@ fn rules_fire_and_resolve_while_a_follower_is_cut_off() {
         let labels = event["labels"].as_str().unwrap_or_default();
         event["event"] == "alert" && event["state"] == state && labels.contains(&here)
     };
-    // It may have fired before any node led.
+    // The alert may also have fired before the first election.
     let firing = first(isolated, &|event| alert(event, "firing"));
     first(firing, &|event| alert(event, "resolved"));
     assert_eq!(
@@ -146,21 +146,21 @@ fn rules_fire_and_resolve_while_a_follower_is_cut_off() {
 }
 
 #[test]
-fn a_run_is_asked_while_it_goes_on() {
+fn a_running_cluster_serves_queries() {
     let line = "--clients 8 --log memory --for 90s --listen 127.0.0.1:0";
     let (mut child, address) = started(line, served);
-    let asked = |expression: &str| {
+    let query = |expression: &str| {
         let mut command = tacho(&format!("query --url http://{address} --json"));
         command.arg(expression);
         let (output, out, err) = output(command);
         assert!(output.status.success(), "{err}");
         serde_json::from_str::<serde_json::Value>(&out).expect("JSON").to_string()
     };
-    // What rules record is there after the first evaluation.
+    // Recorded series exist after the first evaluation.
     wait_until("the recorded series", || {
-        asked("count(raft:leader_changes:increase5m)").contains("\"3\"")
+        query("count(raft:leader_changes:increase5m)").contains("\"3\"")
     });
-    assert!(asked("sum(raft_running)").contains("\"3\""));
+    assert!(query("sum(raft_running)").contains("\"3\""));
     let page = |path: &str| get(address, path).expect("it is served");
     assert!(page("/api/v1/rules").1.contains("RaftNoLeader"));
     assert!(page("/api/v1/alerts").1.contains("\"alerts\":"));
@@ -173,7 +173,7 @@ fn a_run_is_asked_while_it_goes_on() {
 }
 
 #[test]
-fn a_wrong_rule_file_is_told() {
+fn an_invalid_rule_file_is_reported() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("rules.yml");
     std::fs::write(&file, "groups:\n- name: x\n  rules:\n  - alert: A\n").expect("it is written");
@@ -202,13 +202,13 @@ fn without_metrics_nothing_is_served() {
 #[test]
 fn a_comparison_prints_the_ratio() {
     for rate in ["", " --rate 2000"] {
-        compares(&format!(
+        check_comparison(&format!(
             "--compare --rounds 1 --clients 8 --log memory --for 300ms --json{rate}"
         ));
     }
 }
 
-fn compares(line: &str) {
+fn check_comparison(line: &str) {
     let (output, out, err) = output(tacho(line));
     assert!(output.status.success(), "{err}");
     let comparison: serde_json::Value = serde_json::from_str(&out).expect("JSON");
@@ -234,7 +234,7 @@ fn an_interrupt_ends_a_run_cleanly() {
 }
 
 #[test]
-fn a_busy_port_is_told_at_once() {
+fn a_busy_port_fails_at_startup() {
     let taken = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = taken.local_addr().expect("its address");
     let (output, _, err) = output(tacho(&format!("--listen {address}")));
@@ -244,14 +244,14 @@ fn a_busy_port_is_told_at_once() {
 }
 
 #[test]
-fn a_folder_that_cannot_be_used_is_told() {
+fn an_unusable_folder_is_reported() {
     let (output, _, err) = output(tacho("--listen off --folder /nowhere/at/all"));
     assert_eq!(output.status.code(), Some(1));
     assert!(err.contains("/nowhere/at/all") && err.contains("--folder"), "{err}");
 }
 
 #[test]
-fn a_wrong_flag_is_told() {
+fn an_invalid_flag_is_reported() {
     let (output, _, err) = output(tacho("--clients many"));
     assert_eq!(output.status.code(), Some(2));
     assert!(err.contains("--clients"), "{err}");

@@ -1,6 +1,5 @@
-//! `tacho config` and `tacho raft --config` as an operator uses them: what a file sets arrives, what
-//! is wrong with it is told with file, line and key, and its secrets are in nothing that is printed
-//! or served.
+//! `tacho config` and `tacho raft --config`: settings take effect, errors name the file, line and
+//! key, and no output or response contains a secret.
 
 use crate::common::command::interrupt;
 use std::io::{Read, Write};
@@ -11,7 +10,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 use test_support::loopback::{free_address, wait};
 
-/// Part of every secret here.
+/// A marker that occurs in every secret.
 const SECRET: &str = "hunter2";
 
 fn tacho(line: &str, file: &Path) -> Command {
@@ -20,7 +19,7 @@ fn tacho(line: &str, file: &Path) -> Command {
     command
 }
 
-/// Status and all that was printed, in which there is no secret.
+/// Runs a command, asserts that it printed no secret, and returns its result and output.
 fn run(mut command: Command) -> (Output, String) {
     let output = command.output().expect("the command runs");
     let printed = [&output.stdout[..], &output.stderr[..]].concat();
@@ -29,7 +28,7 @@ fn run(mut command: Command) -> (Output, String) {
     (output, printed)
 }
 
-/// A server that takes what it is sent, for ever, and passes on the heads of requests.
+/// Starts a server that accepts every request and forwards its head to the returned channel.
 fn server() -> (String, mpsc::Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let url = format!("http://{}", listener.local_addr().expect("its address"));
@@ -55,7 +54,7 @@ fn server() -> (String, mpsc::Receiver<String>) {
                 text.extend_from_slice(&piece[..read]);
             }
             stream.write_all(b"HTTP/1.1 204 No Content\r\n\r\n").expect("it is answered");
-            // Nobody may wait for it any more.
+            // The test may already have dropped the receiver.
             let _ = heads.send(head);
         }
     });
@@ -63,7 +62,7 @@ fn server() -> (String, mpsc::Receiver<String>) {
 }
 
 #[test]
-fn a_file_is_checked_with_what_it_names() {
+fn check_validates_referenced_secrets_and_files() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("tacho.toml");
     let password = folder.path().join("password");
@@ -143,7 +142,7 @@ fn a_file_is_checked_with_what_it_names() {
 }
 
 #[test]
-fn a_run_does_what_its_file_says() {
+fn a_run_applies_its_configuration() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("tacho.toml");
     let socket = folder.path().join("metrics.sock");
@@ -164,7 +163,7 @@ fn a_run_does_what_its_file_says() {
     let head = heads.recv_timeout(Duration::from_secs(60)).expect("a push");
     assert!(head.starts_with("post /pages http/1.1"), "{head}");
     assert!(head.contains(&format!("authorization: bearer {SECRET}-store")), "{head}");
-    let ask = |path: &str, token: &str| {
+    let get = |path: &str, token: &str| {
         let mut stream = std::os::unix::net::UnixStream::connect(&socket).expect("it listens");
         let request = format!("GET {path} HTTP/1.0\r\nAuthorization: Bearer {token}\r\n\r\n");
         stream.write_all(request.as_bytes()).expect("it reads");
@@ -173,17 +172,17 @@ fn a_run_does_what_its_file_says() {
         assert!(!answer.contains(SECRET), "{answer}");
         answer
     };
-    assert!(ask("/internal/metrics", "guess").starts_with("HTTP/1.1 401"));
+    assert!(get("/internal/metrics", "guess").starts_with("HTTP/1.1 401"));
     let token = format!("{SECRET}-page");
     wait(|| {
-        let page = ask("/internal/metrics", &token);
+        let page = get("/internal/metrics", &token);
         let is_counted = |line: &&str| line.starts_with("raft_commit_latency_seconds_count{");
         let has_commits = page.lines().filter(is_counted).any(|line| !line.ends_with(" 0"));
         let has_push =
             page.contains("tachometer_push_sent_total{") && page.contains("target=\"store\"");
         if has_commits && has_push { Ok(()) } else { Err(page) }
     });
-    assert!(ask("/internal/stats", &token).contains("\"authentication\""));
+    assert!(get("/internal/stats", &token).contains("\"authentication\""));
 
     interrupt(&child);
     let output = child.wait_with_output().expect("it ends");
@@ -198,7 +197,7 @@ fn a_run_does_what_its_file_says() {
     let facts = summary["engine"].as_array().expect("facts");
     let pushed = facts.iter().find(|fact| fact["name"] == "pushed to store").expect("a target");
     assert!(pushed["value"].as_str().is_some_and(|value| value.ends_with(" sent")), "{pushed}");
-    // Each command is timed, so none that was acknowledged is missing.
+    // Every command is timed, so the count covers all acknowledged writes.
     let rows = summary["distributions"].as_array().expect("rows");
     let commit =
         rows.iter().find(|row| row["name"] == "proposal to commit, sampled").expect("a row");
@@ -207,7 +206,7 @@ fn a_run_does_what_its_file_says() {
 }
 
 #[test]
-fn a_flag_says_where_and_the_file_says_how() {
+fn listen_flag_keeps_the_configured_credentials() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("tacho.toml");
     let text = format!("[listener]\nenabled = false\nbearer_tokens = [\"{SECRET}\"]\n");

@@ -1,4 +1,4 @@
-//! A real HotStuff cluster, through everything that it can go through, and what is measured of it.
+//! Checks the metrics of a real HotStuff cluster through each of its faults.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -15,11 +15,11 @@ use tachometer::catalogue::hotstuff2::{
     ConsensusMetrics, NetworkMetrics, PerformanceMetrics, StateMetrics, StorageMetrics,
 };
 
-/// How long anything that a test waits for may take on a machine that does much else.
-const LIMIT: Duration = Duration::from_secs(60);
+/// The timeout for waiting on a condition, long enough for a busy machine.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What an honest cluster in memory has no value for (see `tacho::hotstuff`), and what is mostly 0 when it is looked at (see the
-/// tests of its network).
+/// Metrics that an honest in-memory cluster never sets (see `tacho::hotstuff`), or that are usually
+/// 0 when scraped (the network's tests cover those).
 const NOT_DRIVEN: [&str; 5] = [
     "bandwidth_limit_bytes",
     "contracts",
@@ -28,7 +28,7 @@ const NOT_DRIVEN: [&str; 5] = [
     "storage_errors_total",
 ];
 
-/// What rules make of what is recorded.
+/// Metrics that recording rules derive.
 const DERIVED: [&str; 8] = [
     "transaction_throughput",
     "block_throughput",
@@ -43,7 +43,7 @@ const DERIVED: [&str; 8] = [
 async fn until(what: &str, mut condition: impl FnMut() -> bool) {
     let began = Instant::now();
     while !condition() {
-        assert!(began.elapsed() < LIMIT, "waited in vain until {what}");
+        assert!(began.elapsed() < TIMEOUT, "timed out waiting until {what}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
@@ -58,7 +58,7 @@ fn of(replica: u64) -> impl Fn(&Sample) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn every_series_that_can_be_is_driven_and_none_contradicts_another() {
+async fn all_reachable_metrics_are_filled_and_consistent() {
     let (monitor, address) = served(Cluster::WORDS.rules);
     let config = ClusterConfig { metrics: Some(monitor.registry().clone()) };
     let cluster = Cluster::start(config).await.expect("the cluster starts");
@@ -71,11 +71,13 @@ async fn every_series_that_can_be_is_driven_and_none_contradicts_another() {
         StateMetrics::NAMES,
     ];
     let mut missing: BTreeSet<&str> = names.concat().into_iter().collect();
-    NOT_DRIVEN.iter().for_each(|name| assert!(missing.remove(name), "{name} is no series"));
+    for name in NOT_DRIVEN.iter() {
+        assert!(missing.remove(name), "{name} is no series");
+    }
     let mut scrape = || {
         let page = Page::scrape(address);
-        missing.retain(|name| !page.tells(&format!("hotstuff_{name}")));
-        holds_together(&page);
+        missing.retain(|name| !page.has_data(&format!("hotstuff_{name}")));
+        assert_consistent(&page);
         page
     };
     let lightest = of(LIGHTEST);
@@ -85,7 +87,7 @@ async fn every_series_that_can_be_is_driven_and_none_contradicts_another() {
     .await;
 
     cluster.switch().set_byzantine(LIGHTEST, true);
-    until("somebody sees the lie", || {
+    until("the invalid vote is detected", || {
         let lies = |sample: &Sample| {
             sample.has("validator", &LIGHTEST.to_string()) && sample.has("kind", "invalid_vote")
         };
@@ -122,17 +124,17 @@ async fn every_series_that_can_be_is_driven_and_none_contradicts_another() {
     })
     .await;
     cluster.check().await.expect("all replicas run");
-    // Each replica tells of its proposals in its own time, but it tells.
+    // Replicas report their proposals asynchronously, so wait for them.
     until("what is final was proposed", || {
         scrape().sum("hotstuff_blocks_proposed_total") > missed as f64
     })
     .await;
 
     load.stop().await;
-    until("rules have made all that they make", || is_all_derived(address)).await;
+    until("all derived metrics exist", || is_all_derived(address)).await;
     let page = scrape();
     assert!(missing.is_empty(), "never filled: {missing:?}");
-    page.assert_histograms_hold_together();
+    page.assert_histograms_are_consistent();
     assert!(page.samples("hotstuff_current_view").count() == REPLICAS as usize);
     for block in 0..=height(&cluster, LIGHTEST).min(missed) {
         let hashes: BTreeSet<_> = (1..=REPLICAS)
@@ -144,7 +146,7 @@ async fn every_series_that_can_be_is_driven_and_none_contradicts_another() {
     assert_eq!(Page::scrape(address).sum("hotstuff_active_peers"), 0.0);
 }
 
-/// Whether rules have made of what is recorded what they make of it.
+/// Returns whether every derived metric has a value.
 fn is_all_derived(address: SocketAddr) -> bool {
     DERIVED.iter().all(|name| {
         let path = format!("/api/v1/query?query=hotstuff_{name}");
@@ -154,8 +156,8 @@ fn is_all_derived(address: SocketAddr) -> bool {
     })
 }
 
-/// What happened later is never on a page without what it followed from.
-fn holds_together(page: &Page) {
+/// Checks causality: an effect never appears in a scrape without its cause.
+fn assert_consistent(page: &Page) {
     let sum = |name: &str| page.sum(&format!("hotstuff_{name}"));
     let of = |name: &str, key: &str, value: &str| {
         page.sum_of(&format!("hotstuff_{name}"), |sample| sample.has(key, value))
@@ -176,15 +178,15 @@ fn holds_together(page: &Page) {
         let height = of("committed_height", "replica", &id);
         let committed = of("blocks_committed_total", "replica", &id);
         assert!(committed <= height + 1.0, "replica {id}: {committed} blocks to height {height}");
-        // One that was behind is told the latest certificate first, and then of blocks alone: what it counts is fewer. All of them
-        // together have one for each block.
+        // A replica that catches up receives only the latest certificate, so it counts fewer.
+        // Together, the replicas have at least one per block.
         assert!(sum("quorum_certificates_total") >= committed);
     }
     assert_eq!(sum("safety_violations_total"), 0.0);
 }
 
 #[test]
-fn the_command_stops_a_replica_and_tells_of_alerts() {
+fn stopping_a_replica_fires_and_resolves_alerts() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("rules.yml");
     let rules = "groups: [{name: test, rules: [\
@@ -236,7 +238,7 @@ fn one_cluster_is_compared_with_itself() {
     for name in ["throughput", "processor"] {
         let estimate = &comparison[name];
         assert!(estimate["ratio"].as_f64().is_some_and(|ratio| ratio > 0.0), "{out}");
-        // One round cannot tell how sure it is.
+        // One round is too few for a confidence interval.
         assert!(estimate["interval"].is_null(), "{out}");
     }
     assert_eq!(last_round(&err).matches(" metrics: ").count(), 4, "{err}");

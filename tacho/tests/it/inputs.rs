@@ -1,4 +1,5 @@
-//! `tacho` with inputs that expand, have control characters or a byte order mark, and with outputs that fail.
+//! `tacho` with inputs that expand, have control characters or a byte order mark, and with outputs
+//! that fail.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -14,7 +15,8 @@ use tempfile::tempdir;
 const HOSTILE: &str = "a\x1b[2J\u{9b}\x7f\u{202e}\r\nb";
 const ESCAPED: &str = r"a\u001b[2J\u009b\u007f\u202e\r\nb";
 
-/// Runs `tacho` in `directory` after the shell commands `setup`. Returns the exit code, and standard output and error together.
+/// Runs `tacho` in `directory` after the shell commands `setup`. Returns the exit code, and
+/// standard output and error together.
 fn run_after(setup: &str, directory: &Path, line: &str) -> (Option<i32>, String) {
     let script = format!("{setup}\nexec \"$0\" {line} 2>&1");
     let mut shell = Command::new("sh");

@@ -11,24 +11,24 @@ use tachometer::query::Settings;
 use tachometer::{Engine, History, Listener, ListenerBuilder, ManualClock, Registry, Unit};
 use test_support::loopback::free_address;
 
-const BEGAN: u64 = 1_700_000_000;
-const NOW: u64 = BEGAN + 300;
+const START: u64 = 1_700_000_000;
+const NOW: u64 = START + 300;
 
-/// Five minutes of a history, and where it can be asked.
-struct Stand {
+/// A listener that serves five minutes of history.
+struct Fixture {
     _engine: Engine,
     listener: Listener,
 }
 
-impl Stand {
-    fn new(builder: impl FnOnce(ListenerBuilder) -> ListenerBuilder) -> Stand {
-        Stand::at(builder, |builder, engine| builder.bind(engine, "127.0.0.1:0").expect("a port"))
+impl Fixture {
+    fn new(builder: impl FnOnce(ListenerBuilder) -> ListenerBuilder) -> Fixture {
+        Fixture::at(builder, |builder, engine| builder.bind(engine, "127.0.0.1:0").expect("a port"))
     }
 
     fn at(
         builder: impl FnOnce(ListenerBuilder) -> ListenerBuilder,
         bind: impl FnOnce(ListenerBuilder, &Engine) -> Listener,
-    ) -> Stand {
+    ) -> Fixture {
         let registry = Registry::new();
         let commits = |node: &str| {
             let metric =
@@ -38,7 +38,7 @@ impl Stand {
         let (one, two) = (commits("n1"), commits("node 2"));
         let wait = registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds);
         let wait = wait.histogram().expect("a histogram");
-        let clock = ManualClock::at(Duration::from_secs(BEGAN));
+        let clock = ManualClock::at(Duration::from_secs(START));
         let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
         let engine = engine.start().expect("its own registry");
         let history = History::builder().start(&engine).expect("default settings");
@@ -52,7 +52,7 @@ impl Stand {
         let settings = Settings { clock: Arc::new(clock), ..Settings::default() };
         let builder = builder(Listener::builder().query(Arc::new(history), settings));
         let listener = bind(builder, &engine);
-        Stand { _engine: engine, listener }
+        Fixture { _engine: engine, listener }
     }
 
     fn url(&self) -> String {
@@ -66,7 +66,7 @@ fn tacho(arguments: &[&str]) -> Command {
     command
 }
 
-/// Exit code, output and error output.
+/// Runs a command and returns its exit code, standard output and standard error.
 fn run(mut command: Command) -> (i32, String, String) {
     let Output { status, stdout, stderr } = command.output().expect("the command runs");
     let text = |bytes| String::from_utf8(bytes).expect("text");
@@ -82,14 +82,14 @@ fn folder(name: &str) -> PathBuf {
 
 #[test]
 fn series_are_shown_in_rows() {
-    let stand = Stand::new(|builder| builder);
-    let url = stand.url();
+    let fixture = Fixture::new(|builder| builder);
+    let url = fixture.url();
     let ask = |expression: &str, at: &str| {
         let (code, out, err) = run(tacho(&[expression, "--url", &url, "--at", at]));
         assert_eq!((code, &*err), (0, ""), "{expression}: {out}");
         out
     };
-    // Two and a half seconds after the last generation.
+    // Query two and a half seconds after the last snapshot.
     let out = ask("commits_total", &format!("{}.5", NOW + 2));
     let wanted = "SERIES                        VALUE     AGE\n\
                   commits_total{node=\"n1\"}        600  2.50 s\n\
@@ -108,15 +108,15 @@ fn series_are_shown_in_rows() {
     let out = ask("histogram_quantile(0.5, rate(wait_seconds[1m]))", &now);
     assert!(out.contains("0.00100"), "{out}");
     assert!(ask("wait_seconds", &now).contains("count 300, sum 0.3, p50 0.00"), "{out}");
-    // A moment can be said in two ways.
+    // Unix seconds and RFC 3339 give the same result.
     assert_eq!(ask("sum(commits_total)", "2023-11-14T22:18:20Z"), ask("sum(commits_total)", &now));
 }
 
 #[test]
-fn without_a_time_it_is_the_newest_that_there_is() {
-    // Years ago, as in a directory that was opened.
-    let stand = Stand::new(|builder| builder);
-    let url = stand.url();
+fn default_time_is_the_end_of_the_data() {
+    // The data is years old, as in a directory served by `tacho open`.
+    let fixture = Fixture::new(|builder| builder);
+    let url = fixture.url();
     let ask = |arguments: &[&str]| run(tacho(&[&["--url", &*url], arguments].concat()));
     let p99 = "histogram_quantile(0.99, rate(wait_seconds[30s]))";
     let (code, out, err) = ask(&[p99]);
@@ -124,7 +124,7 @@ fn without_a_time_it_is_the_newest_that_there_is() {
     assert!(out.contains("0.00100"), "{out}");
     let (_, out, err) = ask(&["commits_total", "--range", "1m"]);
     assert!(err.is_empty() && out.contains(" 600 ") && out.contains(" 61 "), "{out}{err}");
-    // Where there is nothing, it says where there is something.
+    // An empty result names the time at which the data ends.
     let (_, out, err) = ask(&[p99, "--at", "2026-12-21T08:00:00Z"]);
     assert_eq!(err, "note: wait_seconds has no samples in this time range\n");
     assert!(out.contains("the data ends at 2023-11-14T22:18:20.000Z"), "{out}");
@@ -132,8 +132,8 @@ fn without_a_time_it_is_the_newest_that_there_is() {
 
 #[test]
 fn ranges_are_shown_as_bars() {
-    let stand = Stand::new(|builder| builder);
-    let (url, now) = (stand.url(), NOW.to_string());
+    let fixture = Fixture::new(|builder| builder);
+    let (url, now) = (fixture.url(), NOW.to_string());
     let ask = |arguments: &[&str]| {
         let line = [&["rate(commits_total[30s])", "--url", &url, "--at", &now], arguments].concat();
         let (code, out, err) = run(tacho(&line));
@@ -146,7 +146,7 @@ fn ranges_are_shown_as_bars() {
     assert!(lines[1].contains("node=\"n1\"") && lines[1].contains(" 9  ▄▄▄▄▄▄▄▄▄"), "{out}");
     assert!(lines[2].contains("node=\"node 2\"") && lines[2].contains("  0 "), "{out}");
     assert!(lines[2].contains('▁') && lines[2].ends_with("████"), "{out}");
-    // Sixty steps, unless it is told.
+    // The default is sixty steps.
     assert!(ask(&["--range", "1m"]).contains(" 61  "));
     let json = ask(&["--range", "4m", "--step", "30s", "--json"]);
     let json: Value = serde_json::from_str(&json).expect("JSON");
@@ -156,9 +156,9 @@ fn ranges_are_shown_as_bars() {
 }
 
 #[test]
-fn answers_can_be_json() {
-    let stand = Stand::new(|builder| builder);
-    let (url, now) = (stand.url(), NOW.to_string());
+fn results_can_be_json() {
+    let fixture = Fixture::new(|builder| builder);
+    let (url, now) = (fixture.url(), NOW.to_string());
     for (expression, kind) in [
         ("commits_total", "vector"),
         ("1/0", "scalar"),
@@ -177,9 +177,9 @@ fn answers_can_be_json() {
 }
 
 #[test]
-fn what_goes_wrong_is_said_with_what_to_do() {
-    let stand = Stand::new(|builder| builder);
-    let url = stand.url();
+fn errors_suggest_a_fix() {
+    let fixture = Fixture::new(|builder| builder);
+    let url = fixture.url();
     let (code, out, err) = run(tacho(&["sum(rate(commits_total[5m])", "--url", &url]));
     assert_eq!((code, &*out), (1, ""), "{err}");
     assert!(
@@ -231,9 +231,9 @@ fn a_wrong_command_line_is_a_usage_error() {
 }
 
 #[test]
-fn a_token_opens_a_closed_listener() {
-    let stand = Stand::new(|builder| builder.bearer_token("s3cret"));
-    let (url, now) = (stand.url(), NOW.to_string());
+fn a_token_authenticates_queries() {
+    let fixture = Fixture::new(|builder| builder.bearer_token("s3cret"));
+    let (url, now) = (fixture.url(), NOW.to_string());
     let line = ["sum(commits_total)", "--url", &url, "--at", &now];
     let (code, _, err) = run(tacho(&line));
     assert!(code == 1 && err.contains("--token-file") && err.contains("TACHO_TOKEN"), "{err}");
@@ -254,13 +254,13 @@ fn a_token_opens_a_closed_listener() {
 }
 
 #[test]
-fn a_socket_in_the_file_system_can_be_asked() {
+fn queries_work_over_a_unix_socket() {
     let folder = folder("query-socket");
     let path = folder.join("t.sock");
     let bind = |builder: ListenerBuilder, engine: &Engine| {
         builder.bind_unix(engine, &path).expect("a socket")
     };
-    let _stand = Stand::at(|builder| builder, bind);
+    let _fixture = Fixture::at(|builder| builder, bind);
     let url = format!("unix:{}", path.display());
     let (code, out, err) =
         run(tacho(&["sum(commits_total)", "--url", &url, "--at", &NOW.to_string()]));

@@ -12,7 +12,9 @@ fn describe(command: &mut Command, page: &mut String) {
     let lines: Vec<_> = help.trim_end().lines().map(str::trim_end).collect();
     write!(page, "\n## `{name}`\n\n```text\n{}\n```\n", lines.join("\n")).unwrap();
     let visible = |command: &&mut Command| !command.is_hide_set() && command.get_name() != "help";
-    command.get_subcommands_mut().filter(visible).for_each(|command| describe(command, page));
+    for command in command.get_subcommands_mut().filter(visible) {
+        describe(command, page);
+    }
 }
 
 #[test]

@@ -9,7 +9,7 @@ use serde_json::Value;
 use tachometer::JsonValue;
 use tachometer::testing::artifact::{Fact, Run, Status};
 
-/// A short soak of the engine itself, with its report.
+/// Runs a short soak of the engine itself, and returns its result, report and standard error.
 fn record(line: &str, file: &Path) -> (Output, Value, String) {
     let line = format!("soak --for 2s --workload record --rate 400 --json {line} --artifact");
     let (output, out, err) = output(tacho(&line).arg(file));
@@ -96,7 +96,7 @@ fn a_soak_counts_measures_and_leaves_an_artifact() {
 }
 
 #[test]
-fn a_limit_that_is_broken_fails_the_run_and_says_so() {
+fn an_exceeded_limit_fails_the_run() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("run.json");
     let (output, report, err) = record("--max-p99 1ns --max-error-rate 0.1% --seed 1", &file);
@@ -112,7 +112,7 @@ fn a_limit_that_is_broken_fails_the_run_and_says_so() {
 }
 
 #[test]
-fn what_cannot_be_done_is_told_before_anything_is_started() {
+fn invalid_input_is_rejected_at_startup() {
     let lines = [
         ("soak --for 0s", "must not be zero"),
         ("soak --max-memory-growth much", "use a value such as 20% or 64MiB"),
@@ -149,7 +149,7 @@ fn what_cannot_be_done_is_told_before_anything_is_started() {
 }
 
 /// Whether the artifact shows operations.
-fn has_worked(file: &Path) -> bool {
+fn has_operations(file: &Path) -> bool {
     let metrics = Run::read(file).ok().and_then(|run| run.metrics);
     let families = metrics.map(|metrics| metrics.families).unwrap_or_default();
     let mut counted = families
@@ -159,15 +159,15 @@ fn has_worked(file: &Path) -> bool {
     counted.any(|series| matches!(series.value, JsonValue::Counter(1..)))
 }
 
-/// Starts a soak and waits until its artifact shows that it works.
-fn under_way(line: &str, file: &Path) -> Child {
+/// Starts a soak and waits until its artifact shows operations.
+fn start_soak(line: &str, file: &Path) -> Child {
     let mut command = tacho(line);
     command.arg("--artifact").arg(file).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().expect("the command runs");
     let errors = child.stderr.take().expect("a pipe");
-    // Read to its end, so that the run can go on writing.
+    // Drain the pipe, so that the run never blocks on it.
     std::thread::spawn(move || BufReader::new(errors).lines().for_each(drop));
-    test_support::loopback::wait_until("the first operations", || has_worked(file));
+    test_support::loopback::wait_until("the first operations", || has_operations(file));
     child
 }
 
@@ -175,7 +175,7 @@ fn under_way(line: &str, file: &Path) -> Child {
 fn an_interrupt_ends_a_soak_cleanly() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("run.json");
-    let child = under_way("soak --for 1h --workload record --rate 100", &file);
+    let child = start_soak("soak --for 1h --workload record --rate 100", &file);
     assert_eq!(Run::read(&file).expect("an artifact").status, Status::Running);
     interrupt(&child);
     let output = child.wait_with_output().expect("it ends");
@@ -189,7 +189,7 @@ fn an_interrupt_ends_a_soak_cleanly() {
 fn a_kill_leaves_an_artifact_that_can_be_shown() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("run.json");
-    let mut child = under_way("soak --for 1h --workload record --rate 100", &file);
+    let mut child = start_soak("soak --for 1h --workload record --rate 100", &file);
     child.kill().expect("our own child");
     child.wait().expect("our own child");
     let text = show("show", &[&file]);
@@ -197,8 +197,9 @@ fn a_kill_leaves_an_artifact_that_can_be_shown() {
     assert!(text.contains("soak_operations_total"), "{text}");
 }
 
-/// Soaks a cluster as `line` says: its report, and the names of what happened, which its artifact has too.
-fn soaked(line: &str, file: &Path) -> (Value, Vec<String>) {
+/// Soaks a cluster with the flags in `line`. Returns the report and its event names, which must
+/// match the artifact's.
+fn soak_cluster(line: &str, file: &Path) -> (Value, Vec<String>) {
     let line = format!("soak --seed 3 --json {line} --artifact");
     let (output, out, err) = output(tacho(&line).arg(file));
     assert!(output.status.success(), "{err}");
@@ -208,8 +209,8 @@ fn soaked(line: &str, file: &Path) -> (Value, Vec<String>) {
     let names: Vec<_> = events.filter_map(|one| one["event"].as_str().map(str::to_owned)).collect();
     let run = Run::read(file).expect("an artifact");
     assert_eq!(run.facts["faults"], Fact::Text("2s".to_owned()));
-    let told: Vec<_> = run.events.iter().map(|event| event.name.clone()).collect();
-    assert_eq!(told, names, "the artifact has the same events");
+    let in_artifact: Vec<_> = run.events.iter().map(|event| event.name.clone()).collect();
+    assert_eq!(in_artifact, names, "the artifact has the same events");
     (report, names)
 }
 
@@ -218,7 +219,7 @@ fn a_raft_cluster_is_soaked_with_the_faults_of_a_seed() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("run.json");
     let line = "--for 8s --clients 8 --log memory --rate 300 --faults 2s";
-    let (report, names) = soaked(line, &file);
+    let (report, names) = soak_cluster(line, &file);
     assert_eq!(report["workload"], "raft");
     assert!(report["succeeded"].as_u64() > Some(100), "{report}");
     let is_fault = |name: &String| ["leader_killed", "follower_isolated"].contains(&&**name);
@@ -231,7 +232,7 @@ fn a_hotstuff_cluster_is_soaked_while_a_replica_is_stopped() {
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("run.json");
     let line = "--workload hotstuff --for 5s --clients 4 --rate 50 --faults 2s";
-    let (report, names) = soaked(line, &file);
+    let (report, names) = soak_cluster(line, &file);
     assert_eq!(report["workload"], "hotstuff");
     assert!(report["succeeded"].as_u64() > Some(0), "{report}");
     assert!(names.contains(&"replica_stopped".to_owned()), "{report}");

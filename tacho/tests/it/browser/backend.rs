@@ -1,4 +1,5 @@
-//! The page of a cluster that keeps no history: a real Prometheus scrapes it as text, evaluates the rules, and answers.
+//! The dashboard of a cluster without a history. A real Prometheus scrapes it as text, evaluates
+//! the rules and serves the queries.
 
 use std::path::Path;
 use std::process::Command;
@@ -8,8 +9,8 @@ use serde_json::json;
 
 use crate::browser::driver::Browser;
 use crate::browser::{
-    LATENCY, TIMELINE, asks, fits_a_phone, pixels, sees_elections, sees_latency, set_theme,
-    take_picture, wait_for_state,
+    LATENCY, TIMELINE, check_elections, check_latency, check_phone_layout, check_query_box, pixels,
+    save_screenshot, set_theme, wait_for_state,
 };
 use crate::common::running::{Cluster, RULES, SHIPPED};
 use test_support::servers::Server;
@@ -22,7 +23,7 @@ scrape_configs:
   file_sd_configs: [{files: [targets.json], refresh_interval: 1s}]
 ";
 
-/// Scrapes whom `targets.json` in its folder names.
+/// Starts a Prometheus that scrapes the targets listed in `targets.json` in its directory.
 fn prometheus() -> Server {
     Server::start_with("browser-backend", 1, "/-/ready", |folder, ports| {
         let write = |name: &str, text: &str| {
@@ -41,7 +42,7 @@ fn prometheus() -> Server {
     })
 }
 
-/// A cluster whose queries `prometheus` answers, and whom it scrapes.
+/// Starts a cluster that `prometheus` scrapes, and that forwards queries to it.
 fn cluster(folder: &Path, prometheus: &Server) -> Cluster {
     let config = folder.join("tacho.toml");
     let text = format!("[history]\nenabled = false\nbackend = \"http://{}\"\n", prometheus.address);
@@ -49,14 +50,14 @@ fn cluster(folder: &Path, prometheus: &Server) -> Cluster {
     let arguments = ["--config".to_owned(), config.display().to_string()];
     let cluster = Cluster::start("127.0.0.1:0", "9s", &arguments);
     let targets = json!([{ "targets": [cluster.address.to_string()] }]).to_string();
-    // At once: half a file is not read.
+    // Rename the file into place, so that Prometheus never reads it half written.
     let (new, place) = (prometheus.folder.join("new"), prometheus.folder.join("targets.json"));
     std::fs::write(&new, targets).and_then(|()| std::fs::rename(&new, place)).expect("written");
     cluster
 }
 
-/// How often Prometheus was asked, by what.
-fn asked(prometheus: &Server, handler: &str) -> f64 {
+/// Returns the number of requests that Prometheus has served on `handler`.
+fn request_count(prometheus: &Server, handler: &str) -> f64 {
     let (_, page) = prometheus.ask("GET", "/metrics", "", b"");
     let count = |line: &str| {
         let line = line.strip_prefix("prometheus_http_requests_total{")?;
@@ -68,7 +69,7 @@ fn asked(prometheus: &Server, handler: &str) -> f64 {
 
 #[test]
 #[ignore = "needs Chromium and Prometheus"]
-fn the_page_shows_what_a_prometheus_answers() {
+fn dashboard_works_with_a_prometheus_backend() {
     let folder = tempfile::tempdir().expect("a folder");
     let prometheus = prometheus();
     let cluster = cluster(folder.path(), &prometheus);
@@ -77,27 +78,28 @@ fn the_page_shows_what_a_prometheus_answers() {
     set_theme(&browser, "light");
     wait_for_state(&browser, "live");
     browser.wait("panels", |browser| (browser.count(".panel canvas") >= 6).then_some(()));
-    sees_latency(&browser);
-    // Cells as well: the buckets came as text.
+    check_latency(&browser);
+    // The heat map must also work with classic buckets from the text format.
     browser.wait("cells of a heat map", |browser| {
         (pixels(browser, LATENCY, "heat-hot") > 10).then_some(())
     });
-    sees_elections(&browser);
+    check_elections(&browser);
     assert!(browser.count(&format!("{TIMELINE} canvas")) == 1);
-    take_picture(&browser, "backend-light.png");
+    save_screenshot(&browser, "backend-light.png");
     set_theme(&browser, "dark");
-    take_picture(&browser, "backend-dark.png");
-    asks(&browser);
-    fits_a_phone(&browser, "backend-phone.png");
-    let complaints = browser.complaints();
-    let complaints: Vec<_> = complaints
+    save_screenshot(&browser, "backend-dark.png");
+    check_query_box(&browser);
+    check_phone_layout(&browser, "backend-phone.png");
+    let console_errors = browser.console_errors();
+    let console_errors: Vec<_> = console_errors
         .iter()
         .filter(|one| !one.contains("status of 400") && !one.contains("willReadFrequently"))
         .collect();
-    assert!(complaints.is_empty(), "on the console: {complaints:?}");
+    assert!(console_errors.is_empty(), "on the console: {console_errors:?}");
 
-    // Once there is all that is in view, ranges are not asked for again.
-    let count = || ["/api/v1/query_range", "/api/v1/query"].map(|path| asked(&prometheus, path));
+    // Once the visible panels have loaded, the dashboard sends no more range queries.
+    let count =
+        || ["/api/v1/query_range", "/api/v1/query"].map(|path| request_count(&prometheus, path));
     std::thread::sleep(Duration::from_secs(2));
     browser.wait("all ranges", |browser| (browser.count("[aria-busy=true]") == 0).then_some(()));
     let before = count();
@@ -111,5 +113,5 @@ fn the_page_shows_what_a_prometheus_answers() {
     wait_for_state(&browser, "stale");
     let banner = browser.text("#stale").expect("a banner");
     assert!(banner.contains("cannot be reached"), "{banner}");
-    assert!(browser.count(".panel canvas") >= 6, "what was there stays");
+    assert!(browser.count(".panel canvas") >= 6, "the panels keep their data");
 }

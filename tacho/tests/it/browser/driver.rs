@@ -1,4 +1,4 @@
-//! A Chromium that a test drives, by WebDriver: Debian's `chromium` and `chromium-driver`.
+//! A WebDriver client for Debian's `chromium` and `chromium-driver`.
 
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -7,22 +7,22 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 use test_support::loopback::free_address;
 
-/// How long anything that a test waits for may take.
-pub const PATIENCE: Duration = Duration::from_secs(60);
+/// The default timeout for waiting on a condition.
+pub const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Keys that are no characters, as WebDriver calls them.
+/// WebDriver's codes for special keys.
 pub const TAB: &str = "\u{e004}";
 pub const ENTER: &str = "\u{e007}";
 pub const DOWN: &str = "\u{e015}";
 
-/// A browser with one tab; ends with the value.
+/// A browser with one tab, which is closed on drop.
 pub struct Browser {
     driver: Child,
     agent: ureq::Agent,
-    /// The session's address.
+    /// The session's URL.
     session: String,
-    patience: Duration,
-    /// Nothing of another browser is in it.
+    timeout: Duration,
+    /// A private profile directory, so that browsers share no state.
     _profile: TempDir,
 }
 
@@ -37,11 +37,11 @@ impl Browser {
             .spawn()
             .expect("chromedriver runs");
         let config = ureq::Agent::config_builder().http_status_as_error(false);
-        let agent = config.timeout_global(Some(PATIENCE)).build().new_agent();
+        let agent = config.timeout_global(Some(TIMEOUT)).build().new_agent();
         let address = format!("http://127.0.0.1:{port}");
-        // Ended by `drop` whatever happens from here on.
+        // Construct this now, so that a panic below still kills the driver.
         let mut browser =
-            Self { driver, agent, session: String::new(), patience: PATIENCE, _profile: profile };
+            Self { driver, agent, session: String::new(), timeout: TIMEOUT, _profile: profile };
         browser.wait("chromedriver", |browser| {
             browser.agent.get(format!("{address}/status")).call().is_ok().then_some(())
         });
@@ -64,12 +64,12 @@ impl Browser {
     }
 
     /// Sets how long [`wait`](Self::wait) waits.
-    pub fn with_patience(mut self, patience: Duration) -> Self {
-        self.patience = patience;
+    pub fn with_timeout(mut self, timeout: Duration) -> Self {
+        self.timeout = timeout;
         self
     }
 
-    /// Sends a command; its `value`.
+    /// Sends a command and returns the `value` field of the response.
     fn send(&self, address: &str, body: &Value) -> Value {
         let request = self.agent.post(address).content_type("application/json");
         let mut answer = request.send(body.to_string()).expect("chromedriver answers");
@@ -88,24 +88,24 @@ impl Browser {
         self.command("url", &json!({ "url": address }));
     }
 
-    /// What a script gives back.
+    /// Runs a script and returns its result.
     pub fn run(&self, script: &str) -> Value {
         self.command("execute/sync", &json!({ "script": script, "args": [] }))
     }
 
-    /// The text of the first element that fits, or nothing.
+    /// Returns the text of the first element that matches `selector`.
     pub fn text(&self, selector: &str) -> Option<String> {
         let script = format!("return document.querySelector({selector:?})?.textContent ?? null");
         self.run(&script).as_str().map(str::to_owned)
     }
 
-    /// How many elements fit.
+    /// Counts the elements that match `selector`.
     pub fn count(&self, selector: &str) -> u64 {
         let script = format!("return document.querySelectorAll({selector:?}).length");
         self.run(&script).as_u64().expect("a number")
     }
 
-    /// Presses keys, one after the other, wherever the focus is.
+    /// Presses each key in turn on the focused element.
     pub fn press(&self, keys: &str) {
         let press = |key: char| {
             let key = key.to_string();
@@ -116,19 +116,20 @@ impl Browser {
         self.command("actions", &json!({ "actions": actions }));
     }
 
-    /// A command of the browser's own protocol.
+    /// Sends a Chrome DevTools Protocol command.
     pub fn cdp(&self, command: &str, parameters: &Value) -> Value {
         self.command("goog/cdp/execute", &json!({ "cmd": command, "params": parameters }))
     }
 
-    /// What was logged since the last time: `browser` for the console, `performance` for the network.
+    /// Returns the log entries since the last call. `kind` is `browser` for the console, or
+    /// `performance` for the network.
     pub fn log(&self, kind: &str) -> Vec<Value> {
         let log = self.command("se/log", &json!({ "type": kind }));
         log.as_array().cloned().unwrap_or_default()
     }
 
-    /// The addresses that were asked for since the last time.
-    pub fn asked_for(&self) -> Vec<String> {
+    /// Returns the URLs requested since the last call.
+    pub fn requested_urls(&self) -> Vec<String> {
         let messages = self.log("performance").into_iter().filter_map(|entry| {
             let message: Value = serde_json::from_str(entry["message"].as_str()?).ok()?;
             let message = &message["message"];
@@ -138,14 +139,14 @@ impl Browser {
         messages.collect()
     }
 
-    /// What is wrong according to the console.
-    pub fn complaints(&self) -> Vec<String> {
+    /// Returns the console's errors and warnings since the last call.
+    pub fn console_errors(&self) -> Vec<String> {
         let bad = |entry: &Value| entry["level"] == "SEVERE" || entry["level"] == "WARNING";
         let log = self.log("browser").into_iter().filter(bad);
         log.map(|entry| entry["message"].to_string()).collect()
     }
 
-    /// A picture of the window, as the bytes of a PNG file in base64.
+    /// Returns a screenshot of the window, as a base64-encoded PNG.
     pub fn picture(&self) -> String {
         let address = format!("{}/screenshot", self.session);
         let mut answer = self.agent.get(address).call().expect("chromedriver answers");
@@ -155,15 +156,15 @@ impl Browser {
         json["value"].as_str().expect("a picture").to_owned()
     }
 
-    /// Waits until `look` finds something.
+    /// Polls `look` until it returns a value.
     pub fn wait<T>(&self, what: &str, mut look: impl FnMut(&Self) -> Option<T>) -> T {
-        let deadline = Instant::now() + self.patience;
+        let deadline = Instant::now() + self.timeout;
         loop {
             if let Some(found) = look(self) {
                 return found;
             }
             if Instant::now() > deadline {
-                panic!("waited in vain for {what}: {}", self.sight());
+                panic!("timed out waiting for {what}: {}", self.diagnostics());
             }
             std::thread::sleep(Duration::from_millis(50));
         }
@@ -174,19 +175,19 @@ impl Browser {
         self.wait(status, |browser| browser.text("#health h2").filter(|text| text == status));
     }
 
-    /// What is on the page, for a test that fails.
-    fn sight(&self) -> String {
+    /// Returns the page's text and console errors, for a failure message.
+    fn diagnostics(&self) -> String {
         if self.session.is_empty() {
             return String::new();
         }
         let text = self.text("body").unwrap_or_default();
-        format!("{:?}\n{:?}", text.chars().take(4_000).collect::<String>(), self.complaints())
+        format!("{:?}\n{:?}", text.chars().take(4_000).collect::<String>(), self.console_errors())
     }
 }
 
 impl Drop for Browser {
     fn drop(&mut self) {
-        // The driver ends the browser with the session.
+        // Deleting the session closes the browser.
         if !self.session.is_empty() {
             let _ = self.agent.delete(&self.session).call();
         }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::browser::driver::{Browser, ENTER};
-use crate::browser::{TIMELINE, take_picture};
+use crate::browser::{TIMELINE, save_screenshot};
 use crate::common::broker::Broker;
 
 const LAG: &str = "[data-metric=raft_follower_lag_seconds]";
@@ -34,7 +34,7 @@ fn wait_for_first_entry(browser: &Browser, panel: &str, parts: &[&str]) {
 fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds() {
     let mut broker = Broker::start(1_000);
     // Unoptimized queries over this many series are slow on a busy machine.
-    let browser = Browser::start(1440, 1400).with_patience(Duration::from_secs(300));
+    let browser = Browser::start(1440, 1400).with_timeout(Duration::from_secs(300));
     browser.go(&broker.process.url());
     browser.wait_for_health("healthy");
     browser.wait("the first panel", |browser| browser.text(&format!("{TIMELINE} .legend li")));
@@ -46,8 +46,10 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
     let row = browser.wait("a pending row", |browser| on_first_screen(browser, &pending));
     assert!(row.contains("pending") && row.contains("334 groups"), "{row}");
 
-    // The clock stands still from here on, so the page has nothing newer to show.
-    (0..4).for_each(|_| broker.run(3));
+    // The clock does not advance after this, so the dashboard has nothing newer to show.
+    for _ in 0..4 {
+        broker.run(3);
+    }
     assert_eq!(broker.seconds_since_stop(), 15);
     let firing = format!("{NODE}[data-kind=firing][data-alert=RaftFollowerSilent] .line");
     let row = browser.wait("a firing row", |browser| on_first_screen(browser, &firing));
@@ -61,7 +63,7 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
     assert_eq!(portion.as_deref(), Some("The 8 highest of 668 series:"));
     let height = browser.run("return document.documentElement.scrollHeight");
     assert!(height.as_u64().is_some_and(|pixels| pixels < 3_000), "{height}");
-    take_picture(&browser, "groups.png");
+    save_screenshot(&browser, "groups.png");
 
     // A search restricts the panels and the alerts to one group.
     let search = |text: &str| {
@@ -77,7 +79,7 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
     wait_for_heading("1 firing in orders/333");
     wait_for_first_entry(&browser, LAG, &["follower 3", "15 s"]);
     assert_eq!(browser.count(&format!("{LAG} .legend li")), 2);
-    take_picture(&browser, "groups-search.png");
+    save_screenshot(&browser, "groups-search.png");
     search("orders/1");
     wait_for_heading("No alerts in orders/1 (1 more in other groups)");
     search("payments");

@@ -1,5 +1,5 @@
-//! What somebody sees who comes in the morning: the alerts of the night from when to when, and where the process was restarted with
-//! another version.
+//! The dashboard's event timeline: when past alerts fired and resolved, and when the process
+//! restarted with a new version.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -12,8 +12,8 @@ use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{Engine, Gauge, History, Listener, ManualClock, Registry};
 
 use crate::browser::driver::Browser;
-use crate::browser::past::Over;
-use crate::browser::{pixels, take_picture, wait_for_state};
+use crate::browser::past::StopOnDrop;
+use crate::browser::{pixels, save_screenshot, wait_for_state};
 
 const RULES: &str = "groups: [{name: g, rules: [{alert: QueueLong, expr: queue > 5, labels: {severity: critical}}, \
                      {alert: QueueVeryLong, expr: queue > 50}]}]";
@@ -46,17 +46,18 @@ impl Service {
         Service { queue, clock, engine, history, manager: manager.expect("a manager") }
     }
 
-    /// A generation `seconds` later.
+    /// Advances the clock by `seconds` and takes a snapshot.
     fn step(&self, seconds: u64) {
         self.clock.advance(Duration::from_secs(seconds));
         self.engine.refresh();
     }
 
-    fn go_on(&self, queue: f64, seconds: u64) {
+    fn run_for(&self, queue: f64, seconds: u64) {
         self.queue.set(queue);
         for step in 0..seconds / STEP {
             self.step(STEP);
-            // A manual clock can add rows faster than they are written, and a full queue drops them.
+            // A manual clock can add rows faster than they are written, and a full queue drops
+            // them.
             if step % 100 == 0 {
                 self.history.flush(Duration::from_secs(60)).expect("a disk");
             }
@@ -64,8 +65,8 @@ impl Service {
     }
 }
 
-/// What the panel tells: seconds since 1970, and the words behind the time, the latest first.
-fn told(browser: &Browser) -> Vec<(u64, String)> {
+/// Returns the panel's events, latest first, as Unix seconds and text.
+fn listed_events(browser: &Browser) -> Vec<(u64, String)> {
     let script = format!(
         "return [...document.querySelectorAll('{PANEL} .events li')].map((one) => \
          [Math.round(Number(one.dataset.time)), one.lastChild.textContent.trim()])"
@@ -77,21 +78,21 @@ fn told(browser: &Browser) -> Vec<(u64, String)> {
 
 #[test]
 #[ignore = "needs Chromium"]
-fn the_night_is_there_in_the_morning() {
+fn past_alerts_and_restarts_appear_on_the_timeline() {
     let folder = tempfile::tempdir().expect("a folder");
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
     let began = (now - 20 * HOUR) / STEP * STEP;
     let old = Service::start(folder.path(), "1.4.1", began);
-    old.go_on(1.0, 2 * HOUR);
-    old.go_on(60.0, 20 * MINUTE);
-    old.go_on(1.0, 5 * HOUR);
-    old.go_on(7.0, STEP);
-    old.go_on(1.0, 5 * HOUR);
+    old.run_for(1.0, 2 * HOUR);
+    old.run_for(60.0, 20 * MINUTE);
+    old.run_for(1.0, 5 * HOUR);
+    old.run_for(7.0, STEP);
+    old.run_for(1.0, 5 * HOUR);
     let ended = began + 12 * HOUR + 20 * MINUTE + STEP;
     old.history.flush(Duration::from_secs(60)).expect("a disk");
     drop(old);
     let new = Service::start(folder.path(), "1.4.2", ended + MINUTE);
-    new.go_on(1.0, now - ended - MINUTE);
+    new.run_for(1.0, now - ended - MINUTE);
 
     let settings = Settings { clock: Arc::new(new.clock.clone()), ..Settings::default() };
     let builder = Listener::builder().query(new.manager.source(), settings).rules(&new.manager);
@@ -104,7 +105,7 @@ fn the_night_is_there_in_the_morning() {
                 new.step(1);
             }
         });
-        let over = Over(&is_over);
+        let over = StopOnDrop(&is_over);
         let browser = Browser::start(1440, 900);
         let page = format!("http://{}/", listener.local_addr());
         browser.go(&format!("{page}#range=86400"));
@@ -116,7 +117,7 @@ fn the_night_is_there_in_the_morning() {
             (began + 2 * HOUR, "QueueLong fired"),
         ];
         let all = browser.wait("the night", |browser| {
-            Some(told(browser)).filter(|all| all.len() == expected.len())
+            Some(listed_events(browser)).filter(|all| all.len() == expected.len())
         });
         for (time, words) in expected {
             let is_it =
@@ -127,17 +128,18 @@ fn the_night_is_there_in_the_morning() {
             |one: &&(u64, String)| one.1.contains(", 19 min") || one.1.contains(", 20 min");
         assert_eq!(all.iter().filter(is_long).count(), 2, "{all:?}");
         assert!(pixels(&browser, PANEL, "bad") > 100 && pixels(&browser, PANEL, "mark") > 20);
-        take_picture(&browser, "happened-24h.png");
-        // A link to the time around the restart, when nothing fired.
+        save_screenshot(&browser, "happened-24h.png");
+        // Open a link to the time around the restart, when no alert fired.
         browser.go("about:blank");
         browser.go(&format!("{page}#from={}&to={}", ended - HOUR, ended + HOUR));
         wait_for_state(&browser, "live");
-        let all =
-            browser.wait("the restart", |browser| Some(told(browser)).filter(|all| all.len() == 1));
+        let all = browser.wait("the restart", |browser| {
+            Some(listed_events(browser)).filter(|all| all.len() == 1)
+        });
         assert!(all[0].1.starts_with("process started"), "{all:?}");
         assert!(all[0].0.abs_diff(ended + MINUTE) <= 30, "{all:?}");
         assert_eq!(browser.run("return document.getElementById('asof').hidden"), false);
-        take_picture(&browser, "happened-restart.png");
+        save_screenshot(&browser, "happened-restart.png");
         drop(over);
     });
 }

@@ -1,5 +1,5 @@
-//! The live page in a real Chromium, over a real cluster whose leaders are killed: by itself, and with a Prometheus that answers its
-//! queries.
+//! Tests the dashboard in Chromium against a real cluster whose leaders are killed, with its own
+//! history and with a Prometheus backend.
 //!
 //! With `PAGE_SCREENSHOTS=FOLDER`, the tests save screenshots in that directory.
 
@@ -29,17 +29,17 @@ fn wait_for_state(browser: &Browser, state: &str) {
     browser.wait(&format!("state {state}"), |browser| is_in_state(browser, state));
 }
 
-/// Takes a picture of the window, if pictures are wanted.
-fn take_picture(browser: &Browser, name: &str) {
+/// Saves a screenshot if `PAGE_SCREENSHOTS` is set.
+fn save_screenshot(browser: &Browser, name: &str) {
     let Some(folder) = std::env::var_os("PAGE_SCREENSHOTS") else { return };
     browser.run("scrollTo(0, 0)");
-    // Long enough for a tick, so that what is hovered or was just drawn is as people see it.
+    // Wait for one update, so that hover states and new charts are fully drawn.
     std::thread::sleep(Duration::from_millis(1500));
     let file = PathBuf::from(folder).join(name);
-    std::fs::write(&file, decoded(&browser.picture())).expect("the picture is written");
+    std::fs::write(&file, decode_base64(&browser.picture())).expect("the picture is written");
 }
 
-fn decoded(base64: &str) -> Vec<u8> {
+fn decode_base64(base64: &str) -> Vec<u8> {
     let value = |byte: u8| match byte {
         b'A'..=b'Z' => byte - b'A',
         b'a'..=b'z' => byte - b'a' + 26,
@@ -56,7 +56,7 @@ fn decoded(base64: &str) -> Vec<u8> {
     bytes.chunks(4).flat_map(four).collect()
 }
 
-/// Pixels of a panel's canvas that have the colour of the style sheet's variable `name`, or nearly.
+/// Counts the pixels in a panel's canvas that are close to the colour of the CSS variable `name`.
 fn pixels(browser: &Browser, panel: &str, name: &str) -> u64 {
     let script = format!(
         "const canvas = document.querySelector('{panel} canvas'); if (!canvas) return 0;
@@ -72,15 +72,15 @@ fn pixels(browser: &Browser, panel: &str, name: &str) -> u64 {
     browser.run(&script).as_u64().expect("a number")
 }
 
-/// What is seen of an election: on the timeline, and as an alert that fires and resolves.
-fn sees_elections(browser: &Browser) {
+/// Checks that an election appears on the timeline, and as an alert that fires and resolves.
+fn check_elections(browser: &Browser) {
     browser.run(&format!("document.querySelector('{TIMELINE}').scrollIntoView()"));
     let event = browser.wait("an election on the timeline", |browser| {
         let text = browser.text(&format!("{TIMELINE} .events li"))?;
         (text.contains("term") && text.contains("leader")).then_some(text)
     });
     assert!(event.contains('→'), "{event}");
-    // Drawn as well: who led, and a mark where that ended.
+    // The canvas must also show each node's role, and a mark at the election.
     browser.wait("the mark of an election", |browser| {
         (pixels(browser, TIMELINE, "mark") > 20).then_some(())
     });
@@ -95,9 +95,9 @@ fn sees_elections(browser: &Browser) {
     assert!(resolved.contains("An election was held"), "{resolved}");
 }
 
-/// Latency as a heat map with its quantiles.
-fn sees_latency(browser: &Browser) {
-    // Panels ask for their data once they are in view.
+/// Checks the latency heat map and its quantiles.
+fn check_latency(browser: &Browser) {
+    // Panels only fetch their data once they are visible.
     browser.run(&format!("document.querySelector('{LATENCY}').scrollIntoView()"));
     let figure = browser.wait("a figure of the latency", |browser| {
         let figure = browser.text(&format!("{LATENCY} .figure"))?;
@@ -109,8 +109,8 @@ fn sees_latency(browser: &Browser) {
     assert_eq!(browser.count(&format!("{LATENCY} [data-alert=RaftCommitLatencyHigh]")), 1);
 }
 
-/// The query box, by the keyboard alone.
-fn asks(browser: &Browser) {
+/// Checks the query box, using only the keyboard.
+fn check_query_box(browser: &Browser) {
     browser.press("/");
     assert_eq!(browser.run("return document.activeElement.id"), "query");
     browser.press("raft_commit_ind");
@@ -138,7 +138,7 @@ fn asks(browser: &Browser) {
             .as_str()
             .is_some_and(|hash| hash.contains("q=raft_commit_index"))
     );
-    // What is wrong is said.
+    // An invalid query shows an error with a caret.
     browser.run(
         "document.getElementById('query').value = ''; document.getElementById('query').focus()",
     );
@@ -147,8 +147,8 @@ fn asks(browser: &Browser) {
     assert!(error.contains("rate(x[)\n") && error.ends_with("   ^"), "{error}");
 }
 
-/// Filters find the selectors of an expression, and nothing else.
-fn finds_selectors(browser: &Browser) {
+/// Checks that filters change the selectors of an expression and nothing else.
+fn check_selector_filters(browser: &Browser) {
     let wanted = r#"node=~"|a\"b\\.1""#;
     for (text, filtered) in [
         ("a", "a{F}"),
@@ -174,17 +174,17 @@ fn finds_selectors(browser: &Browser) {
     }
 }
 
-/// A filter by a click on a series, a range by the keyboard, and a link that has both.
-fn filters_and_links(browser: &Browser, page: &str) {
+/// Sets a filter by mouse and a range by keyboard, and checks that the URL restores both.
+fn check_filters_and_links(browser: &Browser, page: &str) {
     let button = "[data-metric=raft_entries_committed_total] .legend button";
     browser.wait("series in a legend", |browser| (browser.count(button) == 3).then_some(()));
     browser.run(&format!("document.querySelectorAll({button:?})[1].click()"));
-    // One series of this panel alone, and all again.
+    // A click isolates one series in this panel, and a second click restores the rest.
     browser.wait("one series", |browser| (browser.count(button) == 1).then_some(()));
     assert_eq!(browser.count("#filters .chip"), 0);
     browser.run(&format!("document.querySelector({button:?}).click()"));
     browser.wait("all series", |browser| (browser.count(button) == 3).then_some(()));
-    // The same on all panels.
+    // A shift-click filters all panels.
     browser.run(&format!(
         "document.querySelectorAll({button:?})[1].dispatchEvent(new MouseEvent('click', {{ shiftKey: true, bubbles: true }}))"
     ));
@@ -198,14 +198,14 @@ fn filters_and_links(browser: &Browser, page: &str) {
     browser.press(ENTER);
     let pressed = "[data-range=\"900\"][aria-pressed=true]";
     browser.wait("another range", |browser| (browser.count(pressed) == 1).then_some(()));
-    // Back goes back, and forward again.
+    // The browser's back and forward buttons restore each range.
     browser.run("history.back()");
     browser.wait("the range before", |browser| (browser.count(pressed) == 0).then_some(()));
     browser.run("history.forward()");
     browser.wait("another range again", |browser| (browser.count(pressed) == 1).then_some(()));
     let link = browser.run("return location.href").as_str().expect("an address").to_owned();
     assert!(link.contains("range=900") && link.contains("filter=replica"), "{link}");
-    // The link alone leads to the same view.
+    // Opening the link afresh restores the same view.
     browser.go("about:blank");
     browser.go(&link);
     wait_for_state(browser, "live");
@@ -215,8 +215,8 @@ fn filters_and_links(browser: &Browser, page: &str) {
     wait_for_state(browser, "live");
 }
 
-/// By the keyboard: to the panels, through what can be pressed, and into a chart.
-fn is_used_by_keyboard(browser: &Browser) {
+/// Checks keyboard navigation to the panels, through the controls and into a chart.
+fn check_keyboard_navigation(browser: &Browser) {
     let timeline = format!("{TIMELINE} canvas");
     browser.wait("a timeline", |browser| (browser.count(&timeline) == 1).then_some(()));
     browser.run("document.activeElement.blur(); scrollTo(0, 0)");
@@ -235,7 +235,7 @@ fn is_used_by_keyboard(browser: &Browser) {
     browser.wait("the time at the cursor", |browser| {
         browser.text(&at).filter(|text| text.contains(':'))
     });
-    // All that can be pressed has a name, and all pictures a text.
+    // Every control needs an accessible name, and every image an alternative text.
     let nameless = "return [...document.querySelectorAll('button, input, a, [tabindex=\"0\"]')].filter((one) => \
                     !(one.textContent.trim() || one.ariaLabel || one.labels?.length || one.placeholder)).length \
                     + [...document.querySelectorAll('img:not([alt])')].length";
@@ -250,8 +250,8 @@ fn is_used_by_keyboard(browser: &Browser) {
     browser.run("document.activeElement.click()");
 }
 
-/// As wide as a phone, nothing hangs over.
-fn fits_a_phone(browser: &Browser, picture: &str) {
+/// Checks that nothing overflows at the width of a phone.
+fn check_phone_layout(browser: &Browser, picture: &str) {
     let phone = json!({ "width": 390, "height": 844, "deviceScaleFactor": 2, "mobile": true });
     browser.cdp("Emulation.setDeviceMetricsOverride", &phone);
     browser.run("scrollTo(0, 0)");
@@ -263,7 +263,7 @@ fn fits_a_phone(browser: &Browser, picture: &str) {
     let hangs = "return [...document.querySelectorAll('body *')].filter((one) => one.checkVisibility() && one.getBoundingClientRect().right > 391 \
                  && !one.closest('.table, canvas, .u-wrap, .skip, .question')).map((one) => one.outerHTML.slice(0, 120))";
     assert_eq!(browser.run(hangs), json!([]));
-    take_picture(browser, picture);
+    save_screenshot(browser, picture);
     browser.cdp("Emulation.clearDeviceMetricsOverride", &json!({}));
 }
 
@@ -276,7 +276,7 @@ fn set_theme(browser: &Browser, theme: &str) {
 
 #[test]
 #[ignore = "needs Chromium"]
-fn the_page_shows_a_cluster_and_says_when_it_is_gone() {
+fn dashboard_shows_a_cluster_and_reports_its_loss() {
     let folder = tempfile::tempdir().expect("a folder");
     let address = free_address().to_string();
     let cluster = Cluster::start(&address, "9s", &rules(folder.path()));
@@ -286,29 +286,32 @@ fn the_page_shows_a_cluster_and_says_when_it_is_gone() {
     set_theme(&browser, "light");
     wait_for_state(&browser, "live");
     browser.wait("panels", |browser| (browser.count(".panel canvas") >= 6).then_some(()));
-    sees_latency(&browser);
-    sees_elections(&browser);
-    take_picture(&browser, "page-light.png");
+    check_latency(&browser);
+    check_elections(&browser);
+    save_screenshot(&browser, "page-light.png");
     set_theme(&browser, "dark");
-    take_picture(&browser, "page-dark.png");
-    asks(&browser);
-    finds_selectors(&browser);
-    filters_and_links(&browser, &page);
-    is_used_by_keyboard(&browser);
-    fits_a_phone(&browser, "page-phone.png");
+    save_screenshot(&browser, "page-dark.png");
+    check_query_box(&browser);
+    check_selector_filters(&browser);
+    check_filters_and_links(&browser, &page);
+    check_keyboard_navigation(&browser);
+    check_phone_layout(&browser, "page-phone.png");
 
-    // A query that cannot be read is answered with 400, which is told; pixels are read by this test.
+    // The invalid query logs a 400, and this test's pixel reads log a warning.
     let is_expected =
         |one: &String| one.contains("status of 400") || one.contains("willReadFrequently");
-    let complaints: Vec<String> =
-        browser.complaints().into_iter().filter(|one| !is_expected(one)).collect();
-    assert_eq!(complaints, [""; 0], "on the console");
-    let asked = browser.asked_for();
-    // The browser's own first page is of itself.
-    let is_inside =
+    let console_errors: Vec<String> =
+        browser.console_errors().into_iter().filter(|one| !is_expected(one)).collect();
+    assert_eq!(console_errors, [""; 0], "on the console");
+    let requested = browser.requested_urls();
+    // Ignore the browser's internal start page.
+    let is_internal =
         |one: &&String| ["chrome:", "about:", "data:"].iter().any(|scheme| one.starts_with(scheme));
-    let asked: Vec<String> = asked.into_iter().filter(|one| !is_inside(&one)).collect();
-    assert!(asked.len() > 20 && asked.iter().all(|one| one.starts_with(&page)), "{asked:?}");
+    let requested: Vec<String> = requested.into_iter().filter(|one| !is_internal(&one)).collect();
+    assert!(
+        requested.len() > 20 && requested.iter().all(|one| one.starts_with(&page)),
+        "{requested:?}"
+    );
 
     cluster.signal(libc::SIGSTOP);
     wait_for_state(&browser, "stale");
@@ -321,11 +324,11 @@ fn the_page_shows_a_cluster_and_says_when_it_is_gone() {
     assert!(browser.text("#state").is_some_and(|text| text == "no response"));
     let _cluster = Cluster::start(&address, "9s", &rules(folder.path()));
     wait_for_state(&browser, "live");
-    // It is another process, with a history of its own, and all of it is shown.
+    // The restarted process has a new history, which the dashboard must load in full.
     browser.wait("panels of the new process", |browser| {
         (browser.count(".panel canvas") >= 6).then_some(())
     });
-    sees_latency(&browser);
-    let complaints = browser.complaints();
-    assert!(complaints.iter().all(|one| one.contains("net::ERR_")), "{complaints:?}");
+    check_latency(&browser);
+    let console_errors = browser.console_errors();
+    assert!(console_errors.iter().all(|one| one.contains("net::ERR_")), "{console_errors:?}");
 }

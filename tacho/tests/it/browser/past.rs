@@ -1,4 +1,5 @@
-//! The page of a process that has run for a day: each range shows what there was, though its history has coarser rows of what is long ago.
+//! The dashboard of a process that has run for a day. Every range has data, although older history
+//! is coarser.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,10 +9,10 @@ use tachometer::query::Settings;
 use tachometer::{Counter, Engine, Histogram, History, Listener, ManualClock, Registry, Unit};
 
 use crate::browser::driver::Browser;
-use crate::browser::{pixels, take_picture, wait_for_state};
+use crate::browser::{pixels, save_screenshot, wait_for_state};
 
 tachometer::bundle! {
-    /// What a store records.
+    /// The metrics of a store.
     pub struct StoreMetrics("store_", "Store") {
         "Writes":
         /// Writes that were done.
@@ -24,10 +25,12 @@ tachometer::bundle! {
 
 const DAY: u64 = 86_400;
 
-/// Writes for a while, as many at each time.
+/// Records `seconds` of writes at a constant rate.
 fn write(store: &StoreMetrics, seconds: u64) {
     store.writes.add(10 * seconds);
-    (0..10 * seconds).for_each(|at| store.wait.record(1_000_000 + at % 7 * 500_000));
+    for at in 0..10 * seconds {
+        store.wait.record(1_000_000 + at % 7 * 500_000);
+    }
 }
 
 #[test]
@@ -36,7 +39,7 @@ fn every_range_has_its_panels() {
     let registry = Registry::new();
     let store = StoreMetrics::register(&registry).expect("its own registry");
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970").as_secs();
-    // From the last second of a step of the history on, so that its rows are evenly apart.
+    // Start in the last second of a history step, so that the rows are evenly spaced.
     let clock = ManualClock::at(Duration::from_secs((now - DAY - 3_600) / 15 * 15 - 1));
     let engine = Engine::builder().registry(&registry).manual(&clock).start().expect("an engine");
     let history = History::builder().start(&engine).expect("default settings");
@@ -46,21 +49,23 @@ fn every_range_has_its_panels() {
         clock.advance(Duration::from_secs(seconds));
         engine.refresh();
     };
-    steps.chain(std::iter::repeat_n(1, 1_200)).for_each(step);
+    for seconds in steps.chain(std::iter::repeat_n(1, 1_200)) {
+        step(seconds);
+    }
     let settings = Settings { clock: Arc::new(clock.clone()), ..Settings::default() };
     let builder = Listener::builder().query(Arc::new(history), settings);
     let listener = builder.bind(&engine, "127.0.0.1:0").expect("a port");
 
     let is_over = AtomicBool::new(false);
     std::thread::scope(|scope| {
-        // It goes on, or the page would say that it stands still.
+        // Keep taking snapshots, or the dashboard would report stale data.
         scope.spawn(|| {
             while !is_over.load(Ordering::Relaxed) {
                 std::thread::sleep(Duration::from_secs(1));
                 step(1);
             }
         });
-        let over = Over(&is_over);
+        let over = StopOnDrop(&is_over);
         let browser = Browser::start(1440, 900);
         browser.go(&format!("http://{}/", listener.local_addr()));
         wait_for_state(&browser, "live");
@@ -79,7 +84,7 @@ fn every_range_has_its_panels() {
                     (is_loaded && is_drawn && pixels(browser, &panel, colour) > least).then_some(())
                 });
             }
-            take_picture(&browser, &format!("past-{name}.png"));
+            save_screenshot(&browser, &format!("past-{name}.png"));
         }
         drop(over);
     });
@@ -87,11 +92,11 @@ fn every_range_has_its_panels() {
 
 #[test]
 #[ignore = "needs Chromium"]
-fn a_past_is_never_live_and_links_of_alerts_lead_to_their_query() {
+fn ended_history_is_not_live_and_alert_links_open_their_query() {
     let registry = Registry::new();
     let store = StoreMetrics::register(&registry).expect("its own registry");
     let now = SystemTime::now().duration_since(UNIX_EPOCH).expect("after 1970");
-    // Ten seconds ago.
+    // After the 60 snapshots below, the history ends ten seconds ago.
     let clock = ManualClock::at(now - Duration::from_secs(70));
     let engine = Engine::builder().registry(&registry).label("service", "orders").manual(&clock);
     let engine = engine.start().expect("an engine");
@@ -106,14 +111,14 @@ fn a_past_is_never_live_and_links_of_alerts_lead_to_their_query() {
     let listener = builder.bind(&engine, "127.0.0.1:0").expect("a port");
     let is_over = AtomicBool::new(false);
     std::thread::scope(|scope| {
-        // As `tacho open` has it: the page hears that nothing changed.
+        // As in `tacho open`, snapshots continue while the clock is stopped.
         scope.spawn(|| {
             while !is_over.load(Ordering::Relaxed) {
                 std::thread::sleep(Duration::from_millis(500));
                 engine.refresh();
             }
         });
-        let _over = Over(&is_over);
+        let _over = StopOnDrop(&is_over);
         let browser = Browser::start(1440, 900);
         let link = "graph?g0.expr=rate%28store_writes_total%5B30s%5D%29+%3E+0.02&g0.tab=1";
         browser.go(&format!("http://{}/{link}", listener.local_addr()));
@@ -126,14 +131,14 @@ fn a_past_is_never_live_and_links_of_alerts_lead_to_their_query() {
         let asked = browser.run("return document.querySelector('#query').value");
         assert_eq!(asked, "rate(store_writes_total[30s]) > 0.02");
         browser.wait("its answer", |browser| (browser.count("#answer canvas") == 1).then_some(()));
-        take_picture(&browser, "past-link.png");
+        save_screenshot(&browser, "past-link.png");
     });
 }
 
-/// Ends the thread, whatever happens.
-pub struct Over<'a>(pub &'a AtomicBool);
+/// Sets a flag on drop, so that the background thread stops even after a panic.
+pub struct StopOnDrop<'a>(pub &'a AtomicBool);
 
-impl Drop for Over<'_> {
+impl Drop for StopOnDrop<'_> {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }

@@ -6,7 +6,7 @@ use tachometer_engine::diagnostics::{Level, Part};
 use tachometer_engine::runtime::EngineExt as _;
 
 use crate::browser::driver::Browser;
-use crate::browser::take_picture;
+use crate::browser::save_screenshot;
 use crate::common::broker::Process;
 
 fn rules() -> RuleFile {
@@ -36,7 +36,7 @@ fn static_metrics_are_charted_even_if_first_used_after_the_page_has_loaded() {
     wait_for_figure("orders_total", "7/s");
     run(|| QUEUE.set(3.0));
     wait_for_figure("queue", "3");
-    take_picture(&browser, "static.png");
+    save_screenshot(&browser, "static.png");
 }
 
 #[test]

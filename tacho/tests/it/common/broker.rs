@@ -1,5 +1,5 @@
-//! A process on a manual clock, with a history, rules, health and a listener; and a broker that
-//! records what node 1 of a three-node cluster sees of many Raft groups.
+//! Two fixtures: a process on a manual clock with a history, rules, health and a listener, and a
+//! broker that records node 1's view of many three-node Raft groups.
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -9,7 +9,7 @@ use tachometer::query::Settings;
 use tachometer::rules::{RuleFile, RuleManager};
 use tachometer::{Engine, Gauge, Health, History, Listener, ManualClock, Registry};
 
-/// The time limit of queries, which must not expire on an overloaded machine.
+/// The query timeout, which must not expire on an overloaded machine.
 const QUERY_LIMIT: Duration = Duration::from_secs(600);
 
 pub struct Process {
@@ -108,7 +108,9 @@ impl Broker {
         let rules = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).expect("rules");
         let process = Process::start(&registry, rules, true);
         let mut broker = Broker { process, groups, entries: 0, stopped_at: None };
-        (0..4).for_each(|_| broker.run(3));
+        for _ in 0..4 {
+            broker.run(3);
+        }
         broker
     }
 
@@ -132,13 +134,13 @@ impl Broker {
             raft.entries_committed.add((10 + number % 97) * seconds);
             let Some([second, third]) = followers else { continue };
             raft.commit_latency.record(1_000_000 + 3_000 * number);
-            let answers = |peer: &PeerMetrics| {
+            let record_response = |peer: &PeerMetrics| {
                 peer.requests(Rpc::AppendEntries).ok.add(seconds);
                 peer.last_heartbeat.set(now as f64);
             };
-            answers(second);
+            record_response(second);
             let Some(stopped_at) = self.stopped_at else {
-                answers(third);
+                record_response(third);
                 continue;
             };
             roles[2].set(NodeState::None.value());

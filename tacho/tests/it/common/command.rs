@@ -1,17 +1,17 @@
-//! The `tacho` command as a user runs it.
+//! Helpers that run the `tacho` binary.
 
 use std::borrow::BorrowMut;
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Output, Stdio};
 
-/// The command with the arguments of `line`.
+/// Builds a command from whitespace-separated arguments.
 pub fn tacho(line: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tacho"));
     command.args(line.split_whitespace());
     command
 }
 
-/// How it ended, and what it wrote to its standard output and its standard error.
+/// Runs a command, and returns its result with its standard output and error as text.
 pub fn output(mut command: impl BorrowMut<Command>) -> (Output, String, String) {
     let output = command.borrow_mut().output().expect("the command runs");
     let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).expect("text");
@@ -19,29 +19,29 @@ pub fn output(mut command: impl BorrowMut<Command>) -> (Output, String, String) 
     (output, out, err)
 }
 
-/// Runs it until `is_enough` of what it has written to its standard error, then asks it to end. What it returns is that of
-/// [`output`]. It is to end by itself before long, in case that it is never enough.
+/// Like [`output`], but interrupts the command once `is_enough` accepts its standard error so far.
+/// The command must have its own deadline, in case that never happens.
 pub fn output_once(
     command: &mut Command,
     mut is_enough: impl FnMut(&str) -> bool,
 ) -> (Output, String, String) {
     let mut child =
         command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command runs");
-    let (mut err, mut is_asked) = (String::new(), false);
+    let (mut err, mut is_interrupted) = (String::new(), false);
     for line in BufReader::new(child.stderr.take().expect("a pipe")).lines() {
         err.extend([&line.expect("text"), "\n"]);
-        if !is_asked && is_enough(&err) {
-            is_asked = true;
+        if !is_interrupted && is_enough(&err) {
+            is_interrupted = true;
             interrupt(&child);
         }
     }
     let output = child.wait_with_output().expect("it ends");
-    assert!(is_asked, "it ended by itself: {err}");
+    assert!(is_interrupted, "it ended by itself: {err}");
     let out = String::from_utf8(output.stdout.clone()).expect("text");
     (output, out, err)
 }
 
-/// Whether `text` has these, one after the other.
+/// Returns whether `text` contains `parts` in this order.
 pub fn has_in_order(text: &str, parts: &[&str]) -> bool {
     let mut rest = text;
     parts.iter().all(|part| {
@@ -58,7 +58,7 @@ pub fn last_round(progress: &str) -> &str {
     progress.rsplit_once("repeating this round").map_or(progress, |(_, rest)| rest)
 }
 
-/// Asks it to end, as Ctrl-C does.
+/// Sends SIGINT, as Ctrl-C does.
 pub fn interrupt(child: &Child) {
     test_support::process::signal(child, libc::SIGINT);
 }

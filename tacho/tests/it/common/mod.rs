@@ -1,4 +1,4 @@
-//! What the tests of a cluster share.
+//! Helpers shared by the cluster tests.
 
 pub mod broker;
 pub mod command;
@@ -19,8 +19,8 @@ use tacho::raft::types::NodeId;
 use tacho::settings::Shipped;
 use tachometer::config::{Config, Span};
 
-/// How long anything that a test waits for may take.
-const LIMIT: Duration = Duration::from_secs(60);
+/// The timeout for waiting on a condition.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Starts a cluster.
 pub async fn cluster(log: LogKind) -> Cluster {
@@ -33,24 +33,25 @@ pub async fn cluster_with(config: ClusterConfig) -> Cluster {
 
 /// Waits for a leader. On a busy machine an election can begin at any time.
 pub async fn leader(cluster: &Cluster) -> NodeId {
-    cluster.wait_for_leader(LIMIT).await.expect("there is a leader")
+    cluster.wait_for_leader(TIMEOUT).await.expect("there is a leader")
 }
 
 /// Waits until `condition` is true.
 pub async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let met = tokio::time::timeout(LIMIT, async {
+    let met = tokio::time::timeout(TIMEOUT, async {
         while !condition().await {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     });
-    met.await.unwrap_or_else(|_| panic!("waited in vain until {what}"));
+    met.await.unwrap_or_else(|_| panic!("timed out waiting until {what}"));
 }
 
-/// What measures a cluster, and where that is served. No page is of an incomplete cut, in which series may contradict each other.
+/// Starts a monitor and returns it with its address. Its cuts wait long enough to be complete,
+/// because series may contradict each other in an incomplete one.
 pub fn served(rules: Shipped) -> (Monitor, SocketAddr) {
     let mut config = Config::default();
-    // On a machine that does much else, a thread may be kept waiting inside a record for longer than the usual limit.
-    config.engine.cut_timeout = Span(LIMIT);
+    // On a busy machine, a thread may be preempted within an update for longer than the default.
+    config.engine.cut_timeout = Span(TIMEOUT);
     let listen = Listen::At("127.0.0.1:0".to_owned());
     let monitor = Monitor::configured(&config, Some(listen), None, rules).expect("it is served");
     let address = monitor.address().expect("there is a page");
@@ -64,8 +65,8 @@ pub struct LeftBehind {
     pub load: Load,
 }
 
-/// Takes a snapshot, and cuts a follower off from its peers until the leader has purged what it lacks. `meanwhile` is called now and
-/// again until then.
+/// Takes a snapshot, and isolates a follower until the leader has purged entries that it lacks.
+/// Calls `meanwhile` on every poll.
 pub async fn leave_behind(
     cluster: &Cluster,
     clients: usize,
@@ -85,7 +86,7 @@ pub async fn leave_behind(
     LeftBehind { leader, follower, load }
 }
 
-/// Whether a node has given up entries that followers could have had.
+/// Returns whether a node has purged more than 100 log entries.
 pub async fn has_purged(cluster: &Cluster, node: NodeId) -> bool {
     let seen = cluster.metrics(node).await;
     seen.and_then(|seen| seen.purged).is_some_and(|purged| purged.index > 100)

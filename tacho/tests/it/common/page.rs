@@ -1,9 +1,9 @@
-//! A page of metrics as a scraper reads it.
+//! Scrapes and parses the text format.
 
 use std::io::{self, Write as _};
 use std::net::{SocketAddr, TcpStream};
 
-/// Status and body of what whoever listens at `address` answers.
+/// Sends a GET request and returns the status and body of the response.
 pub fn get(address: SocketAddr, path: &str) -> io::Result<(u16, String)> {
     let mut stream = TcpStream::connect(address)?;
     write!(stream, "GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n")?;
@@ -14,7 +14,7 @@ pub fn get(address: SocketAddr, path: &str) -> io::Result<(u16, String)> {
     Ok((status, body.to_owned()))
 }
 
-/// The samples of one page.
+/// The samples of one scrape response.
 #[derive(Debug)]
 pub struct Page(Vec<Sample>);
 
@@ -35,7 +35,7 @@ impl Sample {
 }
 
 impl Page {
-    /// Asks whoever listens at `address` for `/metrics`.
+    /// Scrapes `/metrics` at `address`.
     pub fn scrape(address: SocketAddr) -> Self {
         let (status, body) = get(address, "/metrics").expect("it is served");
         assert_eq!(status, 200, "{body}");
@@ -68,15 +68,15 @@ impl Page {
         self.sum_of(name, |_| true)
     }
 
-    /// Whether a series of the metric says more than that it exists.
-    pub fn tells(&self, metric: &str) -> bool {
+    /// Returns whether any series of the metric has a positive value or count.
+    pub fn has_data(&self, metric: &str) -> bool {
         let count = format!("{metric}_count");
         // -1 stands for no leader.
         self.samples(metric).chain(self.samples(&count)).any(|sample| sample.value > 0.0)
     }
 
-    /// Every count and every sum fits its buckets.
-    pub fn assert_histograms_hold_together(&self) {
+    /// Asserts that each histogram's buckets are cumulative and end at its count.
+    pub fn assert_histograms_are_consistent(&self) {
         for count in self.0.iter().filter(|sample| sample.name.ends_with("_count")) {
             let metric = count.name.trim_end_matches("_count");
             let labels = |bucket: &Sample| {

@@ -1,5 +1,5 @@
-//! A fleet that keeps no history: a real Prometheus scrapes the same engines, and whoever asks the fleet is answered from
-//! there.
+//! A fleet without a history. A real Prometheus scrapes the same engines, and the fleet forwards
+//! queries to it.
 
 use std::path::Path;
 use std::process::Command;
@@ -14,13 +14,13 @@ use tachometer::generate::Scrape;
 use crate::fleet::stand::{Node, args, encoded, get, number, page, wait_for_number};
 use test_support::servers::{Server, first_event};
 
-/// How far apart scrapes are, and how long one may take: a busy machine must not make them fail.
-const SCRAPES: Duration = Duration::from_secs(1);
+/// The scrape interval and timeout, long enough for a busy machine.
+const SCRAPE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A Prometheus that scrapes all of `nodes`; with native histograms, or as text.
+/// Starts a Prometheus that scrapes `nodes`, with native histograms or as text.
 fn prometheus(nodes: &[Node], native: bool) -> Server {
     let targets = nodes.iter().map(|node| node.listener.local_addr().to_string());
-    let config = Scrape::new(targets).interval(SCRAPES).to_yaml().expect("addresses");
+    let config = Scrape::new(targets).interval(SCRAPE_INTERVAL).to_yaml().expect("addresses");
     let command = |folder: &Path, ports: &[std::net::SocketAddr]| {
         let file = folder.join("prometheus.yml");
         std::fs::write(&file, &config).expect("it can be written");
@@ -35,22 +35,22 @@ fn prometheus(nodes: &[Node], native: bool) -> Server {
     Server::start_with("fleet-backend", 1, "/-/ready", command)
 }
 
-/// The dashboard's endpoints.
-fn dashboard_adds_up(fleet: &Fleet, what: &str) {
+/// Checks the totals of the dashboard endpoints.
+fn check_dashboard_totals(fleet: &Fleet, context: &str) {
     let overview = || get(fleet, "/api/v1/dashboard/overview").1;
-    wait_until(&format!("{what}: totals"), || {
+    wait_until(&format!("{context}: totals"), || {
         let all = overview();
         all["cluster"]["healthy_nodes"] == 2 && all["cluster"]["total_events"] == 1_234.0
     });
-    wait_until(&format!("{what}: rates and latencies"), || {
+    wait_until(&format!("{context}: rates and latencies"), || {
         let performance = overview()["performance"].clone();
         let number = |name: &str| performance[name].as_f64().unwrap_or_default();
         (number("avg_ingestion_latency_ms") / 2.0 - 1.0).abs() < 0.02
-            // Somewhere in its bucket: those of text are wide.
+            // The classic buckets of the text format are wide, so allow the whole bucket.
             && (2.0..=12.0).contains(&number("p95_query_latency_ms"))
             && number("events_per_second") > 0.0
     });
-    wait_until(&format!("{what}: entities"), || {
+    wait_until(&format!("{context}: entities"), || {
         let (status, top) = get(fleet, "/api/v1/dashboard/top_entities?limit=5");
         assert_eq!(status, 200, "{top}");
         top["entities"][0]["entity"] == "order" && top["entities"][1]["entity"] == "user"
@@ -59,11 +59,12 @@ fn dashboard_adds_up(fleet: &Fleet, what: &str) {
     let (status, series) = get(fleet, path);
     assert_eq!(status, 200, "{series}");
     let points = series["points"].as_array().expect("points");
-    assert!(points.iter().any(|point| point["value"] == 1_234.0), "{what}: {series}");
+    assert!(points.iter().any(|point| point["value"] == 1_234.0), "{context}: {series}");
 }
 
-/// What the live page asks for: itself, its panels, ranges, heat maps, a tick.
-fn page_is_answered(fleet: &Fleet, native: bool) {
+/// Checks the requests that the dashboard makes: its HTML, bundles, ranges, heat maps and live
+/// updates.
+fn check_dashboard_requests(fleet: &Fleet, native: bool) {
     assert!(page(fleet, "/").1.contains("<html"));
     wait_until("the bundles of the targets", || {
         let (_, bundles) = get(fleet, "/api/v1/bundles");
@@ -79,9 +80,10 @@ fn page_is_answered(fleet: &Fleet, native: bool) {
     assert_eq!(status, 200, "{answer}");
     let values = answer["data"]["result"][0]["values"].as_array().expect("values").clone();
     assert!(values.iter().any(|point| point[1] == "2"), "{answer}");
-    let histogram = match native {
-        true => "increase(allsource_ingestion_duration_seconds[30s])",
-        false => "increase(allsource_ingestion_duration_seconds_bucket[30s])",
+    let histogram = if native {
+        "increase(allsource_ingestion_duration_seconds[30s])"
+    } else {
+        "increase(allsource_ingestion_duration_seconds_bucket[30s])"
     };
     let heat = format!("/api/v1/heatmap?query={}&quantile=0.99&{span}", encoded(histogram));
     let counted = |columns: &Value| {
@@ -95,7 +97,8 @@ fn page_is_answered(fleet: &Fleet, native: bool) {
     });
     let (status, names) = get(fleet, "/api/v1/label/__name__/values");
     assert!(status == 200 && names.to_string().contains("\"scrape_duration_seconds\""), "{names}");
-    // Of each stream of ticks the first: it may be of a time before both were scraped, or before they were scraped twice.
+    // Read the first event of a new stream until it is recent enough to cover two scrapes of both
+    // targets.
     let path =
         format!("/api/v1/live?query={}&heatmap={}", encoded("count(up)"), encoded(histogram));
     wait_until("a tick with a heat map", || {
@@ -113,13 +116,13 @@ fn fleet_time(fleet: &Fleet) -> f64 {
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn with_a_backend_everything_is_answered_by_prometheus() {
+fn queries_are_forwarded_to_the_backend() {
     let nodes = [Node::start(), Node::start()];
     for (node, events) in nodes.iter().zip([1_000.0, 234.0]) {
         node.store.storage_events.set(events);
     }
     let servers = [false, true].map(|native| (native, prometheus(&nodes, native)));
-    // Targets without a name are called as Prometheus calls them.
+    // Unnamed targets get the same `instance` label as in Prometheus.
     let targets: Vec<_> = nodes.iter().map(|node| node.listener.local_addr().to_string()).collect();
     let fleets = servers.map(|(native, server)| {
         let mut args = args(&targets);
@@ -131,15 +134,17 @@ fn with_a_backend_everything_is_answered_by_prometheus() {
         wait_for_number(fleet, "sum(allsource_events_ingested_total)", 0.0);
     }
     std::thread::scope(|scope| {
-        // Ends with the closure, however that ends.
-        let (_goes_on, ends) = mpsc::channel::<()>();
+        // Dropping the sender stops the thread, even after a panic.
+        let (_keep_running, ends) = mpsc::channel::<()>();
         let nodes = &nodes;
         scope.spawn(move || {
             while ends.recv_timeout(Duration::from_millis(50)) == Err(RecvTimeoutError::Timeout) {
                 record(nodes);
             }
         });
-        fleets.into_iter().for_each(|(native, server, fleet)| answers(native, server, fleet));
+        for (native, server, fleet) in fleets {
+            check_fleet(native, server, fleet);
+        }
     });
 }
 
@@ -151,14 +156,14 @@ fn record(nodes: &[Node; 2]) {
     nodes[0].store.events_ingested.add(4);
 }
 
-fn answers(native: bool, server: Server, fleet: Fleet) {
-    let what = if native { "native histograms" } else { "text" };
-    dashboard_adds_up(&fleet, what);
-    page_is_answered(&fleet, native);
-    // Nothing is kept: of the fleet's own series Prometheus knows nothing, and so nobody does.
+fn check_fleet(native: bool, server: Server, fleet: Fleet) {
+    let context = if native { "native histograms" } else { "text" };
+    check_dashboard_totals(&fleet, context);
+    check_dashboard_requests(&fleet, native);
+    // Prometheus does not scrape the fleet, so the fleet's own series cannot be queried.
     assert_eq!(number(&fleet, "fleet_targets"), None);
     assert!(page(&fleet, "/metrics").1.contains("\nfleet_targets 2"));
-    // Nor is there an answer without Prometheus; what the fleet knows by itself it still says.
+    // Without Prometheus, queries fail but the fleet still reports its own health.
     drop(server);
     let (status, answer) = get(&fleet, "/api/v1/query?query=up");
     assert!(status == 503 && answer["status"] == "error", "{status} {answer}");

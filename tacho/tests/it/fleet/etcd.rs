@@ -1,6 +1,8 @@
-//! A fleet and Prometheus scrape the same etcd cluster with the same rules, and agree while its members fail.
+//! A fleet and Prometheus scrape the same etcd cluster with the same rules, and agree while its
+//! members fail.
 //!
-//! Times are compared by the timestamps of their own samples, so a busy machine slows the test without failing it.
+//! Times are compared by the timestamps of their own samples, so a busy machine slows the test
+//! without failing it.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -37,7 +39,8 @@ groups:
     expr: vector(1)
 "#;
 
-/// Both scrape each member once per interval, so this counter rises steadily for as long as the member runs.
+/// Both scrape each member once per interval, so this counter rises steadily for as long as the
+/// member runs.
 const SCRAPES: &str = r#"promhttp_metric_handler_requests_total{code="200"}"#;
 
 struct Member {
@@ -118,7 +121,8 @@ impl Api {
         gaps
     }
 
-    /// The first and the last time since `from` at which `condition` became true. They differ if a scrape timed out.
+    /// The first and the last time since `from` at which `condition` became true. They differ if a
+    /// scrape timed out.
     fn onsets(self, condition: &str, from: f64) -> (f64, f64) {
         let series = self.range(condition, from, now() + STEP);
         let times = times(series.first().unwrap_or_else(|| panic!("never: {condition}")));
@@ -126,8 +130,8 @@ impl Api {
         (times[0], last.map_or(times[0], |pair| pair[1]))
     }
 
-    /// By how much an alert since `from` can have come later than the scrape that was due: the longest delay of a scrape, the
-    /// longest scrape according to the query `duration`, and the longest time between evaluations.
+    /// An upper bound on how late an alert since `from` can be: the longest scrape delay, plus the
+    /// longest scrape according to the query `duration`, plus the longest gap between evaluations.
     fn lateness(self, duration: &str, from: f64) -> f64 {
         let from = from - 3.0 * INTERVAL;
         let longest = |selector| self.gaps(selector, from).pop().unwrap_or_else(|| now() - from);
@@ -159,7 +163,8 @@ impl Comparison {
         });
     }
 
-    /// After `change`, both have the `expected` alerts, and each fires or resolves in both within one interval.
+    /// After `change`, both have the `expected` alerts, and each fires or resolves in both within
+    /// one interval.
     fn expect(&mut self, expected: &[String], change: impl FnOnce()) {
         let expected: BTreeSet<_> = expected.iter().cloned().collect();
         self.wait_for_alerts(&self.firing);
@@ -184,7 +189,8 @@ impl Comparison {
         self.firing = expected;
     }
 
-    /// Waits until both have the same positive value for each of `queries` at the same time, within 2 %.
+    /// Waits until both have the same positive value for each of `queries` at the same time, within
+    /// 2 %.
     fn expect_rates(&self, queries: &[String]) {
         for query in queries {
             let (ours, theirs) = wait(|| {
@@ -252,7 +258,9 @@ fn alerts_and_rates_match_prometheus_through_a_leader_kill_quorum_loss_and_resta
     let mut members = [1, 2, 3].map(Member::new);
     let cluster = members.each_ref().map(|one| format!("{}=http://{}", one.name, one.peer));
     let cluster = cluster.join(",");
-    members.iter_mut().for_each(|member| member.start(folder, &cluster));
+    for member in &mut members {
+        member.start(folder, &cluster);
+    }
     let prometheus = start_prometheus(folder, &members);
     let (theirs, all_have_leaders) = (Api(prometheus.address), "sum(etcd_server_has_leader)");
     wait_for("Prometheus", || theirs.number(all_have_leaders, now()).filter(|sum| *sum == 3.0));
@@ -292,12 +300,14 @@ fn alerts_and_rates_match_prometheus_through_a_leader_kill_quorum_loss_and_resta
     });
 
     both.expect(&[], || {
-        [first, second].into_iter().for_each(|at| members[at].start(folder, &cluster))
+        for at in [first, second] {
+            members[at].start(folder, &cluster);
+        }
     });
     both.expect_rates(&rates(&members));
     both.expect_rates(&traffic);
 
-    // Not up to now: a scrape may arrive between the query's two selections.
+    // Stop short of now, because a scrape may arrive between the query's two selections.
     let to = now() - 2.0 * INTERVAL;
     let outlived = "count(etcd_server_is_leader and on (instance) up == 0)";
     assert_eq!(

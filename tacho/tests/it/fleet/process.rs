@@ -8,12 +8,12 @@ use test_support::loopback::wait_until;
 
 use crate::fleet::stand::{Node, PATIENCE, Served, get, page, wait_for_number};
 
-/// Killed with the value.
+/// A `tacho fleet` process, which is killed on drop.
 struct Process {
     child: Child,
     address: SocketAddr,
-    /// What it says after its address.
-    said: Receiver<String>,
+    /// The lines of standard error after the one with the address.
+    log: Receiver<String>,
 }
 
 impl Process {
@@ -26,18 +26,20 @@ impl Process {
         let first = lines.next().expect("a line").expect("text");
         let place = first.split("http://").nth(1).and_then(|rest| rest.split('/').next());
         let address = place.and_then(|place| place.parse().ok());
-        let address = address.unwrap_or_else(|| panic!("it does not say where it is: {first}"));
-        let (say, said) = mpsc::channel();
-        std::thread::spawn(move || lines.map_while(Result::ok).try_for_each(|line| say.send(line)));
-        Process { child, address, said }
+        let address = address.unwrap_or_else(|| panic!("no address was printed: {first}"));
+        let (log_tx, log) = mpsc::channel();
+        std::thread::spawn(move || {
+            lines.map_while(Result::ok).try_for_each(|line| log_tx.send(line))
+        });
+        Process { child, address, log }
     }
 
-    /// Waits until it says something with `text` in it.
+    /// Waits for a line that contains `text`.
     fn wait_for_line(&self, text: &str) {
-        let mut said = Vec::new();
-        while !said.last().is_some_and(|line: &String| line.contains(text)) {
-            let line = self.said.recv_timeout(PATIENCE);
-            said.push(line.unwrap_or_else(|_| panic!("{text:?} is not in {said:?}")));
+        let mut seen = Vec::new();
+        while !seen.last().is_some_and(|line: &String| line.contains(text)) {
+            let line = self.log.recv_timeout(PATIENCE);
+            seen.push(line.unwrap_or_else(|_| panic!("{text:?} is not in {seen:?}")));
         }
     }
 
@@ -60,8 +62,8 @@ impl Drop for Process {
 }
 
 #[test]
-fn a_process_follows_its_configuration_until_it_is_told_to_end() {
-    let (one, two, comes) = (Node::start(), Node::start(), Node::start());
+fn configuration_is_reloaded_until_sigterm() {
+    let (one, two, added) = (Node::start(), Node::start(), Node::start());
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("fleet.toml");
     let write = |text: &str| std::fs::write(&file, text).expect("it can be written");
@@ -82,14 +84,14 @@ fn a_process_follows_its_configuration_until_it_is_told_to_end() {
         ["RaftNoLeader", "FleetTargetDown"].iter().all(|name| rules.contains(name))
     });
     let rules = get(&fleet, "/api/v1/rules").1.to_string();
-    assert!(!rules.contains("HotStuff"), "rules of what nobody records could only miss it");
+    assert!(!rules.contains("HotStuff"), "rules for unused bundles must not be loaded");
     assert!(page(&fleet, "/").1.contains("<html"), "it serves the live page");
 
-    // One comes, changes, is written wrongly, and goes.
-    write(&source(&comes, ""));
+    // Add a target, change it, break the file, and remove the target.
+    write(&source(&added, ""));
     fleet.wait_for_line("3 targets");
     wait_for_number(&fleet, series, 3.0);
-    write(&source(&comes, "labels = { zone = \"b\" }\n"));
+    write(&source(&added, "labels = { zone = \"b\" }\n"));
     wait_for_number(&fleet, "count(raft_commit_latency_seconds{zone=\"b\"})", 1.0);
     wait_for_number(&fleet, "up{instance=\"comes\",zone=\"b\"}", 1.0);
     wait_for_number(&fleet, series, 3.0);
@@ -102,7 +104,7 @@ fn a_process_follows_its_configuration_until_it_is_told_to_end() {
     wait_for_number(&fleet, series, 2.0);
     wait_for_number(&fleet, "count(fleet_target_up)", 2.0);
 
-    // One of those that were there all the time ends.
+    // Stop one of the command line's targets.
     drop(two);
     wait_for_number(&fleet, "fleet_target_up{instance=\"two\"}", 0.0);
     wait_for_number(&fleet, "fleet_target_up{instance=\"one\"}", 1.0);
@@ -115,9 +117,10 @@ fn a_process_follows_its_configuration_until_it_is_told_to_end() {
     assert!(status.is_some_and(|status| status.success()), "{status:?}");
 }
 
-/// Values as Prometheus stores them, and a line that cannot be read: on the error output, in the series, and as an alert.
+/// Valid samples are stored as in Prometheus. An invalid line is reported on standard error, in a
+/// series and as an alert.
 #[test]
-fn what_is_wrong_with_a_page_is_told_and_the_rest_is_read() {
+fn invalid_lines_are_reported_and_valid_ones_stored() {
     let server = TcpListener::bind("127.0.0.1:0").expect("a port");
     let target = format!("pages={}", server.local_addr().expect("it has one"));
     std::thread::spawn(move || {
@@ -139,7 +142,7 @@ fn what_is_wrong_with_a_page_is_told_and_the_rest_is_read() {
 }
 
 #[test]
-fn a_wrong_command_line_is_told() {
+fn an_invalid_command_line_is_reported() {
     for (line, word) in [
         ("", "--target"),
         ("--target a=127.0.0.1:1 --target a=127.0.0.1:2", "\"a\""),
@@ -149,9 +152,9 @@ fn a_wrong_command_line_is_told() {
     ] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_tacho"));
         command.args(["fleet", "--listen", "127.0.0.1:0"]).args(line.split_whitespace());
-        let said = command.output().expect("it runs");
-        let text = String::from_utf8_lossy(&said.stderr).into_owned();
-        assert!(!said.status.success() && text.contains(word), "{line}: {text}");
+        let output = command.output().expect("it runs");
+        let text = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert!(!output.status.success() && text.contains(word), "{line}: {text}");
         assert!(!text.contains("panicked"), "{line}: {text}");
     }
 }

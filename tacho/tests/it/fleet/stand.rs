@@ -1,4 +1,4 @@
-//! Engines that are read, and how a fleet is asked: as its users ask it, over HTTP.
+//! Fixtures for fleet tests: engines to scrape, and HTTP helpers to query the fleet.
 
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -15,7 +15,7 @@ pub const PATIENCE: Duration = Duration::from_secs(60);
 /// Also the timeout of a poll.
 pub const INTERVAL: Duration = Duration::from_secs(1);
 
-/// A process of its own, as far as the fleet sees.
+/// An engine with a listener, which stands in for a separate process.
 pub struct Node {
     pub raft: RaftMetrics,
     pub store: EventStoreMetrics,
@@ -50,7 +50,7 @@ pub fn args(targets: &[String]) -> FleetArgs {
     }
 }
 
-/// A fleet that can be asked.
+/// A fleet with a listener.
 pub trait Served {
     fn served(&self) -> SocketAddr;
 }
@@ -61,7 +61,7 @@ impl Served for Fleet {
     }
 }
 
-/// Status and body.
+/// Sends a GET request and returns the status and body.
 pub fn page(fleet: &impl Served, path: &str) -> (u16, String) {
     let mut stream = TcpStream::connect(fleet.served()).expect("the fleet listens");
     write!(stream, "GET {path} HTTP/1.0\r\n\r\n").expect("the request is sent");
@@ -77,12 +77,12 @@ pub fn get(fleet: &impl Served, path: &str) -> (u16, Value) {
     (status, serde_json::from_str(&body).unwrap_or_else(|_| panic!("{path}: {body}")))
 }
 
-/// As a parameter.
+/// Percent-encodes a query parameter.
 pub fn encoded(text: &str) -> String {
     text.bytes().map(|byte| format!("%{byte:02X}")).collect()
 }
 
-/// The one number of a query; `None` while it has none.
+/// Returns the first value of an instant query, or `None` if the result is empty.
 pub fn number(fleet: &impl Served, query: &str) -> Option<f64> {
     let (status, answer) = get(fleet, &format!("/api/v1/query?query={}", encoded(query)));
     assert_eq!(status, 200, "{query}: {answer}");

@@ -1,4 +1,5 @@
-//! Four HotStuff replicas: one that lies, runs out of space, loses its network, is stopped; and a network that is slow.
+//! Four HotStuff replicas on a slow network, one of which misbehaves, runs out of space, is
+//! isolated and is stopped.
 
 use tacho::hotstuff::cluster::Cluster;
 use tacho::hotstuff::config::{ClusterConfig, LIGHTEST, REPLICAS, ReplicaId};
@@ -12,16 +13,16 @@ use crate::prometheus::{
     Silent, absence_fires, all_but_silent_fired, fire, panels_return_data, until,
 };
 
-/// The page of four replicas takes a while on a busy machine, and a scrape that takes longer than this ends all series.
+/// Scraping four replicas is slow on a busy machine, and a scrape timeout marks all series stale.
 const INTERVAL: &str = "2s";
 
-/// What cannot happen here, and so is not to be seen.
+/// Panels that cannot have data in this cluster.
 const SILENT_PANELS: Silent =
-    &[("hotstuff_bandwidth_utilization_ratio", "nobody knows what a network in memory can carry")];
+    &[("hotstuff_bandwidth_utilization_ratio", "an in-memory network has no bandwidth limit")];
 
 /// Alerts that no fault makes fire.
 const SILENT_ALERTS: Silent = &[
-    ("HotStuffBandwidthFull", "nobody knows what a network in memory can carry"),
+    ("HotStuffBandwidthFull", "an in-memory network has no bandwidth limit"),
     (
         "HotStuffSafetyViolation",
         "it would take more than a third of the votes; one replica of the four lies",
@@ -33,7 +34,8 @@ async fn set(cluster: &Cluster, trouble: Trouble, is_on: bool) {
     trouble.set(cluster, is_on).await.expect("the cluster runs");
 }
 
-/// Waits until `replica` has more than the one with most has now: a second fault beside one that is not over, and nobody agrees.
+/// Waits until `replica` passes the current highest block. Starting a fault before the previous one
+/// is over would break the quorum.
 async fn caught_up(cluster: &Cluster, replica: ReplicaId) {
     let most = (1..=REPLICAS).map(|id| height(cluster, id)).max().flatten();
     until("it has what it missed", async || {

@@ -1,6 +1,6 @@
-//! Real clusters that a real Prometheus scrapes, and whose rules it evaluates: every query of every panel returns data, and every
-//! alert fires on an injected fault. What does neither is listed by name, with the reason, and a list that is
-//! wrong fails.
+//! Prometheus scrapes real clusters and evaluates their rules. Every panel's queries must return
+//! data, and every alert must fire on an injected fault. Exceptions are listed with a reason, and
+//! an outdated list fails the test.
 
 mod hotstuff;
 mod raft;
@@ -15,19 +15,19 @@ use tachometer::declare::Bundle;
 use tachometer::generate::{self, Dashboard};
 use test_support::prometheus::panels::{Open, results};
 
-/// How long anything that a test waits for may take on a machine that does much else.
-const LIMIT: Duration = Duration::from_secs(120);
+/// The timeout for waiting on a condition, long enough for a busy machine.
+const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The window of rates, as the server's scrapes have it: see [`server`].
+/// The rate window, which suits the scrape interval of [`server`].
 const WINDOW: &str = "10s";
 
-/// Alerts or queries that nothing makes speak, each with the reason.
+/// Alerts that never fire or queries that have no data, each with the reason.
 type Silent = &'static [(&'static str, &'static str)];
 
 async fn until(what: &str, mut look: impl AsyncFnMut() -> Result<(), String>) {
     let began = Instant::now();
     while let Err(seen) = look().await {
-        assert!(began.elapsed() < LIMIT, "waited in vain until {what}: {seen}");
+        assert!(began.elapsed() < TIMEOUT, "timed out waiting until {what}: {seen}");
         tokio::time::sleep(Duration::from_millis(200)).await;
     }
 }
@@ -44,17 +44,19 @@ async fn fire(server: SocketAddr, alerts: &[&str]) {
     let began = Instant::now();
     until(&format!("{alerts:?} fire"), async || {
         let fired = fired(server);
-        match alerts.iter().all(|alert| fired.contains(*alert)) {
-            true => Ok(()),
-            false => Err(format!("{fired:?} fired")),
+        if alerts.iter().all(|alert| fired.contains(*alert)) {
+            Ok(())
+        } else {
+            Err(format!("{fired:?} fired"))
         }
     })
     .await;
-    // Shown when the test fails, or is not captured: where its time goes.
+    // This shows where the time went if the test fails or runs with `--nocapture`.
     println!("{alerts:?} fired after {:.1} s", began.elapsed().as_secs_f64());
 }
 
-/// Waits until an alert that there are no samples fires, now that there are none. It may have before there were any.
+/// Waits until an absence alert is firing now. It may also have fired before the first scrape, so
+/// its history proves nothing.
 async fn absence_fires(server: SocketAddr, alert: &str) {
     let query = format!("ALERTS{{alertname=\"{alert}\",alertstate=\"firing\"}}");
     until(&format!("{alert} fires"), async || match results(server, &query) {
@@ -64,7 +66,8 @@ async fn absence_fires(server: SocketAddr, alert: &str) {
     .await;
 }
 
-/// Waits until all queries of all panels of `bundles` have given something, but for those that hold one of `silent`.
+/// Waits until every panel query of `bundles` has returned data, except those that mention a metric
+/// in `silent`.
 async fn panels_return_data(server: SocketAddr, bundles: &[Bundle], silent: Silent) {
     let dashboards: Vec<Value> =
         generate::grafana(bundles).iter().map(Dashboard::to_json).collect();
@@ -72,8 +75,8 @@ async fn panels_return_data(server: SocketAddr, bundles: &[Bundle], silent: Sile
     assert!(open.len() > 60, "{} queries", open.len());
     let names: Vec<&str> = silent.iter().map(|(name, _)| *name).collect();
     let wanted = open.with(&names);
-    for (name, why) in silent {
-        assert!(wanted.iter().any(|query| query.contains(name)), "{name} is on no panel: {why}");
+    for (name, reason) in silent {
+        assert!(wanted.iter().any(|query| query.contains(name)), "{name} is on no panel: {reason}");
     }
     until("every panel has data", async || match open.ask(server) {
         left if *left == wanted => Ok(()),
@@ -86,15 +89,16 @@ async fn panels_return_data(server: SocketAddr, bundles: &[Bundle], silent: Sile
     .await;
 }
 
-/// Every alert of `bundles` has fired, but for those of `silent`. Whether one about stale data has is not looked at: a server that
-/// scrapes ends the series of whoever does not answer, so that none is stale, unless the whole machine stood still, server and all.
+/// Asserts that every alert of `bundles` has fired, except those in `silent`. Stale data alerts are
+/// ignored: Prometheus ends the series of an unresponsive target, so they only fire if the whole
+/// machine pauses.
 fn all_but_silent_fired(server: SocketAddr, bundles: &[Bundle], silent: Silent) {
-    let is_looked_at = |name: &String| !name.ends_with("DataStale");
+    let is_checked = |name: &String| !name.ends_with("DataStale");
     let fired = fired(server);
     let alerts: BTreeSet<String> =
         bundles.iter().flat_map(Bundle::alerts).map(|alert| alert.name.to_owned()).collect();
     let silent: BTreeSet<String> = silent.iter().map(|(name, _)| (*name).to_owned()).collect();
-    let never = alerts.difference(&fired).filter(|name| is_looked_at(name));
+    let never = alerts.difference(&fired).filter(|name| is_checked(name));
     let never: BTreeSet<String> = never.cloned().collect();
     assert_eq!(never, silent, "never fired, and listed as such");
 }

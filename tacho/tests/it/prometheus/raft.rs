@@ -1,4 +1,4 @@
-//! Three Raft nodes: a follower that is cut off, leaders that die, slow commits.
+//! Three Raft nodes with an isolated follower, killed leaders and slow commits.
 
 use std::time::Duration;
 
@@ -14,10 +14,10 @@ use crate::common;
 use crate::prometheus::server::Prometheus;
 use crate::prometheus::{absence_fires, all_but_silent_fired, fire, panels_return_data};
 
-/// A follower that lacks more than the alert's 10,000 needs a snapshot before long.
+/// Just above the lag alert's 10,000 entries, so that a lagging follower soon needs a snapshot.
 const SNAPSHOT_AFTER: u64 = 12_000;
 
-/// The shortest window of a rule, in a hurry, has two and a half of these.
+/// The shortest rule window, once accelerated, spans two and a half intervals.
 const INTERVAL: &str = "1s";
 
 /// Above the alert's threshold of 250 ms, and well below the time after which a client retries.
@@ -49,7 +49,7 @@ async fn every_panel_has_data_and_every_alert_a_fault() {
     .await;
     cluster.set_isolated(follower, false);
 
-    // Who leads goes on to append what nobody else gets.
+    // An isolated leader keeps appending entries that no follower receives.
     let leader = common::leader(&cluster).await;
     cluster.set_isolated(leader, true);
     fire(server, &["RaftCommitsStalled", "RaftLeaderIsolated"]).await;

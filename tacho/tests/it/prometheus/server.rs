@@ -1,5 +1,5 @@
-//! A real Prometheus with the generated rules and configuration, in a hurry: all durations of the rules
-//! (windows, `for`, `keep_firing_for`) are a sixth of what they are. Bounds stay as they are.
+//! Runs Prometheus with the generated rules and configuration, accelerated: every duration in the
+//! rules (windows, `for`, `keep_firing_for`) is divided by six. Thresholds are unchanged.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -9,10 +9,11 @@ use std::process::{Child, Command, Stdio};
 use tempfile::TempDir;
 use test_support::loopback::free_address;
 
-/// So many times as fast as time. Faster, and a window would have no view that fails, which takes two seconds.
-const HURRY: u32 = 6;
+/// The factor by which durations shrink. A failed view takes two seconds, so with a larger factor a
+/// window could miss it.
+const SPEEDUP: u32 = 6;
 
-/// Ends with the value.
+/// A Prometheus process, which is killed on drop.
 pub struct Prometheus {
     pub address: SocketAddr,
     child: Child,
@@ -27,7 +28,8 @@ impl Drop for Prometheus {
 }
 
 impl Prometheus {
-    /// One that scrapes `target` and evaluates at this interval, with the rules of all bundles whose names begin with `bundle`.
+    /// Starts a server that scrapes `target` and evaluates rules every `interval`. It loads the
+    /// rules of all bundles whose names start with `bundle`.
     pub fn of(bundle: &str, interval: &str, target: SocketAddr) -> Prometheus {
         let folder = tempfile::tempdir().expect("a folder");
         let out = folder.path();
@@ -35,13 +37,13 @@ impl Prometheus {
             "generate prometheus --bundle {bundle} --target {target} --interval {interval}"
         );
         let mut tacho = Command::new(env!("CARGO_BIN_EXE_tacho"));
-        let said = tacho.args(line.split_whitespace()).arg("--out").arg(out).output();
-        let said = said.expect("it runs");
-        assert!(said.status.success(), "{}", String::from_utf8_lossy(&said.stderr));
+        let result = tacho.args(line.split_whitespace()).arg("--out").arg(out).output();
+        let result = result.expect("it runs");
+        assert!(result.status.success(), "{}", String::from_utf8_lossy(&result.stderr));
         for file in fs::read_dir(out.join("rules")).expect("rules") {
             let path = file.expect("a file").path();
             let rules = fs::read_to_string(&path).expect("text");
-            fs::write(&path, hurried(&rules)).expect("it is written");
+            fs::write(&path, accelerate(&rules)).expect("it is written");
         }
         let address = free_address();
         let child = start(out, address);
@@ -60,8 +62,8 @@ fn start(folder: &Path, address: SocketAddr) -> Child {
     child.expect("it starts")
 }
 
-/// `rules` with a sixth of each duration.
-fn hurried(rules: &str) -> String {
+/// Divides each duration in `rules` by [`SPEEDUP`].
+fn accelerate(rules: &str) -> String {
     let mut out = String::with_capacity(rules.len());
     let mut rest = rules;
     let next = |rest: &str| {
@@ -73,7 +75,7 @@ fn hurried(rules: &str) -> String {
         rest = &rest[at..];
         let end = rest.find(|c: char| !c.is_ascii_alphanumeric()).unwrap_or(rest.len());
         match humantime::parse_duration(&rest[..end]) {
-            Ok(duration) => out += &format!("{}ms", (duration / HURRY).as_millis()),
+            Ok(duration) => out += &format!("{}ms", (duration / SPEEDUP).as_millis()),
             Err(_) => out += &rest[..end],
         }
         rest = &rest[end..];
@@ -82,9 +84,9 @@ fn hurried(rules: &str) -> String {
 }
 
 #[test]
-fn all_durations_are_hurried_and_nothing_else() {
+fn only_durations_are_accelerated() {
     let rules = "expr: 'rate(a[1m]) > 60 unless a{b=\"5m\"} offset 5m'\n  for: 30s\n  keep_firing_for: 15m\n  text: for 5m";
     let wanted = "expr: 'rate(a[10000ms]) > 60 unless a{b=\"5m\"} offset 50000ms'\n  for: 5000ms\n  \
                   keep_firing_for: 150000ms\n  text: for 5m";
-    assert_eq!(hurried(rules), wanted);
+    assert_eq!(accelerate(rules), wanted);
 }

@@ -1,6 +1,7 @@
 //! `tacho top` in a real terminal, over a real cluster whose leaders are killed.
 //!
-//! With `TOP_PICTURE=FILE` (an absolute path) the picture of `docs/` is drawn there on the way, of a minute's charts.
+//! With `TOP_PICTURE=FILE` (an absolute path), the test also saves the screenshot for `docs/`, with
+//! a minute of data.
 
 mod picture;
 mod scale;
@@ -11,14 +12,14 @@ use terminal::{ENTER, RIGHT, Terminal, row_with, rows};
 use test_support::loopback::free_address;
 use vt100::Screen;
 
-/// How far apart leaders are killed.
-const KILLS: &str = "9s";
+/// The interval between leader kills.
+const KILL_INTERVAL: &str = "9s";
 
 fn top(url: &str) -> Terminal {
     Terminal::start(env!("CARGO_BIN_EXE_tacho"), &["top", url, "--range", "1m"], (120, 40))
 }
 
-/// The generation that the first row tells.
+/// Reads the generation from the heading.
 fn generation(screen: &Screen) -> Option<u64> {
     let row = row_with(screen, &["generation "])?;
     row.split("generation ").nth(1)?.split(' ').next()?.parse().ok()
@@ -34,12 +35,12 @@ fn line_of(screen: &Screen, title: &str) -> Option<String> {
     Some(rows.get(at + 1)?.chars().skip(before).take(width).collect())
 }
 
-/// Draws the screen if a picture is wanted, once a minute of data is there.
+/// Saves the screen if `TOP_PICTURE` is set, once there is a minute of data.
 fn take_picture(terminal: &mut Terminal) {
     let Some(file) = std::env::var_os("TOP_PICTURE") else { return };
     terminal.wait("nearly a minute of data", |screen| generation(screen).filter(|at| *at > 50));
     terminal.wait_for_row(&["firing", "ElectionHeld"]);
-    // Not while it is drawn.
+    // Wait until the screen is no longer being redrawn.
     let (mut last, mut since) = (String::new(), std::time::Instant::now());
     terminal.wait("a screen that stands still", |screen| {
         let seen = screen.contents_formatted();
@@ -52,10 +53,10 @@ fn take_picture(terminal: &mut Terminal) {
 }
 
 #[test]
-fn a_cluster_is_seen_in_a_terminal_until_it_is_gone_and_when_it_is_back() {
+fn top_follows_a_cluster_through_a_restart() {
     let folder = tempfile::tempdir().expect("a folder");
     let address = free_address().to_string();
-    let cluster = Cluster::start(&address, KILLS, &rules(folder.path()));
+    let cluster = Cluster::start(&address, KILL_INTERVAL, &rules(folder.path()));
     let url = format!("http://{address}");
     let mut terminal = top(&url);
 
@@ -72,7 +73,7 @@ fn a_cluster_is_seen_in_a_terminal_until_it_is_gone_and_when_it_is_back() {
     terminal.wait("a role", role);
     assert!(terminal.screen().alternate_screen() && !terminal.is_cooked());
 
-    // Values that move.
+    // The values must keep changing.
     let first = terminal.wait("a generation", generation);
     terminal.wait("a later one", |screen| generation(screen).filter(|at| *at > first + 1));
     let shown = |screen: &Screen| {
@@ -82,7 +83,7 @@ fn a_cluster_is_seen_in_a_terminal_until_it_is_gone_and_when_it_is_back() {
     let before = terminal.wait("commits", shown);
     terminal.wait("other commits", |screen| shown(screen).filter(|now| *now != before));
 
-    // A leader is killed: the alert of an election comes, and goes.
+    // Killing a leader makes the election alert fire and resolve.
     terminal.wait_for_row(&["firing", "warning", "ElectionHeld", "An election was held"]);
     terminal.wait("its end", |screen| {
         row_with(screen, &["firing", "ElectionHeld"]).is_none().then_some(())
@@ -104,7 +105,7 @@ fn a_cluster_is_seen_in_a_terminal_until_it_is_gone_and_when_it_is_back() {
     terminal.press(&format!("/{}{ENTER}", "\x7f".repeat(20)));
     terminal.wait_without("sum(raft_running)");
 
-    // As small as terminals are: one column of panels, and the keys are still told.
+    // The smallest common terminal has one column of panels and still shows the key help.
     terminal.resize(80, 24);
     terminal.wait("a page of 80 columns", |screen| {
         let rows = rows(screen);
@@ -117,7 +118,7 @@ fn a_cluster_is_seen_in_a_terminal_until_it_is_gone_and_when_it_is_back() {
     terminal.press(" ");
     terminal.wait_without("PAUSED");
 
-    // It stands still, goes on, is gone, and comes back as another process.
+    // Suspend the process, resume it, kill it, and start a new one.
     cluster.signal(libc::SIGSTOP);
     terminal.wait_for_row(&["NO RESPONSE for "]);
     cluster.signal(libc::SIGCONT);
@@ -126,19 +127,19 @@ fn a_cluster_is_seen_in_a_terminal_until_it_is_gone_and_when_it_is_back() {
     drop(cluster);
     terminal.wait_for_row(&["GONE"]);
     terminal.wait_for_row(&["Showing the last data received."]);
-    let _cluster = Cluster::start(&address, KILLS, &rules(folder.path()));
+    let _cluster = Cluster::start(&address, KILL_INTERVAL, &rules(folder.path()));
     terminal.wait("the new process", |screen| generation(screen).filter(|at| *at < before));
     terminal.wait_without("GONE");
 
     terminal.press("q");
     assert!(terminal.wait_for_end().success());
-    // What it wrote last may still be on its way.
+    // Its last output may not have been read yet.
     terminal.wait("the screen as it was", |screen| (!screen.alternate_screen()).then_some(()));
     assert!(terminal.is_cooked());
 }
 
 #[test]
-fn nobody_at_the_address_is_told_in_words() {
+fn an_unreachable_address_gives_a_plain_error() {
     let url = format!("http://{}", free_address());
     let mut terminal = top(&url);
     assert_eq!(terminal.wait_for_end().code(), Some(1));

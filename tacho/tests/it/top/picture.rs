@@ -1,22 +1,22 @@
-//! A screen as a picture: SVG that looks the same with every font, because what must meet its neighbours is drawn as
-//! shapes.
+//! Renders a screen as SVG. Borders and bars are drawn as shapes, so that they join up in every
+//! font.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use vt100::{Cell, Color, Screen};
 
-/// The size of a cell, and of its letters.
+/// The size of a cell and of its font, in pixels.
 const WIDTH: f64 = 8.4;
 const HEIGHT: f64 = 17.0;
-const LETTERS: f64 = 14.0;
-/// Around the screen.
+const FONT_SIZE: f64 = 14.0;
+/// The margin around the screen, in pixels.
 const MARGIN: f64 = 10.0;
 
-/// The characters that are drawn.
+/// The characters that are drawn as shapes.
 const SHAPES: [char; 14] = ['─', '│', '╭', '╮', '╰', '╯', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
-/// The colours of a terminal, dark and light: text, ground, then the sixteen by number.
+/// The dark and light palettes: foreground, background, and the sixteen ANSI colours.
 const COLOURS: [(&str, &str, &str); 18] = [
     ("text", "#d8dee9", "#24292f"),
     ("ground", "#14181f", "#ffffff"),
@@ -38,35 +38,35 @@ const COLOURS: [(&str, &str, &str); 18] = [
     ("c15", "#ffffff", "#ffffff"),
 ];
 
-/// What runs of cells have in common.
+/// The style of a cell.
 #[derive(Clone, Debug, PartialEq)]
-struct Look {
+struct Style {
     text: String,
     ground: String,
     bold: bool,
     dim: bool,
 }
 
-impl Look {
-    fn of(cell: &Cell) -> Look {
+impl Style {
+    fn of(cell: &Cell) -> Style {
         let named = |colour: Color, default: &str| match colour {
             Color::Idx(number @ 0..16) => format!("c{number}"),
             _ => default.to_owned(),
         };
-        let mut look = Look {
+        let mut style = Style {
             text: named(cell.fgcolor(), "text"),
             ground: named(cell.bgcolor(), "ground"),
             bold: cell.bold(),
             dim: cell.dim(),
         };
         if cell.inverse() {
-            std::mem::swap(&mut look.text, &mut look.ground);
+            std::mem::swap(&mut style.text, &mut style.ground);
         }
-        look
+        style
     }
 }
 
-/// The screen, dark or light as its reader likes it.
+/// Renders the screen in colours that follow the reader's dark or light theme.
 pub fn svg(screen: &Screen) -> String {
     let (rows, columns) = screen.size();
     let (width, height) = (
@@ -79,7 +79,7 @@ pub fn svg(screen: &Screen) -> String {
     let mut out = format!(
         "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"{width:.0}\" height=\"{height:.0}\" viewBox=\"0 0 {width:.1} {height:.1}\">\n\
          <style>:root{{{}}}@media(prefers-color-scheme:light){{:root{{{}}}}}\
-         text{{font:{LETTERS}px ui-monospace,Menlo,Consolas,'DejaVu Sans Mono',monospace;white-space:pre}}.b{{font-weight:700}}.d{{opacity:.62}}\n",
+         text{{font:{FONT_SIZE}px ui-monospace,Menlo,Consolas,'DejaVu Sans Mono',monospace;white-space:pre}}.b{{font-weight:700}}.d{{opacity:.62}}\n",
         variables(|(name, dark, _)| format!("--{name}:{dark}")),
         variables(|(name, _, light)| format!("--{name}:{light}")),
     );
@@ -99,12 +99,12 @@ pub fn svg(screen: &Screen) -> String {
     out + "</svg>\n"
 }
 
-/// What is drawn, and not written: a path for each look.
+/// The SVG path of all shapes, by style.
 #[derive(Debug, Default)]
 struct Shapes(BTreeMap<String, String>);
 
 impl Shapes {
-    /// Draws what a cell has, unless it is a letter.
+    /// Draws a cell as a shape. Returns `false` if it holds text instead.
     fn draw(&mut self, cell: &Cell, x: f64, y: f64) -> bool {
         let (w, h, r) = (WIDTH / 2.0, HEIGHT / 2.0, 4.0);
         let (middle, centre, right, low) = (x + w, y + h, x + WIDTH, y + HEIGHT);
@@ -121,18 +121,18 @@ impl Shapes {
                 let nth = text.chars().next().map_or(0, u32::from).checked_sub(0x2580);
                 let Some(eighths) = nth.filter(|nth| (1..=8).contains(nth)) else { return false };
                 let high = HEIGHT * f64::from(eighths) / 8.0;
-                // Half a pixel less: cells of a chart are told apart.
+                // Leave a small gap, so that adjacent bars stay distinct.
                 let path = format!("M{x:.1} {low:.1}v{:.1}h{:.1}v{high:.1}z", -high, WIDTH - 0.6);
-                self.add(&Look::of(cell), "s", &path);
+                self.add(&Style::of(cell), "s", &path);
                 return true;
             }
         };
-        self.add(&Look::of(cell), "l", &path);
+        self.add(&Style::of(cell), "l", &path);
         true
     }
 
-    fn add(&mut self, look: &Look, kind: &str, path: &str) {
-        *self.0.entry(format!("{} {kind}", class(look))).or_default() += path;
+    fn add(&mut self, style: &Style, kind: &str, path: &str) {
+        *self.0.entry(format!("{} {kind}", class(style))).or_default() += path;
     }
 }
 
@@ -140,26 +140,26 @@ fn draw_row(out: &mut String, shapes: &mut Shapes, screen: &Screen, row: u16, co
     let y = MARGIN + f64::from(row) * HEIGHT;
     let cell = |column: u16| screen.cell(row, column).expect("within the screen");
     let mut column = 0;
-    // Grounds first, so that no letter is cut.
+    // Draw backgrounds first, so that they do not cover any text.
     while column < columns {
-        let look = Look::of(cell(column));
-        let end = (column..columns).find(|next| Look::of(cell(*next)).ground != look.ground);
+        let style = Style::of(cell(column));
+        let end = (column..columns).find(|next| Style::of(cell(*next)).ground != style.ground);
         let end = end.unwrap_or(columns);
-        if look.ground != "ground" {
-            rect(out, &look.ground, x_of(column), y, f64::from(end - column) * WIDTH, HEIGHT);
+        if style.ground != "ground" {
+            rect(out, &style.ground, x_of(column), y, f64::from(end - column) * WIDTH, HEIGHT);
         }
         column = end;
     }
     column = 0;
     while column < columns {
-        let look = Look::of(cell(column));
+        let style = Style::of(cell(column));
         if shapes.draw(cell(column), x_of(column), y) {
             column += 1;
             continue;
         }
         let is_letter = |at: u16| {
             let text = cell(at).contents();
-            !text.trim().is_empty() && !text.contains(SHAPES) && Look::of(cell(at)) == look
+            !text.trim().is_empty() && !text.contains(SHAPES) && Style::of(cell(at)) == style
         };
         let end = (column..columns).find(|next| !is_letter(*next)).unwrap_or(columns);
         if end == column {
@@ -168,7 +168,7 @@ fn draw_row(out: &mut String, shapes: &mut Shapes, screen: &Screen, row: u16, co
         }
         let text: String = (column..end).map(|at| cell(at).contents()).collect();
         let text = text.replace('&', "&amp;").replace('<', "&lt;");
-        let class = class(&look);
+        let class = class(&style);
         let (x, base, length) = (x_of(column), y + HEIGHT * 0.74, f64::from(end - column) * WIDTH);
         writeln!(out, "<text class=\"{class}\" x=\"{x:.1}\" y=\"{base:.1}\" textLength=\"{length:.1}\">{text}</text>")
             .expect("memory");
@@ -184,10 +184,10 @@ fn rect(out: &mut String, class: &str, x: f64, y: f64, width: f64, height: f64) 
     .expect("memory");
 }
 
-fn class(look: &Look) -> String {
-    let mut class = look.text.clone();
-    class += if look.bold { " b" } else { "" };
-    class + if look.dim { " d" } else { "" }
+fn class(style: &Style) -> String {
+    let mut class = style.text.clone();
+    class += if style.bold { " b" } else { "" };
+    class + if style.dim { " d" } else { "" }
 }
 
 fn x_of(column: u16) -> f64 {

@@ -1,4 +1,4 @@
-//! A pseudo-terminal with a program in it, and its screen as a person sees it.
+//! Runs a program in a pseudo-terminal and reads its screen.
 
 use std::fs::File;
 use std::io::{Read as _, Write as _};
@@ -13,22 +13,22 @@ use rustix::pty::{OpenptFlags, grantpt, openpt, ptsname, unlockpt};
 use rustix::termios::{LocalModes, Winsize, tcgetattr, tcsetwinsize};
 use vt100::{Parser, Screen};
 
-/// Generous: on an idle machine, all that is waited for comes within some seconds.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// The timeout for waiting on a condition. An idle machine needs a few seconds at most.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 pub const RIGHT: &str = "\x1b[C";
 pub const ENTER: &str = "\r";
 
-/// The program ends with the value.
+/// A program in a pseudo-terminal, which is killed on drop.
 pub struct Terminal {
     child: Child,
-    /// What keys are written to, and the screen is read from.
+    /// The controlling side, which takes key presses and yields the output.
     controller: File,
     parser: Arc<Mutex<Parser>>,
 }
 
 impl Terminal {
-    /// Starts `program` in a terminal of so many columns and rows, as what the terminal sends its signals to.
+    /// Starts `program` with a new controlling terminal of the given size.
     pub fn start(program: &str, arguments: &[&str], (columns, rows): (u16, u16)) -> Terminal {
         let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
         let controller = openpt(flags).expect("a pseudo-terminal");
@@ -38,7 +38,7 @@ impl Terminal {
         let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC;
         let user = File::from(rustix::fs::open(&*name, flags, Mode::empty()).expect("its side"));
         let copy = || Stdio::from(user.try_clone().expect("a copy"));
-        // Its own session, with this terminal and none that the test itself may have.
+        // Use a new session, so that the program cannot reach the test's own terminal.
         let mut command = Command::new(program);
         let take_terminal = || {
             rustix::process::setsid()?;
@@ -55,7 +55,7 @@ impl Terminal {
         let (mut output, seen) = (controller.try_clone().expect("a copy"), parser.clone());
         std::thread::spawn(move || {
             let mut bytes = [0; 4096];
-            // An error says that nobody has the other side any more.
+            // Reading fails once the program has closed the other side.
             while let Ok(read @ 1..) = output.read(&mut bytes) {
                 seen.lock().expect("no panic").process(&bytes[..read]);
             }
@@ -67,7 +67,7 @@ impl Terminal {
         self.parser.lock().expect("no panic")
     }
 
-    /// Presses keys, as the bytes that a terminal makes of them.
+    /// Sends key presses, given as terminal input bytes.
     pub fn press(&mut self, keys: &str) {
         self.controller.write_all(keys.as_bytes()).expect("the keys are taken");
     }
@@ -77,15 +77,15 @@ impl Terminal {
         tcsetwinsize(&self.controller, size(columns, rows)).expect("it has another size");
     }
 
-    /// Waits until `look` finds something on the screen.
+    /// Polls the screen until `look` returns a value.
     pub fn wait<T>(&self, what: &str, mut look: impl FnMut(&Screen) -> Option<T>) -> T {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             if let Some(found) = look(self.parser().screen()) {
                 return found;
             }
             let seen = || self.parser().screen().contents();
-            assert!(Instant::now() < deadline, "waited in vain for {what}:\n{}", seen());
+            assert!(Instant::now() < deadline, "timed out waiting for {what}:\n{}", seen());
             std::thread::sleep(Duration::from_millis(20));
         }
     }
@@ -104,7 +104,7 @@ impl Terminal {
 
     /// Waits until the program has ended by itself.
     pub fn wait_for_end(&mut self) -> ExitStatus {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         loop {
             if let Some(status) = self.child.try_wait().expect("it is ours") {
                 return status;
@@ -114,13 +114,13 @@ impl Terminal {
         }
     }
 
-    /// Whether lines are read and echoed, as a shell expects it.
+    /// Returns whether the terminal is in canonical mode with echo, as a shell expects.
     pub fn is_cooked(&self) -> bool {
         let modes = tcgetattr(&self.controller).expect("it is a terminal").local_modes;
         modes.contains(LocalModes::ICANON | LocalModes::ECHO)
     }
 
-    /// What is on the screen now.
+    /// Returns a copy of the current screen.
     pub fn screen(&self) -> Screen {
         self.parser().screen().clone()
     }
@@ -133,7 +133,7 @@ impl Drop for Terminal {
     }
 }
 
-/// The rows of the screen, each as long as it is.
+/// Returns the rows of the screen, without trailing blanks.
 pub fn rows(screen: &Screen) -> Vec<String> {
     screen.rows(0, screen.size().1.get()).collect()
 }
