@@ -1,7 +1,8 @@
-//! Two programs that make a snapshot that is no causal cut show itself, and what every snapshot of them must say.
+//! Two workloads that expose a snapshot that is not a causal cut, with their checks.
 //!
-//! [`tokens`]: `started` is counted before a token is handed over, `finished` after it was taken, so `finished` is never
-//! above `started` in a causal cut. [`groups`]: two counters and a histogram that only groups write belong together.
+//! In [`tokens`], `started` is incremented before a token is handed over and `finished` after it is
+//! taken, so a causal cut never has `finished` above `started`. In [`groups`], counters and a
+//! histogram that are only updated in groups must agree.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -10,7 +11,7 @@ use tachometer::{
     Counter, Engine, Histogram, HistogramSnapshot, Registry, Snapshot, UpDownCounter, group,
 };
 
-/// What was looked at.
+/// The number of snapshots that were checked, and the work that was done.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Looked {
     pub complete: u64,
@@ -19,7 +20,7 @@ pub struct Looked {
     pub finished: u64,
 }
 
-/// Ends the other threads, also where a check panics.
+/// Sets a flag on drop, so that the other threads stop even if a check panics.
 pub struct SetOnDrop<'a>(pub &'a AtomicBool);
 
 impl Drop for SetOnDrop<'_> {
@@ -28,8 +29,8 @@ impl Drop for SetOnDrop<'_> {
     }
 }
 
-/// Spins, then lets others run: the machine may have fewer cores than we have threads.
-fn pause(turn: &mut u32) {
+/// Spins and then yields, because there may be more threads than cores.
+fn back_off(turn: &mut u32) {
     *turn += 1;
     if *turn < 50 { std::hint::spin_loop() } else { std::thread::yield_now() }
 }
@@ -41,10 +42,12 @@ struct TokenMetrics {
     sizes: Histogram,
 }
 
-/// Hands tokens from thread to thread for `time` and looks at snapshots of it meanwhile.
+/// Passes tokens between two threads for `time`, and checks snapshots meanwhile.
 ///
 /// # Panics
-/// A complete snapshot is not a causal cut, a count went backwards, or the last snapshot has not everything.
+///
+/// Panics if a complete snapshot is not a causal cut, a count decreases, or the last snapshot
+/// misses an update.
 pub fn tokens(engine: &Engine, registry: &Registry, time: Duration) -> Looked {
     let metrics = TokenMetrics {
         started: registry.counter("started_total", "Tokens handed over.").unwrap(),
@@ -54,36 +57,37 @@ pub fn tokens(engine: &Engine, registry: &Registry, time: Duration) -> Looked {
     };
     let (token, taken) = (AtomicU64::new(0), AtomicU64::new(0));
     let (stop, given) = (AtomicBool::new(false), AtomicBool::new(false));
-    let mut looked = Looked::default();
+    let mut checked = Looked::default();
     std::thread::scope(|scope| {
         let ended = SetOnDrop(&given);
         let giver = scope.spawn(|| give(&metrics, &token, &taken, &stop));
         scope.spawn(|| take(&metrics, &token, &taken, &given));
         let stopped = SetOnDrop(&stop);
-        looked = watch(engine, time, check_tokens);
+        checked = watch(engine, time, check_tokens);
         drop(stopped);
         giver.join().expect("it does not panic");
         drop(ended);
     });
     let last = engine.refresh();
-    looked.finished = taken.load(Ordering::Relaxed);
-    assert!(last.is_complete(), "everybody has ended");
-    assert_eq!(last.counter("finished_total").unwrap(), looked.finished);
-    assert_eq!(last.counter("started_total").unwrap(), looked.finished);
+    checked.finished = taken.load(Ordering::Relaxed);
+    assert!(last.is_complete(), "all threads have exited");
+    assert_eq!(last.counter("finished_total").unwrap(), checked.finished);
+    assert_eq!(last.counter("started_total").unwrap(), checked.finished);
     assert_eq!(last.up_down_counter("in_flight").unwrap(), 0);
-    assert!(looked.finished > 0 && looked.complete > 0, "{looked:?}");
-    looked
+    assert!(checked.finished > 0 && checked.complete > 0, "{checked:?}");
+    checked
 }
 
 fn give(metrics: &TokenMetrics, token: &AtomicU64, taken: &AtomicU64, stop: &AtomicBool) {
     for number in 1.. {
         let mut turn = 0;
-        // From one to eight ahead: close enough for the order to matter, far enough for both to be at work.
+        // Stay one to eight tokens ahead: close enough for ordering to matter, and far enough to
+        // keep both threads busy.
         while number - taken.load(Ordering::Acquire) > 1 + number % 8 {
             if stop.load(Ordering::Relaxed) {
                 return;
             }
-            pause(&mut turn);
+            back_off(&mut turn);
         }
         metrics.started.inc();
         metrics.in_flight.inc();
@@ -108,7 +112,7 @@ fn take(metrics: &TokenMetrics, token: &AtomicU64, taken: &AtomicU64, given: &At
         } else if last {
             return;
         } else {
-            pause(&mut turn);
+            back_off(&mut turn);
         }
     }
 }
@@ -119,7 +123,7 @@ fn check_tokens(now: &Snapshot) -> [u64; 3] {
     let sizes = now.histogram("token_size").unwrap();
     if now.is_complete() {
         assert!(finished <= started, "{finished} finished of {started} started");
-        // Each thread counts before it lets the other go on.
+        // Each thread records before it releases the other.
         let in_flight = now.up_down_counter("in_flight").unwrap();
         assert!((0..=8).contains(&in_flight), "{in_flight} in flight");
         assert!(sizes.count() <= started && started <= sizes.count() + 1, "program order");
@@ -128,7 +132,8 @@ fn check_tokens(now: &Snapshot) -> [u64; 3] {
     [started, finished, sizes.count()]
 }
 
-/// What a histogram of a complete snapshot says fits together.
+/// Checks that the count, sum and extremes of a histogram agree with its buckets. The snapshot must
+/// be complete.
 pub fn check_histogram(histogram: &HistogramSnapshot) {
     let counted: u64 = histogram.buckets().map(|(_, _, count)| count).sum();
     assert_eq!(counted, histogram.count());
@@ -143,42 +148,44 @@ pub fn check_histogram(histogram: &HistogramSnapshot) {
     }
 }
 
-/// Refreshes for `time`; `check` gives counts that must not fall.
+/// Takes snapshots for `time`. `check` returns counts that must never decrease.
 fn watch<const N: usize>(
     engine: &Engine,
     time: Duration,
     check: impl Fn(&Snapshot) -> [u64; N],
 ) -> Looked {
-    let (mut looked, mut before) = (Looked::default(), [0; N]);
+    let (mut checked, mut before) = (Looked::default(), [0; N]);
     let mut generation = engine.snapshot().generation();
     let began = Instant::now();
-    // Where the machine has no core for us, a little longer.
-    while began.elapsed() < time || looked.complete == 0 && began.elapsed() < 20 * time {
+    // On an overloaded machine, continue until at least one snapshot is complete.
+    while began.elapsed() < time || checked.complete == 0 && began.elapsed() < 20 * time {
         let now: Arc<Snapshot> = engine.refresh();
-        assert!(now.generation() > generation, "each call that finds nobody else makes its own");
+        assert!(now.generation() > generation, "each refresh takes a new snapshot");
         generation = now.generation();
         let counts = check(&now);
         let fell = counts.iter().zip(&before).any(|(now, before)| now < before);
         assert!(!fell, "{counts:?} after {before:?}");
         before = counts;
-        *(if now.is_complete() { &mut looked.complete } else { &mut looked.incomplete }) += 1;
+        *(if now.is_complete() { &mut checked.complete } else { &mut checked.incomplete }) += 1;
     }
-    looked
+    checked
 }
 
 struct GroupMetrics {
     ones: Counter,
     sevens: Counter,
-    /// Recorded plainly while a group is open, which makes it part of the group.
+    /// Recorded directly while a group is open, which makes it part of the group.
     plain: Counter,
     balance: UpDownCounter,
     values: Histogram,
 }
 
-/// Records groups on `threads` threads for `time` and looks at snapshots of it meanwhile.
+/// Records groups on `threads` threads for `time`, and checks snapshots meanwhile.
 ///
 /// # Panics
-/// A complete snapshot has a part of a group, a count went backwards, or the last snapshot has not everything.
+///
+/// Panics if a complete snapshot has part of a group, a count decreases, or the last snapshot
+/// misses an update.
 pub fn groups(engine: &Engine, registry: &Registry, threads: usize, time: Duration) -> Looked {
     let metrics = GroupMetrics {
         ones: registry.counter("ones_total", "One a group.").unwrap(),
@@ -188,7 +195,7 @@ pub fn groups(engine: &Engine, registry: &Registry, threads: usize, time: Durati
         values: registry.histogram("value", "Seven, once a group.").unwrap(),
     };
     let (stop, made) = (AtomicBool::new(false), AtomicU64::new(0));
-    let mut looked = Looked::default();
+    let mut checked = Looked::default();
     std::thread::scope(|scope| {
         let _stopped = SetOnDrop(&stop);
         for _ in 0..threads {
@@ -197,22 +204,24 @@ pub fn groups(engine: &Engine, registry: &Registry, threads: usize, time: Durati
                 while !stop.load(Ordering::Relaxed) || mine == 0 {
                     record_group(&metrics, mine % 4 == 0);
                     mine += 1;
-                    // A program does something else too. Threads that are never outside, and more of them than cores,
-                    // leave a cut no moment in which it could be complete.
-                    (0..mine % 16).for_each(|_| std::hint::spin_loop());
+                    // Spend some time outside groups, as a real program does. Otherwise, with more
+                    // threads than cores, no cut could ever be complete.
+                    for _ in 0..mine % 16 {
+                        std::hint::spin_loop();
+                    }
                 }
                 made.fetch_add(mine, Ordering::Relaxed);
             });
         }
-        looked = watch(engine, time, check_groups);
+        checked = watch(engine, time, check_groups);
     });
-    looked.finished = made.load(Ordering::Relaxed);
-    assert!(looked.complete > 0, "{looked:?}");
+    checked.finished = made.load(Ordering::Relaxed);
+    assert!(checked.complete > 0, "{checked:?}");
     let last = engine.refresh();
-    assert!(last.is_complete(), "everybody has ended");
+    assert!(last.is_complete(), "all threads have exited");
     check_groups(&last);
-    assert_eq!(last.counter("ones_total").unwrap(), looked.finished);
-    looked
+    assert_eq!(last.counter("ones_total").unwrap(), checked.finished);
+    checked
 }
 
 fn record_group(metrics: &GroupMetrics, nested: bool) {

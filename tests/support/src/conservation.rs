@@ -1,4 +1,4 @@
-//! Many threads record at random, each keeps its own books, and the last snapshot must agree with all of them.
+//! Many threads record random values and keep their own totals, which the last snapshot must match.
 
 use super::causality::{SetOnDrop, check_histogram};
 use super::random::Random;
@@ -22,10 +22,11 @@ labels! {
 const SIDES: [Side; 2] = [Side::Left, Side::Right];
 const SIZES: [Size; 3] = [Size::Small, Size::Medium, Size::Large];
 const PEERS: usize = 24;
-/// Values above are recorded too, but rarely: see [`HistogramSnapshot::sum`] for what an exact sum asks.
+/// The usual bit length of values. Larger ones are rare, so that sums stay exact (see
+/// [`HistogramSnapshot::sum`]).
 const BITS: u32 = 40;
 
-/// What all threads record in.
+/// The metrics that all threads record in.
 pub struct Metrics {
     counters: [Counter; 3],
     up_down: [UpDownCounter; 2],
@@ -58,7 +59,7 @@ impl Metrics {
     }
 }
 
-/// What one thread, or all of them, recorded.
+/// The totals recorded by one or more threads, kept independently of the engine.
 #[derive(Clone, Debug, Default)]
 pub struct Books {
     counters: [u64; 3],
@@ -70,7 +71,7 @@ pub struct Books {
     peer_sizes: BTreeMap<String, Distribution>,
 }
 
-/// What a histogram must show.
+/// The expected contents of a histogram.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Distribution {
     count: u64,
@@ -101,25 +102,34 @@ impl Distribution {
 
 impl Books {
     pub fn add(&mut self, other: Books) {
-        (0..3).for_each(|i| self.counters[i] += other.counters[i]);
-        (0..2).for_each(|i| self.up_down[i] += other.up_down[i]);
-        (0..3).for_each(|i| self.histograms[i].add(other.histograms[i]));
-        other.sides.into_iter().for_each(|(k, n)| *self.sides.entry(k).or_default() += n);
-        other
-            .side_sizes
-            .into_iter()
-            .for_each(|(k, d)| self.side_sizes.entry(k).or_default().add(d));
-        other.peers.into_iter().for_each(|(k, n)| *self.peers.entry(k).or_default() += n);
-        other
-            .peer_sizes
-            .into_iter()
-            .for_each(|(k, d)| self.peer_sizes.entry(k).or_default().add(d));
+        for (total, n) in self.counters.iter_mut().zip(other.counters) {
+            *total += n;
+        }
+        for (total, n) in self.up_down.iter_mut().zip(other.up_down) {
+            *total += n;
+        }
+        for (total, d) in self.histograms.iter_mut().zip(other.histograms) {
+            total.add(d);
+        }
+        for (k, n) in other.sides {
+            *self.sides.entry(k).or_default() += n;
+        }
+        for (k, d) in other.side_sizes {
+            self.side_sizes.entry(k).or_default().add(d);
+        }
+        for (k, n) in other.peers {
+            *self.peers.entry(k).or_default() += n;
+        }
+        for (k, d) in other.peer_sizes {
+            self.peer_sizes.entry(k).or_default().add(d);
+        }
     }
 
-    /// Compares with what a snapshot says, to the last unit.
+    /// Compares the totals with a snapshot, exactly.
     ///
     /// # Panics
-    /// They differ.
+    ///
+    /// Panics if they differ.
     pub fn check(&self, now: &Snapshot) {
         for (name, count) in COUNTERS.iter().zip(self.counters) {
             assert_eq!(now.counter(name).unwrap(), count, "{name}");
@@ -134,12 +144,12 @@ impl Books {
             for size in SIZES {
                 let labels = [("side", side.text()), ("size", size.text())];
                 let books = self.sides.get(&(side, size)).copied().unwrap_or(0);
-                let shown = now.counter_with("sides_total", &labels).unwrap();
-                assert_eq!(shown, books, "{labels:?}");
+                let actual = now.counter_with("sides_total", &labels).unwrap();
+                assert_eq!(actual, books, "{labels:?}");
             }
-            let shown = now.histogram_with("side_sizes", &[("side", side.text())]).unwrap();
+            let actual = now.histogram_with("side_sizes", &[("side", side.text())]).unwrap();
             let books = self.side_sizes.get(&side).copied().unwrap_or_default();
-            check_distribution("side_sizes", &shown, books);
+            check_distribution("side_sizes", &actual, books);
         }
         for ((peer, kind), books) in &self.peers {
             let labels = [("peer", peer.as_str()), ("kind", kind.as_str())];
@@ -148,8 +158,8 @@ impl Books {
         let all: u64 = self.peers.values().sum();
         assert_eq!(now.counter("peers_total").unwrap_or(0), all);
         for (peer, books) in &self.peer_sizes {
-            let shown = now.histogram_with("peer_sizes", &[("peer", peer)]).unwrap();
-            check_distribution(peer, &shown, *books);
+            let actual = now.histogram_with("peer_sizes", &[("peer", peer)]).unwrap();
+            check_distribution(peer, &actual, *books);
         }
     }
 }
@@ -164,15 +174,15 @@ impl<L: tachometer::LabelEnum> Text for L {
     }
 }
 
-fn check_distribution(name: &str, shown: &HistogramSnapshot, books: Distribution) {
+fn check_distribution(name: &str, actual: &HistogramSnapshot, books: Distribution) {
     let Distribution { count, sum, min, max } = books;
     let extremes = (count > 0).then_some((min, max));
-    assert_eq!((shown.count(), shown.sum()), (count, sum), "{name}");
-    assert_eq!(shown.min().zip(shown.max()), extremes, "{name}");
-    check_histogram(shown);
+    assert_eq!((actual.count(), actual.sum()), (count, sum), "{name}");
+    assert_eq!(actual.min().zip(actual.max()), extremes, "{name}");
+    check_histogram(actual);
 }
 
-/// Records `rounds` times at random, and returns what.
+/// Makes `rounds` random updates and returns their totals.
 pub fn record(metrics: &Metrics, random: &mut Random, rounds: usize) -> Books {
     let mut books = Books::default();
     for _ in 0..rounds {
@@ -197,7 +207,7 @@ fn record_scalars(metrics: &Metrics, random: &mut Random, books: &mut Books) {
 
 fn record_values(metrics: &Metrics, random: &mut Random, books: &mut Books) {
     let at = random.below(3) as usize;
-    // Once in a while several at a time, and the ends of the range.
+    // Occasionally record repeated values, and the ends of the range.
     let (value, n) = match random.below(1 << 16) {
         0 if at == 2 => (u64::MAX, 1),
         1 => (0, 1),
@@ -233,7 +243,7 @@ fn record_group(metrics: &Metrics, random: &mut Random, books: &mut Books) {
     group.add_signed(&metrics.up_down[1], -7);
     group.record(&metrics.histograms[1], value);
     group.record(metrics.side_sizes.at(side), value);
-    // Plain calls on the same thread join the group, families' too.
+    // Direct updates on the same thread join the group, even through a family.
     metrics.peers.at([&peer, "grouped"]).inc();
     metrics.histograms[0].record(value);
     drop(group);
@@ -245,15 +255,15 @@ fn record_group(metrics: &Metrics, random: &mut Random, books: &mut Books) {
     books.histograms[0].record(value, 1);
 }
 
-/// Lets `lives` threads record `rounds` times each, at most `alive` at once, while others make snapshots; checks every
-/// complete one, and the last against the books.
+/// Runs `lives` threads of `rounds` updates each, at most `alive` at a time, while another thread
+/// takes snapshots. Checks every complete snapshot, and compares the last with the totals.
 pub fn run(engine: &Engine, registry: &Registry, lives: usize, alive: usize, rounds: usize) {
     let metrics = Metrics::new(registry);
     let done = AtomicBool::new(false);
     let mut all = Books::default();
     std::thread::scope(|scope| {
         let _done = SetOnDrop(&done);
-        scope.spawn(|| look(engine, &done));
+        scope.spawn(|| watch_snapshots(engine, &done));
         let live = |lane: usize| {
             let metrics = &metrics;
             move || {
@@ -270,21 +280,27 @@ pub fn run(engine: &Engine, registry: &Registry, lives: usize, alive: usize, rou
             }
         };
         let lanes: Vec<_> = (0..alive).map(|lane| scope.spawn(live(lane))).collect();
-        lanes.into_iter().for_each(|lane| all.add(lane.join().expect("it does not panic")));
+        for lane in lanes {
+            all.add(lane.join().expect("it does not panic"));
+        }
     });
     let last = engine.refresh();
-    assert!(last.is_complete(), "everybody has ended");
+    assert!(last.is_complete(), "all threads have exited");
     all.check(&last);
 }
 
-/// Makes snapshots and checks that nothing goes backwards.
-fn look(engine: &Engine, done: &AtomicBool) {
+/// Takes snapshots and checks that no count decreases.
+fn watch_snapshots(engine: &Engine, done: &AtomicBool) {
     let mut before = [0; 8];
     while !done.load(Ordering::Relaxed) {
         let now = engine.refresh();
         let count = |name| now.counter(name).unwrap_or(0);
         let values = |name| now.histogram(name).unwrap();
-        HISTOGRAMS.iter().filter(|_| now.is_complete()).for_each(|h| check_histogram(&values(h)));
+        if now.is_complete() {
+            for name in HISTOGRAMS {
+                check_histogram(&values(name));
+            }
+        }
         let counts = [
             count(COUNTERS[0]),
             count(COUNTERS[1]),

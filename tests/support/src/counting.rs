@@ -1,7 +1,8 @@
-//! An allocator that counts each thread's allocations. A binary installs it with `#[global_allocator]`.
+//! An allocator that counts each thread's allocations. A binary installs it with
+//! `#[global_allocator]`.
 //!
-//! The count is a plain thread-local cell, so that what allocates is measured about a nanosecond too slow, and what does not is
-//! measured as it is.
+//! The count is a plain thread-local cell. It adds about a nanosecond to each allocation, and
+//! nothing to code that does not allocate.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -10,19 +11,19 @@ thread_local! {
     static ALLOCATIONS: Cell<u64> = const { Cell::new(0) };
 }
 
-/// The system's allocator, with the count.
+/// The system allocator, with a per-thread count.
 pub struct Counting;
 
 fn count_one() {
-    // It is const-initialized and has no destructor, so it can be used at any time of a thread's life.
+    // The cell is const-initialized and has no destructor, so it is usable even during thread exit.
     ALLOCATIONS.set(ALLOCATIONS.get() + 1);
 }
 
-// SAFETY: hands everything to the system's allocator, as it came.
+// SAFETY: every call is forwarded unchanged to the system allocator.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         count_one();
-        // SAFETY: the caller's promises are passed on.
+        // SAFETY: the caller upholds the same contract.
         unsafe { System.alloc(layout) }
     }
 
@@ -44,12 +45,12 @@ unsafe impl GlobalAlloc for Counting {
     }
 }
 
-/// How often this thread has allocated or reallocated so far.
+/// Returns the number of allocations and reallocations on this thread so far.
 pub fn count() -> u64 {
     ALLOCATIONS.get()
 }
 
-/// How often `work` allocates on this thread.
+/// Returns the number of allocations that `work` makes on this thread.
 ///
 /// # Panics
 /// Panics if [`Counting`] is not the global allocator, because the result would always be zero.

@@ -1,10 +1,10 @@
-//! File systems of a test's own, which it can fill or make read-only.
+//! Private file systems that a test can fill or make read-only.
 
 use crate::process::{run_in, this_test};
 use std::process::Command;
 
-/// Runs `body` in new user and mount namespaces, and passes it a function that calls `mount`. Returns what the process wrote to
-/// standard error, or `None` in the child process.
+/// Runs `body` in new user and mount namespaces, and passes it a function that calls `mount`.
+/// Returns what the process wrote to standard error, or `None` in the child process.
 pub fn with_disks(body: impl FnOnce(&dyn Fn(&[&str]))) -> Option<String> {
     let mount = |arguments: &[&str]| {
         let done = Command::new("mount").args(arguments).output().expect("there is `mount`");

@@ -1,28 +1,28 @@
-//! A real `fork`, whose child answers with its exit status.
+//! Runs code in a forked child, which reports through its exit status.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::{Duration, Instant};
 
-/// When a child counts as hanging. Generous: it guards the run, it measures nothing.
-const HANG: Duration = Duration::from_secs(60);
+/// The time after which a child counts as hung. This only ends a stuck test; it measures nothing.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How a child ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
     /// `body` returned.
     Well,
-    /// `body` panicked; its message is on the error output.
+    /// `body` panicked. The message is on standard error.
     Panicked,
     /// It was killed by a signal, or ended in another way.
     Otherwise(i32),
-    /// It did not end, and was killed for it.
+    /// It timed out and was killed.
     Hung,
 }
 
 /// Runs `body` in a forked child, which never returns from here.
 pub fn in_child(body: impl FnOnce()) -> End {
-    // SAFETY: the child runs `body` and ends by `_exit`. That it may allocate and lock is glibc's promise for its own
-    // locks, and what these tests are about for the engine's.
+    // SAFETY: the child only runs `body` and calls `_exit`. glibc keeps its own locks usable after
+    // a fork, and the engine's locks are what these tests check.
     let pid = unsafe { libc::fork() };
     assert!(pid >= 0, "fork: {}", std::io::Error::last_os_error());
     if pid == 0 {
@@ -34,10 +34,10 @@ pub fn in_child(body: impl FnOnce()) -> End {
 }
 
 fn wait(pid: libc::pid_t) -> End {
-    let deadline = Instant::now() + HANG;
+    let deadline = Instant::now() + TIMEOUT;
     let mut status = 0;
     loop {
-        // SAFETY: our own child, a valid place for the status.
+        // SAFETY: `pid` is our child, and `status` is valid for writes.
         match unsafe { libc::waitpid(pid, &mut status, libc::WNOHANG) } {
             0 if Instant::now() < deadline => std::thread::sleep(Duration::from_micros(200)),
             0 => {

@@ -3,10 +3,11 @@
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
-/// How long a test waits for a condition before it fails. This only ends a hung test; it measures nothing.
+/// How long a test waits for a condition before it fails. This only ends a hung test; it measures
+/// nothing.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
-/// Waits until `look` finds what it looks for; until then it says what it sees instead.
+/// Polls `look` until it succeeds. On timeout, panics with its last error.
 pub fn wait<T>(mut look: impl FnMut() -> Result<T, String>) -> T {
     let deadline = Instant::now() + PATIENCE;
     loop {
@@ -18,14 +19,14 @@ pub fn wait<T>(mut look: impl FnMut() -> Result<T, String>) -> T {
     }
 }
 
-/// Waits until `look` finds what it looks for.
+/// Polls `look` until it returns a value.
 pub fn wait_for<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
     wait(|| look().ok_or_else(|| format!("waited in vain for {what}")))
 }
 
-/// Waits until something is so.
-pub fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
-    wait_for(what, || is_so().then_some(()));
+/// Waits until `condition` is true.
+pub fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
+    wait_for(what, || condition().then_some(()));
 }
 
 /// Blocks the calling thread until the process exits, like a peer that never responds.
@@ -77,7 +78,7 @@ pub fn free_address() -> SocketAddr {
     std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
 }
 
-/// An address on which nobody listens, nor will: tests' own servers are at 127.0.0.1.
+/// Returns an address that always refuses connections, because test servers bind 127.0.0.1.
 pub fn nobody() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 2], free_address().port()))
 }

@@ -1,15 +1,16 @@
-//! A strict reader of the Prometheus text format: what a scraper would accept, and nothing more.
+//! A strict parser for the Prometheus text format.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Name and labels of a line, and its value as it is written.
+/// The unparsed value of each sample, by name and labels.
 pub type Samples = BTreeMap<(String, Vec<(String, String)>), String>;
 
-/// The samples of a page.
+/// Parses and validates a scrape response.
 ///
 /// # Panics
-/// The page breaks the format: a line that cannot be read, a sample before its `TYPE`, a family in two places, the same
-/// series twice, a histogram whose buckets fall or whose last bucket is not its count.
+///
+/// Panics on an invalid line, a sample before its `TYPE`, a split family, a duplicate series, or a
+/// histogram whose buckets decrease or do not end at its count.
 pub fn parse(page: &str) -> Samples {
     assert!(page.is_empty() || page.ends_with('\n'), "the last line is not ended");
     let (mut samples, mut closed) = (Samples::new(), BTreeSet::new());
@@ -42,7 +43,8 @@ pub fn parse(page: &str) -> Samples {
     samples
 }
 
-/// Whether the page has a sample of `name` with all of `labels`; its value. A bucket's bound may be written in any way.
+/// Returns the value of a sample of `name` that has all of `labels`. Bucket bounds are compared as
+/// numbers.
 pub fn value<'a>(samples: &'a Samples, name: &str, labels: &[(&str, &str)]) -> Option<&'a str> {
     let number = |text: &str| text.parse::<f64>().ok();
     let same = |key: &str, a: &str, b: &str| a == b || key == "le" && number(a) == number(b);
@@ -69,14 +71,14 @@ fn sample(line: &str) -> (String, Vec<(String, String)>, String) {
     if let Some(inner) = rest.strip_prefix('{') {
         rest = inner;
         loop {
-            let (key, behind) = rest.split_once("=\"").unwrap_or_else(|| panic!("{line:?}"));
+            let (key, after) = rest.split_once("=\"").unwrap_or_else(|| panic!("{line:?}"));
             check_name(key, false);
-            let (value, behind) = quoted(behind, line);
+            let (value, after) = quoted(after, line);
             assert!(labels.iter().all(|(other, _)| other != key), "label twice: {line:?}");
             labels.push((key.to_owned(), value));
-            match behind.strip_prefix(',') {
+            match after.strip_prefix(',') {
                 Some(next) => rest = next,
-                None => break rest = behind.strip_prefix('}').expect("the end of the labels"),
+                None => break rest = after.strip_prefix('}').expect("the end of the labels"),
             }
         }
     }
@@ -86,7 +88,7 @@ fn sample(line: &str) -> (String, Vec<(String, String)>, String) {
     (name.to_owned(), labels, value.to_owned())
 }
 
-/// The value of a label, up to its closing quote, and what stands behind that.
+/// Parses a label value up to its closing quote, and returns it with the remaining text.
 fn quoted<'a>(text: &'a str, line: &str) -> (String, &'a str) {
     let mut value = String::new();
     let mut chars = text.char_indices();
@@ -126,8 +128,8 @@ fn check_histograms(samples: &Samples) {
         assert!(bounds.windows(2).all(|w| w[0].1 <= w[1].1), "{stem}{labels:?}: {bounds:?}");
         let (last, count) = bounds.last().expect("at least one");
         assert_eq!(*last, f64::INFINITY, "{stem}{labels:?}");
-        let stands = &samples[&(format!("{stem}_count"), labels.clone())];
-        assert_eq!(stands.parse::<f64>().expect("a count"), *count, "{stem}{labels:?}");
+        let declared_count = &samples[&(format!("{stem}_count"), labels.clone())];
+        assert_eq!(declared_count.parse::<f64>().expect("a count"), *count, "{stem}{labels:?}");
         assert!(samples.contains_key(&(format!("{stem}_sum"), labels)), "{stem}");
     }
 }

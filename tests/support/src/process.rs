@@ -3,10 +3,11 @@
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
-/// Set in the child process of [`own_process`]. A `TACHOMETER_` prefix would make it a configuration setting.
+/// Set in the child process of [`own_process`]. A `TACHOMETER_` prefix would make it a
+/// configuration setting.
 const VARIABLE: &str = "TEST_SUPPORT_CHILD";
 /// A child process that runs longer than this counts as hung.
-const HANG: Duration = Duration::from_secs(240);
+const TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Returns a command that runs the calling test, and no other, in a new process.
 pub fn this_test() -> Command {
@@ -26,7 +27,8 @@ pub fn own_process(body: impl FnOnce()) {
     stderr_of(body);
 }
 
-/// Like [`own_process`], but returns what the process wrote to standard error. In the child process it returns `None`.
+/// Like [`own_process`], but returns what the process wrote to standard error. In the child process
+/// it returns `None`.
 pub fn stderr_of(body: impl FnOnce()) -> Option<String> {
     run_in(this_test(), body)
 }
@@ -48,7 +50,7 @@ pub fn run_in(mut command: Command, body: impl FnOnce()) -> Option<String> {
     let mut output = process.stdout.take().expect("it is piped");
     let errors = std::thread::spawn(move || text_of(&mut errors));
     let output = std::thread::spawn(move || text_of(&mut output));
-    let deadline = Instant::now() + HANG + super::stress_time();
+    let deadline = Instant::now() + TIMEOUT + super::stress_time();
     let status = loop {
         if let Some(status) = process.try_wait().expect("our own child") {
             break Some(status);
@@ -84,26 +86,26 @@ fn text_of(from: &mut impl std::io::Read) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// Lets files of the process grow to so many bytes; a write beyond is an error, and no signal.
+/// Limits the size of this process's files. A write beyond `bytes` fails without a signal.
 #[cfg(target_os = "linux")]
 pub fn limit_files(bytes: libc::rlim_t) {
     // SAFETY: no handler is installed.
     unsafe { libc::signal(libc::SIGXFSZ, libc::SIG_IGN) };
     let mut now = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-    // SAFETY: a valid place for the answer.
+    // SAFETY: `now` is valid for writes.
     assert_eq!(unsafe { libc::getrlimit(libc::RLIMIT_FSIZE, &mut now) }, 0);
     now.rlim_cur = bytes.min(now.rlim_max);
     // SAFETY: reads the value.
     assert_eq!(unsafe { libc::setrlimit(libc::RLIMIT_FSIZE, &now) }, 0);
 }
 
-/// Memory that the process has resident, in bytes.
+/// Returns the resident memory of this process, in bytes.
 #[cfg(target_os = "linux")]
 pub fn resident_bytes() -> u64 {
     pages(1)
 }
 
-/// Address space that the process uses, in bytes.
+/// Returns the virtual memory of this process, in bytes.
 #[cfg(target_os = "linux")]
 pub fn virtual_bytes() -> u64 {
     pages(0)
@@ -114,14 +116,18 @@ pub fn virtual_bytes() -> u64 {
 fn pages(at: usize) -> u64 {
     let statm = std::fs::read_to_string("/proc/self/statm").expect("Linux has it");
     let pages: u64 = statm.split(' ').nth(at).and_then(|s| s.parse().ok()).expect("a number");
-    // SAFETY: asks for a constant.
+    // SAFETY: `sysconf` takes no pointers.
     pages * unsafe { libc::sysconf(libc::_SC_PAGESIZE) as u64 }
 }
 
-/// Gives the process small arenas, whose slots are soon taken; returns how many counters and gauges there can be.
+/// Configures small arenas that quickly run out of slots, and returns the capacity for counters and
+/// gauges.
 pub fn few_slots() -> usize {
     let bytes = tachometer::ProcessSettings::MIN_ARENA_BYTES + (8 << 20);
-    tachometer::ProcessSettings::new().arena_bytes(bytes).apply().expect("nobody has recorded");
+    tachometer::ProcessSettings::new()
+        .arena_bytes(bytes)
+        .apply()
+        .expect("nothing was recorded yet");
     1 << 17
 }
 
@@ -132,7 +138,8 @@ pub fn thread_id() -> libc::pid_t {
     unsafe { libc::gettid() }
 }
 
-/// Waits until a thread of this process sleeps in the kernel, for example on a lock or a condition variable.
+/// Waits until a thread of this process sleeps in the kernel, for example on a lock or a condition
+/// variable.
 #[cfg(target_os = "linux")]
 pub fn wait_until_blocked(thread: libc::pid_t) {
     crate::loopback::wait_until("the thread to block", || {

@@ -1,5 +1,6 @@
-//! A strict reader of the messages that the encoders write, made from the published definitions alone: no field that they
-//! do not have, none of another type, none twice that is there once. Shared with the fuzz targets.
+//! A strict decoder for the encoders' protobuf messages, written from the published definitions. It
+//! rejects unknown fields, wrong wire types and repeated singular fields. The fuzz targets use it
+//! too.
 
 pub type Result<T> = std::result::Result<T, String>;
 
@@ -10,7 +11,7 @@ enum Value<'a> {
     Bytes(&'a [u8]),
 }
 
-/// The fields of a message that nobody has taken yet.
+/// The fields of a message that have not been consumed yet.
 #[derive(Debug)]
 struct Message<'a> {
     name: &'static str,
@@ -24,9 +25,10 @@ fn varint(bytes: &mut &[u8]) -> Result<u64> {
         *bytes = rest;
         value |= u64::from(byte & 0x7F) << (7 * shift);
         if byte < 0x80 {
-            return match byte == 0 && shift > 0 {
-                true => Err("a number with needless bytes".to_owned()),
-                false => Ok(value),
+            return if byte == 0 && shift > 0 {
+                Err("a number with needless bytes".to_owned())
+            } else {
+                Ok(value)
             };
         }
     }
@@ -158,21 +160,21 @@ impl<'a> Message<'a> {
 
 pub type Labels = Vec<(String, String)>;
 
-/// An exemplar, with its labels as they came.
+/// An exemplar, with its labels in wire order.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Exemplar {
     pub labels: Labels,
     pub value: f64,
-    /// In nanoseconds on a page, in milliseconds in a request.
+    /// Nanoseconds in a scrape response, and milliseconds in a remote write request.
     pub time: u64,
 }
 
-/// A histogram: what is in it of either kind.
+/// A histogram with its classic and native buckets.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Histogram {
     pub count: u64,
     pub sum: f64,
-    /// Bound and cumulative count; +Inf, which need not be there, left out.
+    /// The bound and cumulative count of each classic bucket, without the optional +Inf.
     pub classic: Vec<(f64, u64)>,
     /// Bound and exemplar of the buckets that have one.
     pub classic_exemplars: Vec<(f64, Exemplar)>,
@@ -180,7 +182,7 @@ pub struct Histogram {
     pub schema: i64,
     pub zero_threshold: f64,
     pub zero_count: u64,
-    /// Index and count of each native bucket, those without a count left out.
+    /// The index and count of each non-empty native bucket.
     pub native: Vec<(i64, u64)>,
     pub reset: u64,
     pub time: u64,
@@ -215,7 +217,7 @@ pub struct Family {
     pub metrics: Vec<Metric>,
 }
 
-/// Reads `io.prometheus.client.MetricFamily` messages, each behind its length.
+/// Decodes length-prefixed `io.prometheus.client.MetricFamily` messages.
 pub fn families(mut page: &[u8]) -> Result<Vec<Family>> {
     let mut families = Vec::new();
     while !page.is_empty() {
@@ -284,10 +286,10 @@ fn metric(mut message: Message<'_>) -> Result<Metric> {
             if let Some(of) = bucket.message(3, "Exemplar")? {
                 histogram.classic_exemplars.push((bound, page_exemplar(of)?));
             }
-            match bound.is_finite() {
-                true => histogram.classic.push((bound, count)),
-                false if count == histogram.count => {}
-                false => return Err(format!("{count} of {} up to +Inf", histogram.count)),
+            if bound.is_finite() {
+                histogram.classic.push((bound, count));
+            } else if count != histogram.count {
+                return Err(format!("{count} of {} up to +Inf", histogram.count));
             }
             bucket.end()?;
         }
@@ -302,7 +304,7 @@ fn metric(mut message: Message<'_>) -> Result<Metric> {
     Ok(metric)
 }
 
-/// One of `io.prometheus.client`.
+/// Decodes an `io.prometheus.client.Exemplar`.
 fn page_exemplar(mut message: Message<'_>) -> Result<Exemplar> {
     let exemplar = Exemplar {
         labels: labels(message.messages(1, "LabelPair")?)?,
@@ -313,7 +315,7 @@ fn page_exemplar(mut message: Message<'_>) -> Result<Exemplar> {
     Ok(exemplar)
 }
 
-/// Value and time of an exemplar of a request.
+/// Decodes the value and time of a remote write exemplar.
 fn request_exemplar(mut message: Message<'_>, labels: Labels) -> Result<Exemplar> {
     let value = message.double(2)?.unwrap_or_default();
     let time = message.uint(3)?.unwrap_or_default();
@@ -330,7 +332,8 @@ fn timestamp(mut message: Message<'_>) -> Result<u64> {
     Ok(seconds * 1_000_000_000 + nanos)
 }
 
-/// Schema, zero threshold, zero count, spans and deltas.
+/// Decodes native buckets. `numbers` are the field numbers of the schema, zero threshold, zero
+/// count, spans and deltas.
 fn native(message: &mut Message<'_>, numbers: [u64; 5], histogram: &mut Histogram) -> Result<()> {
     histogram.schema = message.sint(numbers[0])?;
     histogram.zero_threshold = message.double(numbers[1])?.unwrap_or_default();
@@ -363,7 +366,7 @@ fn native(message: &mut Message<'_>, numbers: [u64; 5], histogram: &mut Histogra
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Series {
     pub labels: Labels,
-    /// Value, time, and with 2.0 when it began.
+    /// The value, time and (in 2.0) start time of each sample.
     pub samples: Vec<(f64, u64, u64)>,
     pub histograms: Vec<Histogram>,
     pub exemplars: Vec<Exemplar>,
@@ -401,7 +404,7 @@ pub fn request_v1(bytes: &[u8]) -> Result<Request> {
             series.exemplars.push(request_exemplar(of, labels)?);
         }
         message.end()?;
-        // Those of a native histogram come behind it, as a series of their own.
+        // A native histogram's exemplars follow it in a separate series.
         let is_more = series.samples.is_empty() && series.histograms.is_empty();
         match request.series.last_mut() {
             Some(last) if is_more && last.labels == series.labels && last.exemplars.is_empty() => {
@@ -498,7 +501,7 @@ fn series(message: &mut Message<'_>, labels: Labels, histograms: u64) -> Result<
     Ok(series)
 }
 
-/// A bound as every format writes it: as Go does, always with a point or an exponent.
+/// Formats a bucket bound as the encoders do: like Go, but always with a point or an exponent.
 pub fn le(bound: f64) -> String {
     let text = format!("{bound:e}");
     let (digits, exponent) = text.split_once('e').unwrap_or(("+Inf", "0"));

@@ -15,14 +15,14 @@ impl Random {
         self.0.wrapping_mul(0x2545_F491_4F6C_DD1D)
     }
 
-    /// From zero to `below`, which is left out.
+    /// Returns a number in `0..below`.
     pub fn below(&mut self, below: u64) -> u64 {
         ((u128::from(self.next()) * u128::from(below)) >> 64) as u64
     }
 
-    /// A value of up to `bits` bits, every number of bits as likely as any other.
+    /// Returns a value of up to `bits` bits, whose width is chosen uniformly.
     pub fn magnitude(&mut self, bits: u32) -> u64 {
-        let shown = self.below(u64::from(bits) + 1) as u32;
-        self.next() & ((1 << shown) - 1)
+        let width = self.below(u64::from(bits) + 1) as u32;
+        self.next() & ((1 << width) - 1)
     }
 }

@@ -1,5 +1,5 @@
-//! Servers: started on ports that the system chose, asked over HTTP, ended with the value. And a registry with everything that
-//! a format finds hard.
+//! Starts real servers on free ports and sends them HTTP requests. Also provides a registry of
+//! values that are hard to encode.
 
 pub use crate::loopback::{PATIENCE, wait_for};
 
@@ -13,12 +13,12 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, SystemTime};
 use tachometer::{Buckets, Registry, Unit};
 
-/// A process that is killed with the value.
+/// A process that is killed on drop.
 pub struct Running(Child);
 
 impl Running {
-    /// Starts `command`, until all of `addresses` take connections, and the first one answers 200 when it is asked for
-    /// `path`, if there is one; `None` if it ends instead.
+    /// Starts `command` and waits until all `addresses` accept connections. If `path` is not empty,
+    /// the first must also respond to it with 200. Returns `None` if the process exits instead.
     pub fn start(command: &mut Command, addresses: &[SocketAddr], path: &str) -> Option<Running> {
         let child = command.stdin(Stdio::null()).spawn();
         let mut running = Running(child.unwrap_or_else(|error| {
@@ -30,16 +30,20 @@ impl Running {
                     || ask(addresses[0], "GET", path, "", b"")
                         .is_ok_and(|(status, _)| status == 200))
         };
-        wait(|| match is_ready() {
-            true => Ok(Some(())),
-            false if running.has_ended() => Ok(None),
-            false => Err(format!("{command:?} is not ready")),
+        wait(|| {
+            if is_ready() {
+                Ok(Some(()))
+            } else if running.has_ended() {
+                Ok(None)
+            } else {
+                Err(format!("{command:?} is not ready"))
+            }
         })?;
-        // Not somebody else, who was faster with the address.
+        // If it has exited, another process took the address and accepted the connections.
         (!running.has_ended()).then_some(running)
     }
 
-    /// Asks it to end, so that it writes down what it has taken, and waits until it has.
+    /// Sends SIGTERM, so that the process persists its data, and waits for it to exit.
     pub fn stop(&mut self) {
         if !self.has_ended() {
             crate::process::signal(&self.0, libc::SIGTERM);
@@ -59,10 +63,10 @@ impl Drop for Running {
     }
 }
 
-/// A running server with a folder of its own; ends with the value.
+/// A running server with a private directory. It is killed on drop.
 pub struct Server {
     running: Option<Running>,
-    /// All that it listens on.
+    /// The addresses that it listens on.
     pub addresses: Vec<SocketAddr>,
     /// The first of them.
     pub address: SocketAddr,
@@ -70,7 +74,8 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts what `command` says, given a folder and free ports, until all of these take connections.
+    /// Runs the command that `command` builds from a directory and free ports, and waits until all
+    /// the ports accept connections.
     pub fn start(
         name: &str,
         ports: usize,
@@ -79,7 +84,7 @@ impl Server {
         Server::start_with(name, ports, "", command)
     }
 
-    /// As [`Server::start`], until the first port answers 200 when it is asked for `path`.
+    /// Like [`Server::start`], but also waits until the first port responds to `path` with 200.
     pub fn start_with(
         name: &str,
         ports: usize,
@@ -90,7 +95,7 @@ impl Server {
         let number = STARTED.fetch_add(1, Ordering::Relaxed);
         let name = format!("{name}-{}-{number}", std::process::id());
         let folder = crate::folders::scratch().join(&name);
-        // Free now; if somebody is faster, the server ends, and we try others.
+        // If another process takes a port first, the server exits, so retry with new ports.
         for _ in 0..5 {
             let _ = fs::remove_dir_all(&folder);
             fs::create_dir_all(&folder).unwrap();
@@ -103,16 +108,16 @@ impl Server {
                 return Server { running: Some(running), addresses, address, folder };
             }
         }
-        let said = ["output", "errors"].map(|name| fs::read_to_string(folder.join(name)).unwrap());
-        panic!("{name} does not start:\n{}", said.concat());
+        let logs = ["output", "errors"].map(|name| fs::read_to_string(folder.join(name)).unwrap());
+        panic!("{name} does not start:\n{}", logs.concat());
     }
 
-    /// What it has written to its standard output.
+    /// Returns its standard output so far.
     pub fn output(&self) -> String {
         fs::read_to_string(self.folder.join("output")).unwrap()
     }
 
-    /// Status and body of the answer to a request.
+    /// Sends a request and returns the status and body of the response.
     pub fn ask(&self, method: &str, path: &str, headers: &str, body: &[u8]) -> (u16, String) {
         ask(self.address, method, path, headers, body).unwrap()
     }
@@ -140,7 +145,7 @@ pub fn victoria_metrics() -> Server {
     })
 }
 
-/// Status and body of the answer to a request on a connection of its own.
+/// Sends a request on a new connection, and returns the status and body of the response.
 pub fn ask(
     address: SocketAddr,
     method: &str,
@@ -164,7 +169,7 @@ pub fn ask(
     Ok((status, body.to_owned()))
 }
 
-/// Of a stream of server-sent events the data of the first one; of another answer the test fails.
+/// Returns the data of the first server-sent event. Panics on any other response.
 pub fn first_event(address: SocketAddr, target: &str) -> String {
     let mut stream = TcpStream::connect(address).unwrap();
     stream.set_read_timeout(Some(PATIENCE)).unwrap();
@@ -175,18 +180,18 @@ pub fn first_event(address: SocketAddr, target: &str) -> String {
     lines.find_map(|line| line.strip_prefix("data: ").map(str::to_owned)).unwrap()
 }
 
-/// As a query's parameter.
+/// Percent-encodes a query parameter.
 pub fn encoded(text: &str) -> String {
     text.bytes().map(|byte| format!("%{byte:02x}")).collect()
 }
 
-/// The wall's time, in whole seconds.
+/// Returns the Unix time, in whole seconds.
 pub fn now() -> Duration {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
     Duration::from_secs(now.as_secs())
 }
 
-/// A label's values with everything that some format must escape; no two alike.
+/// Distinct label values that cover every character that some format must escape.
 pub const ODD: [&str; 14] = [
     "plain",
     "/api/v1/a b",
@@ -204,7 +209,7 @@ pub const ODD: [&str; 14] = [
     "a%20b",
 ];
 
-/// Series by all of [`ODD`], and values at the ends of their types.
+/// Returns a registry with a series for each of [`ODD`], and values at the limits of their types.
 pub fn odd_registry() -> Registry {
     let registry = Registry::new();
     for (index, value) in ODD.iter().enumerate() {
@@ -244,10 +249,14 @@ pub fn odd_registry() -> Registry {
     let metric =
         registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds).label("peer", "n 1");
     let wait = metric.histogram().unwrap();
-    (1..=10_000u64).for_each(|i| wait.record(i * i * 37));
+    for i in 1..=10_000u64 {
+        wait.record(i * i * 37);
+    }
     let size = registry.metric("size", "Sizes.").buckets(Buckets::Fixed(&[1.0, 10.0, 1e6]));
     let size = size.histogram().unwrap();
-    [0, 1, 5, 10, 11, 1 << 40, u64::MAX].iter().for_each(|&value| size.record(value));
+    for value in [0, 1, 5, 10, 11, 1 << 40, u64::MAX] {
+        size.record(value);
+    }
     registry.histogram("empty", "Nothing.").unwrap();
     registry
 }

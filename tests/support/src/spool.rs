@@ -5,8 +5,12 @@ use tachometer_push::{Payload, spool_format};
 /// Returns a file with the numbered payloads, followed by the settled numbers.
 pub fn write(payloads: &[(u64, Payload)], settled: &[u64]) -> Vec<u8> {
     let mut out = spool_format::MAGIC.to_vec();
-    payloads.iter().for_each(|(number, payload)| spool_format::entry(*number, payload, &mut out));
-    settled.iter().for_each(|number| spool_format::settled(*number, &mut out));
+    for (number, payload) in payloads {
+        spool_format::entry(*number, payload, &mut out);
+    }
+    for number in settled {
+        spool_format::settled(*number, &mut out);
+    }
     out
 }
 

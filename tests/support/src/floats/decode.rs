@@ -1,4 +1,5 @@
-//! Decodes each format into the samples that Prometheus would have. Label values need no escaping here.
+//! Decodes each format into the samples that Prometheus would have. Label values need no escaping
+//! here.
 
 use super::{Name, name};
 use crate::protobuf;
@@ -178,7 +179,7 @@ pub(super) fn otlp(content_type: &str, body: &[u8]) -> Points {
     all
 }
 
-/// Only the counters.
+/// Decodes the counters and ignores all other types.
 pub(super) fn statsd(page: &[u8]) -> Points {
     let counter = |line: &str| {
         let (path, rest) = line.split_once(':').unwrap();

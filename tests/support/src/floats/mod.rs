@@ -1,5 +1,6 @@
-//! Applies operations to float counters, float histograms and summaries, and compares what the receiver of each export format
-//! has with a plain model. Values are multiples of a quarter, so that all sums are exact.
+//! Applies operations to float counters, float histograms and summaries, and compares what the
+//! receiver of each export format has with a plain model. Values are multiples of a quarter, so
+//! that all sums are exact.
 
 mod decode;
 mod receivers;
@@ -14,7 +15,8 @@ use tachometer::{ManualClock, Registry, Snapshot, Summary, SummarySettings};
 /// The lists of bounds from which a run takes one.
 pub const BOUNDS: [&[f64]; 3] = [&[0.0, 1.0, 10.0], &[-2.5, 0.5], &[]];
 
-/// One step. The first field selects the value of the label `key`, and the second is a number of quarters.
+/// One step. The first field selects the value of the label `key`, and the second is a number of
+/// quarters.
 #[derive(Clone, Copy, Debug)]
 pub enum Operation {
     Add(u8, u8),
@@ -26,8 +28,8 @@ pub enum Operation {
     Send(bool),
 }
 
-/// A sample as Prometheus has it: its name, its `key`, and its `le` or `quantile` as [`f64`] prints it, or nothing. The extremes
-/// of the histogram are `size_min` and `size_max`.
+/// A sample as Prometheus has it: its name, its `key`, and its `le` or `quantile` as [`f64`] prints
+/// it, or nothing. The extremes of the histogram are `size_min` and `size_max`.
 type Name = (String, String, String);
 type Samples = BTreeMap<Name, f64>;
 
@@ -77,7 +79,8 @@ impl Model {
 /// Runs `operations`, and passes each snapshot to `inspect`.
 ///
 /// # Panics
-/// A receiver has something else than what was recorded.
+///
+/// Panics if a receiver's samples differ from the recorded values.
 pub fn run(bounds: &[f64], operations: &[Operation], mut inspect: impl FnMut(&Snapshot)) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
     let engine = by_hand_with(&registry, &clock);

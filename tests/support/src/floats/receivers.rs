@@ -1,4 +1,4 @@
-//! An encoder of each format, with what its receiver has.
+//! An encoder for each format, with a model of its receiver.
 
 use super::decode::{self, Point};
 use super::{Name, Samples};
@@ -9,7 +9,7 @@ use tachometer::{
     Temporality, TextEncoder,
 };
 
-/// Encodes a snapshot, tells the encoder whether it was delivered, and decodes it.
+/// Encodes a snapshot, reports the delivery outcome to the encoder, and decodes the output.
 type Transport = Box<dyn FnMut(&Arc<Snapshot>, bool) -> Vec<(Name, Point)>>;
 
 pub(super) struct Receiver {
@@ -23,7 +23,7 @@ pub(super) struct Receiver {
 /// How a receiver keeps samples.
 #[derive(Clone, Copy, PartialEq)]
 enum Model {
-    /// Each page replaces the last.
+    /// Each scrape response replaces the previous one.
     Page,
     /// A series stays until it is marked as ended.
     Stream,

@@ -1,11 +1,11 @@
-//! An HTTP client that does nothing by itself: tests say what is sent, byte by byte.
+//! A minimal HTTP client that lets tests control every byte that is sent.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
-/// Longer than any limit of the listener that a test waits for.
-const PATIENCE: Duration = Duration::from_secs(60);
+/// Longer than any listener timeout that a test waits for.
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 #[derive(Debug)]
 pub struct Client {
@@ -26,12 +26,12 @@ impl Answer {
         lines.find(|(n, _)| n.eq_ignore_ascii_case(name)).map(|(_, value)| value)
     }
 
-    /// The generation of the snapshot that the page shows.
+    /// The generation of the snapshot in this response.
     pub fn generation(&self) -> u64 {
         self.header("X-Tachometer-Generation").expect("a page").parse().unwrap()
     }
 
-    /// The value of a series on the page: name, and labels as they are written there.
+    /// Returns the value of a series, given its name and labels exactly as they appear in the body.
     pub fn value(&self, series: &str) -> Option<&str> {
         self.body.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '))
     }
@@ -40,12 +40,12 @@ impl Answer {
 impl Client {
     pub fn connect(address: SocketAddr) -> Client {
         let stream = TcpStream::connect(address).unwrap();
-        stream.set_read_timeout(Some(PATIENCE)).unwrap();
-        stream.set_write_timeout(Some(PATIENCE)).unwrap();
+        stream.set_read_timeout(Some(TIMEOUT)).unwrap();
+        stream.set_write_timeout(Some(TIMEOUT)).unwrap();
         Client { stream, unread: Vec::new() }
     }
 
-    /// Sends; whether the listener still took it shows in the answer.
+    /// Sends bytes and ignores errors. The response shows whether the listener accepted them.
     pub fn send(&mut self, bytes: impl AsRef<[u8]>) {
         let _ = self.stream.write_all(bytes.as_ref());
     }
@@ -54,14 +54,13 @@ impl Client {
         self.stream.shutdown(std::net::Shutdown::Write).unwrap();
     }
 
-    /// A request on this connection, and its answer.
+    /// Sends a GET request on this connection and reads the response.
     pub fn get(&mut self, path: &str) -> Answer {
         self.send(format!("GET {path} HTTP/1.1\r\nHost: test\r\n\r\n"));
         self.answer()
     }
 
-    /// A request and its answer, up to the end of the connection: for servers that do not say the
-    /// length.
+    /// Sends a GET request and reads until the connection closes, for servers that send no length.
     pub fn get_once(&mut self, path: &str) -> Answer {
         self.send(format!("GET {path} HTTP/1.0\r\nHost: test\r\n\r\n"));
         let mut answer = self.bare_answer();
@@ -70,12 +69,12 @@ impl Client {
         answer
     }
 
-    /// The next answer.
+    /// Reads the next response.
     pub fn answer(&mut self) -> Answer {
         self.answer_if_whole().expect("the connection ended within the answer")
     }
 
-    /// The next answer, unless the connection ends within it.
+    /// Reads the next response, or returns `None` if the connection closes before it is complete.
     pub fn answer_if_whole(&mut self) -> Option<Answer> {
         let mut answer = self.next_head()?;
         let len = answer.header("Content-Length").expect("a length").parse().unwrap();
@@ -86,7 +85,7 @@ impl Client {
         Some(answer)
     }
 
-    /// The next answer, with a body that need not be text.
+    /// Reads the next response, whose body may be binary.
     pub fn answer_bytes(&mut self) -> (Answer, Vec<u8>) {
         let answer = self.bare_answer();
         let len = answer.header("Content-Length").expect("a length").parse().unwrap();
@@ -96,7 +95,7 @@ impl Client {
         (answer, self.take(len))
     }
 
-    /// The next answer, to a `HEAD`.
+    /// Reads the next response without a body, as for a `HEAD` request.
     pub fn bare_answer(&mut self) -> Answer {
         self.next_head().expect("the connection ended within the head")
     }
@@ -112,7 +111,7 @@ impl Client {
         Some(Answer { status: head[9..12].parse().unwrap(), head, body: String::new() })
     }
 
-    /// Waits until an answer begins.
+    /// Waits for the first bytes of a response.
     pub fn read_a_little(&mut self) {
         assert!(self.read());
     }
@@ -122,7 +121,7 @@ impl Client {
         self.unread.is_empty() && !self.read()
     }
 
-    /// All that comes until the listener closes the connection.
+    /// Reads everything until the listener closes the connection.
     pub fn drained(&mut self) -> Vec<u8> {
         while self.read() {}
         std::mem::take(&mut self.unread)
@@ -134,7 +133,7 @@ impl Client {
         std::mem::replace(&mut self.unread, rest)
     }
 
-    /// Reads some; `false` at the end.
+    /// Reads more bytes, and returns `false` at the end of the stream.
     fn read(&mut self) -> bool {
         let mut bytes = [0; 64 << 10];
         match self.stream.read(&mut bytes) {
@@ -153,7 +152,7 @@ impl Client {
     }
 }
 
-/// A request on a connection of its own.
+/// Sends a GET request on a new connection.
 pub fn get(address: SocketAddr, path: &str) -> Answer {
     Client::connect(address).get(path)
 }

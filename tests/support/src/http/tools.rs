@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-/// What curl says: exit status, and output.
+/// Runs curl and returns its exit status and output.
 pub fn curl(arguments: &[&str]) -> Output {
     Command::new("curl")
         .args(["--silent", "--show-error", "--max-time", "30", "--noproxy", "*"])
@@ -12,14 +12,14 @@ pub fn curl(arguments: &[&str]) -> Output {
         .unwrap()
 }
 
-/// What curl got.
+/// Runs curl, asserts that it succeeded, and returns its output.
 pub fn curl_text(arguments: &[&str]) -> String {
     let output = curl(arguments);
     assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// A folder for one test's files.
+/// Creates an empty directory for one test's files.
 pub fn folder(name: &str) -> PathBuf {
     let folder = crate::folders::scratch();
     let folder = folder.join(format!("{name}-{}", std::process::id()));
@@ -28,7 +28,7 @@ pub fn folder(name: &str) -> PathBuf {
     folder
 }
 
-/// A certificate for 127.0.0.1 that vouches for itself, and its key, as PEM files.
+/// Creates a self-signed certificate for 127.0.0.1 and its key, as PEM files.
 pub fn certificate(folder: &Path, name: &str) -> (PathBuf, PathBuf) {
     let certificate = folder.join(format!("{name}.crt"));
     let key = folder.join(format!("{name}.key"));

@@ -1,7 +1,7 @@
-//! A receiver of OTLP metrics, by other means than the encoder's: what it has after a request must be what the snapshot says.
+//! An independent OTLP metrics receiver. After each request, its state must match the snapshot.
 //!
-//! It decodes with `opentelemetry-proto`, replaces what is cumulative and adds what is delta, forgets what ended, and works
-//! every bucket out anew from the snapshot's own buckets.
+//! It decodes with `opentelemetry-proto`, replaces cumulative values, adds deltas and forgets ended
+//! series. It recomputes the expected buckets from the snapshot's own.
 
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::common::v1::{KeyValue, any_value};
@@ -25,7 +25,7 @@ const NO_RECORDED_VALUE: u32 = 1;
 
 type Attributes = Vec<(String, String)>;
 
-/// What a receiver was told, and what it has.
+/// The settings that a receiver expects, and the series that it has accumulated.
 #[derive(Clone, Debug)]
 pub struct Receiver {
     pub temporality: Temporality,
@@ -34,14 +34,14 @@ pub struct Receiver {
     pub scope: Attributes,
     /// The time of the last request.
     last: Option<u64>,
-    series: BTreeMap<(String, Attributes), Known>,
+    series: BTreeMap<(String, Attributes), SeriesState>,
     /// How many series the last request ended.
     pub ended: usize,
 }
 
-/// A series.
+/// The receiver's state of one series.
 #[derive(Clone, Debug)]
-struct Known {
+struct SeriesState {
     value: Series,
     is_delta: bool,
     created: Duration,
@@ -54,7 +54,7 @@ enum Series {
     Histogram(Histogram),
 }
 
-/// One point of a request, with what stands around it.
+/// One data point, with its metric's temporality and monotonicity where they apply.
 enum Point<'a> {
     Number(&'a NumberDataPoint, Option<(i32, bool)>),
     Histogram(&'a ExponentialHistogramDataPoint, i32),
@@ -76,7 +76,7 @@ impl Point<'_> {
     }
 }
 
-/// A request from a body of either content type.
+/// Decodes a request body of either content type.
 pub fn decode(content_type: &str, body: &[u8]) -> ExportMetricsServiceRequest {
     match content_type {
         OtlpEncoder::PROTOBUF => ExportMetricsServiceRequest::decode(body).expect("protobuf"),
@@ -85,7 +85,8 @@ pub fn decode(content_type: &str, body: &[u8]) -> ExportMetricsServiceRequest {
     }
 }
 
-/// The crate reads no `"NaN"` and the like as the value of a point: they are put in after it has read the rest.
+/// Decodes OTLP JSON. `opentelemetry-proto` cannot parse `"NaN"` or infinities as point values, so
+/// they are removed first and restored afterwards.
 fn from_json(body: &[u8]) -> ExportMetricsServiceRequest {
     let mut json: serde_json::Value = serde_json::from_slice(body).expect("JSON");
     let mut special = Vec::new();
@@ -109,10 +110,15 @@ fn from_json(body: &[u8]) -> ExportMetricsServiceRequest {
     request
 }
 
-/// In the order of the text, for each value of a point that is a float, what stands there if it is no number.
+/// Replaces non-finite point values with zero. `special` gets one entry per float value in document
+/// order, which is `Some` for those replaced.
 fn take_special(json: &mut serde_json::Value, special: &mut Vec<Option<f64>>) {
     match json {
-        serde_json::Value::Array(items) => items.iter_mut().for_each(|i| take_special(i, special)),
+        serde_json::Value::Array(items) => {
+            for item in items {
+                take_special(item, special);
+            }
+        }
         serde_json::Value::Object(fields) => {
             if let Some(value) = fields.get_mut("asDouble") {
                 let named = value.as_str().map(|text| match text {
@@ -126,8 +132,11 @@ fn take_special(json: &mut serde_json::Value, special: &mut Vec<Option<f64>>) {
                 }
                 special.push(named);
             }
-            // Sums and gauges alone have such points, and each metric has one of them.
-            fields.values_mut().for_each(|field| take_special(field, special));
+            // Only sums and gauges have such points, and a metric has only one, so field order is
+            // irrelevant.
+            for field in fields.values_mut() {
+                take_special(field, special);
+            }
         }
         _ => {}
     }
@@ -147,10 +156,11 @@ impl Receiver {
         }
     }
 
-    /// Takes a request that is of `snapshot`.
+    /// Applies a request that was encoded from `snapshot`.
     ///
     /// # Panics
-    /// Anything in it is not as it must be.
+    ///
+    /// Panics if the request is invalid or does not match the snapshot.
     pub fn receive(&mut self, request: &ExportMetricsServiceRequest, snapshot: &Snapshot) {
         let time = nanoseconds(snapshot.unix_time());
         let (ends, points): (Vec<_>, Vec<_>) =
@@ -159,13 +169,15 @@ impl Receiver {
         for (series, (metric, point)) in snapshot.series().zip(points) {
             self.take(&series, metric, &point, time);
         }
-        ends.iter().for_each(|(metric, point)| self.end(metric, point, time));
+        for (metric, point) in &ends {
+            self.end(metric, point, time);
+        }
         self.check_ends(snapshot);
         self.ended = ends.len();
         self.last = Some(time);
     }
 
-    /// Takes the end of a series, which has no value.
+    /// Applies the end marker of a series, which has no value.
     fn end(&mut self, metric: &Metric, point: &Point<'_>, time: u64) {
         let key = (metric.name.clone(), point.attributes());
         let was = self.series.remove(&key).unwrap_or_else(|| panic!("{key:?} was never there"));
@@ -188,7 +200,7 @@ impl Receiver {
         }
     }
 
-    /// Everything that the receiver has, the snapshot has. Streams of deltas stop, and that is all.
+    /// Checks that every series missing from the snapshot was ended. Delta streams just stop.
     fn check_ends(&mut self, snapshot: &Snapshot) {
         let live: BTreeSet<(&str, &[(String, String)])> =
             snapshot.series().map(|one| (one.definition.name.as_str(), one.labels)).collect();
@@ -258,7 +270,7 @@ impl Receiver {
             }
             _ => CUMULATIVE,
         };
-        // One that went and came back has the same key, and counts from zero.
+        // A series that was removed and added again has the same key, but restarts from zero.
         let known = self.series.get(&key).filter(|known| known.created == series.created);
         let before = known.filter(|_| wanted == DELTA).map(|known| known.value.clone());
         let created = nanoseconds(series.created).min(time);
@@ -291,7 +303,7 @@ impl Receiver {
         };
         now.check(series);
         let (is_delta, created) = (wanted == DELTA, series.created);
-        self.series.insert(key, Known { value: now, is_delta, created });
+        self.series.insert(key, SeriesState { value: now, is_delta, created });
     }
 }
 
@@ -303,13 +315,13 @@ impl Series {
         }
     }
 
-    /// This on top of what was there.
+    /// Adds this value to the previous one, if any.
     fn after(self, before: Option<Series>) -> Series {
         match (before, self) {
             (None, now) => now,
             (Some(Series::Int(a)), Series::Int(b)) => Series::Int(a + b),
             (Some(Series::Double(a)), Series::Double(b)) => Series::Double(a + b),
-            // Counts that 64 signed bits do not hold.
+            // Counts beyond `i64::MAX` are sent as doubles.
             (Some(Series::Int(a)), Series::Double(b)) => Series::Double(a as f64 + b),
             (Some(Series::Double(a)), Series::Int(b)) => Series::Double(a + b as f64),
             (Some(Series::Histogram(a)), Series::Histogram(b)) => Series::Histogram(a.plus(b)),

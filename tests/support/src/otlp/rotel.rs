@@ -1,4 +1,5 @@
-//! A real OTLP collector, `rotel` from PyPI: started on loopback, asked by reading what it says that it decoded.
+//! Runs `rotel`, an OTLP collector from PyPI, on loopback. Tests read what it decoded from its
+//! debug log.
 
 use crate::loopback::wait;
 use crate::servers::Server;
@@ -11,7 +12,7 @@ pub fn program() -> PathBuf {
     crate::folders::tool("python/rotel/rotel-agent")
 }
 
-/// A running collector; ends with the value.
+/// A running collector, which is killed on drop.
 pub struct Rotel {
     server: Server,
     pub http: SocketAddr,
@@ -35,7 +36,7 @@ impl Rotel {
         Rotel { server, http, grpc }
     }
 
-    /// What it printed, once `enough` says that all is there.
+    /// Waits until `enough` accepts the collector's output, and returns that output.
     pub fn printed(&self, enough: impl Fn(&str) -> bool) -> String {
         wait(|| match self.server.output() {
             text if enough(&text) => Ok(text),

@@ -1,4 +1,4 @@
-//! A server with one page, for a Prometheus to scrape.
+//! A minimal scrape target for Prometheus.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use tachometer::{Encoder, Snapshot};
 
-/// Answers every request with what `encoder` makes of the next snapshot, until it is dropped.
+/// Responds to every request with the next snapshot, encoded by `encoder`, until it is dropped.
 pub struct Page {
     pub address: SocketAddr,
     stop: Arc<AtomicBool>,
@@ -28,7 +28,7 @@ impl Page {
                 if stopped.load(Ordering::Relaxed) {
                     return;
                 }
-                // A scraper that hangs up is no failure of the test.
+                // A scraper that disconnects is not a test failure.
                 let _ = stream.and_then(|stream| answer(stream, &mut encoder, &mut next));
             }
         });
@@ -40,7 +40,9 @@ impl Drop for Page {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
         let _ = TcpStream::connect(self.address);
-        self.thread.take().into_iter().for_each(|thread| drop(thread.join()));
+        if let Some(thread) = self.thread.take() {
+            let _ = thread.join();
+        }
     }
 }
 

@@ -1,11 +1,11 @@
-//! The panels of generated dashboards, asked of a real Prometheus: what each of their queries gives.
+//! Runs the panel queries of generated dashboards against a real Prometheus.
 
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 
-/// All expressions of the panels of a dashboard, as Grafana would ask them with all its variables left alone, rates over
+/// Returns a dashboard's queries as Grafana would send them, with default variables and rates over
 /// `window`.
 pub fn queries(dashboard: &Value, window: &str) -> Vec<String> {
     let rows = dashboard["panels"].as_array().expect("rows");
@@ -13,13 +13,13 @@ pub fn queries(dashboard: &Value, window: &str) -> Vec<String> {
     let targets =
         rows.iter().chain(inner).filter_map(|panel| panel["targets"].as_array()).flatten();
     let expressions = targets.map(|target| target["expr"].as_str().expect("an expression"));
-    let asked = expressions.map(|text| {
+    let expanded = expressions.map(|text| {
         text.replace("$__rate_interval", window).replace("$instance", ".*").replace("$group", ".*")
     });
-    asked.collect()
+    expanded.collect()
 }
 
-/// The JSON that a server answers with.
+/// Sends a GET request and parses the response as JSON.
 pub fn ask(address: SocketAddr, path: &str) -> Option<Value> {
     let mut stream = TcpStream::connect(address).ok()?;
     write!(stream, "GET {path} HTTP/1.0\r\nHost: {address}\r\n\r\n").ok()?;
@@ -28,7 +28,7 @@ pub fn ask(address: SocketAddr, path: &str) -> Option<Value> {
     serde_json::from_str(answer.split_once("\r\n\r\n")?.1).ok()
 }
 
-/// The series that a query results in.
+/// Returns the series of an instant query.
 pub fn results(address: SocketAddr, query: &str) -> Result<Vec<Value>, String> {
     let encoded: String = query.bytes().map(|byte| format!("%{byte:02x}")).collect();
     let mut answer = ask(address, &format!("/api/v1/query?query={encoded}")).ok_or("no answer")?;
@@ -38,32 +38,32 @@ pub fn results(address: SocketAddr, query: &str) -> Result<Vec<Value>, String> {
     }
 }
 
-/// Queries that have given nothing yet.
+/// The queries that have not returned data yet.
 pub struct Open(BTreeSet<String>);
 
 impl Open {
-    /// All those of `dashboards`, rates over `window`.
+    /// Collects all queries of `dashboards`, with rates over `window`.
     pub fn of<'a>(dashboards: impl IntoIterator<Item = &'a Value>, window: &str) -> Open {
         Open(dashboards.into_iter().flat_map(|one| queries(one, window)).collect())
     }
 
-    /// How many there are.
+    /// Returns the number of remaining queries.
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Those that hold one of these texts.
+    /// Returns the remaining queries that contain any of `texts`.
     pub fn with(&self, texts: &[&str]) -> BTreeSet<String> {
         let holds = |query: &&String| texts.iter().any(|text| query.contains(text));
         self.0.iter().filter(holds).cloned().collect()
     }
 
-    /// Asks all of them, and keeps those that still give nothing. One that is refused is a mistake of whoever wrote it.
+    /// Runs the remaining queries and keeps those that are still empty. Panics if one is rejected.
     pub fn ask(&mut self, address: SocketAddr) -> &BTreeSet<String> {
         self.0.retain(|query| match results(address, query) {
             Ok(series) => series.is_empty(),
-            Err(why) if why == "no answer" => true,
-            Err(why) => panic!("{query}: {why}"),
+            Err(error) if error == "no answer" => true,
+            Err(error) => panic!("{query}: {error}"),
         });
         &self.0
     }

@@ -1,11 +1,11 @@
-//! A real Prometheus, started on loopback, asked through its query API.
+//! Runs Prometheus on loopback and queries it.
 
 use crate::loopback::wait;
 use crate::servers::{self, Server, encoded};
 use std::net::SocketAddr;
 use std::process::Command;
 
-/// The value of a query that gives one series; `None` while it gives none.
+/// Returns the value of a query with a single series, or `None` if the result is empty.
 pub fn query(address: SocketAddr, query: &str) -> Option<f64> {
     let path = format!("/api/v1/query?query={}", encoded(query));
     let (status, body) = servers::ask(address, "GET", &path, "", b"").unwrap();
@@ -17,36 +17,37 @@ pub fn query(address: SocketAddr, query: &str) -> Option<f64> {
     Some(value)
 }
 
-/// A running Prometheus; ends with the value.
+/// A running Prometheus, which is killed on drop.
 pub struct Prometheus(Server);
 
 impl Prometheus {
-    /// One that scrapes `target` five times a second.
+    /// Starts a server that scrapes `target` five times a second.
     pub fn scraping(target: SocketAddr) -> Prometheus {
         Prometheus::scraping_with(target, "")
     }
 
-    /// As [`Prometheus::scraping`], with further settings of the scrape: `, scheme: https`.
+    /// Like [`Prometheus::scraping`], with extra scrape settings such as `, scheme: https`.
     pub fn scraping_with(target: SocketAddr, settings: &str) -> Prometheus {
         Prometheus::configured(Some((target, settings)), None, &[])
     }
 
-    /// As [`Prometheus::scraping_with`], with a rule file, evaluated five times a second unless it says otherwise.
+    /// Like [`Prometheus::scraping_with`], with a rule file. Rules run five times a second by
+    /// default.
     pub fn with_rules(target: SocketAddr, settings: &str, rules: &str) -> Prometheus {
         Prometheus::configured(Some((target, settings)), Some(rules), &[])
     }
 
-    /// One that takes remote write and scrapes nobody, with a rule file.
+    /// Starts a server with a rule file that accepts remote write and scrapes nothing.
     pub fn receiving(rules: &str) -> Prometheus {
         Prometheus::configured(None, Some(rules), &["--web.enable-remote-write-receiver"])
     }
 
-    /// Where its rule file is, as it says itself.
+    /// Returns the path of the rule file, as Prometheus reports it.
     pub fn rule_file(&self) -> String {
         self.0.folder.join("rules.yml").display().to_string()
     }
 
-    /// One that scrapes `target`, if there is one, and has more arguments.
+    /// Starts a server with extra arguments, which scrapes `target` if given.
     pub fn with(target: Option<SocketAddr>, arguments: &[&str]) -> Prometheus {
         Prometheus::configured(target.map(|target| (target, "")), None, arguments)
     }
@@ -57,7 +58,7 @@ impl Prometheus {
         arguments: &[&str],
     ) -> Prometheus {
         let mut config = "global: {scrape_interval: 200ms, scrape_timeout: 200ms".to_owned();
-        // Only then: it is also the step of subqueries that have none.
+        // Set the interval only with rules, because it is also the default step of subqueries.
         config += match rules {
             Some(_) => ", evaluation_interval: 200ms}\nrule_files: [rules.yml]\n",
             None => "}\n",
@@ -85,17 +86,17 @@ impl Prometheus {
         }))
     }
 
-    /// Where it listens.
+    /// Returns the address that it listens on.
     pub fn address(&self) -> SocketAddr {
         self.0.address
     }
 
     /// See [`query`].
-    pub fn query(&self, asked: &str) -> Option<f64> {
-        query(self.address(), asked)
+    pub fn query(&self, expression: &str) -> Option<f64> {
+        query(self.address(), expression)
     }
 
-    /// Waits until a query gives `wanted`.
+    /// Waits until a query returns `wanted`.
     pub fn wait_for(&self, query: &str, wanted: f64) {
         wait(|| match self.query(query) {
             value if value == Some(wanted) => Ok(()),

@@ -1,17 +1,18 @@
-//! The series that Prometheus and the evaluator are both given: everything that makes answers differ.
+//! The series given to both Prometheus and the evaluator, with the edge cases in which they could
+//! differ.
 
 use crate::promql::memory::{Memory, Stored};
 use crate::random::Random;
 use std::sync::Arc;
 use tachometer::query::{Bucket, Distribution, Labels, STALE};
 
-/// The first sample; a multiple of an hour.
+/// The time of the first sample, in Unix milliseconds. It falls on a whole hour.
 pub const START: i64 = 1_700_002_800_000;
-/// How long there are samples.
+/// The time that the samples cover, in milliseconds.
 pub const SPAN: i64 = 100 * 60_000;
 const SCRAPE: i64 = 15_000;
 
-/// A native histogram as remote write has it.
+/// A native histogram in the form that remote write uses.
 #[derive(Clone, Debug)]
 pub struct Native {
     pub schema: i32,
@@ -55,7 +56,7 @@ pub struct Sent {
     pub natives: Vec<(i64, Option<Native>)>,
 }
 
-/// All of them as the evaluator reads them.
+/// Converts the series to a source for the evaluator.
 pub fn memory(sent: &[Sent]) -> Memory {
     let stored = sent.iter().map(|series| {
         let mut floats = series.floats.clone();
@@ -75,12 +76,12 @@ fn times() -> impl Iterator<Item = i64> {
     (0..=SPAN / SCRAPE).map(|index| START + index * SCRAPE)
 }
 
-struct Build {
+struct Builder {
     random: Random,
     sent: Vec<Sent>,
 }
 
-impl Build {
+impl Builder {
     fn floats(&mut self, labels: &[(&str, &str)], floats: Vec<(i64, f64)>) {
         let labels = Labels::new(labels.iter().copied());
         self.sent.push(Sent { labels, floats, natives: Vec::new() });
@@ -121,7 +122,7 @@ impl Build {
         }
     }
 
-    /// Gauges: below zero, NaN, infinite, integers, single ones.
+    /// Gauges with negative, NaN, infinite and integer values, and one with a single sample.
     fn gauges(&mut self) {
         for (room, special) in
             [("kitchen", ""), ("hall", "nan"), ("attic", "inf"), ("cellar", ""), ("none", "all")]
@@ -170,7 +171,7 @@ impl Build {
         self.floats(&[("__name__", "lonely"), ("a", "b")], vec![(START + 3_000_000, 42.5)]);
     }
 
-    /// Series that end and begin, are rare, or irregular.
+    /// Series that end and restart, or have sparse or irregular samples.
     fn odd_times(&mut self) {
         for pod in ["p1", "p2", "p3"] {
             let (mut samples, mut alive, mut value) = (Vec::new(), true, 0.0);
@@ -210,7 +211,9 @@ impl Build {
             for time in times() {
                 for _ in 0..self.random.below(30) {
                     let bucket = self.random.below(6) as usize;
-                    counts[bucket..].iter_mut().for_each(|count| *count += 1);
+                    for count in counts[bucket..].iter_mut() {
+                        *count += 1;
+                    }
                     sum += self.unit() * 3.0;
                 }
                 for (row, count) in rows.iter_mut().zip(counts) {
@@ -242,7 +245,7 @@ impl Build {
         }
     }
 
-    /// Native histograms that rise, are reset, end and come back.
+    /// Native histograms that increase, reset, end and restart.
     fn natives(&mut self) {
         for (job, schema, odd) in [("api", 3, false), ("db", 3, true), ("web", 0, false)] {
             let fresh = Native {
@@ -276,13 +279,13 @@ impl Build {
     }
 }
 
-/// The same series each time.
+/// Generates the series deterministically.
 pub fn series() -> Vec<Sent> {
-    let mut build = Build { random: Random::new(4), sent: Vec::new() };
-    build.counters();
-    build.gauges();
-    build.odd_times();
-    build.classic();
-    build.natives();
-    build.sent
+    let mut builder = Builder { random: Random::new(4), sent: Vec::new() };
+    builder.counters();
+    builder.gauges();
+    builder.odd_times();
+    builder.classic();
+    builder.natives();
+    builder.sent
 }

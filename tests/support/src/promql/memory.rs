@@ -1,4 +1,4 @@
-//! A source of series that are all in memory: what tests, benches and fuzz targets ask their queries of.
+//! An in-memory query source for tests, benchmarks and fuzz targets.
 
 use std::sync::Arc;
 use tachometer::query::{Content, Distribution, Labels, Matcher, QueryError, Series, Source};
@@ -42,14 +42,14 @@ impl Series for Stored {
 pub struct Memory(pub Vec<Arc<Stored>>);
 
 impl Memory {
-    /// With one more series.
+    /// Adds a series of floats.
     pub fn with(mut self, labels: &[(&str, &str)], floats: &[(i64, f64)]) -> Memory {
         let labels = Labels::new(labels.iter().copied());
         self.0.push(Arc::new(Stored { labels, floats: floats.to_vec(), histograms: Vec::new() }));
         self
     }
 
-    /// With one more series of histograms.
+    /// Adds a series of histograms.
     pub fn with_histograms(
         mut self,
         labels: &[(&str, &str)],

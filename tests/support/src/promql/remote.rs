@@ -1,4 +1,4 @@
-//! A real Prometheus on one kept connection: takes any samples by remote write, answers queries.
+//! A persistent connection to Prometheus, for sending samples by remote write and running queries.
 
 use crate::promql::data::{Native, Sent};
 use serde_json::Value;
@@ -19,7 +19,7 @@ impl Connection {
         Connection { stream: BufReader::new(stream) }
     }
 
-    /// Status and body of the answer to a POST.
+    /// Sends a POST request and returns the status and body of the response.
     pub fn post(&mut self, path: &str, headers: &str, body: &[u8]) -> (u16, String) {
         let mut request = format!(
             "POST {path} HTTP/1.1\r\nHost: x\r\nContent-Length: {}\r\n{headers}\r\n",
@@ -62,7 +62,7 @@ impl Connection {
         line.trim_end().to_owned()
     }
 
-    /// The result of a query, or what Prometheus has against it.
+    /// Returns the result of a query, or Prometheus's error.
     pub fn query(&mut self, path: &str, parameters: &[(&str, String)]) -> Result<Value, String> {
         let pair =
             |(name, value): &(&str, String)| format!("{name}={}", crate::servers::encoded(value));
@@ -76,7 +76,8 @@ impl Connection {
         }
     }
 
-    /// Writes all series, ten minutes of them at a time: Prometheus takes no samples much older than the latest.
+    /// Writes all series in ten-minute batches, because Prometheus rejects samples much older than
+    /// the latest.
     pub fn write(&mut self, series: &[Sent]) {
         let time_of = |sent: &Sent| {
             let floats = sent.floats.iter().map(|sample| sample.0);
@@ -92,8 +93,8 @@ impl Connection {
             let packed = snap::raw::Encoder::new().compress_vec(&message).unwrap();
             let headers = "Content-Encoding: snappy\r\nContent-Type: application/x-protobuf\r\n\
                            X-Prometheus-Remote-Write-Version: 0.1.0\r\n";
-            let (status, said) = self.post("/api/v1/write", headers, &packed);
-            assert!(status / 100 == 2, "{status}: {said}");
+            let (status, response) = self.post("/api/v1/write", headers, &packed);
+            assert!(status / 100 == 2, "{status}: {response}");
             from = to;
         }
     }
@@ -170,7 +171,7 @@ fn histogram(time: i64, native: Option<&Native>) -> Vec<u8> {
     for (spans, deltas, buckets) in [(8, 9, &native.negative), (11, 12, &native.positive)] {
         let (mut next, mut before, mut packed) = (0, 0, Vec::new());
         for &(index, count) in buckets {
-            // A span for each bucket: as good as any.
+            // One span per bucket is the simplest valid encoding.
             let mut span = Vec::new();
             number(&mut span, 1, zigzag(i64::from(index - next)));
             number(&mut span, 2, 1);

@@ -1,4 +1,4 @@
-//! A certificate authority of a test's own, by `openssl`, and servers' ends of TLS.
+//! A private certificate authority made with `openssl`, and TLS server configurations.
 
 use rustls::ServerConfig;
 use rustls::pki_types::pem::PemObject as _;
@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
-/// When a certificate is of use, as `openssl ca` takes it.
+/// Validity periods, in the format of `openssl ca`.
 pub const NOW: [&str; 2] = ["20200101000000Z", "20900101000000Z"];
 pub const LONG_AGO: [&str; 2] = ["20200101000000Z", "20200102000000Z"];
 
@@ -74,7 +74,7 @@ fn openssl(arguments: &[&str]) {
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
 }
 
-/// A server's end that offers `protocols` inside, in the given versions.
+/// Builds a server configuration that offers the given ALPN protocols and TLS versions.
 pub fn server(
     identity: &Identity,
     protocols: &[&[u8]],

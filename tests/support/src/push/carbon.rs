@@ -1,4 +1,4 @@
-//! A real carbon, Graphite's, in a folder of its own.
+//! Runs Carbon, Graphite's storage daemon, in a private directory.
 
 use crate::loopback::free_addresses;
 use crate::push::real::Real;
@@ -7,20 +7,20 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-/// One that is installed, and can be started again and again; its files go with the value.
+/// A Carbon installation that can be started repeatedly. Its files are deleted on drop.
 pub struct Carbon {
     folder: PathBuf,
-    /// Where it takes lines.
+    /// The address of the line receiver.
     pub address: SocketAddr,
 }
 
 impl Carbon {
-    /// One that keeps a number a second.
+    /// Creates an installation that stores one value per second.
     pub fn new(name: &str) -> Carbon {
         Carbon::with(name, "[all]\npattern = .*\nretentions = 1s:6h\n")
     }
 
-    /// One that keeps what it is installed to keep: a number a minute.
+    /// Creates an installation with the default retention of one value per minute.
     pub fn as_it_comes(name: &str) -> Carbon {
         Carbon::with(name, &installed("storage-schemas.conf"))
     }
@@ -42,13 +42,13 @@ impl Carbon {
             let (ip, port) = (address.ip(), address.port());
             own += &format!("{receiver}_INTERFACE = {ip}\n{receiver}_PORT = {port}\n");
         }
-        // It would tell a Graphite-web at port 80 of each series with tags.
+        // Otherwise Carbon would register each tagged series with a Graphite-web on port 80.
         own += "ENABLE_TAGS = False\n";
         let keys: Vec<&str> = own.lines().filter_map(|line| line.split(' ').next()).collect();
         let config = installed("carbon.conf");
         let (_, config) = config.split_once("[cache]\n").unwrap();
         let config = config.lines().take_while(|line| !line.starts_with('['));
-        // All else is as it was installed.
+        // Keep the packaged defaults for all other keys.
         let others = config.filter(|line| !keys.contains(&line.split([' ', '=']).next().unwrap()));
         let others: Vec<&str> = others.collect();
         let config = format!("[cache]\n{own}{}\n", others.join("\n"));
@@ -63,7 +63,8 @@ impl Carbon {
         Real::start("carbon-cache", &[&config, "--nodaemon", "start"], self.address, "")
     }
 
-    /// Values and times (seconds since 1970) that it has written to a file since `from`.
+    /// Returns the values and Unix times, in seconds, that Carbon has written to `file` since
+    /// `from`.
     pub fn stored(&self, file: impl AsRef<Path>, from: u64) -> Vec<(f64, u64)> {
         let file = self.folder.join("whisper").join(file);
         let mut fetch = Command::new("whisper-fetch");
@@ -71,14 +72,14 @@ impl Carbon {
         let page = String::from_utf8(output.stdout).unwrap();
         let sample = |line: &str| {
             let (time, value) = line.split_once('\t')?;
-            // `None`, where there is no sample.
+            // Empty slots are printed as `None`, and are skipped here.
             Some((value.trim().parse().ok()?, time.parse().ok()?))
         };
         page.lines().filter_map(sample).collect()
     }
 }
 
-/// The file of a series with tags, `name;tag=value`: it goes by the hash of that.
+/// Returns the file of a tagged series, `name;tag=value`, which is named after its hash.
 pub fn tagged(series: &str) -> PathBuf {
     let mut process = Command::new("sha256sum");
     process.stdin(Stdio::piped()).stdout(Stdio::piped());
@@ -89,7 +90,7 @@ pub fn tagged(series: &str) -> PathBuf {
     format!("_tagged/{}/{}/{hash}.wsp", &hash[..3], &hash[3..6]).into()
 }
 
-/// A file of the configuration that Debian's package has.
+/// Reads a configuration file from Debian's package.
 fn installed(name: &str) -> String {
     std::fs::read_to_string(Path::new("/etc/carbon").join(name)).unwrap()
 }

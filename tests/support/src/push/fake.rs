@@ -1,4 +1,4 @@
-//! A server that does what a test tells it, and remembers what it was sent.
+//! A scriptable server that records the requests it receives.
 
 pub use crate::loopback::{PATIENCE, free_address, wait_until};
 
@@ -9,12 +9,12 @@ use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
 use std::time::Instant;
 
-/// What came over one connection, and when it was whole.
+/// One request, with the time at which it was complete.
 #[derive(Clone, Debug)]
 pub struct Request {
     pub head: String,
     pub body: String,
-    /// The body as it came.
+    /// The raw body.
     pub bytes: Vec<u8>,
     pub at: Instant,
 }
@@ -25,7 +25,7 @@ impl Request {
         lines.find(|(n, _)| n.eq_ignore_ascii_case(name)).map(|(_, value)| value)
     }
 
-    /// The value of a series on the page that is the body.
+    /// Returns the value of a series in a body in the text format.
     pub fn value(&self, series: &str) -> Option<u64> {
         let value = |line: &str| line.strip_prefix(series)?.strip_prefix(' ')?.parse().ok();
         self.body.lines().find_map(value)
@@ -34,7 +34,7 @@ impl Request {
 
 type Behaviour = dyn Fn(usize, &mut TcpStream) -> bool + Send + Sync;
 
-/// Ends, and gives its port free, with the value.
+/// A fake server, which stops and releases its port on drop.
 pub struct Fake {
     pub address: SocketAddr,
     requests: Arc<Mutex<Vec<Request>>>,
@@ -43,7 +43,7 @@ pub struct Fake {
 }
 
 impl Fake {
-    /// Reads each request, and then lets `answer` write what it likes: it gets the request's number, from zero.
+    /// Starts a server that reads each request and calls `answer` with its zero-based number.
     pub fn answering(
         address: &str,
         answer: impl Fn(usize, &mut TcpStream) + Send + Sync + 'static,
@@ -51,12 +51,13 @@ impl Fake {
         Fake::start(address, |_, _| true, answer)
     }
 
-    /// Answers everything with 200.
+    /// Starts a server that responds to every request with 200.
     pub fn good(address: &str) -> Fake {
         Fake::answering(address, |_, stream| say(stream, "HTTP/1.1 200 OK\r\n\r\n"))
     }
 
-    /// `before` gets each connection, and its number, before anything is read; it says whether to go on.
+    /// Like [`Fake::answering`], but first calls `before` with each connection and its number. The
+    /// request is only read if that returns `true`.
     pub fn start(
         address: &str,
         before: impl Fn(usize, &mut TcpStream) -> bool + Send + Sync + 'static,
@@ -101,12 +102,12 @@ impl Fake {
         self.requests.lock().unwrap().clone()
     }
 
-    /// The values of `series` in all requests, in the order in which they came.
+    /// Returns the values of `series` in all requests, in order of arrival.
     pub fn values(&self, series: &str) -> Vec<u64> {
         self.requests().iter().filter_map(|request| request.value(series)).collect()
     }
 
-    /// Waits until there were so many requests.
+    /// Waits until at least this many requests have arrived.
     pub fn wait_for(&self, requests: usize) {
         wait_until(&format!("{requests} requests"), || self.requests().len() >= requests);
     }
@@ -124,7 +125,8 @@ pub fn say(stream: &mut TcpStream, text: &str) {
     let _ = stream.write_all(text.as_bytes());
 }
 
-/// A request with a length; lines, if there is no head; `None` if it is cut off.
+/// Reads an HTTP request with a content length, or plain lines if there is no HTTP head. Returns
+/// `None` if the request is truncated.
 fn read(stream: &mut TcpStream) -> Option<Request> {
     let mut bytes = Vec::new();
     let mut piece = vec![0; 64 << 10];
@@ -138,7 +140,7 @@ fn read(stream: &mut TcpStream) -> Option<Request> {
             let head = text(&bytes[..end]);
             let mut lines = head.lines().filter_map(|line| line.split_once(": "));
             let length = lines.find(|(name, _)| name.eq_ignore_ascii_case("content-length"));
-            // Who asks for a page sends nothing.
+            // A GET request has no body.
             let length = match length {
                 None if head.starts_with("GET ") => "0",
                 length => length?.1,

@@ -1,5 +1,5 @@
-//! A known load, pushed to a real receiver that is away for a third of it, and what that receiver must have then: each sample
-//! that was recorded, at its time, and nothing else.
+//! Pushes a known load to a real receiver that is down for a third of it. The receiver must end up
+//! with exactly the recorded samples, at their original times.
 
 use crate::loopback::wait;
 use crate::push::real::Real;
@@ -7,16 +7,16 @@ use crate::push::steps::{Steps, delivered, eager};
 use std::time::Duration;
 use tachometer::{Counter, Family, Gauge, Pusher, Target};
 
-/// In the load. The receiver is stopped after a third of them, and is back after the second third.
+/// The number of snapshots in the load. The receiver is down during the middle third.
 pub const SNAPSHOTS: u64 = 30;
-/// A peer is there for one snapshot in so many, and is forgotten in between.
+/// The number of peers. Each is updated in one of this many snapshots, and removed in between.
 pub const PEERS: u64 = 10;
-/// A peer that has gone may be in so many snapshots more.
+/// A removed peer may remain in this many further snapshots.
 pub const LEAVING: u64 = 3;
 
-/// Values, and their times in ms since 1970, in order.
+/// Values with their Unix times in milliseconds, in order.
 pub type Samples = Vec<(f64, u64)>;
-/// Of a series, by snapshot.
+/// The expected value of a series, given the snapshot's number.
 type Value = fn(u64) -> f64;
 
 /// A counter, a histogram of 1 ms to 100 ms, a gauge that falls below zero, and a counter by peer.
@@ -31,7 +31,7 @@ impl Load {
         Load::of(Steps::new())
     }
 
-    /// With a snapshot in `every`.
+    /// Creates a load with one snapshot per `every`.
     pub fn every(every: Duration) -> Load {
         Load::of(Steps::every(every))
     }
@@ -42,15 +42,17 @@ impl Load {
         Load { steps, balance, peers }
     }
 
-    /// Records what the snapshot `at`, from one, has beside what a step counts.
+    /// Records the values of snapshot `at`, counted from one, in addition to those of a step.
     pub fn record(&self, at: u64) {
         self.balance.set(balance(at));
-        (2..=100).for_each(|ms| self.steps.latency.record(ms * 1_000_000));
-        // Nobody keeps it.
+        for ms in 2..=100 {
+            self.steps.latency.record(ms * 1_000_000);
+        }
+        // The handle is dropped at once, so that the series is removed.
         self.peers.member([&(at % PEERS).to_string()]).add(at);
     }
 
-    /// Makes the snapshots of a range, each a payload.
+    /// Records and pushes the given snapshots, one payload each.
     pub fn step(&self, pusher: &Pusher, snapshots: std::ops::RangeInclusive<u64>) {
         for at in snapshots {
             self.record(at);
@@ -58,8 +60,8 @@ impl Load {
         }
     }
 
-    /// Pushes all of it to `target`, which `start` starts. `samples` gives what the receiver has of a series: by its name, and by its
-    /// peer, unless that is empty.
+    /// Pushes the whole load to `target`, whose server `start` starts. `samples` queries the
+    /// receiver by metric name and peer, which may be empty.
     pub fn arrives(
         &self,
         target: Target,
@@ -71,14 +73,14 @@ impl Load {
         let third = SNAPSHOTS / 3;
         self.step(&pusher, 1..=third);
         delivered(&pusher);
-        // Some write down later what they have taken, and forget the rest when they are stopped.
+        // Some receivers write asynchronously, and lose unwritten samples when they stop.
         wait(|| self.compare(third, &samples));
         drop(server);
         self.step(&pusher, third + 1..=2 * third);
         assert_eq!(pusher.status()[0].waiting as u64, third, "{:?}", pusher.status());
         let server = start();
         self.step(&pusher, 2 * third + 1..=SNAPSHOTS - 1);
-        // The last one is made, and sent, when the pusher stops.
+        // Stopping the pusher takes and sends the last snapshot.
         self.record(SNAPSHOTS);
         self.steps.work();
         let flush = pusher.stop();
@@ -88,10 +90,11 @@ impl Load {
         server
     }
 
-    /// Whether `samples` are those of the first `upto` snapshots.
+    /// Checks that `samples` returns exactly the first `upto` snapshots.
     ///
     /// # Errors
-    /// A series that is otherwise.
+    ///
+    /// Describes the first series that differs.
     fn compare(&self, upto: u64, samples: impl Fn(&str, &str) -> Samples) -> Result<(), String> {
         let value_of: [(&str, Value); 4] = [
             ("raft_commits_total", |at| at as f64),
@@ -111,7 +114,7 @@ impl Load {
         for peer in 0..PEERS {
             let found = samples("peers_total", &peer.to_string());
             let mut rest = found.iter().copied().peekable();
-            // Each time that it comes it counts from zero.
+            // A peer's counter restarts from zero each time it is added.
             let came = (1..=upto).filter(|at| at % PEERS == peer);
             let is_same = came.into_iter().all(|at| {
                 let came = rest.next() == Some((at as f64, self.steps.time(at)));
@@ -127,17 +130,17 @@ impl Load {
     }
 }
 
-/// The gauge in the snapshot `at`.
+/// The expected value of the gauge in snapshot `at`.
 pub fn balance(at: u64) -> f64 {
     1.5 - at as f64
 }
 
-/// In the snapshot `at` the sum of the histogram, in seconds.
+/// The expected sum of the histogram in snapshot `at`, in seconds.
 pub fn sum(at: u64) -> f64 {
     5.05 * at as f64
 }
 
-/// But for what decimal fractions lose.
+/// Compares two floats, allowing for decimal rounding.
 pub fn is_near(found: f64, wanted: f64) -> bool {
     (found - wanted).abs() <= 1e-9 * wanted.abs()
 }

@@ -4,11 +4,11 @@ use crate::servers::{self, Running};
 use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 
-/// A running server; ends with the value.
+/// A running server, which is stopped on drop.
 pub struct Real(Running);
 
 impl Real {
-    /// One that listens on `address`, and is ready when `path`, if there is one, answers 200.
+    /// Starts a server on `address`. If `path` is not empty, waits until it responds with 200.
     pub fn start(program: &str, arguments: &[&str], address: SocketAddr, path: &str) -> Real {
         let mut command = Command::new(program);
         command.args(arguments).stdout(Stdio::null()).stderr(Stdio::null());
@@ -18,13 +18,13 @@ impl Real {
 }
 
 impl Drop for Real {
-    /// Not killed: it writes down what it has taken.
+    /// Stops the server gracefully, so that it persists what it has received.
     fn drop(&mut self) {
         self.0.stop();
     }
 }
 
-/// The body of what `path` answers.
+/// Sends a GET request and returns the body of its successful response.
 pub fn get(address: SocketAddr, path: &str) -> String {
     let (status, body) = servers::ask(address, "GET", path, "", b"").unwrap();
     assert!(matches!(status, 200 | 204), "{path}: {status} {body}");

@@ -1,4 +1,5 @@
-//! An engine that makes a snapshot when the test says so, at a time of the test's choice, and counts one more in each.
+//! A manual engine for push tests. Each step counts one commit, advances the clock and takes a
+//! snapshot.
 
 use crate::push::fake::{PATIENCE, wait_until};
 use std::time::Duration;
@@ -11,9 +12,9 @@ pub struct Steps {
     pub engine: Engine,
     pub commits: Counter,
     pub latency: Histogram,
-    /// When it began.
+    /// The Unix time at which the engine started.
     pub began: Duration,
-    /// From one snapshot to the next.
+    /// The interval between snapshots.
     every: Duration,
 }
 
@@ -22,12 +23,12 @@ impl Steps {
         Steps::with(false, Duration::from_secs(1))
     }
 
-    /// With the engine's own metrics, and the pusher's.
+    /// Creates an engine with its own and the pusher's self-monitoring metrics.
     pub fn with_own_metrics() -> Steps {
         Steps::with(true, Duration::from_secs(1))
     }
 
-    /// One snapshot in `every`, each at a whole multiple of it: for receivers that keep no more.
+    /// Aligns snapshots to multiples of `every`, for receivers with that resolution.
     pub fn every(every: Duration) -> Steps {
         Steps::with(false, every)
     }
@@ -37,7 +38,7 @@ impl Steps {
         let commits = registry.counter("raft_commits_total", "Log entries committed.").unwrap();
         let latency = registry.metric("raft_commit_latency_seconds", "From proposal to commit.");
         let latency = latency.unit(Unit::Nanoseconds).histogram().unwrap();
-        // A while ago, so that a sample with another time than its snapshot's would show.
+        // Start in the past, to detect samples stamped with the time of sending.
         let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
         let began = every * ((now.as_secs() / every.as_secs()) as u32 - 600);
         let clock = ManualClock::at(began);
@@ -46,14 +47,14 @@ impl Steps {
         Steps { registry, clock, engine, commits, latency, began, every }
     }
 
-    /// Commits once more, and lets the time pass until the next snapshot.
+    /// Records one commit, and advances the clock to the next snapshot.
     pub fn work(&self) {
         self.commits.inc();
         self.latency.record(1_000_000);
         self.clock.advance(self.every);
     }
 
-    /// Works, and makes a snapshot, which each target gets as a payload.
+    /// Records one commit, takes a snapshot, and waits until every target has its payload.
     pub fn step(&self, pusher: &Pusher) {
         let seen = |status: &TargetStatus| status.waiting as u64 + status.sent + status.dropped;
         let before: Vec<u64> = pusher.status().iter().map(seen).collect();
@@ -64,12 +65,12 @@ impl Steps {
         });
     }
 
-    /// The count and the time in ms of each snapshot up to the one with so many commits.
+    /// Returns the count and the time in milliseconds of the first `upto` snapshots.
     pub fn samples(&self, upto: u64) -> Vec<(u64, u64)> {
         (1..=upto).map(|at| (at, self.time(at))).collect()
     }
 
-    /// In ms, the time of the snapshot with so many commits.
+    /// Returns the time of snapshot `at`, in Unix milliseconds.
     pub fn time(&self, at: u64) -> u64 {
         (self.began + self.every * at as u32).as_millis() as u64
     }
@@ -86,12 +87,12 @@ pub fn accepted(pusher: &Pusher) -> u64 {
     status.waiting as u64 + status.sent
 }
 
-/// Waits until nothing waits any more.
+/// Waits until no target has a pending payload.
 pub fn delivered(pusher: &Pusher) {
     wait_until("delivery", || pusher.status().iter().all(|status| status.waiting == 0));
 }
 
-/// A target that is pushed to, and tried again, as often as a test can wish.
+/// Gives a target very short push and retry intervals.
 pub fn eager(target: Target) -> Target {
     let soon = Duration::from_millis(10);
     target.every(soon).retry(soon * 2, soon * 20)

@@ -1,4 +1,4 @@
-//! Of an OTLP receiver: the points of histograms.
+//! The OTLP receiver's handling of histogram points.
 
 use super::nanoseconds;
 use opentelemetry_proto::tonic::metrics::v1::{Exemplar, ExponentialHistogramDataPoint, exemplar};
@@ -29,7 +29,7 @@ impl Histogram {
         let counted: u64 = counts.iter().sum::<u64>() + point.zero_count;
         assert_eq!(counted, point.count, "every value is in a bucket");
         if let (Some(first), Some(last)) = (counts.first(), counts.last()) {
-            assert!(*first > 0 && *last > 0, "buckets that nobody needs");
+            assert!(*first > 0 && *last > 0, "empty buckets at the ends");
         }
         let finest = match precision {
             Precision::One => 3,
@@ -37,7 +37,7 @@ impl Histogram {
             Precision::Three => 8,
         };
         assert!(point.scale <= finest);
-        // Coarser than the limit asks for would be a loss: twice as many buckets may be one less.
+        // The scale must be the finest that fits. One step finer needs about twice as many buckets.
         if point.scale < finest {
             assert!(counts.len() * 2 >= limit, "{} of {limit} buckets", counts.len());
         }
@@ -53,7 +53,7 @@ impl Histogram {
         }
     }
 
-    /// Coarser by as many steps as needed for `scale`.
+    /// Merges buckets down to `scale`.
     pub fn coarsened(self, scale: i32) -> Histogram {
         let mut buckets = BTreeMap::new();
         for (index, count) in &self.buckets {
@@ -79,7 +79,7 @@ impl Histogram {
     }
 }
 
-/// A point has the series' exemplars, of deltas those `after` it began.
+/// Checks that a point has the series' exemplars: for a delta, only those later than `after`.
 pub fn check_exemplars(sent: &[Exemplar], series: &SeriesView<'_>, after: Option<u64>) {
     let unit = series.definition.unit;
     let in_time =
@@ -105,7 +105,8 @@ pub fn check_exemplars(sent: &[Exemplar], series: &SeriesView<'_>, after: Option
     }
 }
 
-/// Where the histogram's buckets must be at a scale, by the definition of the indexes: the lowest value of each decides.
+/// Computes the expected buckets at `scale` from the definition of the index, using each HDR
+/// bucket's lowest value.
 pub fn expected(histogram: &HistogramSnapshot, scale: i32) -> BTreeMap<i32, u64> {
     let mut buckets = BTreeMap::new();
     for (low, _, count) in histogram.buckets().filter(|bucket| bucket.0 > 0) {
