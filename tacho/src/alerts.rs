@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
-use tachometer::catalogue::raft::RaftMetrics;
-use tachometer::config::RulesConfig;
+use tachometer::catalogue::raft::{RaftMetrics, RaftOperationMetrics};
+use tachometer::config::{AlertConfig, Config, RulesConfig};
 use tachometer::rules::{Alert, AlertState, Evaluation, RuleFile, RuleObserver, Rules, Transition};
 
 use crate::timeline::{Happening, Notice};
@@ -18,7 +18,8 @@ const NOTICES_KEPT: usize = 1_000;
 
 /// The rules for Raft that come with tachometer.
 pub fn shipped() -> anyhow::Result<Vec<RuleFile>> {
-    Ok(vec![RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()])?])
+    let bundles = [RaftMetrics::declaration(), RaftOperationMetrics::declaration()];
+    Ok(vec![RuleFile::of_bundles("raft.yml", &bundles)?])
 }
 
 /// The rules of these files; none, if one of them is `off`; `None`, if nothing is said.
@@ -30,6 +31,21 @@ pub fn rule_files(paths: &[PathBuf]) -> anyhow::Result<Option<Vec<RuleFile>>> {
         return Ok(Some(Vec::new()));
     }
     Ok(Some(RulesConfig { files: paths.to_vec(), ..RulesConfig::default() }.load()?))
+}
+
+/// Like [`rule_files`], but makes `paths` the rule files of `config` and returns `None` if they can be reloaded from there.
+pub fn configure_rules(
+    config: &mut Config,
+    paths: &[PathBuf],
+) -> anyhow::Result<Option<Vec<RuleFile>>> {
+    let Some(files) = rule_files(paths)? else { return Ok(None) };
+    // A pipe can only be read once.
+    let are_regular = files.iter().all(|file| Path::new(file.name()).is_file());
+    if files.is_empty() || !are_regular || !config.history.enabled {
+        return Ok(Some(files));
+    }
+    (config.rules.files, config.alerts) = (paths.to_vec(), AlertConfig::default());
+    Ok(None)
 }
 
 /// How long a rule may miss a metric before it is told: most come with the start of a run.

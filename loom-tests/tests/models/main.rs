@@ -11,6 +11,7 @@ mod latest;
 mod lease;
 mod merging;
 mod messages;
+mod operations;
 mod publish;
 mod shards;
 mod totals;

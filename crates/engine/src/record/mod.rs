@@ -24,6 +24,8 @@ pub(crate) mod histogram;
 pub(crate) mod ignored;
 pub(crate) mod label_values;
 pub(crate) mod lease;
+pub(crate) mod manual_time;
+pub(crate) mod operations;
 pub(crate) mod owned_timer;
 pub(crate) mod prepare;
 pub(crate) mod read;
