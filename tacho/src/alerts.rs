@@ -1,4 +1,4 @@
-//! The rules of a run, and what their alerts become.
+//! Loads the rules of a run, and turns their alerts into timeline events.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -10,19 +10,20 @@ use tachometer::rules::{Alert, AlertState, Evaluation, RuleFile, RuleObserver, R
 
 use crate::timeline::{Happening, Notice};
 
-/// The word for no rules at all.
+/// The value of `--rules` that disables all rules.
 const OFF: &str = "off";
 
-/// Notices beyond these, if nobody takes them, are left out.
-const NOTICES_KEPT: usize = 1_000;
+/// The maximum number of uncollected events. Later ones are dropped.
+const MAX_NOTICES: usize = 1_000;
 
-/// The rules for Raft that come with tachometer.
+/// Returns the built-in Raft rules.
 pub fn shipped() -> anyhow::Result<Vec<RuleFile>> {
     let bundles = [RaftMetrics::declaration(), RaftOperationMetrics::declaration()];
     Ok(vec![RuleFile::of_bundles("raft.yml", &bundles)?])
 }
 
-/// The rules of these files; none, if one of them is `off`; `None`, if nothing is said.
+/// Loads the rule files. Returns an empty list if one path is `off`, and `None` if there are no
+/// paths.
 pub fn rule_files(paths: &[PathBuf]) -> anyhow::Result<Option<Vec<RuleFile>>> {
     if paths.is_empty() {
         return Ok(None);
@@ -33,7 +34,8 @@ pub fn rule_files(paths: &[PathBuf]) -> anyhow::Result<Option<Vec<RuleFile>>> {
     Ok(Some(RulesConfig { files: paths.to_vec(), ..RulesConfig::default() }.load()?))
 }
 
-/// Like [`rule_files`], but makes `paths` the rule files of `config` and returns `None` if they can be reloaded from there.
+/// Like [`rule_files`], but makes `paths` the rule files of `config` and returns `None` if they can
+/// be reloaded from there.
 pub fn configure_rules(
     config: &mut Config,
     paths: &[PathBuf],
@@ -48,22 +50,23 @@ pub fn configure_rules(
     Ok(None)
 }
 
-/// How long a rule may miss a metric before it is told: most come with the start of a run.
-const PATIENCE_MS: i64 = 10_000;
+/// How long a rule may lack a metric before that is reported. Most metrics appear soon after a run
+/// starts.
+const MISSING_METRIC_GRACE_MS: i64 = 10_000;
 
-/// Keeps what fired and resolved, and which rules read what is not there, until the line is shown.
+/// Buffers alert transitions and missing-metric warnings until the next status line.
 #[derive(Debug, Default)]
-pub struct Alerts(Mutex<Kept>);
+pub struct Alerts(Mutex<Buffer>);
 
 #[derive(Debug, Default)]
-struct Kept {
+struct Buffer {
     happenings: Vec<Happening>,
-    /// Since when rules miss a metric, and whether it was told.
+    /// For each rule that lacks a metric: since when, and whether that has been reported.
     missing: BTreeMap<String, (i64, bool)>,
 }
 
 impl Alerts {
-    /// What came since the last call, in order.
+    /// Takes the events since the last call, in order.
     pub fn take(&self) -> Vec<Happening> {
         std::mem::take(&mut self.0.lock().happenings)
     }
@@ -71,37 +74,38 @@ impl Alerts {
 
 impl RuleObserver for Alerts {
     fn evaluated(&self, now_ms: i64, evaluation: &Evaluation, rules: &Rules) {
-        let mut kept = self.0.lock();
+        let mut buffer = self.0.lock();
         let notices = evaluation.transitions.iter().filter_map(notice).map(Happening::Alert);
         let mut missing = BTreeMap::new();
-        let mut told = Vec::new();
+        let mut warnings = Vec::new();
         for (_, rule, note) in rules.notes() {
-            let (since, was_told) = kept.missing.get(rule).copied().unwrap_or((now_ms, false));
-            let is_due = now_ms - since >= PATIENCE_MS;
+            let (since, was_reported) =
+                buffer.missing.get(rule).copied().unwrap_or((now_ms, false));
+            let is_due = now_ms - since >= MISSING_METRIC_GRACE_MS;
             missing.insert(rule.to_owned(), (since, is_due));
-            if is_due && !was_told {
+            if is_due && !was_reported {
                 let (rule, note) = (rule.to_owned(), note.to_owned());
-                told.push(Happening::RuleMisses { rule, note });
+                warnings.push(Happening::RuleMisses { rule, note });
             }
         }
-        kept.missing = missing;
-        let fits = NOTICES_KEPT.saturating_sub(kept.happenings.len());
-        kept.happenings.extend(notices.chain(told).take(fits));
+        buffer.missing = missing;
+        let fits = MAX_NOTICES.saturating_sub(buffer.happenings.len());
+        buffer.happenings.extend(notices.chain(warnings).take(fits));
     }
 }
 
-/// What is told of a change; nothing of what only may become an alert.
+/// Returns a notice if an alert fired or resolved. Pending alerts are not reported.
 fn notice(change: &Transition) -> Option<Notice> {
     let state = match change.to {
         AlertState::Firing => "firing",
         AlertState::Resolved => "resolved",
         AlertState::Pending | AlertState::Inactive => return None,
     };
-    Some(told(state, &change.rule, &change.alert))
+    Some(alert_notice(state, &change.rule, &change.alert))
 }
 
-/// What is told of an alert of `rule` that is in this state.
-pub fn told(state: &'static str, rule: &str, alert: &Alert) -> Notice {
+/// Builds the notice for an alert of `rule` in `state`.
+pub fn alert_notice(state: &'static str, rule: &str, alert: &Alert) -> Notice {
     let Alert { labels, annotations, .. } = alert;
     let text = |value: Option<&str>| value.unwrap_or_default().to_owned();
     let is_own = |name: &str| !["alertname", "severity", "component", "cluster"].contains(&name);
@@ -143,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_notice_says_what_and_where() {
+    fn a_notice_names_the_alert_and_its_labels() {
         let firing = notice(&change(AlertState::Firing)).unwrap();
         let text = r#"alert firing: RaftNoLeader{node="2"}, critical, Raft has no leader"#;
         assert_eq!(firing.to_string(), text);
@@ -152,7 +156,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rule_without_its_metric_is_told_once_and_not_at_once() {
+    fn a_missing_metric_is_reported_once_after_a_grace_period() {
         struct Nothing;
         impl Source for Nothing {
             fn select(
@@ -167,13 +171,13 @@ mod tests {
         let file = "groups: [{name: g, rules: [{alert: Odd, expr: nope > 5}]}]";
         let file = RuleFile::parse("f", file).unwrap();
         let (mut rules, alerts) = (Rules::new([file], RuleSettings::default()), Alerts::default());
-        let mut told = Vec::new();
+        let mut reported = Vec::new();
         for second in 0..40 {
             let evaluation = rules.evaluate(second * 1_000, &Nothing);
             alerts.evaluated(second * 1_000, &evaluation, &rules);
-            told.extend(alerts.take().iter().map(|one| (second, one.to_string())));
+            reported.extend(alerts.take().iter().map(|one| (second, one.to_string())));
         }
-        assert_eq!(told, [(10, "rule Odd: there is no metric nope so far".to_owned())]);
+        assert_eq!(reported, [(10, "rule Odd: there is no metric nope so far".to_owned())]);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! `tacho generate`: files for Grafana and Prometheus, of the bundles that come with tachometer.
+//! `tacho generate`: writes Grafana and Prometheus files for the built-in bundles.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -38,7 +38,8 @@ pub struct RuleFiles {
     #[command(flatten)]
     pub files: Files,
 
-    /// Scrape or push interval of the series. Ranges and staleness thresholds are widened to fit it.
+    /// Scrape or push interval of the series. Ranges and staleness thresholds are widened to fit
+    /// it.
     #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = access::duration)]
     #[arg(allow_hyphen_values = true)]
     pub interval: Duration,
@@ -64,7 +65,7 @@ pub struct PrometheusFiles {
     pub honor_labels: bool,
 }
 
-/// Writes the files, and says which.
+/// Writes the files and returns their paths, one per line.
 pub fn run(command: &GenerateCommand) -> anyhow::Result<String> {
     match command {
         GenerateCommand::Grafana(files) => {
@@ -104,26 +105,25 @@ fn rule_files(
 impl Files {
     fn chosen(&self) -> anyhow::Result<Vec<Bundle>> {
         let all = catalogue::declarations();
-        let is_meant =
+        let has_prefix =
             |bundle: &Bundle, name: &str| bundle.id().starts_with(&name.to_ascii_lowercase());
         if let Some(unknown) =
-            self.bundles.iter().find(|name| !all.iter().any(|bundle| is_meant(bundle, name)))
+            self.bundles.iter().find(|name| !all.iter().any(|bundle| has_prefix(bundle, name)))
         {
             let known: Vec<_> = all.iter().map(Bundle::id).collect();
             bail!("unknown bundle {unknown:?}; the bundles are {}", known.join(", "));
         }
         if self.bundles.is_empty() {
-            // Nobody has all of them, and what is not there is nothing to be told of.
+            // No application uses every bundle, so absent metrics must not raise alerts.
             return Ok(all.into_iter().map(Bundle::where_present).collect());
         }
         let is_chosen = |bundle: &Bundle| {
-            // A whole name means that one alone.
+            // An exact name selects only that bundle, even if it is a prefix of others.
             let is_exact = |name: &String| all.iter().any(|other| other.id() == *name);
-            let meant = |name: &String| match is_exact(name) {
-                true => bundle.id() == *name,
-                false => is_meant(bundle, name),
+            let selects = |name: &String| {
+                if is_exact(name) { bundle.id() == *name } else { has_prefix(bundle, name) }
             };
-            self.bundles.iter().any(meant)
+            self.bundles.iter().any(selects)
         };
         Ok(all.iter().filter(|bundle| is_chosen(bundle)).cloned().collect())
     }

@@ -1,5 +1,5 @@
-//! The engine of one run: a registry of its own, snapshots every second, and the page if one is
-//! served.
+//! The engine that measures a run, with a private registry, a snapshot every second and an optional
+//! listener.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -16,21 +16,21 @@ use crate::report::{self, Row};
 use crate::settings::{self, Shipped};
 use crate::summary::{Distribution, Fact};
 
-/// The name of the engine's thread, and what those of its parts begin with.
+/// The name of the engine's thread, and the prefix of its components' thread names.
 pub const AGGREGATOR: &str = "tachometer";
 
-/// What measures a run.
+/// The engine of a run, with its history, rules and listener.
 #[derive(Debug)]
 pub struct Monitor {
     running: tachometer::Monitor,
     alerts: Arc<Alerts>,
-    /// Where metrics are, and the live page if there is one.
+    /// The locations of the metrics endpoint and the dashboard, if they are served.
     metrics: Option<String>,
     page: Option<String>,
     started: Instant,
 }
 
-/// What a run came to, by the engine's last snapshot.
+/// The results of a run, from the engine's last snapshot.
 #[derive(Debug, Default)]
 pub struct Measured {
     pub distributions: Vec<Distribution>,
@@ -38,13 +38,13 @@ pub struct Measured {
 }
 
 impl Monitor {
-    /// Starts the engine with the `shipped` rules, and serves it where `listen` says.
+    /// Starts the engine with the `shipped` rules, and serves it at `listen`.
     pub fn start(listen: Listen, shipped: Shipped) -> anyhow::Result<Self> {
         Self::configured(&Config::default(), Some(listen), None, shipped)
     }
 
-    /// Starts the engine and what looks at it as `config` says, and serves it where `listen` says, or
-    /// else `config`. `rules` are evaluated in the place of those of `config`, and `shipped` ones if neither has any.
+    /// Starts the engine and its components from `config`. `listen` and `rules` override the
+    /// configured address and rules. The `shipped` rules apply if there are no others.
     pub fn configured(
         config: &Config,
         listen: Option<Listen>,
@@ -70,37 +70,37 @@ impl Monitor {
         Ok(Self { running, alerts, metrics, page, started: Instant::now() })
     }
 
-    /// Where nodes register what they measure.
+    /// Returns the registry for the nodes' metrics.
     pub fn registry(&self) -> &Registry {
         self.running.engine().registry()
     }
 
-    /// Where metrics are, if they are served, as people are told.
+    /// Returns the location of the metrics endpoint, for display.
     pub fn metrics(&self) -> Option<&str> {
         self.metrics.as_deref()
     }
 
-    /// Where the live page is, if there is one, as people are told.
+    /// Returns the location of the dashboard, for display.
     pub fn page(&self) -> Option<&str> {
         self.page.as_deref()
     }
 
-    /// The address on which the page is served, if it is.
+    /// Returns the listener's address, if there is a listener.
     pub fn address(&self) -> Option<SocketAddr> {
         self.running.listener().map(Listener::local_addr)
     }
 
-    /// What alerts became.
+    /// Returns the buffered alert events.
     pub fn alerts(&self) -> &Alerts {
         &self.alerts
     }
 
-    /// The latest of the snapshots that come every second.
+    /// Returns the latest periodic snapshot.
     pub fn snapshot(&self) -> Arc<Snapshot> {
         self.running.engine().snapshot()
     }
 
-    /// Stops the engine, once nobody records any more, and sums the run up in `rows`.
+    /// Stops the engine and summarizes the histograms in `rows`. Recording must have finished.
     pub fn finish(self, rows: &[Row]) -> Measured {
         let processor = threads_time(|name| name == AGGREGATOR);
         let cost = Cost { processor, wall: self.started.elapsed() };
@@ -109,21 +109,21 @@ impl Monitor {
         let last = running.engine().stop();
         let mut engine = report::facts(&last, cost);
         if let Some((history, rules)) = running.history().zip(running.rules()) {
-            engine.extend(report::kept(history, rules));
+            engine.extend(report::history_facts(history, rules));
         }
         let handlers = running.notifier().into_iter().flat_map(|notifier| notifier.status());
-        engine.extend(handlers.map(|handler| report::told(&handler)));
+        engine.extend(handlers.map(|handler| report::handler_fact(&handler)));
         if let Some(pusher) = running.pusher() {
-            engine.extend(report::pushed(&pusher.stop()));
+            engine.extend(report::push_facts(&pusher.stop()));
         }
         Measured { distributions: report::distributions(&last, rows), engine }
     }
 }
 
-/// What the engine's thread took.
+/// The time used by the engine's thread.
 #[derive(Clone, Copy, Debug)]
 pub struct Cost {
-    /// Its time on a processor; `None` where the system does not say.
+    /// Its CPU time, if the operating system reports it.
     pub processor: Option<Duration>,
     /// How long it ran.
     pub wall: Duration,

@@ -75,7 +75,7 @@ pub fn facts(last: &Snapshot, cost: Cost) -> Vec<Fact> {
 }
 
 /// Summarizes the size of the history and the number of rule evaluations.
-pub fn kept(history: &History, rules: &RuleManager) -> [Fact; 2] {
+pub fn history_facts(history: &History, rules: &RuleManager) -> [Fact; 2] {
     let (bytes, series) = (mebibytes(history.bytes() as u64), grouped(history.series() as u64));
     let (evaluations, failures) = rules.read(|rules| {
         let all = rules.status().flat_map(|(_, _, rules)| rules);
@@ -87,13 +87,13 @@ pub fn kept(history: &History, rules: &RuleManager) -> [Fact; 2] {
 }
 
 /// Summarizes the notifications sent to one alert handler.
-pub fn told(handler: &HandlerStatus) -> Fact {
+pub fn handler_fact(handler: &HandlerStatus) -> Fact {
     let value = delivered(handler.sent, handler.dropped, handler.waiting);
     Fact { name: format!("alerts to {}", handler.handler), value }
 }
 
 /// Summarizes the deliveries to each push target.
-pub fn pushed(flush: &Flush) -> impl Iterator<Item = Fact> {
+pub fn push_facts(flush: &Flush) -> impl Iterator<Item = Fact> {
     flush.targets.iter().map(|target| {
         let mut value = delivered(target.sent, target.dropped, target.waiting);
         if let Some(error) = &target.last_error {

@@ -1,4 +1,4 @@
-//! One run: a system, its load, what is done to it, and what is shown of it.
+//! Runs a cluster under load, injects faults and shows a status line.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -25,22 +25,22 @@ use crate::terminal;
 use crate::text::rate;
 use crate::timeline::Timeline;
 
-/// How often the line is refreshed.
+/// The interval between status lines.
 const REFRESH: Duration = Duration::from_secs(1);
 
-/// The threads that run clients, and clusters.
+/// Builds the runtime for the clients and the cluster.
 pub fn runtime(workers: u16) -> anyhow::Result<Runtime> {
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     let builder = builder.worker_threads(usize::from(workers)).thread_name("tacho-worker");
     builder.enable_all().build().context("cannot start the cluster's threads")
 }
 
-/// Runs until `--for` is over or the process is asked to end, and returns what it came to.
+/// Runs until `--for` has elapsed or the process is interrupted, and returns the summary.
 pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     let flags = args.run();
     let metrics = !flags.no_metrics;
-    // First, so that a busy port is told before a cluster is started. Nothing is measured without
-    // metrics, so there is nothing to serve either.
+    // Start the monitor first, so that a busy port fails before the cluster starts. Without metrics
+    // there is nothing to serve.
     let mut config = settings::load(flags.config.as_deref())?;
     let rules = alerts::configure_rules(&mut config, &flags.rules)?;
     let start = || Monitor::configured(&config, flags.listen.clone(), rules, S::WORDS.rules);
@@ -58,12 +58,12 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     let mut tasks = system.disturb(args, &Course { timeline: timeline.clone(), stopped });
     let load = Load::paced(&*system, flags.clients, flags.rate);
 
-    let line = Line::new(monitor.as_ref());
+    let line = StatusLine::new(monitor.as_ref());
     let watched = watch_run(flags.duration, line, &*system, &load, &timeline, &mut tasks).await;
 
     let (totals, duration) = (load.totals(), timeline.elapsed());
     load.stop().await;
-    // An error means that no task is left to hear of it.
+    // Sending only fails if all tasks have already exited.
     let _ = stop.send(true);
     let ended = end(system, tasks).await;
     watched.and(ended)?;
@@ -71,7 +71,7 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
         let operation = S::WORDS.operation;
         bail!("no {operation} was acknowledged in {duration:.1?}; increase --for");
     }
-    tell_alerts(monitor.as_ref(), &timeline);
+    collect_alerts(monitor.as_ref(), &timeline);
     let measured = monitor.map(|monitor| monitor.finish(S::WORDS.rows)).unwrap_or_default();
     let (events, events_not_kept) = (timeline.since(0), timeline.not_kept());
     Ok(Summary {
@@ -84,10 +84,10 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     })
 }
 
-/// Shows the run until it is to end, or ends it early with the error that broke it.
+/// Shows the status line until the run ends, or returns the first error of the cluster or a task.
 async fn watch_run<S: System>(
     duration: Option<Duration>,
-    mut line: Line<'_>,
+    mut line: StatusLine<'_>,
     system: &S,
     load: &Load,
     timeline: &Timeline,
@@ -97,7 +97,7 @@ async fn watch_run<S: System>(
     let end = ended(duration);
     tokio::pin!(end);
     let mut ticks = tokio::time::interval(REFRESH);
-    // After a late line the next one has a whole second, too.
+    // Give the line after a late one a full second.
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     ticks.tick().await;
     let result = loop {
@@ -116,14 +116,16 @@ async fn watch_run<S: System>(
     result
 }
 
-/// Puts on the timeline what alerts became since the last time.
-fn tell_alerts(monitor: Option<&Monitor>, timeline: &Timeline) {
+/// Moves new alert events to the timeline.
+fn collect_alerts(monitor: Option<&Monitor>, timeline: &Timeline) {
     let happenings = monitor.map(|monitor| monitor.alerts().take()).unwrap_or_default();
-    happenings.into_iter().for_each(|happening| timeline.add(happening));
+    for happening in happenings {
+        timeline.add(happening);
+    }
 }
 
-/// What has been shown so far.
-struct Line<'a> {
+/// The values at the previous status line.
+struct StatusLine<'a> {
     monitor: Option<&'a Monitor>,
     snapshot: Option<Arc<Snapshot>>,
     p99: Option<Duration>,
@@ -132,20 +134,20 @@ struct Line<'a> {
     elapsed: Duration,
 }
 
-impl<'a> Line<'a> {
+impl<'a> StatusLine<'a> {
     fn new(monitor: Option<&'a Monitor>) -> Self {
         let snapshot = monitor.map(Monitor::snapshot);
         let (totals, elapsed) = (Totals::default(), Duration::ZERO);
         Self { monitor, snapshot, p99: None, moments: 0, totals, elapsed }
     }
 
-    /// The 99th percentile of what `histogram` got between the last two snapshots.
+    /// Returns the 99th percentile of `histogram` between the last two snapshots.
     fn p99(&mut self, histogram: &str) -> Option<Duration> {
         let latest = self.monitor?.snapshot();
-        let shown = self.snapshot.replace(latest.clone())?;
-        // The engine's seconds are not the line's: at times there is no new snapshot yet.
-        if shown.generation() < latest.generation() {
-            self.p99 = report::p99(&shown, &latest, histogram);
+        let previous = self.snapshot.replace(latest.clone())?;
+        // The engine ticks independently, so there may be no new snapshot yet.
+        if previous.generation() < latest.generation() {
+            self.p99 = report::p99(&previous, &latest, histogram);
         }
         self.p99
     }
@@ -158,7 +160,7 @@ impl<'a> Line<'a> {
         timeline: &Timeline,
     ) {
         let (totals, elapsed) = (load.totals(), timeline.elapsed());
-        tell_alerts(self.monitor, timeline);
+        collect_alerts(self.monitor, timeline);
         let moments = timeline.since(self.moments);
         let done = totals.acknowledged - self.totals.acknowledged;
         let reading = Reading {
@@ -178,13 +180,13 @@ impl<'a> Line<'a> {
 /// Why a run ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum End {
-    /// Its time is over.
+    /// Its duration has elapsed.
     Over,
     /// Ctrl-C, or a request to terminate.
     Asked,
 }
 
-/// Requests to end the process: Ctrl-C, or to terminate. None is missed, whenever it comes.
+/// Receives Ctrl-C and termination signals, including those that arrive between waits.
 #[derive(Debug)]
 pub struct Requests {
     #[cfg(unix)]
@@ -194,7 +196,7 @@ pub struct Requests {
 }
 
 impl Requests {
-    /// Listens from now on; the process does not end by itself any more.
+    /// Installs the signal handlers. From now on, these signals no longer end the process.
     pub fn listen() -> anyhow::Result<Self> {
         #[cfg(unix)]
         let (interrupt, terminate) =
@@ -205,7 +207,7 @@ impl Requests {
         Ok(Self { signals: signals.context("cannot install signal handlers")? })
     }
 
-    /// Waits until `duration` is over, if one is given, or there is a request.
+    /// Waits for a signal, or until `duration` has elapsed if one is given.
     pub async fn ended(&mut self, duration: Option<Duration>) -> End {
         let over = async {
             match duration {
@@ -221,12 +223,12 @@ impl Requests {
     }
 }
 
-/// Waits until `duration` is over, if one is given, or the process is asked to end.
+/// Installs the signal handlers and calls [`Requests::ended`].
 pub async fn ended(duration: Option<Duration>) -> anyhow::Result<End> {
     Ok(Requests::listen()?.ended(duration).await)
 }
 
-/// Stops `system` once `tasks`, which know that the run is over, have ended.
+/// Waits for `tasks`, which must already have been signalled to stop, and then stops `system`.
 pub(crate) async fn end<S: System>(system: Arc<S>, mut tasks: Tasks) -> anyhow::Result<()> {
     let mut result = Ok(());
     while let Some(task) = tasks.join_next().await {

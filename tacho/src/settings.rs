@@ -1,4 +1,4 @@
-//! The settings of a command that runs an engine, and what all such commands make of them.
+//! Loads the configuration and starts the monitor, for all commands that run an engine.
 
 use std::path::Path;
 use std::time::Duration;
@@ -13,13 +13,13 @@ use tachometer::{Monitor, MonitorBuilder, Registry};
 use crate::terminal;
 
 /// The timeout for the first request to a query backend.
-const PROBE: Duration = Duration::from_secs(3);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Returns the rules that tachometer ships for a system.
 pub type Shipped = fn() -> anyhow::Result<Vec<RuleFile>>;
 
-/// The settings in `file`, or else the defaults; both with what the environment has in their
-/// stead. What all parts share is applied.
+/// Loads `file` or the defaults, with the environment's overrides, and applies the process-wide
+/// sections.
 pub fn load(file: Option<&Path>) -> anyhow::Result<Config> {
     let services = service_variables();
     if !services.is_empty() {
@@ -35,7 +35,8 @@ pub fn load(file: Option<&Path>) -> anyhow::Result<Config> {
 
 /// Starts everything in `config` except the listener, on a registry of its own.
 ///
-/// `rules` come from the command line and replace those of `config`. The `shipped` rules are evaluated if neither has any.
+/// `rules` come from the command line and replace those of `config`. The `shipped` rules are
+/// evaluated if neither has any.
 pub fn start(
     builder: MonitorBuilder,
     mut config: Config,
@@ -60,9 +61,10 @@ pub fn start(
 
 /// Warns if the query backend does not respond. That is not an error, because it may start later.
 fn check_backend(history: &HistoryConfig) -> anyhow::Result<()> {
-    let timeout = history.backend_time_limit.map_or(PROBE, |limit| limit.0.min(PROBE));
-    let impatient = HistoryConfig { backend_time_limit: Some(Span(timeout)), ..history.clone() };
-    if let Some(Err(error)) = impatient.backend()?.map(|backend| backend.instant("1", None)) {
+    let timeout =
+        history.backend_time_limit.map_or(PROBE_TIMEOUT, |limit| limit.0.min(PROBE_TIMEOUT));
+    let with_timeout = HistoryConfig { backend_time_limit: Some(Span(timeout)), ..history.clone() };
+    if let Some(Err(error)) = with_timeout.backend()?.map(|backend| backend.instant("1", None)) {
         terminal::note_line(format_args!("queries are not available yet: {error}"));
     }
     Ok(())

@@ -1,7 +1,8 @@
-//! What the bundles declare holds against what a target says.
+//! Checks the metric types that a target reports against those that the bundles declare.
 //!
-//! In an engine a name has one definition, that of whoever came first. A target that calls another type by a name of the catalogue, and is
-//! read first, would shut out everybody who has it right. So its word is left out before, and counted.
+//! An engine keeps the first definition of each name. If a target that reports the wrong type for a
+//! catalogue metric were scraped first, all correct targets would be rejected. Its conflicting
+//! series are therefore dropped and counted before they reach the engine.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -11,12 +12,12 @@ use tachometer::source::{PollLimits, SampleKind, Samples, Source, SourceError};
 use tachometer::{Counter, Kind};
 use tachometer_engine::diagnostics::{Condition, Level};
 
-/// Types by name.
+/// The declared type of each metric name.
 #[derive(Clone, Debug, Default)]
-pub struct Known(Arc<HashMap<String, Kind>>);
+pub struct DeclaredTypes(Arc<HashMap<String, Kind>>);
 
-impl Known {
-    /// What `bundles` record.
+impl DeclaredTypes {
+    /// Collects the types of the metrics that `bundles` record.
     pub fn of<'a>(bundles: impl IntoIterator<Item = &'a Bundle>) -> Self {
         let series = bundles.into_iter().flat_map(|bundle| bundle.series());
         let recorded = series.filter(|series| series.expression().is_none());
@@ -25,37 +26,38 @@ impl Known {
         ))
     }
 
-    /// The type to take it for, where a page does not tell: OpenMetrics can say of no counter that it is one unless it ends in `_total`.
-    fn told(&self, name: &str, said: SampleKind) -> SampleKind {
-        match (said, self.0.get(name)) {
+    /// Infers the type of an untyped metric. OpenMetrics cannot mark a counter as such unless its
+    /// name ends in `_total`.
+    fn infer_kind(&self, name: &str, reported: SampleKind) -> SampleKind {
+        match (reported, self.0.get(name)) {
             (SampleKind::Unknown, Some(Kind::Counter)) => SampleKind::Counter,
-            _ => said,
+            _ => reported,
         }
     }
 
-    /// Whether a page may call `name` by this type.
-    fn allows(&self, name: &str, said: SampleKind) -> bool {
-        let number = matches!(said, SampleKind::Gauge | SampleKind::Unknown);
+    /// Returns whether a target may report `name` with this type.
+    fn allows(&self, name: &str, reported: SampleKind) -> bool {
+        let number = matches!(reported, SampleKind::Gauge | SampleKind::Unknown);
         match self.0.get(name) {
             None => true,
-            Some(Kind::Counter) => matches!(said, SampleKind::Counter),
-            Some(Kind::Histogram) => matches!(said, SampleKind::Histogram),
+            Some(Kind::Counter) => matches!(reported, SampleKind::Counter),
+            Some(Kind::Histogram) => matches!(reported, SampleKind::Histogram),
             Some(Kind::Gauge | Kind::UpDownCounter) => number,
-            Some(Kind::Info) => number || said == SampleKind::Info,
-            Some(Kind::StateSet) => number || said == SampleKind::StateSet,
-            // A type that this was not written for is nobody's contradiction.
+            Some(Kind::Info) => number || reported == SampleKind::Info,
+            Some(Kind::StateSet) => number || reported == SampleKind::StateSet,
+            // Types added later are not checked.
             Some(_) => true,
         }
     }
 }
 
-/// A source whose samples are held against what is known.
+/// A source whose samples are checked against the declared types.
 pub struct Checked {
     pub source: Box<dyn Source>,
-    pub known: Known,
-    /// Series that contradict.
+    pub known: DeclaredTypes,
+    /// Counts the series that were dropped for a conflicting type.
     pub contradicting: Counter,
-    /// Raised while there are any.
+    /// Raised while any series conflicts.
     pub condition: Condition,
 }
 
@@ -74,7 +76,7 @@ impl Source for Checked {
         let mut samples = self.source.poll(limits)?;
         let mut first = None;
         samples.families.retain_mut(|family| {
-            family.kind = self.known.told(&family.name, family.kind);
+            family.kind = self.known.infer_kind(&family.name, family.kind);
             let allowed = self.known.allows(&family.name, family.kind);
             if !allowed {
                 self.contradicting.add(family.series.len() as u64);
@@ -85,9 +87,10 @@ impl Source for Checked {
         match first {
             None => self.condition.clear(),
             Some(metric) => {
-                let why = "its type differs from that in the catalogue; rename it at the target";
-                let what = format!("target {}: {metric} is left out: {why}", self.source.name());
-                self.condition.raise(Level::Warn, what);
+                let reason = "its type differs from that in the catalogue; rename it at the target";
+                let message =
+                    format!("target {}: {metric} is left out: {reason}", self.source.name());
+                self.condition.raise(Level::Warn, message);
             }
         }
         Ok(samples)
@@ -106,14 +109,14 @@ mod tests {
 
     #[test]
     fn another_type_by_a_known_name_is_left_out() {
-        let known = Known::of(&catalogue::declarations());
+        let known = DeclaredTypes::of(&catalogue::declarations());
         assert!(known.allows("raft_commit_latency_seconds", SampleKind::Histogram));
         assert!(!known.allows("raft_commit_latency_seconds", SampleKind::Gauge));
         assert!(known.allows("raft_current_term", SampleKind::Unknown));
         assert!(!known.allows("raft_current_term", SampleKind::Counter));
         assert!(known.allows("anything", SampleKind::Summary));
-        let told = |name| known.told(name, SampleKind::Unknown);
-        assert_eq!(told("allsource_websocket_messages_sent"), SampleKind::Counter);
-        assert_eq!(told("raft_current_term"), SampleKind::Unknown);
+        let infer_kind = |name| known.infer_kind(name, SampleKind::Unknown);
+        assert_eq!(infer_kind("allsource_websocket_messages_sent"), SampleKind::Counter);
+        assert_eq!(infer_kind("raft_current_term"), SampleKind::Unknown);
     }
 }

@@ -15,15 +15,17 @@ impl LeftOut {
         self.0.retain(|name, _| targets.iter().any(|target| target.name == *name));
         for SourceStatus { name, up, problem, left_out, .. } in targets {
             // A `problem` is already printed, and has its own alert.
-            let first = left_out.iter().find(|(_, why)| *up && Some(why) != problem.as_ref());
-            let Some((count, why)) = first else {
-                self.0.get(name).into_iter().for_each(Condition::clear);
+            let first = left_out.iter().find(|(_, reason)| *up && Some(reason) != problem.as_ref());
+            let Some((count, reason)) = first else {
+                if let Some(condition) = self.0.get(name) {
+                    condition.clear();
+                }
                 continue;
             };
             let recovery = format!("target {name}: series are no longer left out");
             let new = || registry_condition(registry, Part::Source, recovery);
-            let what = format!("target {name}: {count} series left out: {why}");
-            self.0.entry(name.clone()).or_insert_with(new).raise(Level::Warn, what);
+            let message = format!("target {name}: {count} series left out: {reason}");
+            self.0.entry(name.clone()).or_insert_with(new).raise(Level::Warn, message);
         }
     }
 }

@@ -1,9 +1,11 @@
-//! `tacho fleet`: one process that reads many engines, and any other Prometheus page, and answers for all of them.
+//! `tacho fleet`: scrapes many engines, or any other Prometheus targets, and serves their combined
+//! data.
 //!
-//! `targets` says who is read and follows the configuration; the engine, its history, rules and listener are those of any
-//! process ([`Monitor`]), only that its series come from sources. A thread of the fleet's own (`watch`) looks every second
-//! whether the configuration changed and how the targets do (`own`, `peers`), and declares the bundles whose series it sees.
-//! `dashboard` answers about event stores.
+//! `targets` keeps the set of sources in sync with the configuration. The engine, history, rules
+//! and listener are an ordinary [`Monitor`], whose series come from those sources. Every second,
+//! the `watch` thread reloads a changed configuration, records the state of targets and peers
+//! (`own`, `peers`), and declares the bundles whose series have appeared. `dashboard` serves the
+//! event store endpoints.
 
 pub mod args;
 pub mod dashboard;
@@ -37,11 +39,11 @@ use crate::listen;
 use crate::settings;
 use crate::terminal;
 use dashboard::{Dashboard, Node};
-use own::Own;
-use targets::{Target, Wanted};
+use own::FleetRecorder;
+use targets::{Target, TargetConfigs};
 use watch::Watch;
 
-/// Reads targets until the process is asked to end.
+/// Scrapes the targets until the process is interrupted.
 pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
     let fleet = Fleet::start(args)?;
     let targets = match fleet.sources().names().len() {
@@ -61,7 +63,7 @@ pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A fleet that runs.
+/// A running fleet.
 #[derive(Debug)]
 pub struct Fleet {
     watch: Watch,
@@ -70,30 +72,30 @@ pub struct Fleet {
     monitor: Arc<Monitor>,
 }
 
-/// What the watching thread and the endpoints look at together.
+/// The state shared by the watcher thread and the endpoints.
 struct Shared {
     sources: Sources,
     registry: Registry,
-    /// Event stores, as of the last look.
+    /// The event stores found at the last tick.
     nodes: Mutex<Vec<Node>>,
-    /// What peers are ranked from.
+    /// The query source used to rank peers.
     source: Arc<dyn Source>,
 }
 
-/// What the watching thread needs beside.
-struct Following {
+/// The state that only the watcher thread uses.
+struct WatchContext {
     config_file: Option<PathBuf>,
     targets: Vec<Target>,
     interval: Duration,
-    now: Wanted,
-    own: Own,
+    active: TargetConfigs,
+    own: FleetRecorder,
     monitor: Arc<Monitor>,
     /// Whether the user gave no rules, so that those of the targets' bundles are evaluated.
     uses_shipped_rules: bool,
 }
 
 impl Fleet {
-    /// Starts reading and serving.
+    /// Starts scraping and serving.
     pub fn start(args: &FleetArgs) -> anyhow::Result<Self> {
         let mut config = configured(args)?;
         let wanted = targets::wanted(&args.targets, &config, args.interval)?;
@@ -103,9 +105,9 @@ impl Fleet {
         );
         let rules = alerts::configure_rules(&mut config, &args.rules)?;
         let uses_shipped_rules = rules.is_none() && !has_rules(&config);
-        // The fleet has sources of its own, which follow the configuration.
+        // The fleet manages its sources itself, so that it can reload them.
         let listener = listen::settings(args.listen.clone(), &config.listener);
-        let fixed = Config { sources: Wanted::new(), listener, ..config };
+        let fixed = Config { sources: TargetConfigs::new(), listener, ..config };
         let own_rules = || rules_of([FleetMetrics::declaration()], args.interval);
         let mut monitor = settings::start(Monitor::builder(), fixed, rules, own_rules)?;
         let registry = monitor.engine().registry().clone();
@@ -117,10 +119,10 @@ impl Fleet {
                 anyhow::bail!("a fleet needs a history or --backend URL; enable one of them")
             }
         };
-        let own = Own::register(&registry, &args.event_store_prefix)?;
+        let own = FleetRecorder::register(&registry, &args.event_store_prefix)?;
         let sources = tachometer_source::unreported_sources().start(monitor.engine())?;
-        let mut now = Wanted::new();
-        targets::follow(&sources, &mut now, &wanted, |source| own.checked(source))?;
+        let mut active = TargetConfigs::new();
+        targets::follow(&sources, &mut active, &wanted, |source| own.checked(source))?;
         let shared = Arc::new(Shared {
             sources: sources.clone(),
             registry: registry.clone(),
@@ -134,39 +136,39 @@ impl Fleet {
         let monitor = Arc::new(monitor);
         let place = |listener| listen::place(&monitor.config().listener, listener, "/");
         let page = monitor.listener().map(place);
-        let following = Following {
+        let watch_context = WatchContext {
             config_file: args.config.clone(),
             targets: args.targets.clone(),
             interval: args.interval,
-            now,
+            active,
             own,
             monitor: monitor.clone(),
             uses_shipped_rules,
         };
-        Ok(Self { watch: Watch::start(shared, following)?, page, sources, monitor })
+        Ok(Self { watch: Watch::start(shared, watch_context)?, page, sources, monitor })
     }
 
-    /// Where the page is, as people are told.
+    /// Returns the dashboard's location, for display.
     pub fn page(&self) -> Option<&str> {
         self.page.as_deref()
     }
 
-    /// The address on which all is served.
+    /// Returns the listener's address.
     pub fn address(&self) -> Option<SocketAddr> {
         self.monitor.listener().map(Listener::local_addr)
     }
 
-    /// The engine that all series are in.
+    /// Returns the engine that holds all series.
     pub fn engine(&self) -> &Engine {
         self.monitor.engine()
     }
 
-    /// The targets.
+    /// Returns the sources that scrape the targets.
     pub fn sources(&self) -> &Sources {
         &self.sources
     }
 
-    /// Stops everything.
+    /// Stops the watcher thread and the monitor.
     pub fn stop(self) {
         self.watch.stop();
         self.monitor.stop();
@@ -177,11 +179,12 @@ fn has_rules(config: &Config) -> bool {
     !config.rules.files.is_empty() || config.alerts.thresholds().next().is_some()
 }
 
-/// The configuration, with what the command line says in its place.
+/// Loads the configuration and applies the command line's overrides.
 fn configured(args: &FleetArgs) -> anyhow::Result<Config> {
     let mut config = settings::load(args.config.as_deref())?;
     if config.engine.interval == EngineConfig::default().interval {
-        // Rules are evaluated with each snapshot. A source takes an extra one if its scrape would be missed.
+        // Rules are evaluated with each snapshot. A source takes an extra one if its scrape would
+        // be missed.
         config.engine.interval = Span(args.interval);
     }
     if let Some(url) = &args.backend {
@@ -199,7 +202,8 @@ fn configured(args: &FleetArgs) -> anyhow::Result<Config> {
 
 /// Returns the rules of `bundles`, for targets that are scraped every `interval`.
 ///
-/// Alerts on absent series are left out, because the fleet's own alerts report a target that is gone.
+/// Alerts on absent series are left out, because the fleet's own alerts report a target that is
+/// gone.
 fn rules_of(
     bundles: impl IntoIterator<Item = Bundle>,
     interval: Duration,

@@ -1,4 +1,5 @@
-//! What the fleet records of its targets: its own bundle, and the control plane's series of event stores.
+//! The fleet's self-monitoring: the state of its targets, and the control plane's metrics for event
+//! stores.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,21 +12,21 @@ use tachometer::{Counter, EnumFamily, Gauge, Registry, Snapshot, Value};
 use tachometer_engine::diagnostics::{Part, registry_condition};
 
 use super::dashboard::Node;
-use super::known::{Checked, Known};
+use super::known::{Checked, DeclaredTypes};
 use super::peers::Slowness;
-use super::targets::Wanted;
+use super::targets::TargetConfigs;
 
-/// The handles. Series of targets and peers live as long as these are kept here.
+/// The fleet's metric handles. The series of a target or peer exist for as long as its handles do.
 #[derive(Debug)]
-pub struct Own {
+pub struct FleetRecorder {
     registry: Registry,
     fleet: FleetMetrics,
     control_plane: ControlPlaneMetrics,
-    known: Known,
-    /// The series that says that an instance is an event store.
+    known: DeclaredTypes,
+    /// The metric that identifies an instance as an event store.
     events: String,
     targets: BTreeMap<String, TargetHandles>,
-    /// Targets that have been seen to be event stores.
+    /// The targets that have been identified as event stores.
     nodes: BTreeMap<String, CoreNodeMetrics>,
     peers: BTreeMap<(String, String, &'static str), Gauge>,
 }
@@ -38,14 +39,14 @@ struct TargetHandles {
     series: Gauge,
 }
 
-impl Own {
-    /// Registers all of it; event stores' series begin with `prefix`.
+impl FleetRecorder {
+    /// Registers the metrics. The event stores' series start with `prefix`.
     pub fn register(registry: &Registry, prefix: &str) -> Result<Self, tachometer::Error> {
         let mut bundles = catalogue::declarations();
         bundles.push(EventStoreMetrics::declaration_as(prefix));
         Ok(Self {
             registry: registry.clone(),
-            known: Known::of(&bundles),
+            known: DeclaredTypes::of(&bundles),
             fleet: FleetMetrics::register(registry)?,
             control_plane: ControlPlaneMetrics::register_as(registry, prefix, |metric| metric)?,
             events: format!("{prefix}storage_events_total"),
@@ -55,12 +56,12 @@ impl Own {
         })
     }
 
-    /// What the control plane counts of its own requests.
+    /// Returns the control plane's request metrics.
     pub fn control_plane(&self) -> ControlPlaneMetrics {
         self.control_plane.clone()
     }
 
-    /// A source whose word on names of the catalogue is checked.
+    /// Wraps a source so that the types of its catalogue metrics are checked.
     pub fn checked(&self, source: Box<dyn Source>) -> Checked {
         let contradicting = self.fleet.contradicting.member([source.name()]);
         let recovery =
@@ -69,19 +70,19 @@ impl Own {
         Checked { source, known: self.known.clone(), contradicting, condition }
     }
 
-    /// Where changes of the configuration are counted.
+    /// Returns the counters of configuration reloads.
     pub fn reloads(&self) -> &EnumFamily<Counter, Reload> {
         &self.fleet.reloads
     }
 
-    /// Takes over how targets do. Series of those that are targets no more end.
-    pub fn show_targets(&mut self, status: &[SourceStatus], targets: &Wanted) {
+    /// Records the state of each target, and ends the series of removed targets.
+    pub fn record_targets(&mut self, status: &[SourceStatus], targets: &TargetConfigs) {
         let names: BTreeSet<&str> = status.iter().map(|one| &*one.name).collect();
         self.targets.retain(|name, _| names.contains(&**name));
         self.nodes.retain(|name, _| names.contains(&**name));
         self.fleet.targets.set(status.len() as f64);
         let fleet = &self.fleet;
-        // Of one that was not polled yet, nobody can say whether it is up.
+        // A target's state is unknown until its first poll.
         for one in status.iter().filter(|one| one.polls > 0) {
             let handles = self.targets.entry(one.name.clone()).or_insert_with(|| TargetHandles {
                 up: fleet.target_up.member([&one.name]),
@@ -102,8 +103,8 @@ impl Own {
         }
     }
 
-    /// Finds event stores among the targets, and shows how they do.
-    pub fn show_nodes(&mut self, snapshot: &Snapshot, status: &[SourceStatus]) -> Vec<Node> {
+    /// Finds the event stores among the targets, and records their health.
+    pub fn record_nodes(&mut self, snapshot: &Snapshot, status: &[SourceStatus]) -> Vec<Node> {
         let mut events: BTreeMap<String, f64> = BTreeMap::new();
         for series in snapshot.series().filter(|one| one.definition.name == self.events) {
             if let (Some(instance), Value::Gauge(value)) = (series.label("instance"), series.value)
@@ -131,8 +132,8 @@ impl Own {
         nodes
     }
 
-    /// Shows how peers rank; those that nothing is known of any more end.
-    pub fn show_peers(&mut self, ranks: &[Slowness]) {
+    /// Records the peers' ranks, and ends the series of peers that no longer have data.
+    pub fn record_peers(&mut self, ranks: &[Slowness]) {
         let mut before = std::mem::take(&mut self.peers);
         for rank in ranks {
             let key = (rank.instance.clone(), rank.peer.clone(), rank.measure);

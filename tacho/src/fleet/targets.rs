@@ -49,11 +49,15 @@ impl FromStr for Target {
 }
 
 /// All targets, by name.
-pub type Wanted = BTreeMap<String, SourceConfig>;
+pub type TargetConfigs = BTreeMap<String, SourceConfig>;
 
 /// Merges the targets of the command line and of `config`. `interval` is the default scrape
 /// interval.
-pub fn wanted(targets: &[Target], config: &Config, interval: Duration) -> anyhow::Result<Wanted> {
+pub fn wanted(
+    targets: &[Target],
+    config: &Config,
+    interval: Duration,
+) -> anyhow::Result<TargetConfigs> {
     let given = targets.iter().map(|target| {
         let page = SourceConfig {
             kind: Some(SourceType::Page),
@@ -63,7 +67,7 @@ pub fn wanted(targets: &[Target], config: &Config, interval: Duration) -> anyhow
         (target.name.clone(), page)
     });
     let configured = config.sources.iter().map(|(name, source)| (name.clone(), source.clone()));
-    let mut wanted = Wanted::new();
+    let mut wanted = TargetConfigs::new();
     for (name, mut source) in given.chain(configured) {
         let every = source.interval.get_or_insert(Span(interval)).0;
         source.time_limit.get_or_insert(Span(every.min(DEFAULT_SOURCE_TIME_LIMIT)));
@@ -82,8 +86,8 @@ pub fn wanted(targets: &[Target], config: &Config, interval: Duration) -> anyhow
 /// error is returned.
 pub fn follow(
     sources: &Sources,
-    active: &mut Wanted,
-    wanted: &Wanted,
+    active: &mut TargetConfigs,
+    wanted: &TargetConfigs,
     checked: impl Fn(Box<dyn Source>) -> Checked,
 ) -> anyhow::Result<()> {
     active.retain(|name, known| {

@@ -1,4 +1,5 @@
-//! The fleet's thread: follows the configuration, records how targets and peers do, declares bundles.
+//! The fleet's watcher thread. It reloads the configuration, records the state of targets and
+//! peers, and declares bundles.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
@@ -21,35 +22,35 @@ use tachometer::source::SourceStatus;
 use tachometer_input::read_file;
 
 use super::left_out::LeftOut;
-use super::{Following, Shared, dashboard, peers, rules_of, targets};
+use super::{Shared, WatchContext, dashboard, peers, rules_of, targets};
 
 use crate::terminal;
 
-/// How often it looks.
+/// The interval between checks.
 const TICK: Duration = Duration::from_secs(1);
-/// For so long after a target went or came, each look makes a snapshot: rules see it at once, and fire when they should, not with the
-/// next polls.
-const NEWS: Duration = Duration::from_secs(5);
-/// How often it ranks peers, which takes queries.
-const RANKS: Duration = Duration::from_secs(5);
+/// For this long after a target goes up or down, every tick takes a snapshot, so that alerts fire
+/// on time instead of at the next poll.
+const EAGER_SNAPSHOT_WINDOW: Duration = Duration::from_secs(5);
+/// The interval between peer rankings, which need queries.
+const RANK_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The thread, until it is stopped.
+/// A handle to the watcher thread.
 #[derive(Debug)]
 pub(super) struct Watch {
-    /// Closing it ends the thread.
+    /// Dropping this sender ends the thread.
     stop: SyncSender<()>,
     thread: JoinHandle<()>,
 }
 
 impl Watch {
-    pub(super) fn start(shared: Arc<Shared>, following: Following) -> anyhow::Result<Self> {
+    pub(super) fn start(shared: Arc<Shared>, watch_context: WatchContext) -> anyhow::Result<Self> {
         let (stop, stopped) = sync_channel(1);
-        let monitor = following.monitor.clone();
-        let mut watcher = Watcher::new(shared, following);
+        let monitor = watch_context.monitor.clone();
+        let mut watcher = Watcher::new(shared, watch_context);
         let run = move || {
             let engine = monitor.engine();
             loop {
-                watcher.look(&engine.snapshot());
+                watcher.tick(&engine.snapshot());
                 if watcher.needs_snapshot() {
                     engine.refresh();
                 }
@@ -72,12 +73,13 @@ impl Watch {
 
 struct Watcher {
     shared: Arc<Shared>,
-    following: Following,
-    /// The configuration as it was read last, whatever came of it.
+    watch_context: WatchContext,
+    /// The last contents of the configuration file, whether or not they were valid.
     text: Option<Vec<u8>>,
-    /// Bundles that no target has anything of yet.
+    /// The bundles for which no target has series yet.
     unseen: Vec<Bundle>,
-    /// Bundles that nothing is recorded of yet, by targets or by the fleet: their rules could only miss it.
+    /// The bundles that have no series yet, from targets or the fleet. Their rules would only
+    /// report missing metrics.
     unruled: Vec<Bundle>,
     /// The scrape interval that the rules are adapted to.
     rules_interval: Duration,
@@ -85,22 +87,24 @@ struct Watcher {
     /// Whether each polled target is up, and when that last changed.
     up: BTreeMap<String, bool>,
     changed: Option<Instant>,
-    /// The generation in which bundles were looked for last.
+    /// The last generation that was searched for bundles.
     generation: u64,
     ranked: Option<Instant>,
-    /// What was said last to be wrong with a target.
-    told: BTreeMap<String, String>,
-    /// Of the query API's defaults.
+    /// The last problem printed for each target.
+    reported: BTreeMap<String, String>,
+    /// The query API's default settings.
     settings: Settings,
 }
 
 impl Watcher {
-    fn new(shared: Arc<Shared>, following: Following) -> Self {
-        let text =
-            following.config_file.as_ref().and_then(|file| read_file(file, MAX_CONFIG_BYTES).ok());
+    fn new(shared: Arc<Shared>, watch_context: WatchContext) -> Self {
+        let text = watch_context
+            .config_file
+            .as_ref()
+            .and_then(|file| read_file(file, MAX_CONFIG_BYTES).ok());
         Self {
             shared,
-            following,
+            watch_context,
             text,
             unseen: catalogue::declarations(),
             unruled: catalogue::declarations(),
@@ -110,37 +114,37 @@ impl Watcher {
             changed: None,
             generation: 0,
             ranked: None,
-            told: BTreeMap::new(),
+            reported: BTreeMap::new(),
             settings: Settings::default(),
         }
     }
 
-    fn look(&mut self, snapshot: &Snapshot) {
+    fn tick(&mut self, snapshot: &Snapshot) {
         self.reload();
         let status = self.shared.sources.status();
         if self.ranked.is_some() {
-            // Not at the first look: where the fleet listens is said before.
-            self.tell(&status);
+            // Skip the first tick, so that the listener's address is printed first.
+            self.report_problems(&status);
             self.left_out.report(&self.shared.registry, &status);
         }
-        self.following.own.show_targets(&status, &self.following.now);
+        self.watch_context.own.record_targets(&status, &self.watch_context.active);
         let polled = status.iter().filter(|one| one.polls > 0);
         let up: BTreeMap<_, _> = polled.map(|one| (one.name.clone(), one.up)).collect();
         if up != self.up {
             (self.up, self.changed) = (up, Some(Instant::now()));
         }
-        let nodes = self.following.own.show_nodes(snapshot, &status);
+        let nodes = self.watch_context.own.record_nodes(snapshot, &status);
         *self.shared.nodes.lock() = nodes;
         if snapshot.generation() != self.generation {
             self.generation = snapshot.generation();
             self.declare(snapshot);
-            self.rule(snapshot);
+            self.update_rules(snapshot);
         }
-        if self.ranked.is_none_or(|ranked| ranked.elapsed() >= RANKS) {
+        if self.ranked.is_none_or(|ranked| ranked.elapsed() >= RANK_INTERVAL) {
             self.ranked = Some(Instant::now());
-            // A backend that does not answer is told to whoever asks it a question himself.
+            // Ignore errors. A failing backend is reported to the clients that query it.
             let ranks = peers::rank(&*self.shared.source, dashboard::now_ms(), &self.settings);
-            self.following.own.show_peers(&ranks.unwrap_or_default());
+            self.watch_context.own.record_peers(&ranks.unwrap_or_default());
         }
     }
 
@@ -148,31 +152,32 @@ impl Watcher {
     /// one is down and an alert is due to fire.
     fn needs_snapshot(&self) -> bool {
         let is_due = |rules: &Rules| has_due_alert(rules, dashboard::now_ms());
-        self.changed.is_some_and(|at| at.elapsed() < NEWS)
+        self.changed.is_some_and(|at| at.elapsed() < EAGER_SNAPSHOT_WINDOW)
             || (self.up.values().any(|up| !up)
-                && self.following.monitor.rules().is_some_and(|rules| rules.read(is_due)))
+                && self.watch_context.monitor.rules().is_some_and(|rules| rules.read(is_due)))
     }
 
-    /// Prints what is wrong with targets, when it changes.
-    fn tell(&mut self, status: &[SourceStatus]) {
-        let mut now = BTreeMap::new();
+    /// Prints each target's problem when it changes.
+    fn report_problems(&mut self, status: &[SourceStatus]) {
+        let mut problems = BTreeMap::new();
         for one in status {
-            if self.told.get(&one.name) != one.problem.as_ref() {
-                let said = one.problem.as_deref().unwrap_or("recovered");
-                terminal::note_line(format_args!("target {}: {said}", one.name));
+            if self.reported.get(&one.name) != one.problem.as_ref() {
+                let message = one.problem.as_deref().unwrap_or("recovered");
+                terminal::note_line(format_args!("target {}: {message}", one.name));
             }
-            now.extend(one.problem.clone().map(|problem| (one.name.clone(), problem)));
+            problems.extend(one.problem.clone().map(|problem| (one.name.clone(), problem)));
         }
-        self.told = now;
+        self.reported = problems;
     }
 
-    /// Takes over the targets of the configuration if its text is another one.
+    /// Applies the configuration's targets if the file has changed.
     fn reload(&mut self) {
-        let Some(file) = self.following.config_file.clone() else { return };
-        // An editor may just be writing it: what cannot be read now is read at the next look.
+        let Some(file) = self.watch_context.config_file.clone() else { return };
+        // An editor may be replacing the file, so retry at the next tick.
         let text = match read_file(&file, MAX_CONFIG_BYTES) {
             Ok(text) => text,
-            // `Config::load` reports it. No valid configuration has this text, so that happens once.
+            // `Config::load` reports it. No valid configuration has this text, so that happens
+            // once.
             Err(error) if error.kind() == ErrorKind::FileTooLarge => vec![0],
             Err(_) => return,
         };
@@ -180,21 +185,21 @@ impl Watcher {
             return;
         }
         self.text = Some(text);
-        let following = &mut self.following;
+        let watch_context = &mut self.watch_context;
         let result = Config::load(&file).map_err(anyhow::Error::from).and_then(|config| {
-            let wanted = targets::wanted(&following.targets, &config, following.interval)?;
-            let own = &following.own;
+            let wanted = targets::wanted(&watch_context.targets, &config, watch_context.interval)?;
+            let own = &watch_context.own;
             let checked = |source| own.checked(source);
-            targets::follow(&self.shared.sources, &mut following.now, &wanted, checked)
+            targets::follow(&self.shared.sources, &mut watch_context.active, &wanted, checked)
         });
-        let reloads = following.own.reloads();
+        let reloads = watch_context.own.reloads();
         match result {
             Ok(()) => {
                 reloads.at(Reload::Applied).inc();
                 terminal::note_line(format_args!(
                     "{} changed; {} targets",
                     file.display(),
-                    following.now.len()
+                    watch_context.active.len()
                 ));
             }
             Err(error) => {
@@ -207,7 +212,8 @@ impl Watcher {
         }
     }
 
-    /// Declares the bundles that a target has series of, so that pages show their panels.
+    /// Declares the bundles for which a target has series, so that the dashboard shows their
+    /// panels.
     fn declare(&mut self, snapshot: &Snapshot) {
         if self.unseen.is_empty() {
             return;
@@ -219,16 +225,16 @@ impl Watcher {
         }
     }
 
-    /// Evaluates the rules of the bundles that something is recorded of, adapted to the longest scrape interval.
-    fn rule(&mut self, snapshot: &Snapshot) {
-        let Following { monitor, uses_shipped_rules, now, .. } = &self.following;
+    /// Loads the rules of the bundles that have series, adapted to the longest scrape interval.
+    fn update_rules(&mut self, snapshot: &Snapshot) {
+        let WatchContext { monitor, uses_shipped_rules, active, .. } = &self.watch_context;
         let Some(manager) = monitor.rules().filter(|_| *uses_shipped_rules) else { return };
         let before = (self.unruled.len(), self.rules_interval);
         if !self.unruled.is_empty() {
             let names = snapshot.series().map(|series| series.definition.name.as_str()).collect();
             self.unruled.retain(|bundle| !is_recorded(bundle, &names));
         }
-        let intervals = now.values().filter_map(|target| Some(target.interval?.0));
+        let intervals = active.values().filter_map(|target| Some(target.interval?.0));
         self.rules_interval = intervals.fold(monitor.engine().interval(), Duration::max);
         if (self.unruled.len(), self.rules_interval) == before {
             return;
@@ -242,7 +248,8 @@ impl Watcher {
     }
 }
 
-/// Whether an alert has been pending for the `for` duration of its rule, so that the next evaluation fires it.
+/// Whether an alert has been pending for the `for` duration of its rule, so that the next
+/// evaluation fires it.
 fn has_due_alert(rules: &Rules, now_ms: i64) -> bool {
     let mut pending = rules.alerts().filter(|(_, _, alert)| alert.state == AlertState::Pending);
     pending.any(|(group, name, alert)| {

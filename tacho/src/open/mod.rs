@@ -1,8 +1,10 @@
-//! `tacho open`: the history directory of a process that lives, hangs or is dead, shown as if it ran: page, queries, alerts, `tacho top`.
+//! `tacho open`: serves the history directory of a running, hung or dead process as if it were
+//! live, with the dashboard, queries, alerts and `tacho top`.
 //!
-//! Directories are read once and never written. An engine with a manual clock stands still at the last snapshot. `recorded` reads the
-//! alerts and the health that were stored, `ended` names processes that ended early, and `bundles` chooses the panels;
-//! `packed` makes one file of a directory, and opens it; `side` shows several directories as one.
+//! Directories are read once and never written. An engine with a manual clock stays at the time of
+//! the last snapshot. `recorded` reads the stored alerts and health, `ended` names processes that
+//! ended early, and `bundles` chooses the panels. `packed` creates and unpacks archives, and `side`
+//! combines several directories.
 
 mod bundles;
 mod ended;
@@ -23,23 +25,24 @@ use tachometer::query::{Answer, InstantSample, Query, Settings, Source};
 use tachometer::rules::{AlertState, RuleFile, RuleManager, Rules};
 use tachometer::{Engine, History, Listener, ManualClock, Registry};
 
-use crate::alerts::{rule_files, told};
+use crate::alerts::{alert_notice, rule_files};
 use crate::listen::{self, Listen};
 use crate::terminal::{self, escape};
 use progress::Progress;
 use recorded::Recorded;
 use side::Side;
 
-/// Memory that one directory may take.
-const MOST_BYTES: usize = 1 << 30;
+/// The memory limit for one directory.
+const MAX_BYTES: usize = 1 << 30;
 /// Progress is shown for directories of at least this many bytes, and for this many series.
 const LARGE_BYTES: u64 = 16 << 20;
 const MANY_SERIES: usize = 10_000;
-/// Rules whose results were not stored are evaluated over this much of the end of the data, at this step.
+/// Rules whose results were not stored are evaluated over this much of the end of the data, at this
+/// step.
 const REPLAYED: Duration = Duration::from_secs(15 * 60);
 const STEP: Duration = Duration::from_secs(5);
-/// How often the page hears that nothing changed.
-const PULSE: Duration = Duration::from_secs(1);
+/// The interval between snapshots, which keep the dashboard's connection alive.
+const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, Args)]
 pub struct OpenArgs {
@@ -58,10 +61,10 @@ pub struct OpenArgs {
     pub rules: Vec<PathBuf>,
 }
 
-/// Shows directories until the process is asked to end.
+/// Serves the directories until the process is interrupted.
 pub fn run(args: &OpenArgs) -> anyhow::Result<()> {
     let opened = Opened::start(args)?;
-    terminal::note(&opened.said);
+    terminal::note(&opened.message);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.context("cannot wait for signals")?;
     runtime.block_on(async {
@@ -70,38 +73,38 @@ pub fn run(args: &OpenArgs) -> anyhow::Result<()> {
         loop {
             tokio::select! {
                 end = &mut ended => return end.map(drop),
-                () = tokio::time::sleep(PULSE) => drop(opened.engine.refresh()),
+                () = tokio::time::sleep(HEARTBEAT_INTERVAL) => drop(opened.engine.refresh()),
             }
         }
     })
 }
 
-/// Directories that are shown.
+/// The opened directories, with the engine and listener that serve them.
 struct Opened {
-    /// What is there, and where it is seen.
-    said: String,
+    /// The startup message, which describes the data and the listener.
+    message: String,
     engine: Engine,
     _rules: RuleManager,
     _listener: Option<Listener>,
 }
 
-/// What directories have.
-struct Read {
-    /// What is there, a line each.
-    said: String,
-    /// The last generation of each.
+/// The contents of the directories.
+struct Contents {
+    /// A description of each directory.
+    message: String,
+    /// The time of each directory's last snapshot.
     ends: Vec<(String, Duration)>,
-    /// From the first generation of all to the last.
+    /// The times of the earliest and the latest snapshot.
     kept: (Duration, Duration),
     series: usize,
     source: Arc<dyn Source>,
 }
 
-impl Read {
-    fn of(directories: &[String]) -> anyhow::Result<Read> {
+impl Contents {
+    fn of(directories: &[String]) -> anyhow::Result<Contents> {
         let mut all = Vec::new();
         for text in directories {
-            let (name, path) = named(text);
+            let (name, path) = parse_directory(text);
             ensure!(
                 all.iter().all(|(known, _): &(String, History)| *known != name),
                 "two directories are named {name:?}; give one another name, as in other={}",
@@ -110,13 +113,16 @@ impl Read {
             let history = history(&name, &path)?;
             all.push((name, history));
         }
-        let (mut said, mut ends, mut began) = (String::new(), Vec::new(), Duration::MAX);
+        let (mut message, mut ends, mut began) = (String::new(), Vec::new(), Duration::MAX);
         for (name, history) in &all {
-            // Of a process that has just begun.
+            // A process that has just started has no snapshots yet.
             let Some((from, to)) = history.kept() else { continue };
-            said += &format!("{name}: {} series, {} to {}\n", history.series(), at(from), at(to));
-            history.damage().iter().for_each(|damage| said += &format!("  {damage}\n"));
-            said += &stragglers(history, to)?;
+            message +=
+                &format!("{name}: {} series, {} to {}\n", history.series(), at(from), at(to));
+            for damage in history.damage().iter() {
+                message += &format!("  {damage}\n");
+            }
+            message += &stragglers(history, to)?;
             ends.push((name.clone(), to));
             began = began.min(from);
         }
@@ -127,14 +133,14 @@ impl Read {
             Ok([(_, history)]) => Arc::new(history),
             Err(several) => Arc::new(Side::new(several)),
         };
-        Ok(Read { said, ends, kept: (began, ended), series, source })
+        Ok(Contents { message, ends, kept: (began, ended), series, source })
     }
 }
 
 impl Opened {
     fn start(args: &OpenArgs) -> anyhow::Result<Opened> {
-        let Read { mut said, ends, kept: (from, to), series, source } =
-            Read::of(&args.directories)?;
+        let Contents { mut message, ends, kept: (from, to), series, source } =
+            Contents::of(&args.directories)?;
         let mut bundles = bundles::known(&source, (from, to))?;
         let recorded = Recorded::read(&source, &ends, args.directories.len() > 1)?;
         let given = rule_files(&args.rules)?;
@@ -147,7 +153,7 @@ impl Opened {
             files.extend(recorded::missing_series(&source, &bundles, (from, to))?);
         }
         if !given.is_empty() {
-            said +=
+            message +=
                 "The alerts of --rules are evaluated now, and may not have fired in the process.\n";
         }
         files.extend(given);
@@ -158,7 +164,7 @@ impl Opened {
 
         let clock = ManualClock::at(start);
         let engine = Engine::builder().registry(&Registry::new()).own_metrics(false);
-        let engine = engine.label("service", whose(&*source, &ends, (from, to))?);
+        let engine = engine.label("service", service_name(&*source, &ends, (from, to))?);
         let engine = engine.manual(&clock).start()?;
         let health = health.start(&engine)?;
         let rules = RuleManager::builder().files(files).observer(Arc::new(health.clone()));
@@ -177,10 +183,10 @@ impl Opened {
             engine.refresh();
         }
         health.run_checks();
-        said += &rules.read(fired);
+        message += &rules.read(describe_firing);
         let issues = health.report().components.into_iter().flat_map(|component| component.issues);
         for issue in issues.filter(|issue| issue.check.is_some()) {
-            said += &format!("  {}\n", escape(&issue.what));
+            message += &format!("  {}\n", escape(&issue.what));
         }
         let settings = listen::settings(Some(args.listen.clone()), &ListenerConfig::default());
         let queries = Settings { clock: Arc::new(clock.clone()), ..Settings::default() };
@@ -189,7 +195,7 @@ impl Opened {
         let listener = settings.enabled.then(|| settings.bind_builder(builder, &engine));
         let listener =
             listener.transpose().map_err(|error| listen::explain(error, &settings, ""))?;
-        said += &match &listener {
+        message += &match &listener {
             Some(listener) => {
                 let ago = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
                 let ago = humantime::format_duration(Duration::from_secs(
@@ -200,12 +206,13 @@ impl Opened {
             }
             None => "the listener is disabled".to_owned(),
         };
-        Ok(Opened { said, engine, _rules: rules, _listener: listener })
+        Ok(Opened { message, engine, _rules: rules, _listener: listener })
     }
 }
 
-/// Whose data they are: what all series say, or else what the directories are called.
-fn whose(
+/// Returns the service's name: the only value of the `service` or `job` label, or else the
+/// directories' names.
+fn service_name(
     source: &dyn Source,
     ends: &[(String, Duration)],
     (from, to): (Duration, Duration),
@@ -218,14 +225,15 @@ fn whose(
     Ok(ends.iter().map(|(name, _)| &**name).collect::<Vec<_>>().join(", "))
 }
 
-/// The alerts that fired in the end, a line each; and what to do where the program's own rules are not known.
-fn fired(rules: &Rules) -> String {
+/// Lists the alerts that were firing at the end, one per line, with advice if their rules are
+/// unknown.
+fn describe_firing(rules: &Rules) -> String {
     let firing = rules.alerts().filter(|(_, _, alert)| alert.state == AlertState::Firing);
     let mut is_rule_unknown = false;
     let mut lines: Vec<String> = firing
         .map(|(_, rule, alert)| {
             is_rule_unknown |= alert.annotations.get("action") == Some(recorded::ADVICE);
-            format!("  {}\n", escape(&told("firing", rule, alert).to_string()))
+            format!("  {}\n", escape(&alert_notice("firing", rule, alert).to_string()))
         })
         .collect();
     lines.sort();
@@ -238,12 +246,12 @@ fn rule_file(name: &str, rules: Vec<Value>) -> anyhow::Result<Option<RuleFile>> 
     if rules.is_empty() {
         return Ok(None);
     }
-    // JSON is YAML, and quotes whatever names have in them.
+    // JSON is valid YAML, and escapes any special characters in names.
     let text = json!({ "groups": [{ "name": name, "rules": rules }] }).to_string();
     Ok(Some(RuleFile::parse(name, &text)?))
 }
 
-/// The threads that held snapshots up in the end, a line each.
+/// Lists the threads that were delaying snapshots at the end, one per line.
 fn stragglers(history: &History, end: Duration) -> anyhow::Result<String> {
     let query = Query::parse("sort_desc(tachometer_straggler_seconds > 0)")?;
     let answer = query.instant(history, ms(end), &Settings::default())?;
@@ -256,8 +264,8 @@ fn stragglers(history: &History, end: Duration) -> anyhow::Result<String> {
     Ok(found.iter().map(line).collect())
 }
 
-/// What is called so, and where it is: by itself, a directory is called as its folder.
-fn named(text: &str) -> (String, PathBuf) {
+/// Parses `[NAME=]DIRECTORY`. The name defaults to the last component of the path.
+fn parse_directory(text: &str) -> (String, PathBuf) {
     if let Some((name, path)) = text.split_once('=')
         && !name.is_empty()
         && !Path::new(text).exists()
@@ -273,7 +281,7 @@ fn named(text: &str) -> (String, PathBuf) {
 fn history(name: &str, path: &Path) -> anyhow::Result<History> {
     let mut progress = Progress::new(format!("reading {name}"));
     let mut open = |folder: &Path| {
-        let builder = History::builder().directory(folder).max_bytes(MOST_BYTES);
+        let builder = History::builder().directory(folder).max_bytes(MAX_BYTES);
         builder.open_with_progress(|done, total| {
             if total >= LARGE_BYTES {
                 progress.show(done, total);

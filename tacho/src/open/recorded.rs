@@ -22,8 +22,8 @@ const NAME: &str = "recorded";
 pub(super) const ADVICE: &str = "The program's rules were not stored; load them with --rules FILE";
 /// The component that tachometer itself belongs to.
 const METRICS: &str = "metrics";
-/// Earlier releases recorded a deliberate stop as a failure of [`METRICS`], in the final snapshot only. So that component's
-/// failure counts only if the snapshot before has it too.
+/// Earlier releases recorded a deliberate stop as a failure of [`METRICS`], in the final snapshot
+/// only. So that component's failure counts only if the snapshot before has it too.
 const HEALTH: &str = "tachometer_health_state{component!=\"metrics\"} \
     or tachometer_health_state != 3 or tachometer_health_state offset 1ms";
 const FIRING: &str = "tachometer_rule_alerts{alertstate=\"firing\"}";
@@ -40,7 +40,8 @@ pub(super) struct Recorded {
 }
 
 impl Recorded {
-    /// Reads what each process in `ends` recorded last. If `has_instances`, its name is the `instance` label of its series.
+    /// Reads what each process in `ends` recorded last. If `has_instances`, its name is the
+    /// `instance` label of its series.
     pub(super) fn read(
         source: &dyn Source,
         ends: &[(String, Duration)],
@@ -91,8 +92,8 @@ impl Recorded {
         Ok(showing(NAME, &alerts, &definitions))
     }
 
-    /// Returns a builder whose checks report what the stored alerts do not explain. `replays_alerts` says whether other rules
-    /// assess the data.
+    /// Returns a builder whose checks report any state that the stored alerts do not explain.
+    /// `replays_alerts` is true if other rules assess the data.
     pub(super) fn health(&self, replays_alerts: bool) -> HealthBuilder {
         let mut builder = Health::builder();
         let mut outcomes = Vec::new();
@@ -111,7 +112,7 @@ impl Recorded {
             outcomes.push((METRICS, CheckOutcome::warning(what)));
         }
         outcomes.into_iter().fold(builder, |builder, (component, outcome)| {
-            // The checks run once, on a clock that stands still.
+            // The checks run once, because the clock never advances.
             let period = Duration::from_secs(1);
             builder.check(component, NAME, period, period, move || outcome.clone())
         })

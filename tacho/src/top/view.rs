@@ -1,45 +1,46 @@
-//! What a process says, as one page shows it.
+//! The data of a process that one screen shows.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde::Deserialize;
 
-/// How long an answer may take before that is said.
-const SILENCE: Duration = Duration::from_secs(4);
-/// An engine that is driven by hand, and that is no further behind, goes on.
-const ENDED: Duration = Duration::from_secs(3);
+/// How long the process may take to respond before it is shown as unresponsive.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
+/// A manual engine whose time is further behind than this is shown as an ended history.
+const MAX_LIVE_LAG: Duration = Duration::from_secs(3);
 
-/// All that was asked for, at one moment.
+/// The result of one poll.
 #[derive(Clone, Debug, Default)]
 pub struct View {
     pub url: String,
-    /// Why there is nothing newer than this, if so.
+    /// The error of the last poll, if it failed.
     pub lost: Option<String>,
-    /// How long nothing was heard, neither an answer nor that there is none.
+    /// The time since a poll last succeeded or failed.
     pub silence: Duration,
     pub health: Health,
     pub alerts: Vec<Alert>,
     /// The reason why the alerts could not be read.
     pub alerts_error: Option<String>,
-    /// What can be looked at, in order: the headlines first.
+    /// The titles of the tabs, starting with the overview.
     pub tabs: Vec<String>,
-    /// The panels of the tab that was asked for.
+    /// The panels of the selected tab.
     pub panels: Vec<Panel>,
-    /// What the person's own expression came to, or what is wrong with it.
+    /// The result or error of the user's query.
     pub answer: Option<Result<Panel, String>>,
 }
 
-/// What `/health` says.
+/// The response of `/health`.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub struct Health {
-    /// `healthy`, `warning`, `critical` or `failing`; of an engine without rules and checks, what the status is.
+    /// `healthy`, `warning`, `critical` or `failing`, or the engine's own status if it has no rules
+    /// or checks.
     pub status: String,
-    /// The engine: `running`, or `by hand` where a history is shown that was opened.
+    /// The engine's state: `running`, or `by hand` for an opened history.
     pub state: String,
     pub why: Option<String>,
     pub generation: Option<u64>,
-    /// When it said so, in seconds since 1970: of a history that was opened, its end.
+    /// The time of the response in Unix seconds, or the end of an opened history.
     pub generated_at: Option<f64>,
     pub age_seconds: Option<f64>,
     pub interval_seconds: Option<f64>,
@@ -76,27 +77,28 @@ impl View {
         }
     }
 
-    /// Whether an answer is late: the process stands still, or the network does.
+    /// Returns whether a response is overdue, because the process or the network has stalled.
     pub fn is_silent(&self) -> bool {
-        self.silence > SILENCE
+        self.silence > RESPONSE_TIMEOUT
     }
 }
 
 impl Health {
-    /// Now, as the process has it.
+    /// Returns the process's current time.
     pub fn now(&self) -> Duration {
         let own = self.generated_at.and_then(|at| Duration::try_from_secs_f64(at).ok());
         own.unwrap_or_else(|| SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
     }
 
-    /// The end of a history that was opened, and how long ago it was: its engine has no thread.
+    /// Returns the end of an opened history and how long ago that was, or `None` for a live
+    /// process.
     pub fn ended(&self) -> Option<(SystemTime, Duration)> {
         let end = UNIX_EPOCH + self.now();
         let ago = SystemTime::now().duration_since(end).unwrap_or_default();
-        (self.state == "by hand" && ago > ENDED).then_some((end, ago))
+        (self.state == "by hand" && ago > MAX_LIVE_LAG).then_some((end, ago))
     }
 
-    /// Whether the newest data are older than they may be.
+    /// Returns whether the latest snapshot is older than three intervals, and than three seconds.
     pub fn is_stale(&self) -> bool {
         let interval = self.interval_seconds.unwrap_or(1.0);
         self.age_seconds.is_some_and(|age| age > (3.0 * interval).max(3.0))
@@ -120,11 +122,11 @@ impl Component {
     }
 }
 
-/// Alerts of one cause that are pending or fire, as the first of them tells it.
+/// The pending or firing alerts of one cause, described by the first of them.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Alert {
     pub name: String,
-    /// The node that it comes from, if that is known.
+    /// The node that caused it, if known.
     pub node: Option<String>,
     /// How many others have the same cause.
     pub others: usize,
@@ -135,13 +137,13 @@ pub struct Alert {
     pub state: String,
     pub severity: String,
     pub summary: String,
-    /// Labels beside name and severity, of one without a node.
+    /// The labels other than name and severity, if there is no node.
     pub labels: String,
-    /// How long it has been so, in seconds.
+    /// The time since it became active, in seconds.
     pub age: Option<f64>,
 }
 
-/// A panel with what it plots.
+/// A panel with its data.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Panel {
     pub title: String,
@@ -153,7 +155,7 @@ pub struct Panel {
     pub lines: Vec<Line>,
     /// The number of further series that are not in `lines`, because they are not among the worst.
     pub omitted: usize,
-    /// Why there are no lines, if that is an error.
+    /// The error of a failed query.
     pub error: Option<String>,
 }
 
@@ -177,12 +179,12 @@ impl Threshold {
     }
 }
 
-/// A series: what it is called, and its values at even steps, the newest last.
+/// A named series of evenly spaced values, with the newest last.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Line {
     pub name: String,
     pub points: Vec<Option<f64>>,
-    /// The threshold that is about it, by its number: the line is of an alert's own expression.
+    /// The index of the threshold, if the line plots an alert's expression.
     pub threshold: Option<usize>,
 }
 
@@ -193,12 +195,14 @@ impl Panel {
         threshold.zip(line.last()).is_some_and(|(threshold, value)| threshold.is_met(value))
     }
 
-    /// In what the values of the line are: what an alert watches may be something else than the other lines are.
+    /// Returns the unit of a line. An alert's expression may measure something other than the panel
+    /// does.
     pub fn unit_of(&self, line: &Line) -> &str {
         let has_others = self.lines.iter().any(|other| other.threshold.is_none());
-        match line.threshold.is_some() && has_others && self.kind != "heatmap" {
-            true => "number",
-            false => &self.unit,
+        if line.threshold.is_some() && has_others && self.kind != "heatmap" {
+            "number"
+        } else {
+            &self.unit
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The command that writes files for Grafana and Prometheus. What is in them is held against a real Prometheus and real clusters by
-//! the test `prometheus`.
+//! Tests `tacho generate`. The `prometheus` module checks the generated files against a real
+//! Prometheus and real clusters.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -8,19 +8,19 @@ use std::process::Command;
 
 fn generate(line: &str, out: &Path) -> (bool, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tacho"));
-    let said = command
+    let result = command
         .arg("generate")
         .args(line.split_whitespace())
         .arg("--out")
         .arg(out)
         .output()
         .expect("it runs");
-    let text = [said.stdout, said.stderr].concat();
-    (said.status.success(), String::from_utf8(text).expect("text"))
+    let text = [result.stdout, result.stderr].concat();
+    (result.status.success(), String::from_utf8(text).expect("text"))
 }
 
 #[test]
-fn the_command_writes_what_is_asked_for() {
+fn the_requested_files_are_written() {
     let folder = tempfile::tempdir().expect("a folder");
     let out = folder.path();
     let files = |folder: &Path| -> BTreeSet<String> {
@@ -29,29 +29,29 @@ fn the_command_writes_what_is_asked_for() {
             .map(|entry| entry.expect("a file").file_name().into_string().expect("text"))
             .collect()
     };
-    let (is_right, said) = generate("grafana --bundle raft", &out.join("grafana"));
-    assert!(is_right, "{said}");
+    let (succeeded, log) = generate("grafana --bundle raft", &out.join("grafana"));
+    assert!(succeeded, "{log}");
     let wanted = ["consensus.json", "fleet.json", "network.json", "storage.json"];
     assert_eq!(files(&out.join("grafana")), wanted.map(str::to_owned).into());
-    let (is_right, said) = generate("grafana --bundle fleet", &out.join("fleet"));
-    assert!(is_right, "{said}");
+    let (succeeded, log) = generate("grafana --bundle fleet", &out.join("fleet"));
+    assert!(succeeded, "{log}");
     assert_eq!(files(&out.join("fleet")), ["fleet.json".to_owned()].into());
     let fleet = fs::read_to_string(out.join("fleet/fleet.json")).expect("it is written");
     assert!(fleet.contains("fleet_target_up{instance=") && fleet.contains("Slowness of peers"));
-    let (is_right, said) =
+    let (succeeded, log) =
         generate("rules --bundle hotstuff --bundle event_store", &out.join("rules"));
-    assert!(is_right, "{said}");
+    assert!(succeeded, "{log}");
     assert_eq!(
         files(&out.join("rules")).len(),
         6,
-        "five parts and the store, without its control plane: {said}"
+        "five parts and the store, without its control plane: {log}"
     );
-    let (is_right, said) =
+    let (succeeded, log) =
         generate("prometheus --target 10.0.0.1:9464 --interval 2s", &out.join("prometheus"));
-    assert!(is_right, "{said}");
-    let (is_right, said) =
+    assert!(succeeded, "{log}");
+    let (succeeded, log) =
         generate("prometheus --honor-labels --target fleet:9465", &out.join("of-a-fleet"));
-    assert!(is_right, "{said}");
+    assert!(succeeded, "{log}");
     let of_fleet =
         fs::read_to_string(out.join("of-a-fleet/prometheus.yml")).expect("it is written");
     assert!(of_fleet.contains("  honor_labels: true\n"), "{of_fleet}");
@@ -63,14 +63,14 @@ fn the_command_writes_what_is_asked_for() {
         "{config}"
     );
     for name in ["raft", "fleet"] {
-        assert!(out.join(format!("prometheus/rules/{name}.yml")).exists(), "{said}");
+        assert!(out.join(format!("prometheus/rules/{name}.yml")).exists(), "{log}");
     }
     for (line, reason) in [
         ("grafana --bundle raf-t", "unknown bundle \"raf-t\"; the bundles are raft, "),
         ("prometheus --target http://host", "must have the form host:port"),
     ] {
-        let (is_right, said) = generate(line, &out.join("wrong"));
-        assert!(!is_right && said.contains(reason), "{line}: {said}");
+        let (succeeded, log) = generate(line, &out.join("wrong"));
+        assert!(!succeeded && log.contains(reason), "{line}: {log}");
     }
 }
 
@@ -83,8 +83,8 @@ fn staleness_thresholds_follow_the_interval() {
         ("rules --interval 1m", "raft.yml", 180),
         ("prometheus --interval 30s", "rules/raft.yml", 90),
     ] {
-        let (is_right, said) = generate(&format!("{line} --bundle raft"), folder.path());
-        assert!(is_right, "{said}");
+        let (succeeded, log) = generate(&format!("{line} --bundle raft"), folder.path());
+        assert!(succeeded, "{log}");
         let rules = fs::read_to_string(folder.path().join(file)).expect("it is written");
         let (_, rule) = rules.split_once("alert: RaftDataStale\n").expect("the rule");
         let expression = rule.lines().next().expect("its expression");

@@ -1,4 +1,4 @@
-//! `tacho open` as somebody on call runs it: a cluster was killed, and its directory says why it was slow.
+//! Tests `tacho open` on the history directories of killed, stopped and running processes.
 
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
@@ -18,7 +18,7 @@ use tachometer::{
 use test_support::loopback::wait_until;
 use test_support::own_process;
 
-/// Killed with the value.
+/// A child process that is killed on drop.
 struct Running(Child);
 
 impl Drop for Running {
@@ -32,8 +32,9 @@ fn spawned(command: &mut Command) -> Running {
     Running(command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("it runs"))
 }
 
-/// A cluster of which a follower is cut off, killed after its leader has missed that for long enough.
-fn killed(folder: &Path) {
+/// Runs a cluster with an isolated follower, and kills it once the alert for that follower is on
+/// disk.
+fn run_and_kill_cluster(folder: &Path) {
     let directory = folder.join("node");
     let config = folder.join("tacho.toml");
     let text = format!("[history]\ndirectory = {:?}\n", directory.display().to_string());
@@ -54,20 +55,20 @@ fn killed(folder: &Path) {
     cluster.0.kill().expect("SIGKILL");
 }
 
-/// Opens these, and gives where the page is, and what was said before.
+/// Runs `tacho open`, and returns the process, its URL and its startup message.
 fn opened(arguments: &[&str]) -> (Running, String, String) {
     let mut command = tacho("open --listen 127.0.0.1:0");
     let mut open = spawned(command.args(arguments));
-    let (mut said, began) = (String::new(), Instant::now());
+    let (mut message, began) = (String::new(), Instant::now());
     for line in BufReader::new(open.0.stderr.take().expect("a pipe")).lines() {
         let line = line.expect("text");
         if let Some((_, url)) = line.split_once(": http") {
-            return (open, format!("http{}", url.trim_end_matches('/')), said);
+            return (open, format!("http{}", url.trim_end_matches('/')), message);
         }
-        said += &line;
-        assert!(began.elapsed() < Duration::from_secs(60), "{said}");
+        message += &line;
+        assert!(began.elapsed() < Duration::from_secs(60), "{message}");
     }
-    panic!("it ended: {said}");
+    panic!("it ended: {message}");
 }
 
 fn get(url: &str) -> Value {
@@ -93,10 +94,10 @@ fn values(url: &str, query: &str) -> Vec<Value> {
 #[test]
 fn a_killed_cluster_is_seen_as_it_was() {
     let folder = tempfile::tempdir().expect("a folder");
-    killed(folder.path());
+    run_and_kill_cluster(folder.path());
     let node = folder.path().join("node").display().to_string();
-    let (_open, url, said) = opened(&[&node]);
-    assert!(said.starts_with("node: ") && said.contains(" series, "), "{said}");
+    let (_open, url, message) = opened(&[&node]);
+    assert!(message.starts_with("node: ") && message.contains(" series, "), "{message}");
     assert_eq!(values(&url, "raft_current_term").len(), 3);
     let alerts = get(&format!("{url}/api/v1/alerts"));
     let alerts = alerts["data"]["alerts"].as_array().expect("a list");
@@ -104,7 +105,7 @@ fn a_killed_cluster_is_seen_as_it_was() {
     assert_eq!(silent.expect("it fired when the process died")["state"], "firing");
     assert_eq!(get(&format!("{url}/api/v1/bundles"))["data"][0]["id"], "raft");
 
-    // As one file, beside the directory, on one time axis.
+    // Pack the directory, and open the archive beside it on the same time axis.
     let packed = folder.path().join("node.tar.gz").display().to_string();
     let (_, out, err) = output(tacho("artifact pack").args([&node, &packed]));
     assert!(out.contains("tacho open") && err.is_empty(), "{out}{err}");
@@ -127,19 +128,19 @@ fn a_thread_that_held_snapshots_up_is_named() {
         let history =
             History::builder().directory(folder.path()).start(&engine).expect("a history");
         let directory = folder.path().display().to_string();
-        let said = |names: bool| {
-            // The process lives; were it dead, its directory would say the same.
+        let assert_names_thread = |names: bool| {
+            // The process is still running, but a dead one would leave the same directory.
             history.sync(Duration::from_secs(60)).expect("it is written");
-            let (_open, _, said) = opened(&[&directory]);
+            let (_open, _, message) = opened(&[&directory]);
             assert_eq!(
-                said.contains("thread \"applier\" was inside an update or a group"),
+                message.contains("thread \"applier\" was inside an update or a group"),
                 names,
-                "{said}"
+                "{message}"
             );
         };
         let held = |now: &Snapshot| now.gauge("tachometer_straggler_seconds").unwrap_or(f64::NAN);
-        let wait = |is_so: &dyn Fn(f64) -> bool| {
-            let found = engine.wait_for(Duration::from_secs(60), |now| is_so(held(now)));
+        let wait = |condition: &dyn Fn(f64) -> bool| {
+            let found = engine.wait_for(Duration::from_secs(60), |now| condition(held(now)));
             found.expect("the engine goes on");
         };
         let (end, ended) = std::sync::mpsc::channel::<()>();
@@ -148,16 +149,16 @@ fn a_thread_that_held_snapshots_up_is_named() {
             let _ = ended.recv();
         });
         wait(&|seconds| seconds > 0.5);
-        said(true);
+        assert_names_thread(true);
         drop(end);
         applier.expect("a thread").join().expect("no panic");
         wait(&|seconds| seconds == 0.0);
-        said(false);
+        assert_names_thread(false);
     });
 }
 
 #[test]
-fn what_is_no_history_is_said() {
+fn paths_without_a_history_are_rejected() {
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().display().to_string();
     let (ended, _, err) = output(tacho("open").arg(&path));
@@ -170,12 +171,13 @@ fn what_is_no_history_is_said() {
     assert!(err.contains("has no history"), "{err}");
 }
 
-/// A service with a rule and a bundle of its own, up to the moment at which it died with its alert firing.
-fn died(folder: &Path, seconds: u64) {
+/// Writes the history of a service with its own rule and metrics, which dies while its alert is
+/// firing.
+fn write_dead_service(folder: &Path, seconds: u64) {
     let registry = Registry::new();
     let slow = registry.gauge("kv_wait_seconds", "How long clients wait.").expect("a gauge");
     registry.counter("kv_requests_total", "Requests.").expect("a counter").add(7);
-    let clock = ManualClock::at(Duration::from_secs(BEGAN));
+    let clock = ManualClock::at(Duration::from_secs(START));
     let engine = Engine::builder().registry(&registry).label("service", "kv").manual(&clock);
     let engine = engine.own_metrics(true).start().expect("an engine");
     let history = History::builder().directory(folder).start(&engine).expect("a history");
@@ -191,7 +193,7 @@ fn died(folder: &Path, seconds: u64) {
     history.sync(Duration::from_secs(60)).expect("it is written");
 }
 
-const BEGAN: u64 = 1_700_000_000;
+const START: u64 = 1_700_000_000;
 const RULES: &str = "
 groups:
 - name: kv
@@ -200,29 +202,29 @@ groups:
 ";
 
 #[test]
-fn a_service_that_died_in_trouble_is_not_well() {
+fn a_service_that_died_with_a_firing_alert_is_critical() {
     let folder = tempfile::tempdir().expect("a folder");
     let directory = folder.path().join("kv");
-    died(&directory, 60);
+    write_dead_service(&directory, 60);
     let directory = directory.display().to_string();
-    let (_open, url, said) = opened(&[&directory]);
+    let (_open, url, message) = opened(&[&directory]);
     assert!(
-        said.contains("alert firing: KvSlow{")
-            && said.contains("rules were not stored; load them with --rules"),
-        "{said}"
+        message.contains("alert firing: KvSlow{")
+            && message.contains("rules were not stored; load them with --rules"),
+        "{message}"
     );
     assert_eq!(health(&url)["status"], "critical", "{}", health(&url));
     let [alert] = &alerts(&url)[..] else { panic!("{:?}", alerts(&url)) };
     assert_eq!(alert["labels"]["alertname"], "KvSlow");
     assert!(alert["activeAt"].to_string().contains("2023-11-14T22:13:21"), "{alert}");
     assert_eq!(values(&url, "ALERTS").len(), 1);
-    // Its own metrics have panels that are seen at once.
+    // The service's own metrics get headline panels.
     let bundles = get(&format!("{url}/api/v1/bundles"));
     let own = bundles["data"].as_array().expect("a list").iter().find(|one| one["id"] == "kv");
     let panels = own.expect("a bundle")["sections"][0]["panels"].clone();
     assert_eq!((&panels[0]["title"], &panels[0]["headline"]), (&"Requests".into(), &true.into()));
 
-    // Its end is now, for whoever gives no time.
+    // Queries without a time are evaluated at the end of the data.
     let (_, out, err) = output(tacho("query kv_wait_seconds --url").arg(&url));
     assert!(out.contains(" 1 ") && err.is_empty(), "{out}{err}");
     let (_, out, _) = output(tacho("top --once").arg(&url));
@@ -231,11 +233,14 @@ fn a_service_that_died_in_trouble_is_not_well() {
         "{out}"
     );
 
-    // With its rules it is as it was.
+    // With the rule file, the alert is evaluated again and the advice disappears.
     let file = folder.path().join("kv.yml");
     std::fs::write(&file, RULES).expect("a file");
-    let (_open, url, said) = opened(&[&directory, "--rules", &file.display().to_string()]);
-    assert!(said.contains("alert firing: KvSlow{") && !said.contains("not stored"), "{said}");
+    let (_open, url, message) = opened(&[&directory, "--rules", &file.display().to_string()]);
+    assert!(
+        message.contains("alert firing: KvSlow{") && !message.contains("not stored"),
+        "{message}"
+    );
     let alerts = get(&format!("{url}/api/v1/alerts"));
     let alerts = alerts["data"]["alerts"].as_array().expect("a list");
     assert_eq!(alerts.len(), 1, "{alerts:?}");
@@ -251,23 +256,23 @@ fn the_node_that_died_first_is_named() {
     let nodes = [("n1", 180), ("n2", 60), ("n3", 179)];
     let of = |(name, seconds): (&str, u64)| {
         let directory = folder.path().join(name);
-        died(&directory, seconds);
+        write_dead_service(&directory, seconds);
         directory.display().to_string()
     };
     let directories = nodes.map(of);
-    let (_open, url, said) = opened(&directories.each_ref().map(|one| &**one));
+    let (_open, url, message) = opened(&directories.each_ref().map(|one| &**one));
     let first =
         "DataEnded{instance=\"n2\"}, critical, The data ends first, at 2023-11-14T22:14:20Z";
-    assert!(said.contains(first) && said.matches("DataEnded").count() == 1, "{said}");
+    assert!(message.contains(first) && message.matches("DataEnded").count() == 1, "{message}");
     let ended = values(&url, "ALERTS{alertname=%22DataEnded%22}");
     assert_eq!((ended.len(), &ended[0]["metric"]["instance"]), (1, &"n2".into()));
-    assert_eq!(said.matches("alert firing: KvSlow{").count(), 3, "{said}");
+    assert_eq!(message.matches("alert firing: KvSlow{").count(), 3, "{message}");
 }
 
 /// Runs a Raft node whose known leader is `leader` for a minute, stops it, and opens its history.
 fn stopped(leader: f64, builder: MonitorBuilder) -> (Running, String, String) {
     let folder = tempfile::tempdir().expect("a folder");
-    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(BEGAN)));
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(START)));
     let raft = RaftMetrics::register(&registry).expect("its own registry");
     raft.running.set(1.0);
     raft.current_leader.set(leader);
@@ -289,16 +294,23 @@ fn only_alerts_that_fired_are_shown() {
     for (leader, builder) in
         [(1.0, Monitor::builder()), (-1.0, Monitor::builder().default_rules([]))]
     {
-        let (_open, url, said) = stopped(leader, builder);
-        assert_eq!((alerts(&url), &health(&url)["status"]), (vec![], &"healthy".into()), "{said}");
+        let (_open, url, message) = stopped(leader, builder);
+        assert_eq!(
+            (alerts(&url), &health(&url)["status"]),
+            (vec![], &"healthy".into()),
+            "{message}"
+        );
         let derived = values(&url, "raft:leader_changes:increase5m");
         assert_eq!(derived.len(), 1, "panels have their series, stored or not");
     }
-    let (_open, url, said) = stopped(-1.0, Monitor::builder());
-    let [alert] = &alerts(&url)[..] else { panic!("{said}") };
+    let (_open, url, message) = stopped(-1.0, Monitor::builder());
+    let [alert] = &alerts(&url)[..] else { panic!("{message}") };
     assert_eq!(alert["labels"]["alertname"], "RaftNoLeader");
     assert_eq!(alert["value"], "-1e+00");
-    assert!(alert["annotations"]["summary"].is_string() && !said.contains("--rules"), "{said}");
+    assert!(
+        alert["annotations"]["summary"].is_string() && !message.contains("--rules"),
+        "{message}"
+    );
 }
 
 #[test]
@@ -307,16 +319,16 @@ fn a_failed_check_is_shown_in_health_and_not_as_an_alert() {
     let full = || CheckOutcome::critical("full");
     let builder = Monitor::builder()
         .health(move |health| health.check("disk", "space", minute, minute, full));
-    let (_open, url, said) = stopped(1.0, builder);
+    let (_open, url, message) = stopped(1.0, builder);
     assert_eq!((alerts(&url), &health(&url)["status"]), (vec![], &"critical".into()));
-    assert!(said.contains("disk was critical"), "{said}");
+    assert!(message.contains("disk was critical"), "{message}");
 }
 
 #[test]
 fn a_stop_that_an_earlier_release_recorded_as_a_failure_is_ignored() {
     for (states, status) in [([0.0, 0.0, 3.0], "healthy"), ([0.0, 3.0, 3.0], "failing")] {
         let folder = tempfile::tempdir().expect("a folder");
-        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(BEGAN)));
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(START)));
         let engine = test_support::by_hand_with(&registry, &clock);
         let history =
             History::builder().directory(folder.path()).start(&engine).expect("a history");

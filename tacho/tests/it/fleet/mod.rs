@@ -1,4 +1,4 @@
-//! A fleet over real engines and hostile servers, asked as its users ask it: over HTTP.
+//! Tests a fleet over HTTP, with real engines and misbehaving servers as its targets.
 
 mod backend;
 mod etcd;
@@ -14,7 +14,7 @@ use test_support::loopback::{free_address, hang, wait, wait_until};
 use stand::{Node, args, get, number, wait_for_number};
 use tacho::fleet::Fleet;
 
-/// Answers every connection by `answer`, on a thread of its own, until the process ends.
+/// Starts a server that handles each connection with `answer` on a new thread.
 fn server(answer: impl Fn(TcpStream) + Clone + Send + 'static) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("an address");
@@ -28,21 +28,23 @@ fn server(answer: impl Fn(TcpStream) + Clone + Send + 'static) -> SocketAddr {
 }
 
 #[test]
-fn the_p99_of_all_is_that_of_all_values_and_not_the_mean_of_p99s() {
+fn fleet_p99_merges_histograms_instead_of_averaging() {
     let nodes = [Node::start(), Node::start(), Node::start()];
     let targets: Vec<_> = (0..3).map(|at| nodes[at].target(&format!("n{at}"))).collect();
     let fleet = Fleet::start(&args(&targets)).expect("it starts");
     wait_for_number(&fleet, "sum(fleet_target_up)", 3.0);
-    // Wait until the empty histograms are there: what comes later is what rates are about.
+    // Wait until the empty histograms are scraped, so that the rates cover all later values.
     wait_for_number(&fleet, "count(raft_commit_latency_seconds)", 3.0);
-    // One that is asked much and is fast, one that is slower, one that is asked little and is very slow.
+    // One node is busy and fast, one is slower, and one is nearly idle and very slow.
     let mut all = Vec::new();
     let mut p99s = Vec::new();
     for (node, (count, least)) in
         nodes.iter().zip([(20_000u64, 500_000u64), (10_000, 2_000_000), (90, 700_000_000)])
     {
         let mut values: Vec<u64> = (0..count).map(|at| least + least * at / count).collect();
-        values.iter().for_each(|value| node.raft.commit_latency.record(*value));
+        for value in &values {
+            node.raft.commit_latency.record(*value);
+        }
         all.append(&mut values.clone());
         values.sort_unstable();
         p99s.push(values[values.len() * 99 / 100] as f64 / 1e9);
@@ -83,7 +85,7 @@ fn the_alert_for_a_dead_target_does_not_wait_for_the_next_poll() {
 }
 
 #[test]
-fn one_that_is_killed_hangs_lies_or_floods_disturbs_nobody() {
+fn misbehaving_targets_do_not_affect_healthy_ones() {
     let (one, two, killed) = (Node::start(), Node::start(), Node::start());
     one.raft.follower_lag_seconds.at(["2"]).set(0.01);
     one.raft.follower_lag_seconds.at(["3"]).set(0.5);
@@ -96,7 +98,7 @@ fn one_that_is_killed_hangs_lies_or_floods_disturbs_nobody() {
     let floods = server(move |mut stream| {
         let _ = stream.write_all(head.as_bytes());
         let line = [b'#'; 1 << 16];
-        // 100 MB, or as much as is taken.
+        // Send 100 MB, or as much as the client accepts.
         for _ in 0..1_600 {
             if stream.write_all(&line).is_err() {
                 return;
@@ -110,7 +112,7 @@ fn one_that_is_killed_hangs_lies_or_floods_disturbs_nobody() {
             "# TYPE raft_commit_latency_seconds gauge\nraft_commit_latency_seconds 7\nfine 1\n";
         let _ = stream.write_all(format!("{head}{page}").as_bytes());
     });
-    // Only those that are to go may be late: a busy machine makes everybody wait now and then.
+    // Give the healthy targets long timeouts, so that a busy machine does not fail their scrapes.
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("fleet.toml");
     let patient = |name: &str, node: &Node| {
@@ -156,7 +158,7 @@ fn one_that_is_killed_hangs_lies_or_floods_disturbs_nobody() {
         number(&fleet, "raft_commit_latency_seconds{instance=\"killed\"}").is_none()
             && number(&fleet, "count(raft_commit_latency_seconds)") == Some(2.0)
     });
-    // The others were read all the time.
+    // The healthy targets were never stale.
     for good in ["one", "two"] {
         wait_for_number(&fleet, &format!("fleet_target_up{{instance=\"{good}\"}}"), 1.0);
         let stale = format!("max_over_time(fleet_target_stale{{instance=\"{good}\"}}[5m])");
@@ -205,7 +207,7 @@ fn the_dashboards_numbers_add_up() {
             && near("p95_query_latency_ms", 5.0)
             && performance["events_per_second"].as_f64().is_some_and(|rate| rate > 0.0)
     });
-    // On a machine that does much else a node may miss a poll, and its numbers with it.
+    // On a busy machine a node may miss a poll, which removes its values until the next.
     wait_until("both nodes are there", || {
         let all = overview();
         let health = &all["health"];
@@ -215,7 +217,7 @@ fn the_dashboards_numbers_add_up() {
             && health["wal_segments"] == 4.0
     });
     wait_until("entities are ranked", || {
-        // A node that was polled after its events alone has a first value, and no increase.
+        // A node first polled after its events has a value but no increase, so keep recording.
         nodes[0].store.events_ingested_by_type.at(["order"]).add(3);
         nodes[1].store.events_ingested_by_type.at(["user"]).add(1);
         let (status, top) = get(&fleet, "/api/v1/dashboard/top_entities?limit=5");
@@ -240,8 +242,8 @@ fn the_dashboards_numbers_add_up() {
     ] {
         let (status, answer) = get(&fleet, &format!("/api/v1/dashboard/{path}"));
         assert_eq!(status, code, "{path}: {answer}");
-        let why = answer["error"].as_str().expect("an error");
-        assert!(why.contains(word), "{path}: {why}");
+        let reason = answer["error"].as_str().expect("an error");
+        assert!(reason.contains(word), "{path}: {reason}");
     }
     // The control plane records its own requests.
     let refused = "sum(allsource_control_plane_http_requests_total{status=\"400\"})";
@@ -250,8 +252,8 @@ fn the_dashboards_numbers_add_up() {
 }
 
 #[test]
-fn targets_come_and_go_with_the_configuration() {
-    let (fixed, comes) = (Node::start(), Node::start());
+fn targets_are_added_and_removed_on_reload() {
+    let (fixed, added) = (Node::start(), Node::start());
     let folder = tempfile::tempdir().expect("a folder");
     let file = folder.path().join("fleet.toml");
     // The fleet must not see the empty file that a plain write starts with.
@@ -270,11 +272,11 @@ fn targets_come_and_go_with_the_configuration() {
     };
     let page = format!(
         "[sources.comes]\ntype = \"page\"\nurl = \"http://{}/metrics\"\n",
-        comes.listener.local_addr()
+        added.listener.local_addr()
     );
     write(&page);
     wait_for_number(&fleet, "count(raft_commit_latency_seconds{instance=\"comes\"})", 1.0);
-    // What cannot be read changes nothing.
+    // An invalid file leaves the targets unchanged.
     write("[sources.comes\n");
     wait_for_number(&fleet, "fleet_configuration_reloads_total{result=\"refused\"}", 1.0);
     assert_eq!(fleet.sources().names(), ["fixed", "comes"]);
