@@ -19,6 +19,7 @@
 //! | [`DEFAULT_FAMILY_LIMIT`] series per family | Further label sets share the series `overflow="true"`. | `tachometer_overflow_series_records_total` |
 //! | [`MAX_FAMILY_LIMIT`] and [`MAX_SAMPLE_EVERY`] in a registry's settings | The settings are rejected. A sampler uses the limit instead. | An error |
 //! | [`MAX_LABELS`], [`MAX_NAME_BYTES`], [`MAX_HELP_BYTES`] | Registration fails. | An error |
+//! | [`MAX_BUCKETS`], or [`MAX_ADAPTER_BUCKETS`] in an adapter | Registration fails. | An error |
 //! | [`MAX_LABEL_VALUE_BYTES`] | Registration fails. A family records in its overflow series instead. | An error, `tachometer_overflow_series_records_total` |
 //! | [`MAX_REJECTED`] rejected static handles | Further handles share the last entry. | `tachometer_rejected_registrations` |
 //! | [`DEFAULT_CUT_TIMEOUT`] for a thread that blocks or spins inside an update or a group | The snapshot is published as incomplete, with every finished update. | `tachometer_incomplete_cuts_total` |

@@ -66,13 +66,15 @@ impl Decoration {
 /// Keeps a collector's series in the snapshots of one target until it is dropped.
 pub(super) enum Shown {
     Included(#[allow(dead_code, reason = "it is only kept")] Inclusion),
-    Collected(tachometer_engine::Collector),
+    Collected(tachometer_engine::Collector, Arc<Publisher>),
 }
 
 impl Drop for Shown {
     fn drop(&mut self) {
-        if let Shown::Collected(callback) = self {
+        if let Shown::Collected(callback, publisher) = self {
             callback.unregister();
+            // A callback that is blocked still has the publisher.
+            publisher.close();
         }
     }
 }
@@ -99,8 +101,9 @@ impl Shown {
         let name = registered.names.first().map_or("a collector without descriptors", |it| it);
         let name = decoration.name(name);
         let (collector, decoration) = (registered.collector.clone(), decoration.clone());
-        let publisher = Publisher::new(target);
-        Shown::Collected(add_named_collector(target, &name, move || {
+        let kept = Arc::new(Publisher::new(target));
+        let publisher = kept.clone();
+        let callback = add_named_collector(target, &name, move || {
             let families = catch_unwind(AssertUnwindSafe(|| collector.collect()));
             let families = families.unwrap_or_else(|panic| {
                 publisher.interrupt();
@@ -109,7 +112,8 @@ impl Shown {
             });
             let families = families.into_iter();
             publisher.publish(&Vec::from_iter(families.map(|it| convert(it, &decoration))));
-        }))
+        });
+        Shown::Collected(callback, kept)
     }
 }
 

@@ -8,6 +8,7 @@ use crate::{Error, Result};
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fmt;
+use std::ops::{Deref, DerefMut};
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use tachometer_engine::WeakRegistry;
 use tachometer_engine::standalone::Totals;
@@ -33,6 +34,27 @@ struct Tables {
     targets: Vec<Target>,
     /// The names whose collectors are not included there.
     excluded: HashSet<String>,
+}
+
+/// The locked tables of a registry.
+struct Locked<'a> {
+    tables: MutexGuard<'a, Tables>,
+    /// Keeps the targets until the lock is released, because the destructor of a target takes that lock.
+    _targets: Vec<tachometer_engine::Registry>,
+}
+
+impl Deref for Locked<'_> {
+    type Target = Tables;
+
+    fn deref(&self) -> &Tables {
+        &self.tables
+    }
+}
+
+impl DerefMut for Locked<'_> {
+    fn deref_mut(&mut self) -> &mut Tables {
+        &mut self.tables
+    }
 }
 
 pub(super) struct Target {
@@ -91,8 +113,10 @@ impl Registry {
         })))
     }
 
-    fn tables(&self) -> MutexGuard<'_, Tables> {
-        self.0.tables.lock().unwrap_or_else(PoisonError::into_inner)
+    fn tables(&self) -> Locked<'_> {
+        let tables = self.0.tables.lock().unwrap_or_else(PoisonError::into_inner);
+        let targets = tables.targets.iter().filter_map(|target| target.registry.upgrade());
+        Locked { _targets: targets.collect(), tables }
     }
 
     /// Adds a collector.

@@ -21,26 +21,32 @@ struct State {
     collected: Collected,
     /// Created when a series is first refused. It only works in the fork generation that created it.
     refused: Option<(u64, Arc<Condition>)>,
+    is_closed: bool,
 }
 
 impl Publisher {
     /// Creates one for `registry`, which it does not keep alive.
     pub fn new(registry: &Registry) -> Publisher {
-        let state = Mutex::new(State { collected: Collected::new(registry), refused: None });
+        let state = Mutex::new(State {
+            collected: Collected::new(registry),
+            refused: None,
+            is_closed: false,
+        });
         Publisher { registry: registry.downgrade(), state }
     }
 
-    /// Calls `change` under the locks, unless the registry is gone. `change` must not log, because a logger may record metrics.
+    /// Calls `change` under the locks, unless this is closed or the registry is gone. `change` must not log, because a logger may record metrics.
     fn change<T>(&self, change: impl FnOnce(&Registry, &mut State) -> T) -> Option<T> {
         // Dropped after the locks: the last reference to a registry runs the application's destructors.
         let registry = self.registry.upgrade()?;
         let _no_fork = locks::external();
-        Some(change(&registry, &mut self.state.lock().unwrap_or_else(PoisonError::into_inner)))
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        (!state.is_closed).then(|| change(&registry, &mut state))
     }
 
     /// Replaces all series by those of `families`.
     pub fn publish(&self, families: &[CollectedFamily]) {
-        let outcome = self.change(|registry, State { collected, refused }| {
+        let outcome = self.change(|registry, State { collected, refused, .. }| {
             let mut refusals = collected.update(families);
             refusals.retain(|refusal| !is_expected(refusal));
             refused.take_if(|(generation, _)| *generation != locks::forks());
@@ -64,6 +70,14 @@ impl Publisher {
     /// [`publish`](Publisher::publish) resume them, so that their earlier values are not counted again.
     pub fn interrupt(&self) {
         self.change(|_, state| state.collected.table.interrupt(|_| ()));
+    }
+
+    /// Ends all series. Later calls have no effect.
+    pub fn close(&self) {
+        self.change(|_, state| {
+            state.collected.end();
+            state.is_closed = true;
+        });
     }
 }
 

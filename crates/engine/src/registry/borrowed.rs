@@ -1,19 +1,23 @@
 //! The registry's side of [standalone](crate::standalone) series, whose slots it only borrows.
 
 use super::held::Flag;
+use super::interner::Key;
 use super::{Definition, Life, Registry};
 use crate::standalone::Borrowed;
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::Slots;
+use tachometer_model::definition::is_cumulative;
 
 impl Registry {
-    /// Registers a series of the valid `definition` in the slots that `lend` returns. Returns `false` if it is invalid or conflicts.
+    /// Registers a series of the valid `definition` in the slots that `lend` returns. Returns `false` if it is invalid or conflicts,
+    /// or if it would have to wait for an ended series with its labels and `may_wait` is `false`.
     ///
     /// An existing family keeps its help text.
     pub(crate) fn add_borrowed<'a>(
         &self,
         definition: &Definition,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
+        may_wait: bool,
         lend: impl FnOnce(&mut Slots) -> Borrowed,
     ) -> bool {
         let Ok(own) = self.own_labels(labels, definition) else { return false };
@@ -26,7 +30,11 @@ impl Registry {
         }
         let family = &tables.families[&definition.name];
         let shape = |of: &Definition| (of.kind, of.unit.divisor(), of.precision, of.buckets);
-        if shape(&family.definition) != shape(definition) || family.live(&labels).is_some() {
+        let is_taken = family.live(&labels).is_some()
+            || !may_wait
+                && is_cumulative(definition.kind)
+                && family.series.contains_key(&Key::of(&labels));
+        if shape(&family.definition) != shape(definition) || is_taken {
             return false;
         }
         let life = Life::borrowing(family.definition.clone(), lend(&mut slots), labels);

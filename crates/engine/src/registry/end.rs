@@ -14,6 +14,7 @@ use super::{HeldSlot, Hook, Inner, Kind, Life, Registry, Tables, checked_labels}
 use crate::standalone::Borrowed;
 use crate::tell::{Level, tell};
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::locks;
 use tachometer_model::layout::ValueSource;
@@ -158,9 +159,14 @@ impl Inner {
                     let shown = family
                         .series
                         .get(&Key::of(labels))
-                        .filter(|it| !Arc::ptr_eq(&it.life, life))
-                        // The totals of a standalone series are also what its handles read.
-                        .filter(|it| !it.life.borrowed().is_some_and(Borrowed::is_shared));
+                        .filter(|it| !Arc::ptr_eq(&it.life, life));
+                    // The totals of a standalone series are also what its handles read.
+                    if shown.is_some_and(|it| it.life.borrowed().is_some_and(Borrowed::is_shared)) {
+                        if let Some(own) = life.borrowed() {
+                            own.is_deferred.store(true, Relaxed);
+                        }
+                        continue;
+                    }
                     merges.extend(shown.map(|it| (life.source(index), it.source(), width)));
                 }
             }
@@ -239,6 +245,10 @@ impl Tables {
             self.ended.shrink_to(CHUNK);
         }
         for life in &lives {
+            if life.borrowed().is_some_and(|it| it.is_deferred.swap(false, Relaxed)) {
+                self.ended.push_back(life.clone());
+                continue;
+            }
             life.labels().for_each(|labels| self.remove(life, labels));
             self.give_up(&life.definition.name);
         }

@@ -55,8 +55,8 @@ pub(crate) struct Members {
     /// When a member may have to go though the family has no expiry: [`NONE`], [`SOME`], or, as all that may are held, once
     /// [`Scope::releases`] is another number than this.
     departures: AtomicU64,
-    /// The number of members that have expired for being idle, modulo 2³².
-    expired: AtomicU32,
+    /// How often the application has removed members, modulo 2³². Expiry does not count.
+    removals: AtomicU32,
     /// No member can join, and the overflow series is shown. Released after the last member was inserted.
     is_full: AtomicBool,
     /// It became full below its limit, because the process had no slot. Released after `is_full` was set.

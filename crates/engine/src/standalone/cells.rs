@@ -349,10 +349,13 @@ impl Series {
             || locks::cut(cutter, DEFAULT_CUT_TIMEOUT).is_complete()
     }
 
-    /// Makes a counter start again from zero. In the registries that include it, a new series takes the place of the old one.
+    /// Makes a counter start again from zero. In the registries that include it, an external series takes its place.
     pub fn reset(self: &Arc<Self>) {
         if let Some(mut words) = self.locked() {
             return words.fill(0);
+        }
+        if self.bits() == 0 {
+            return;
         }
         let views = self.common.views();
         let mut cutter = locks::cutter();
@@ -361,7 +364,7 @@ impl Series {
         }
         cutter.clear(self.slot as usize);
         // Under the cutter's lock, so that no snapshot shows the old series with a lower value.
-        for view in views.iter() {
+        for view in views.list.iter() {
             view.restart(self);
         }
     }

@@ -3,6 +3,9 @@
 //! Each of its series is registered there, and borrows its slots. The registry's own metrics come first, as they do before external
 //! series. A series that cannot be registered, or that was evicted, is [published](Publisher) as an external series before each snapshot
 //! instead. That admits what can still be shown, such as a histogram whose bounds differ from those of its family, and reports the rest.
+//!
+//! The same goes for a counter that is reset, and for a counter or histogram that is created again right after its map was cleared.
+//! Programs do that to mirror a total, so the new value need not be an increase. An external series counts as reset only if its value falls.
 
 use super::cells::{DETAIL_PRECISION, Series};
 use super::metric::{Metric, Type};
@@ -81,7 +84,7 @@ impl Inclusion {
         for series in metric.series() {
             view.add(&series);
         }
-        views.push(view.clone());
+        views.list.push(view.clone());
         drop(views);
         Inclusion { metric, view, fallback }
     }
@@ -90,7 +93,7 @@ impl Inclusion {
 impl Drop for Inclusion {
     fn drop(&mut self) {
         let mut views = self.metric.common().views();
-        views.retain(|view| !Arc::ptr_eq(view, &self.view));
+        views.list.retain(|view| !Arc::ptr_eq(view, &self.view));
         for series in self.metric.series() {
             self.view.end(&series);
         }
@@ -102,7 +105,7 @@ impl Drop for Inclusion {
 /// One inclusion, as the metric sees it.
 #[derive(Debug)]
 pub(super) struct View {
-    registry: WeakRegistry,
+    pub(super) registry: WeakRegistry,
     /// The series that is included, if the others of its map are not.
     only: Option<Weak<Series>>,
     definition: Definition,
@@ -118,6 +121,8 @@ pub(super) struct View {
 pub(crate) struct Borrowed {
     series: Arc<Series>,
     view: Weak<View>,
+    /// Whether it has ended, but must stay until a snapshot has shown it. Used under the registry's lock.
+    pub(crate) is_deferred: AtomicBool,
 }
 
 impl Borrowed {
@@ -168,10 +173,17 @@ impl View {
                 // Release: pairs with the acquire by which an update learns of the slot.
                 series.detail.store(allot_detail(slots, &self.definition), Ordering::Release);
             }
-            Borrowed { series: series.clone(), view: Arc::downgrade(self) }
+            Borrowed {
+                series: series.clone(),
+                view: Arc::downgrade(self),
+                is_deferred: AtomicBool::new(false),
+            }
         };
+        let may_wait = !series.common.was_cleared.load(Ordering::Relaxed);
         let can_add = self.is_valid && !series.slots().is_empty();
-        if !(can_add && registry.add_borrowed(&self.definition, self.labels(series), lend)) {
+        if !(can_add
+            && registry.add_borrowed(&self.definition, self.labels(series), may_wait, lend))
+        {
             let _setup = locks::setup();
             self.refuse(series);
         }
@@ -189,14 +201,14 @@ impl View {
         }
     }
 
-    /// Replaces a series by a new one in the same slots. The caller holds the cutter's lock.
-    pub(super) fn restart(self: &Arc<Self>, series: &Arc<Series>) {
+    /// Ends a series that was reset, and publishes it from now on. The caller holds the cutter's lock.
+    pub(super) fn restart(&self, series: &Arc<Series>) {
         let (labels, slot) = (self.labels(series), series.slot as usize);
         if self
             .registry_of(series)
             .is_some_and(|it| it.end_borrowed(&self.definition, labels, slot, true))
         {
-            self.add(series);
+            self.refuse(series);
         }
     }
 

@@ -6,7 +6,7 @@ use crate::record::float::bounds::Bounds;
 use crate::record::label_values::with_text;
 use crate::registry::members::key::{hash_of, is_key};
 use std::any::Any;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use tachometer_kernel::locks;
 use tachometer_kernel::record::{Access, Entry, Inside};
@@ -69,6 +69,8 @@ pub(super) struct Common {
     pub(super) attachment: Box<dyn Any + Send + Sync>,
     /// The registries that include the metric. The lock also orders all changes to its set of series.
     views: Mutex<Vec<Arc<View>>>,
+    /// Whether the map was ever cleared. Relaxed: a stale `false` shows a new series one snapshot later.
+    pub(super) was_cleared: AtomicBool,
 }
 
 crate::debug! { Common { of } }
@@ -77,12 +79,30 @@ impl Common {
     fn new(of: Type, attachment: Box<dyn Any + Send + Sync>) -> Arc<Common> {
         let bounds = if let Type::Histogram(bounds) = &of { &bounds[..] } else { &[] };
         let (scale, bounds) = (detail_unit("", bounds).divisor() as f64, Bounds::new(bounds));
-        Arc::new(Common { of, bounds, scale, attachment, views: Mutex::default() })
+        Arc::new(Common {
+            of,
+            bounds,
+            scale,
+            attachment,
+            views: Mutex::default(),
+            was_cleared: AtomicBool::new(false),
+        })
     }
 
-    pub(super) fn views(&self) -> Held<'_, Vec<Arc<View>>> {
-        lock(&self.views)
+    pub(super) fn views(&self) -> Views<'_> {
+        let list = lock(&self.views);
+        Views {
+            _registries: list.iter().filter_map(|view| view.registry.upgrade()).collect(),
+            list,
+        }
     }
+}
+
+/// The locked views of a metric.
+pub(super) struct Views<'a> {
+    pub(super) list: Held<'a, Vec<Arc<View>>>,
+    /// Keeps their registries until the lock is released, because the destructor of a registry takes that lock.
+    _registries: Vec<crate::Registry>,
 }
 
 /// The series of a metric.
@@ -170,7 +190,7 @@ impl SeriesMap {
         self.find_locked(values).unwrap_or_else(|| {
             let series = Arc::new(Series::new(&self.common, values));
             // First, so that a snapshot which has an update of the series also has the series.
-            for view in views.iter() {
+            for view in views.list.iter() {
                 view.add(&series);
             }
             self.table.insert(series.clone());
@@ -185,6 +205,7 @@ impl SeriesMap {
 
     /// Removes all series.
     pub fn clear(&self) {
+        self.common.was_cleared.store(true, Ordering::Relaxed);
         self.remove_all(|| self.table.to_vec());
     }
 
@@ -194,7 +215,7 @@ impl SeriesMap {
         for series in &removed {
             self.table.remove(series);
             series.is_removed.store(true, Ordering::Relaxed);
-            for view in views.iter() {
+            for view in views.list.iter() {
                 view.end(series);
             }
         }

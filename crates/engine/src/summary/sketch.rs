@@ -6,6 +6,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
+use tachometer_kernel::sync::held::Busy;
 
 /// The sign and the exponent of a float select an octave, through two levels of this many entries.
 const FAN_OUT: usize = 64;
@@ -22,6 +23,8 @@ pub(super) struct Sketch {
     /// The [`rank`]s of the smallest and the largest value.
     min: AtomicU64,
     max: AtomicU64,
+    /// The number of values for which there was no bucket. They are counted, but not part of the quantiles.
+    unplaced: AtomicU64,
 }
 
 /// Maps floats to integers of the same order.
@@ -45,7 +48,13 @@ fn used<T>(level: &Level<T>) -> impl Iterator<Item = (usize, &T)> {
 impl Sketch {
     pub(super) fn new(precision: Precision) -> Sketch {
         let bits = tachometer_model::definition::shape_of(precision).half_bits();
-        Sketch { bits, octaves: level(), min: AtomicU64::new(u64::MAX), max: AtomicU64::new(0) }
+        Sketch {
+            bits,
+            octaves: level(),
+            min: AtomicU64::new(u64::MAX),
+            max: AtomicU64::new(0),
+            unplaced: AtomicU64::new(0),
+        }
     }
 
     /// Counts the finite `value` `n` times.
@@ -53,8 +62,10 @@ impl Sketch {
         // Adding zero turns -0 into 0.
         let rank = rank(value + 0.0);
         let octave = (rank >> MANTISSA_BITS) as usize;
-        let cells = self.octaves[octave / FAN_OUT].get_or_init(level)[octave % FAN_OUT]
-            .get_or_init(|| (0..1 << self.bits).map(|_| AtomicU64::new(0)).collect());
+        let Some(cells) = self.cells(octave) else {
+            self.unplaced.fetch_add(n, SeqCst);
+            return;
+        };
         if rank < self.min.load(SeqCst) {
             self.min.fetch_min(rank, SeqCst);
         }
@@ -64,9 +75,20 @@ impl Sketch {
         cells[(rank >> (MANTISSA_BITS - self.bits)) as usize % cells.len()].fetch_add(n, SeqCst);
     }
 
+    /// The buckets of `octave`. Returns `None` if they do not exist and the thread must not allocate, as in a global allocator.
+    fn cells(&self, octave: usize) -> Option<&[AtomicU64]> {
+        let group = &self.octaves[octave / FAN_OUT];
+        if let Some(cells) = group.get().and_then(|group| group[octave % FAN_OUT].get()) {
+            return Some(cells);
+        }
+        let _busy = Busy::begin()?;
+        let new = || (0..1 << self.bits).map(|_| AtomicU64::new(0)).collect();
+        Some(group.get_or_init(level)[octave % FAN_OUT].get_or_init(new))
+    }
+
     /// Moves all values to `slice`, and returns their number.
     fn drain(&self, slice: &mut Slice) -> u64 {
-        let mut count = 0_u64;
+        let mut count = self.unplaced.swap(0, SeqCst);
         for (group, octaves) in used(&self.octaves) {
             for (octave, cells) in used(octaves) {
                 let first = (group * FAN_OUT + octave) << self.bits;

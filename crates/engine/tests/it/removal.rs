@@ -161,6 +161,21 @@ fn a_running_timer_does_not_revive_a_removed_series() {
 }
 
 #[test]
+fn a_running_timer_does_not_revive_a_removed_series_when_another_expires() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1)));
+    let (engine, latency) = (by_hand_with(&registry, &clock), family::<Histogram>(&registry, 10));
+    latency.at(["idle"]).record(1);
+    let timer = latency.at(["removed"]).start();
+    assert!(latency.remove(["removed"]));
+    for _ in 0..5 {
+        engine.refresh();
+        clock.advance(Duration::from_secs(60));
+    }
+    timer.stop();
+    assert!(engine.refresh().is_empty());
+}
+
+#[test]
 fn a_timer_that_outlasts_the_expiry_of_its_series_is_recorded() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1)));
     let (engine, latency) = (by_hand_with(&registry, &clock), family::<Histogram>(&registry, 10));

@@ -75,8 +75,11 @@ fn statsd_totals(sent: &[Arc<Snapshot>]) -> [f64; 2] {
         for line in String::from_utf8(encoder.to_vec(snapshot)).unwrap().lines() {
             let fields: Vec<_> = line.split([':', '|']).collect();
             let rate = fields.iter().find_map(|field| field.strip_prefix('@')).unwrap_or("1");
-            match fields[2] {
-                "c" => totals[0] += fields[1].parse::<f64>().unwrap(),
+            match (fields[0], fields[2]) {
+                ("n_total", _) => totals[0] += fields[1].parse::<f64>().unwrap(),
+                // A histogram that has only its buckets is sent as counters.
+                ("h_count", _) => totals[1] += fields[1].parse::<f64>().unwrap(),
+                (_, "c") => {}
                 _ => totals[1] += (1.0 / rate.parse::<f64>().unwrap()).round(),
             }
         }

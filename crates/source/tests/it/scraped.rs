@@ -230,7 +230,10 @@ fn a_counter_stays_a_counter_whatever_its_values() {
                 (PageFormat::Protobuf, ProtobufEncoder::new().to_vec(&now)),
             ] {
                 let read = Samples::parse(format, &page).unwrap();
-                assert_eq!(read.families[0].kind.name(), "counter");
+                // OpenMetrics forbids these values in a counter.
+                let is_untyped = format == PageFormat::OpenMetrics && ["NaN", "-1"].contains(of_a);
+                let kind = if is_untyped { "unknown" } else { "counter" };
+                assert_eq!(read.families[0].kind.name(), kind);
                 let value = read.get("n_total", &[("source", "b")]).unwrap().as_number();
                 assert_eq!(value, of_b.parse().ok());
             }

@@ -140,13 +140,56 @@ fn a_reset_or_removed_counter_never_counts_an_update_twice() {
     jobs.with_label_values(&["x"]).reset();
     jobs.with_label_values(&["x"]).inc_by(7);
     step();
-    for n in [1, 2, 4] {
-        jobs.with_label_values(&["x"]).inc_by(n);
-        jobs.reset();
+    let mut old_handles = Vec::new();
+    for keeps_handles in [false, true] {
+        for n in [1, 2, 4] {
+            jobs.with_label_values(&["y"]).inc_by(n);
+            old_handles.extend(keeps_handles.then(|| jobs.with_label_values(&["y"])));
+            jobs.remove_label_values(&["y"]).unwrap();
+        }
+        for _ in 0..4 {
+            step();
+        }
     }
-    step();
-    step();
-    assert_eq!(increases, [5, 7, 7, 0]);
+    assert_eq!(increases, [5, 7, 7, 0, 0, 0, 1, 2, 4, 0]);
+    assert_eq!(Vec::from_iter(old_handles.iter().map(IntCounter::get)), [1, 2, 4]);
+}
+
+#[test]
+fn a_total_that_is_mirrored_by_resetting_increases_only_by_its_growth() {
+    let (registry, engine) = included();
+    let one = register_int_counter_with_registry!("one", "Help.", registry).unwrap();
+    let many = register_int_counter_vec_with_registry!("many", "Help.", &["k"], registry).unwrap();
+    let mut last = engine.refresh();
+    for total in 1_000..1_010 {
+        for _ in 0..3 {
+            one.reset();
+            one.inc_by(total);
+            many.reset();
+            many.with_label_values(&["x"]).inc_by(total);
+        }
+        let now = engine.refresh();
+        for name in ["one", "many"].into_iter().filter(|_| total > 1_002) {
+            assert_eq!((now.counter(name), now.since(&last).counter(name)), (Ok(total), Ok(1)));
+        }
+        last = now;
+    }
+}
+
+#[test]
+fn a_target_can_be_dropped_while_series_are_created() {
+    for _ in 0..50 {
+        let (registry, engine) = included();
+        let jobs =
+            register_int_counter_vec_with_registry!("jobs", "Help.", &["k"], registry).unwrap();
+        std::thread::scope(|scope| {
+            scope.spawn(|| drop(engine));
+            for n in 0..200 {
+                jobs.with_label_values(&[n.to_string()]).inc();
+            }
+        });
+        assert_eq!(registry.gather()[0].get_metric().len(), 200);
+    }
 }
 
 #[test]

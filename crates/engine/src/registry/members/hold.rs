@@ -58,13 +58,13 @@ impl Members {
     /// Creates the series of `values` for an update that follows later, such as that of a timer.
     #[inline]
     pub(crate) fn reserve(&self, values: &[&str]) -> Reservation {
-        // Relaxed: a stale count only makes the later update create the series again.
-        let expired = self.expired.load(Ordering::Relaxed);
+        // Relaxed: a stale count only keeps the later update from creating a series that has expired.
+        let removals = self.removals.load(Ordering::Relaxed);
         let hash = hash_of(values);
         let exists = Entry::try_enter()
             .is_some_and(|entry| self.keep_existing(&entry, hash, values).is_some())
             || self.reserve_slowly(hash, values);
-        Reservation(exists.then_some(expired))
+        Reservation(exists.then_some(removals))
     }
 
     #[cold]
@@ -79,13 +79,15 @@ impl Members {
     }
 
     /// Whether the later update may create its series. It must not if the application has removed that since the reservation.
-    pub(crate) fn may_create(&self, Reservation(expired): Reservation) -> bool {
-        // Relaxed: the caller has found the series missing, and the count rises before a series that expires is taken out.
-        expired != Some(self.expired.load(Ordering::Relaxed))
+    ///
+    /// Removals are counted per family, so a series that has expired also stays away if another one was removed meanwhile.
+    pub(crate) fn may_create(&self, Reservation(removals): Reservation) -> bool {
+        // Relaxed: the caller has found the series missing, and the count rises before a series that is removed is taken out.
+        removals.is_none_or(|count| count == self.removals.load(Ordering::Relaxed))
     }
 }
 
-/// The number of a family's series that had expired when one was [reserved](Members::reserve). `None` if it had no room.
+/// A family's number of removals when one of its series was [reserved](Members::reserve). `None` if it had no room.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Reservation(Option<u32>);
 

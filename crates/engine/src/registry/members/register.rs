@@ -176,7 +176,7 @@ impl Members {
             limit: options.limit.unwrap_or(DEFAULT_FAMILY_LIMIT),
             expire_after: options.expire_after,
             home,
-            expired: AtomicU32::new(0),
+            removals: AtomicU32::new(0),
             is_full: AtomicBool::new(false),
             lacks_slots: AtomicBool::new(false),
             is_overflow_shown: AtomicBool::new(false),

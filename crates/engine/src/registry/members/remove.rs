@@ -81,16 +81,25 @@ impl Members {
         }
     }
 
+    /// Call this before the application's removal takes a member out of the table.
+    pub(super) fn count_removal(&self) {
+        self.removals.fetch_add(1, Ordering::Relaxed);
+        // A lookup that misses the member has acquired its removal, and then sees the count.
+        std::sync::atomic::fence(Ordering::Release);
+    }
+
     fn take(&self, values: &[&str]) -> Option<Tenant> {
         let mut tenants = self.lock();
         let member = self.table.find(hash_of(values), |member| is_key(&member.key, values))?;
         self.is_full.store(false, Ordering::Relaxed);
+        self.count_removal();
         Some(tenants.take(member.position.load(Ordering::Relaxed) as usize, &self.table))
     }
 
     fn take_all(&self) -> Vec<Tenant> {
         let mut tenants = self.lock();
         self.is_full.store(false, Ordering::Relaxed);
+        self.count_removal();
         tenants.all.iter().for_each(|tenant| self.table.remove(&tenant.member));
         std::mem::take(&mut tenants.all)
     }

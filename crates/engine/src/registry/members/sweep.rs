@@ -13,7 +13,7 @@ use crate::registry::interner::Key;
 use crate::registry::scan::CHUNK;
 use crate::registry::{Kind, Tables};
 use std::sync::Arc;
-use std::sync::atomic::{Ordering, fence};
+use std::sync::atomic::Ordering;
 use tachometer_kernel::locks;
 
 impl Members {
@@ -121,10 +121,8 @@ impl Members {
                 continue;
             }
             self.is_full.store(false, Ordering::Relaxed);
-            if !(tenant.owned || tenant.forgotten) {
-                self.expired.fetch_add(1, Ordering::Relaxed);
-                // A lookup that misses the member has acquired its removal, and then sees the count.
-                fence(Ordering::Release);
+            if tenant.owned || tenant.forgotten {
+                self.count_removal();
             }
             // Dropping the tenant's and the series' hold on the slots retires them.
             let tenant = tenants.take(position, &self.table);

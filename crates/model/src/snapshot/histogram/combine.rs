@@ -15,6 +15,7 @@ impl HistogramSnapshot {
     /// takes that of `other`, so it can serve as an accumulator.
     ///
     /// The result keeps [explicit buckets](HistogramSnapshot::explicit) only if all of its values were counted at the same bounds.
+    /// Otherwise, values that are known only by their bucket are placed at an estimate within it, which affects the extremes too.
     ///
     /// # Errors
     /// [`Error::ShapeMismatch`] if the precisions differ, [`Error::UnitMismatch`] if the units do. `self` is then unchanged.
