@@ -1,0 +1,114 @@
+//! The metrics under test: each kind in each API that has it.
+
+/// The values of the label `key`.
+pub const KEYS: [&str; 2] = ["a", "b"];
+/// The bounds of the HDR histograms.
+pub const HDR_BOUNDS: &[f64] = &[0.0, 2.0, 100.0, 5_000.0];
+/// The quantiles that the line formats report for a histogram.
+pub const HISTOGRAM_QUANTILES: [f64; 4] = [0.5, 0.9, 0.99, 0.999];
+/// The quantiles of the summaries.
+pub const SUMMARY_QUANTILES: [f64; 4] = [0.0, 0.5, 0.9, 1.0];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Api {
+    Native,
+    DropIn,
+    Adapter,
+}
+
+impl Api {
+    /// The bounds of its explicit-bucket histogram.
+    pub fn bounds(self) -> &'static [f64] {
+        match self {
+            Api::Native => &[-1.5, 0.0, 0.5, 2.0, 100.0],
+            Api::DropIn => &[0.125, 1.0, 64.0],
+            Api::Adapter => &[0.0, 0.25, 1_000.0],
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Kind {
+    Counter,
+    FloatCounter,
+    UpDownCounter,
+    Gauge,
+    IntGauge,
+    Hdr,
+    Explicit,
+    Summary,
+}
+
+impl Kind {
+    pub fn is_histogram(self) -> bool {
+        matches!(self, Kind::Hdr | Kind::Explicit)
+    }
+
+    /// Whether it is a counter or a histogram, which have increases and can be summed over a label.
+    pub fn is_cumulative(self) -> bool {
+        self.is_histogram() || matches!(self, Kind::Counter | Kind::FloatCounter)
+    }
+
+    /// Whether it is exported as a gauge.
+    pub fn is_level(self) -> bool {
+        matches!(self, Kind::UpDownCounter | Kind::Gauge | Kind::IntGauge)
+    }
+
+    /// Its type in the Prometheus formats.
+    pub fn prometheus_type(self) -> &'static str {
+        match self {
+            Kind::Counter | Kind::FloatCounter => "counter",
+            Kind::UpDownCounter | Kind::Gauge | Kind::IntGauge => "gauge",
+            Kind::Hdr | Kind::Explicit => "histogram",
+            Kind::Summary => "summary",
+        }
+    }
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Metric {
+    pub name: &'static str,
+    pub api: Api,
+    pub kind: Kind,
+}
+
+impl std::fmt::Debug for Metric {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(self.name)
+    }
+}
+
+/// A metric and the value of its label `key`, which is empty in a sum.
+pub type Series = (Metric, &'static str);
+
+const fn metric(name: &'static str, api: Api, kind: Kind) -> Metric {
+    Metric { name, api, kind }
+}
+
+/// No name is a prefix of another.
+pub const METRICS: [Metric; 17] = [
+    metric("native_int_total", Api::Native, Kind::Counter),
+    metric("native_float_total", Api::Native, Kind::FloatCounter),
+    metric("native_up_down", Api::Native, Kind::UpDownCounter),
+    metric("native_level", Api::Native, Kind::Gauge),
+    metric("native_hdr", Api::Native, Kind::Hdr),
+    metric("native_explicit", Api::Native, Kind::Explicit),
+    metric("native_summary", Api::Native, Kind::Summary),
+    metric("dropin_int_total", Api::DropIn, Kind::Counter),
+    metric("dropin_float_total", Api::DropIn, Kind::FloatCounter),
+    metric("dropin_int_level", Api::DropIn, Kind::IntGauge),
+    metric("dropin_level", Api::DropIn, Kind::Gauge),
+    metric("dropin_explicit", Api::DropIn, Kind::Explicit),
+    metric("adapter_int_total", Api::Adapter, Kind::Counter),
+    metric("adapter_level", Api::Adapter, Kind::Gauge),
+    metric("adapter_hdr", Api::Adapter, Kind::Hdr),
+    metric("adapter_explicit", Api::Adapter, Kind::Explicit),
+    metric("adapter_summary", Api::Adapter, Kind::Summary),
+];
+
+/// Splits the name of a sample into its metric and suffix. Returns `None` for the adapter's own metrics.
+pub fn split_name(name: &str) -> Option<(Metric, &str)> {
+    let found = METRICS.iter().find_map(|it| Some((*it, name.strip_prefix(it.name)?)));
+    assert!(found.is_some() || name.starts_with("tachometer_facade_"), "unknown metric {name}");
+    found
+}

@@ -1,0 +1,132 @@
+//! The line formats. No name or label value of this test needs escaping.
+
+use crate::catalogue::Kind;
+use crate::samples::{Part, Samples, identify};
+
+/// The lines of a page, without those of the adapter's own metrics.
+fn lines(page: &[u8]) -> impl Iterator<Item = &str> {
+    std::str::from_utf8(page).unwrap().lines().filter(|line| !line.contains("tachometer_facade_"))
+}
+
+fn pairs(text: &str, separator: char, sign: char) -> impl Iterator<Item = (&str, &str)> {
+    text.split(separator).map(move |pair| pair.split_once(sign).unwrap())
+}
+
+/// The part that a field of a line stands for, if its name and labels stand for `part`.
+fn field(name: &str, part: Part) -> Part {
+    match name {
+        "value" => part,
+        "count" => Part::Count,
+        "sum" => Part::Sum,
+        "min" => Part::Min,
+        "max" => Part::Max,
+        _ => match (name.strip_prefix("le_"), name.strip_prefix('p')) {
+            (Some(bound), _) => Part::bucket(bound.parse().unwrap()),
+            (_, Some(digits)) => Part::quantile(format!("0.{digits}").parse().unwrap()),
+            _ => panic!("unknown field {name}"),
+        },
+    }
+}
+
+/// Prometheus text and OpenMetrics.
+pub fn text(page: &[u8]) -> Samples {
+    let (mut samples, mut declared, mut types) = (Samples::default(), "", Vec::new());
+    for line in lines(page) {
+        if let Some(declaration) = line.strip_prefix("# TYPE ") {
+            declared = declaration.split_once(' ').unwrap().1;
+        } else if !line.starts_with('#') && !line.contains("_created{") {
+            let (name, rest) = line.split_once('{').unwrap();
+            let (labels, value) = rest.split_once("} ").unwrap();
+            let (series, part) = identify(name, pairs(labels, ',', '=')).unwrap();
+            samples.add(series, part, value.parse().unwrap());
+            types.push((series.0, declared));
+        }
+    }
+    // OpenMetrics forbids negative numbers and NaN in a histogram or summary, which then gets another type.
+    let is_forbidden = |metric| {
+        let mut own = samples.values.iter().filter(|(((of, _), _), _)| *of == metric);
+        own.any(|((_, part), value)| match part {
+            Part::Bucket(bound) => *bound < 0,
+            Part::Quantile(_) => *value < 0.0,
+            Part::Sum => value.is_nan() || *value < 0.0,
+            _ => false,
+        })
+    };
+    types.dedup();
+    for (metric, declared) in types {
+        let is_usual = !(page.ends_with(b"# EOF\n") && is_forbidden(metric));
+        assert_eq!(declared == metric.kind.prometheus_type(), is_usual, "{metric:?} is {declared}");
+    }
+    samples
+}
+
+pub fn influx(page: &[u8]) -> Samples {
+    let mut samples = Samples::default();
+    for line in lines(page) {
+        let [head, fields, _] = Vec::from_iter(line.split(' '))[..] else { panic!("{line}") };
+        let (name, tags) = head.split_once(',').unwrap();
+        let (series, part) = identify(name, pairs(tags, ',', '=')).unwrap();
+        for (name, value) in pairs(fields, ',', '=') {
+            let part = field(name, part);
+            // InfluxDB rejects a field whose type changes.
+            let is_integer = matches!(series.0.kind, Kind::Counter | Kind::UpDownCounter)
+                || matches!(part, Part::Count | Part::Bucket(_));
+            assert_eq!(value.ends_with('i'), is_integer, "{line}");
+            samples.add(series, part, value.trim_end_matches('i').parse().unwrap());
+        }
+    }
+    samples
+}
+
+pub fn graphite(page: &[u8]) -> Samples {
+    let mut samples = Samples::default();
+    for line in lines(page) {
+        let [path, value, _] = Vec::from_iter(line.split(' '))[..] else { panic!("{line}") };
+        let (name, tags) = path.split_once(';').unwrap();
+        let name = name.replace(".bucket", "_bucket");
+        let (name, statistic) = name.split_once('.').unwrap_or((&name, "value"));
+        let (series, part) = identify(name, pairs(tags, ';', '=')).unwrap();
+        samples.add(series, field(statistic, part), value.parse().unwrap());
+    }
+    samples
+}
+
+pub fn csv(page: &[u8]) -> Samples {
+    let mut samples = Samples::default();
+    for row in lines(page).skip(1) {
+        let (head, rest) = row.split_once(",\"").unwrap();
+        let (labels, rest) = rest.rsplit_once("\",").unwrap();
+        let (statistic, value) = rest.split_once(',').unwrap();
+        let name = head.split(',').nth(1).unwrap();
+        let (series, part) = identify(name, pairs(labels, ',', '=')).unwrap();
+        samples.add(series, field(statistic, part), value.parse().unwrap());
+    }
+    samples
+}
+
+/// DogStatsD. Of the histogram lines, only the number of values in an HDR histogram is read.
+pub fn statsd(page: &[u8]) -> Samples {
+    let mut samples = Samples::default();
+    for line in lines(page) {
+        let (head, tags) = line.split_once("|#").unwrap();
+        let (name, rest) = head.split_once(':').unwrap();
+        let (series, part) = identify(name, pairs(tags, ',', ':')).unwrap();
+        let fields = Vec::from_iter(rest.split('|'));
+        let value: f64 = fields[0].parse().unwrap();
+        match fields[1] {
+            "c" => samples.add(series, part, value),
+            // A signed value is a relative change.
+            "g" if rest.starts_with('-') => {
+                *samples.values.get_mut(&(series, part)).unwrap() += value
+            }
+            "g" => samples.add(series, part, value),
+            "h" if series.0.kind == Kind::Hdr => {
+                let rate: f64 = fields.get(2).map_or(1.0, |rate| rate[1..].parse().unwrap());
+                *samples.values.entry((series, Part::Count)).or_default() += rate.recip().round();
+            }
+            "h" if series.0.kind == Kind::Explicit => {}
+            _ => panic!("{line}"),
+        }
+    }
+    samples
+}

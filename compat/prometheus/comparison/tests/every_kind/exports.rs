@@ -1,0 +1,171 @@
+//! An encoder of each format, and what its receiver should get.
+
+use crate::catalogue::Kind;
+use crate::expected::{self, compare};
+use crate::model::{self, State};
+use crate::samples::{Part, Samples};
+use crate::{decode, snapshots};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use tachometer::{
+    CsvEncoder, Encoder, GraphiteEncoder, InfluxEncoder, JsonEncoder, OpenMetricsEncoder,
+    OtlpEncoder, ProtobufEncoder, RemoteWriteEncoder, RemoteWriteVersion, Snapshot, StatsdEncoder,
+    Temporality, TextEncoder,
+};
+
+/// Encodes a snapshot, tells the encoder whether it was delivered, and decodes it.
+type Transport = Box<dyn FnMut(&Arc<Snapshot>, bool) -> Samples>;
+type Selector = fn(Kind, Part) -> bool;
+
+pub struct Receiver {
+    format: &'static str,
+    transport: Transport,
+    /// The samples that the format has.
+    has_part: Selector,
+    /// The samples that are sent as increases since the last delivery.
+    is_increase: Selector,
+    omits_nan: bool,
+    marks_ends: bool,
+    delivered: State,
+}
+
+pub fn receivers() -> Vec<Receiver> {
+    let text = |format, transport| Receiver::new(format, transport, in_text);
+    let lines = |format, transport, has_part| Receiver {
+        omits_nan: true,
+        ..Receiver::new(format, transport, has_part)
+    };
+    let stream = |format, transport, has_part| Receiver {
+        marks_ends: true,
+        ..Receiver::new(format, transport, has_part)
+    };
+    let delta = |format, encoder| Receiver {
+        is_increase: |kind, _| kind.is_cumulative(),
+        ..Receiver::new(format, otlp(encoder, Temporality::Delta), in_otlp)
+    };
+    let classic = RemoteWriteEncoder::new(RemoteWriteVersion::V1).classic_histograms(true);
+    let native = RemoteWriteEncoder::new(RemoteWriteVersion::V2);
+    vec![
+        text("text", page(TextEncoder::new(), decode::text)),
+        text("OpenMetrics", page(OpenMetricsEncoder::new(), decode::text)),
+        Receiver::new("protobuf", page(ProtobufEncoder::new(), decode::protobuf), |kind, part| {
+            in_text(kind, part) && part != Part::InfiniteBucket
+        }),
+        Receiver::new("JSON", page(JsonEncoder::new(), decode::json), snapshots::has_part),
+        Receiver::new("CSV", page(CsvEncoder::new(), decode::csv), snapshots::has_part),
+        lines(
+            "Influx",
+            page(InfluxEncoder::new(), decode::influx),
+            snapshots::has_part as Selector,
+        ),
+        lines("Graphite", page(GraphiteEncoder::new(), decode::graphite), |kind, part| {
+            kind == Kind::Explicit || snapshots::has_part(kind, part)
+        }),
+        Receiver {
+            is_increase: |kind, part| kind.is_cumulative() || part == Part::Count,
+            ..lines("StatsD", statsd(), |kind, part| match kind {
+                Kind::Hdr => part == Part::Count,
+                _ => in_text(kind, part),
+            })
+        },
+        stream("remote write 1.0", remote_write(classic), in_text as Selector),
+        stream("remote write 2.0", remote_write(native), |kind, part| match kind {
+            Kind::Hdr => matches!(part, Part::Count | Part::Sum),
+            _ => in_text(kind, part),
+        }),
+        stream("OTLP", otlp(OtlpEncoder::protobuf(), Temporality::Cumulative), in_otlp),
+        stream("OTLP JSON", otlp(OtlpEncoder::json(), Temporality::Cumulative), in_otlp),
+        delta("OTLP delta", OtlpEncoder::protobuf()),
+        delta("OTLP JSON delta", OtlpEncoder::json()),
+    ]
+}
+
+fn in_text(kind: Kind, part: Part) -> bool {
+    kind == Kind::Summary || !matches!(part, Part::Min | Part::Max | Part::Quantile(_))
+}
+
+fn in_otlp(kind: Kind, part: Part) -> bool {
+    match part {
+        Part::Bucket(_) | Part::InfiniteBucket => kind == Kind::Explicit,
+        Part::Quantile(_) => kind == Kind::Summary,
+        _ => true,
+    }
+}
+
+impl Receiver {
+    fn new(format: &'static str, transport: Transport, has_part: Selector) -> Receiver {
+        Receiver {
+            format,
+            transport,
+            has_part,
+            is_increase: |_, _| false,
+            omits_nan: false,
+            marks_ends: false,
+            delivered: State::new(),
+        }
+    }
+
+    pub fn check(&mut self, snapshot: &Arc<Snapshot>, state: &State, is_delivered: bool) {
+        let actual = (self.transport)(snapshot, is_delivered);
+        if !is_delivered {
+            return;
+        }
+        let mut expected = expected::of_state(state);
+        expected.retain(|((metric, _), part), _| !(self.is_increase)(metric.kind, *part));
+        for (series, increase) in model::increases(&self.delivered, state) {
+            if (self.is_increase)(series.0.kind, Part::Count) {
+                let all = expected::of_increase(series, &increase).into_iter();
+                expected.extend(all.filter(|it| (self.is_increase)(series.0.kind, it.0.1)));
+            }
+        }
+        for allowed in expected.values_mut().filter(|it| it.may_be_nan && self.omits_nan) {
+            (allowed.may_be_nan, allowed.may_be_missing) = (false, true);
+        }
+        compare(self.format, &actual, expected, self.has_part);
+        if self.marks_ends {
+            let ended = self.delivered.keys().filter(|series| !state.contains_key(series));
+            let ended: BTreeSet<_> = ended.copied().collect();
+            assert_eq!(actual.ended, ended, "the series that {} marks as ended", self.format);
+        }
+        self.delivered.clone_from(state);
+    }
+}
+
+fn page(mut encoder: impl Encoder + 'static, decode: fn(&[u8]) -> Samples) -> Transport {
+    Box::new(move |snapshot, _| decode(&encoder.to_vec(snapshot)))
+}
+
+fn remote_write(mut encoder: RemoteWriteEncoder) -> Transport {
+    Box::new(move |snapshot, is_delivered| {
+        let (mut samples, version) = (Samples::default(), encoder.version());
+        // Only a pusher repeats the markers of a lost request.
+        if is_delivered {
+            encoder.encode_messages(snapshot, |it| decode::remote_write(version, it, &mut samples));
+        }
+        samples
+    })
+}
+
+fn otlp(encoder: OtlpEncoder, temporality: Temporality) -> Transport {
+    let mut encoder = encoder.temporality(temporality);
+    Box::new(move |snapshot, is_delivered| {
+        let body = encoder.to_vec(snapshot);
+        if is_delivered {
+            encoder.commit();
+        } else {
+            encoder.rollback();
+        }
+        decode::otlp(encoder.content_type(), &body)
+    })
+}
+
+fn statsd() -> Transport {
+    let mut encoder = StatsdEncoder::new();
+    Box::new(move |snapshot, is_delivered| {
+        let lines = encoder.to_vec(snapshot);
+        if is_delivered {
+            encoder.acknowledge(snapshot);
+        }
+        decode::statsd(&lines)
+    })
+}

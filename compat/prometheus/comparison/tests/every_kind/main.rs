@@ -1,0 +1,158 @@
+//! Applies seeded random operations to every kind of metric, through the native API, the `prometheus` package and the `metrics`
+//! adapter, and compares snapshots, deltas, sums, the history and each decoded export with a plain model.
+//!
+//! Values are multiples of 1/8, so all sums are exact. A failure prints its seed and operations. `EVERY_KIND_SEEDS=17..18` selects
+//! other seeds.
+
+mod catalogue;
+mod decode;
+mod expected;
+mod exports;
+mod history;
+mod model;
+mod operations;
+mod program;
+mod samples;
+mod snapshots;
+
+use catalogue::Kind;
+use exports::Receiver;
+use model::{Model, State};
+use operations::Operation;
+use program::{IDLE_TIMEOUT, Program};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer::{Engine, History, ManualClock, Registry, Snapshot};
+use tachometer_engine::columns::{LabelSums, SumOver};
+use tachometer_engine::runtime::EngineExt as _;
+use test_support::random::Random;
+
+/// How many snapshots a delta or a window of the history spans at most.
+const LONGEST_SPAN: usize = 6;
+/// The number of snapshots after the idle timeout by which a series must be gone.
+const EXPIRY_SNAPSHOTS: usize = 5;
+
+#[test]
+fn every_reader_agrees_with_the_model() {
+    for seed in seeds() {
+        let mut random = Random::new(seed);
+        let operations = operations::generate(&mut random);
+        let mut run = Run::new(random);
+        for (at, operation) in operations.iter().enumerate() {
+            let _report = ReportOnPanic { seed, operations: &operations[..=at] };
+            run.apply(*operation);
+        }
+    }
+}
+
+fn seeds() -> Range<u64> {
+    let Ok(text) = std::env::var("EVERY_KIND_SEEDS") else { return 0..4 };
+    let parse = |(start, end): (&str, &str)| Some(start.parse().ok()?..end.parse().ok()?);
+    text.split_once("..").and_then(parse).expect("EVERY_KIND_SEEDS is a range, such as 17..18")
+}
+
+struct ReportOnPanic<'a> {
+    seed: u64,
+    operations: &'a [Operation],
+}
+
+impl Drop for ReportOnPanic<'_> {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.operations.iter().for_each(|operation| eprintln!("{operation:?}"));
+            eprintln!("to repeat this, set EVERY_KIND_SEEDS={}..{}", self.seed, self.seed + 1);
+        }
+    }
+}
+
+/// A program, its model and all readers of its metrics.
+struct Run {
+    random: Random,
+    clock: ManualClock,
+    engine: Engine,
+    program: Program,
+    model: Model,
+    history: History,
+    sums: LabelSums,
+    receivers: Vec<Receiver>,
+    /// Each snapshot so far, and what it should contain.
+    taken: Vec<(Arc<Snapshot>, State)>,
+}
+
+impl Run {
+    fn new(random: Random) -> Run {
+        let registry = Registry::new();
+        let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
+        let program = Program::new(&registry);
+        let engine = test_support::by_hand_with(&registry, &clock);
+        let history = History::builder().start(&engine).unwrap();
+        let mut over = SumOver::new();
+        over.add("key", "*");
+        let sums = LabelSums::new(&engine.handle(), &over).unwrap();
+        let (model, receivers) = (Model::default(), exports::receivers());
+        let taken = vec![(engine.refresh(), State::new())];
+        Run { random, clock, engine, program, model, history, sums, receivers, taken }
+    }
+
+    fn apply(&mut self, operation: Operation) {
+        match operation {
+            Operation::Update(series, update) => {
+                self.program.update(series, update);
+                self.model.update(series, update);
+            }
+            Operation::UpdateOnThread(series, update) => {
+                std::thread::scope(|scope| _ = scope.spawn(|| self.program.update(series, update)));
+                self.model.update(series, update);
+            }
+            Operation::Remove(series) => {
+                // The quantiles of two summaries that end before one snapshot cannot be merged: it shows those of the first.
+                if series.0.kind == Kind::Summary && self.model.would_merge(series) {
+                    self.check(self.refresh_after(1), true);
+                }
+                self.program.remove(series);
+                self.model.remove(series);
+            }
+            Operation::Snapshot { seconds, is_delivered } => {
+                // Only a pusher repeats the final values of a lost request.
+                let is_delivered = is_delivered || self.model.has_removed_series();
+                self.check(self.refresh_after(seconds), is_delivered);
+            }
+            Operation::Expire => self.expire(),
+        }
+    }
+
+    fn refresh_after(&self, seconds: u64) -> Arc<Snapshot> {
+        self.clock.advance(Duration::from_secs(seconds));
+        self.engine.refresh()
+    }
+
+    /// Lets the adapter's series expire. The snapshot in which each one disappears is not specified.
+    fn expire(&mut self) {
+        self.apply(Operation::Snapshot { seconds: 1, is_delivered: true });
+        self.clock.advance(IDLE_TIMEOUT);
+        for remaining in (0..EXPIRY_SNAPSHOTS).rev() {
+            let snapshot = self.refresh_after(1);
+            self.model.expire(|series| remaining == 0 || !snapshots::contains(&snapshot, series));
+            self.check(snapshot, true);
+        }
+    }
+
+    fn check(&mut self, snapshot: Arc<Snapshot>, is_delivered: bool) {
+        let state = self.model.snapshot();
+        snapshots::check(&snapshot, &state);
+        for receiver in &mut self.receivers {
+            receiver.check(&snapshot, &state, is_delivered);
+        }
+        history::check_latest(&self.history, &snapshot, &state);
+
+        let span = 1 + self.random.below(self.taken.len().min(LONGEST_SPAN) as u64) as usize;
+        let start = self.taken.len() - span;
+        self.taken.push((snapshot.clone(), state.clone()));
+        let states = Vec::from_iter(self.taken.iter().map(|(_, state)| state));
+        let earlier = &self.taken[start].0;
+        snapshots::check_delta(earlier, &snapshot, &model::increases(states[start], &state));
+        history::check_window(&self.history, earlier, &snapshot, &model::totals(&states[start..]));
+        snapshots::check_sums(&self.sums.of(&snapshot), &state, model::totals(&states));
+    }
+}

@@ -1,0 +1,85 @@
+//! Generates the operations of a run.
+
+use crate::catalogue::{Api, KEYS, Kind, METRICS, Metric, Series};
+use crate::program::IDLE_TIMEOUT;
+use test_support::random::Random;
+
+const OPERATIONS: usize = 400;
+
+#[derive(Clone, Copy, Debug)]
+pub enum Operation {
+    /// Creates the series if it does not exist, and updates it.
+    Update(Series, Update),
+    /// The same, on a thread that then exits.
+    UpdateOnThread(Series, Update),
+    /// Removes the series if it exists. The adapter cannot do this.
+    Remove(Series),
+    /// Advances the clock and takes a snapshot, whose exports are delivered or lost.
+    Snapshot { seconds: u64, is_delivered: bool },
+    /// Advances the clock beyond the adapter's idle timeout.
+    Expire,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Update {
+    /// Adds to a counter or gauge, or observes a value.
+    Record(f64),
+    Set(f64),
+    /// Restarts a counter of the `prometheus` package from zero.
+    Reset,
+}
+
+pub fn generate(random: &mut Random) -> Vec<Operation> {
+    // Negative values and NaN hide a histogram's quantiles, so some runs have few.
+    let unusual_one_in = [4, 40][random.below(2) as usize];
+    let (mut operations, mut elapsed) = (Vec::new(), 0);
+    let mut series = (METRICS[0], KEYS[0]);
+    while operations.len() < OPERATIONS {
+        // Staying with a series makes sequences such as remove, update, remove likely.
+        if random.below(2) == 0 {
+            series = (pick(random, &METRICS), pick(random, &KEYS));
+        }
+        // No series may expire by itself.
+        if random.below(300) == 0 || elapsed > IDLE_TIMEOUT.as_secs() - 15 {
+            operations.push(Operation::Expire);
+            elapsed = 0;
+        }
+        operations.push(match random.below(100) {
+            0..6 => {
+                let seconds = 1 + random.below(3);
+                elapsed += seconds;
+                Operation::Snapshot { seconds, is_delivered: random.below(4) > 0 }
+            }
+            6..18 if series.0.api != Api::Adapter => Operation::Remove(series),
+            18..24 => Operation::UpdateOnThread(series, update(random, series.0, unusual_one_in)),
+            _ => Operation::Update(series, update(random, series.0, unusual_one_in)),
+        });
+    }
+    operations.extend([Operation::Snapshot { seconds: 1, is_delivered: true }; 2]);
+    operations
+}
+
+fn pick<T: Copy>(random: &mut Random, all: &[T]) -> T {
+    all[random.below(all.len() as u64) as usize]
+}
+
+/// An update that the API of `metric` accepts without a panic.
+fn update(random: &mut Random, Metric { api, kind, .. }: Metric, unusual_one_in: u64) -> Update {
+    if api == Api::DropIn && kind.prometheus_type() == "counter" && random.below(8) == 0 {
+        return Update::Reset;
+    }
+    let is_unsigned = kind == Kind::Counter
+        || matches!((api, kind), (Api::Native, Kind::Hdr) | (Api::DropIn, Kind::FloatCounter));
+    let is_whole = matches!(kind, Kind::Counter | Kind::UpDownCounter | Kind::IntGauge)
+        || (api, kind) == (Api::Native, Kind::Hdr);
+    let mut value = random.magnitude(16) as f64 / if is_whole { 1.0 } else { 8.0 };
+    let one_in = if kind.is_level() { 2 } else { unusual_one_in };
+    if !is_unsigned && random.below(one_in) == 0 {
+        value = if !is_whole && random.below(5) == 0 { f64::NAN } else { -value };
+    }
+    if matches!(kind, Kind::Gauge | Kind::IntGauge) && random.below(2) == 0 {
+        Update::Set(value)
+    } else {
+        Update::Record(value)
+    }
+}

@@ -1,0 +1,214 @@
+//! Applies operations to real metrics.
+
+use crate::catalogue::{Api, HDR_BOUNDS, Kind, SUMMARY_QUANTILES, Series};
+use crate::operations::Update::{self, Record, Reset, Set};
+use ours14::{CounterVec, GaugeVec, HistogramOpts, HistogramVec, IntCounterVec, IntGaugeVec, Opts};
+use std::collections::BTreeMap;
+use std::time::Duration;
+use tachometer::facade::metrics::{Matcher, PrometheusCompat, Recorder};
+use tachometer::{
+    Counter, Family, FloatCounter, FloatFamily, FloatHistogram, Gauge, Histogram, Registry,
+    RegistrySettings, Summary, SummarySettings, UpDownCounter,
+};
+
+/// The idle timeout of the adapter.
+pub const IDLE_TIMEOUT: Duration = Duration::from_secs(50);
+const HELP: &str = "Help.";
+
+pub struct Program {
+    native: Native,
+    drop_in: DropIn,
+    adapter: Adapter,
+}
+
+impl Program {
+    pub fn new(registry: &Registry) -> Program {
+        let settings = RegistrySettings::new()
+            .buckets_of("native_hdr", HDR_BOUNDS)
+            .buckets_of("adapter_hdr", HDR_BOUNDS);
+        registry.configure(settings).unwrap();
+        Program {
+            native: Native::new(registry),
+            drop_in: DropIn::new(registry),
+            adapter: Adapter::new(registry),
+        }
+    }
+
+    pub fn update(&mut self, (metric, key): Series, update: Update) {
+        match metric.api {
+            Api::Native => self.native.update(metric.kind, key, update),
+            Api::DropIn => self.drop_in.update(metric.kind, key, update),
+            Api::Adapter => self.adapter.update((metric, key), update),
+        }
+    }
+
+    pub fn remove(&mut self, (metric, key): Series) {
+        match metric.api {
+            Api::Native => self.native.remove(metric.kind, key),
+            Api::DropIn => self.drop_in.remove(metric.kind, key),
+            Api::Adapter => unreachable!("the adapter's series only expire"),
+        }
+    }
+}
+
+/// The window is longer than any run.
+fn summary_settings() -> SummarySettings {
+    SummarySettings::new().quantiles(&SUMMARY_QUANTILES).window(Duration::from_secs(1 << 20))
+}
+
+struct Native {
+    registry: Registry,
+    counters: Family<Counter, 1>,
+    float_counters: FloatFamily<FloatCounter>,
+    up_down_counters: Family<UpDownCounter, 1>,
+    gauges: Family<Gauge, 1>,
+    hdr: Family<Histogram, 1>,
+    explicit: FloatFamily<FloatHistogram>,
+    /// Each summary with its scope.
+    summaries: BTreeMap<&'static str, (Registry, Summary)>,
+}
+
+impl Native {
+    fn new(registry: &Registry) -> Native {
+        let (metric, keys) = (|name| registry.metric(name, HELP), ["key"]);
+        let explicit =
+            metric("native_explicit").float_histogram_family(&keys, Api::Native.bounds());
+        Native {
+            registry: registry.clone(),
+            counters: metric("native_int_total").family(keys).unwrap(),
+            float_counters: metric("native_float_total").float_counter_family(&keys).unwrap(),
+            up_down_counters: metric("native_up_down").family(keys).unwrap(),
+            gauges: metric("native_level").family(keys).unwrap(),
+            hdr: metric("native_hdr").family(keys).unwrap(),
+            explicit: explicit.unwrap(),
+            summaries: BTreeMap::new(),
+        }
+    }
+
+    fn update(&mut self, kind: Kind, key: &'static str, update: Update) {
+        match (kind, update) {
+            (Kind::Counter, Record(value)) => self.counters.at([key]).add(value as u64),
+            (Kind::FloatCounter, Record(value)) => self.float_counters.at(&[key]).add(value),
+            (Kind::UpDownCounter, Record(value)) => {
+                self.up_down_counters.at([key]).add(value as i64);
+            }
+            (Kind::Gauge, Record(value)) => self.gauges.at([key]).add(value),
+            (Kind::Gauge, Set(value)) => self.gauges.at([key]).set(value),
+            (Kind::Hdr, Record(value)) => self.hdr.at([key]).record(value as u64),
+            (Kind::Explicit, Record(value)) => self.explicit.at(&[key]).record(value),
+            (Kind::Summary, Record(value)) => {
+                let (_, summary) = self.summaries.entry(key).or_insert_with(|| {
+                    let scope = self.registry.scope([("key", key)]).unwrap();
+                    let summary = scope.summary("native_summary", HELP, summary_settings());
+                    (scope, summary.unwrap())
+                });
+                assert_eq!(summary.record(value), value.is_finite());
+            }
+            other => unreachable!("{other:?}"),
+        }
+    }
+
+    fn remove(&mut self, kind: Kind, key: &str) {
+        match kind {
+            Kind::Counter => _ = self.counters.remove([key]),
+            Kind::FloatCounter => _ = self.float_counters.remove(&[key]),
+            Kind::UpDownCounter => _ = self.up_down_counters.remove([key]),
+            Kind::Gauge => _ = self.gauges.remove([key]),
+            Kind::Hdr => _ = self.hdr.remove([key]),
+            Kind::Explicit => _ = self.explicit.remove(&[key]),
+            Kind::Summary => {
+                if let Some((scope, _)) = self.summaries.remove(key) {
+                    scope.unregister();
+                }
+            }
+            Kind::IntGauge => unreachable!("{kind:?}"),
+        }
+    }
+}
+
+struct DropIn {
+    /// Dropping it would end the series.
+    _registry: ours14::Registry,
+    counters: IntCounterVec,
+    float_counters: CounterVec,
+    int_gauges: IntGaugeVec,
+    gauges: GaugeVec,
+    explicit: HistogramVec,
+}
+
+impl DropIn {
+    fn new(target: &Registry) -> DropIn {
+        let (opts, keys) = (|name| Opts::new(name, HELP), &["key"]);
+        let buckets =
+            HistogramOpts::from(opts("dropin_explicit")).buckets(Api::DropIn.bounds().into());
+        let counters = IntCounterVec::new(opts("dropin_int_total"), keys).unwrap();
+        let float_counters = CounterVec::new(opts("dropin_float_total"), keys).unwrap();
+        let int_gauges = IntGaugeVec::new(opts("dropin_int_level"), keys).unwrap();
+        let gauges = GaugeVec::new(opts("dropin_level"), keys).unwrap();
+        let explicit = HistogramVec::new(buckets, keys).unwrap();
+        let registry = ours14::Registry::new();
+        registry.include_in(target);
+        registry.register(Box::new(counters.clone())).unwrap();
+        registry.register(Box::new(float_counters.clone())).unwrap();
+        registry.register(Box::new(int_gauges.clone())).unwrap();
+        registry.register(Box::new(gauges.clone())).unwrap();
+        registry.register(Box::new(explicit.clone())).unwrap();
+        DropIn { _registry: registry, counters, float_counters, int_gauges, gauges, explicit }
+    }
+
+    fn update(&self, kind: Kind, key: &str, update: Update) {
+        let key = &[key];
+        match (kind, update) {
+            (Kind::Counter, Record(n)) => self.counters.with_label_values(key).inc_by(n as u64),
+            (Kind::FloatCounter, Record(n)) => self.float_counters.with_label_values(key).inc_by(n),
+            (Kind::Counter, Reset) => self.counters.with_label_values(key).reset(),
+            (Kind::FloatCounter, Reset) => self.float_counters.with_label_values(key).reset(),
+            (Kind::IntGauge, Record(n)) => self.int_gauges.with_label_values(key).add(n as i64),
+            (Kind::IntGauge, Set(n)) => self.int_gauges.with_label_values(key).set(n as i64),
+            (Kind::Gauge, Record(n)) => self.gauges.with_label_values(key).add(n),
+            (Kind::Gauge, Set(n)) => self.gauges.with_label_values(key).set(n),
+            (Kind::Explicit, Record(n)) => self.explicit.with_label_values(key).observe(n),
+            other => unreachable!("{other:?}"),
+        }
+    }
+
+    fn remove(&self, kind: Kind, key: &str) {
+        // Removing a series that does not exist is an error, and has no effect.
+        let _ = match kind {
+            Kind::Counter => self.counters.remove_label_values(&[key]),
+            Kind::FloatCounter => self.float_counters.remove_label_values(&[key]),
+            Kind::IntGauge => self.int_gauges.remove_label_values(&[key]),
+            Kind::Gauge => self.gauges.remove_label_values(&[key]),
+            Kind::Explicit => self.explicit.remove_label_values(&[key]),
+            other => unreachable!("{other:?}"),
+        };
+    }
+}
+
+struct Adapter {
+    default: Recorder,
+    /// Has the explicit-bucket histogram and the summary.
+    compat: Recorder,
+}
+
+impl Adapter {
+    fn new(registry: &Registry) -> Adapter {
+        let recorder = || Recorder::new(registry).unwrap().idle_timeout(IDLE_TIMEOUT);
+        let settings = PrometheusCompat::new()
+            .summaries(summary_settings())
+            .buckets_for(Matcher::Full("adapter_explicit".into()), Api::Adapter.bounds());
+        Adapter { default: recorder(), compat: recorder().prometheus_compat(settings).unwrap() }
+    }
+
+    fn update(&self, (metric, key): Series, update: Update) {
+        let is_compat = matches!(metric.kind, Kind::Explicit | Kind::Summary);
+        let (recorder, name) = (if is_compat { &self.compat } else { &self.default }, metric.name);
+        metrics::with_local_recorder(recorder, || match (metric.kind, update) {
+            (Kind::Counter, Record(n)) => metrics::counter!(name, "key" => key).increment(n as u64),
+            (Kind::Gauge, Record(n)) => metrics::gauge!(name, "key" => key).increment(n),
+            (Kind::Gauge, Set(n)) => metrics::gauge!(name, "key" => key).set(n),
+            (_, Record(n)) => metrics::histogram!(name, "key" => key).record(n),
+            other => unreachable!("{other:?}"),
+        });
+    }
+}
