@@ -15,7 +15,8 @@ static RECEIVED: Mutex<Vec<&'static [f64]>> = Mutex::new(Vec::new());
 pub(crate) struct Received(NonZeroU16);
 
 impl Received {
-    /// Stores `bounds` for good. Returns `None` if they are invalid, or if too many lists are stored.
+    /// Stores `bounds` permanently. Returns `None` if they are invalid, or if too many lists are
+    /// stored.
     pub(crate) fn new(bounds: &[f64]) -> Option<Received> {
         Buckets::check_bounds(bounds, "").ok()?;
         let mut lists = RECEIVED.lock().unwrap_or_else(PoisonError::into_inner);
@@ -51,7 +52,7 @@ impl Buckets {
     pub fn computed(bounds: &[f64]) -> Buckets {
         static LISTS: Mutex<BTreeMap<Vec<u64>, &'static [f64]>> = Mutex::new(BTreeMap::new());
         let bits = bounds.iter().map(|bound| bound.to_bits()).collect();
-        // `fork` holds this lock, so a child never inherits the other one locked.
+        // `fork` holds this lock, so a child never inherits `LISTS` locked.
         let _setup = tachometer_kernel::locks::setup();
         let mut lists = LISTS.lock().unwrap_or_else(PoisonError::into_inner);
         Buckets::Fixed(lists.entry(bits).or_insert_with(|| bounds.to_vec().leak()))

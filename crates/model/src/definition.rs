@@ -1,4 +1,5 @@
-//! What a metric is: name, help, type, unit, and for a histogram its precision and the bounds it exports.
+//! Metric definitions: name, help text, type and unit, and a histogram's precision and exported
+//! bounds.
 //!
 //! Names follow the data models of Prometheus and OpenMetrics
 //! (<https://prometheus.io/docs/concepts/data_model/>, <https://prometheus.io/docs/specs/om/open_metrics_spec/>).
@@ -31,8 +32,8 @@ pub enum Kind {
     FloatCounter,
     /// A distribution of `f64` values with [exact counts](crate::HistogramSnapshot::explicit) at explicit bounds.
     FloatHistogram,
-    /// The quantiles of a summary, with one series for each. The counter and the gauge whose names add `_count` and `_sum` hold
-    /// the rest.
+    /// The quantiles of a summary, with one series for each. Its count and sum are separate
+    /// metrics: the counter `NAME_count` and the gauge `NAME_sum`.
     Summary,
 }
 
@@ -53,7 +54,7 @@ impl Kind {
     }
 }
 
-/// Returns `true` if formats that lack the type `kind` export it as a gauge whose value is set.
+/// Returns `true` for a gauge, and for the kinds that snapshots store as gauges.
 #[inline]
 pub fn is_gauge(kind: Kind) -> bool {
     matches!(kind, Kind::Gauge | Kind::Info | Kind::StateSet | Kind::Summary)
@@ -77,7 +78,7 @@ pub fn is_cumulative(kind: Kind) -> bool {
     is_counter(kind) || is_histogram(kind)
 }
 
-/// Adds the bits of two scalars of `kind`.
+/// Adds two scalars of `kind`, given as their bits.
 #[inline]
 pub fn add_scalars(kind: Kind, left: u64, right: u64) -> u64 {
     match kind {
@@ -86,10 +87,10 @@ pub fn add_scalars(kind: Kind, left: u64, right: u64) -> u64 {
     }
 }
 
-/// The detail of a float histogram is in billionths if no bound is above this, and otherwise in whole units.
+/// A float histogram's HDR buckets count billionths, or whole units if a bound is above this.
 const LARGEST_FRACTIONAL_BOUND: f64 = 1e10;
 
-/// The unit of the HDR buckets of a float histogram. Its divisor does not depend on `name`.
+/// Returns the unit of a float histogram's HDR buckets. Its divisor does not depend on `name`.
 pub fn detail_unit(name: &str, bounds: &[f64]) -> Unit {
     let stem = name.strip_suffix("_total").unwrap_or(name);
     if bounds.iter().any(|bound| *bound > LARGEST_FRACTIONAL_BOUND) {
@@ -107,8 +108,7 @@ pub fn explicit_definition(name: &str, help: &str, bounds: &[f64]) -> Definition
     Definition { buckets, ..Definition::new(name, help, Kind::FloatHistogram, unit) }
 }
 
-/// Returns `true` if `definition` holds the quantiles of a summary. The metrics whose names add `_sum` and `_count` to its name hold
-/// the rest.
+/// Returns `true` if `definition` holds the quantiles of a summary; see [`Kind::Summary`].
 pub fn is_summary(definition: &Definition) -> bool {
     definition.kind == Kind::Summary
 }
@@ -208,7 +208,7 @@ impl Buckets {
         200.0, 500.0, 1e3, 2e3, 5e3, 1e4, 2e4, 5e4, 1e5,
     ];
 
-    /// The bounds for a histogram of `unit`.
+    /// Returns the bounds for a histogram of `unit`.
     pub fn bounds(self, unit: Unit) -> &'static [f64] {
         match (self, unit) {
             (Buckets::Fixed(bounds), _) => bounds,
@@ -342,7 +342,7 @@ impl fmt::Display for Definition {
 }
 
 impl Definition {
-    /// Whether this is a histogram of nanoseconds whose name does not contradict that it is exported in seconds.
+    /// Whether this is a histogram of nanoseconds whose name implies no unit other than seconds.
     fn is_unnamed_duration(&self) -> bool {
         let stem = self.name.strip_suffix("_total").unwrap_or(&self.name);
         let last = stem.rsplit('_').next().unwrap_or_default();
@@ -354,25 +354,26 @@ impl Definition {
 
 /// The methods of a [`Definition`] that are not part of the public API.
 pub trait DefinitionExt {
-    /// A definition with the default precision and buckets.
+    /// Creates a definition with the default precision and buckets.
     fn new(name: &str, help: &str, kind: Kind, unit: Unit) -> Definition;
 
     /// Checks name, unit, help and buckets.
     fn check(&self) -> Result<(), Error>;
 
-    /// The bounds that a histogram exports, in the exported unit.
+    /// Returns the bounds that a histogram exports, in the exported unit.
     fn bounds(&self) -> &'static [f64];
 
-    /// The bounds that a histogram exports, in the unit that is recorded.
+    /// Returns the bounds that a histogram exports, in the recorded unit.
     fn recorded_bounds(&self) -> Box<[u64]>;
 
-    /// The names of the series that the page shows: a histogram's suffixes must not meet another metric's name.
+    /// Returns the sample names that the metric exports, which no other metric may use.
     fn claims(&self) -> impl Iterator<Item = String> + '_;
 
-    /// Whether a scalar of this metric can show `exported`. Only a counter of integers is limited.
+    /// Returns `true` if this metric can represent `exported`. Only integer counters are
+    /// restricted.
     fn holds(&self, exported: f64) -> bool;
 
-    /// A number of a page as a snapshot has it. Counters have whole numbers of their recorded unit.
+    /// Converts an exported value to a snapshot's bits. Integer counters use their recorded unit.
     fn bits_of(&self, exported: f64) -> u64;
 }
 
@@ -463,13 +464,13 @@ pub fn canonical_bound(bound: f64) -> String {
     }
 }
 
-/// The largest recorded value that a bound of the exported unit counts.
+/// Returns the largest recorded value that is at or below `bound`, which is in the exported unit.
 pub(crate) fn recorded(bound: f64, unit: Unit) -> u64 {
     let exact = bound * unit.divisor() as f64;
-    // 2.5 µs are 2500 ns, whatever the product of the floats says; 2.5 items count those of two.
+    // Ignore floating-point error, so that 2.5 µs is 2500 ns. Round real fractions down.
     let nearest = exact.round();
     let is_whole = (nearest - exact).abs() <= 4.0 * f64::EPSILON * exact;
-    // A float too large for the type becomes its largest value; the bounds are checked at registration.
+    // The cast saturates. Bounds are validated at registration.
     (if is_whole { nearest } else { exact.floor() }) as u64
 }
 

@@ -1,8 +1,9 @@
 //! How a histogram stores durations.
 //!
-//! Cells hold integers. A histogram of whole seconds can store `record(3)`, but not 250 ms. So each series of a histogram whose unit
-//! is a whole unit of time has a *pair* of neighbouring slots: the first for integers, the second for durations, in billionths of the
-//! unit. Neither kind of record has to know about the other.
+//! Cells hold integers, so a histogram of whole seconds can store `record(3)`, but not 250 ms. If a
+//! histogram's unit is a whole unit of time, each series therefore has a *pair* of adjacent slots:
+//! the first for integers, and the second for durations, in billionths of the unit. The two kinds
+//! of update are independent.
 //!
 //! Snapshots show the first slot alone, in the declared unit, until a cut finds a duration in any series of the metric. From then
 //! on they show the sum of both slots in billionths, for as long as the metric is registered.
@@ -25,14 +26,15 @@ const TIME_UNITS: [(&[&str], u128); 6] = [
     (&["days"], 86_400 * NANOS_PER_SECOND),
 ];
 
-/// How a duration is converted for a histogram, and in which slot it is stored. Fits the tag of a route.
+/// How a duration is converted for a histogram, and which slot stores it. It fits in the tag of a
+/// route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DurationScale(pub u8);
 
 impl DurationScale {
     /// Durations are stored as nanoseconds, with all other values.
     pub const NANOSECONDS: DurationScale = DurationScale(0);
-    /// The unit is not one of time.
+    /// The unit is not a unit of time.
     const MISMATCH: DurationScale = DurationScale(Self::UNIT);
     /// The bits that hold an index in [`TIME_UNITS`].
     const UNIT: u8 = 0b111;
@@ -62,7 +64,7 @@ impl DurationScale {
         }
     }
 
-    /// Whether durations have a slot of their own.
+    /// Returns `true` if durations are stored in a separate slot.
     #[inline(always)]
     pub fn is_paired(self) -> bool {
         self.0 & Self::PAIRED != 0
@@ -100,7 +102,7 @@ impl DurationScale {
         let unit = TIME_UNITS.get(usize::from(self.0 & Self::UNIT));
         let nanos =
             unit.map_or(value.into(), |(_, unit)| u128::from(value) * unit / NANOS_PER_SECOND);
-        // The seconds fit: a unit is less than a billion of them.
+        // The cast is lossless, because every unit is shorter than a billion seconds.
         Duration::new((nanos / NANOS_PER_SECOND) as u64, (nanos % NANOS_PER_SECOND) as u32)
     }
 
@@ -124,7 +126,7 @@ pub const fn second_of_pair(slot: usize) -> usize {
     slot + 1
 }
 
-/// Limits a number of billionths to what a histogram can hold, and logs a warning if it is more.
+/// Clamps a number of billionths to `u64::MAX`, and logs a warning the first time one is larger.
 pub fn saturate(billionths: u128) -> u64 {
     static SATURATED: AtomicBool = AtomicBool::new(false);
     u64::try_from(billionths).unwrap_or_else(|_| {
@@ -136,7 +138,8 @@ pub fn saturate(billionths: u128) -> u64 {
 }
 
 fn warn_once(logged: &AtomicBool, message: &str) {
-    // Relaxed, both: the flag publishes nothing. Logging allocates, and the allocator may record: hence `Busy`.
+    // Relaxed, both: the flag publishes nothing. `Busy` prevents reentry, because logging allocates
+    // and the allocator may record metrics.
     if !logged.load(Ordering::Relaxed)
         && let Some(_busy) = Busy::begin()
         && !logged.swap(true, Ordering::Relaxed)

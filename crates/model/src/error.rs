@@ -1,4 +1,4 @@
-//! Everything that can go wrong, at set-up or when reading: what, where, and what to do.
+//! The error type for setup and for reading metrics.
 
 use crate::Unit;
 use std::fmt;
@@ -23,7 +23,7 @@ pub enum Error {
         /// The rejected definition.
         refused: String,
     },
-    /// A limit was exceeded during setup (see [`crate::limits`]).
+    /// A limit was exceeded during setup (see `tachometer::limits`).
     TooMany {
         /// What exceeded the limit, and for which metric.
         what: String,
@@ -160,7 +160,7 @@ impl From<Full> for Error {
     }
 }
 
-/// A name in an error: quoted, and cut short where somebody passed a page of text.
+/// Formats a name for an error message: quoted, and truncated if it is long.
 struct Short<'a>(&'a str);
 
 impl fmt::Display for Short<'_> {

@@ -1,7 +1,7 @@
 //! Label sets that share their parts.
 //!
-//! The series of a bundle have the same labels in every scope, apart from those of the scope and the engine. So a set is either a
-//! list, or the union of two sets that it shares with others.
+//! The series of a bundle have the same labels in every scope, apart from those of the scope and
+//! the engine. To avoid copies, a set is either a list or the union of two shared sets.
 
 use once_cell::race::OnceBox;
 use std::cmp::Ordering;
@@ -31,7 +31,7 @@ enum Node {
     },
 }
 
-/// The labels of a union as one list. They are bitwise copies, which refer to the text that its parts own.
+/// The labels of a union as one list. They are bitwise copies of strings that its parts own.
 struct Aliases(Box<[MaybeUninit<Pair>]>);
 
 impl Labels {
@@ -127,7 +127,7 @@ impl<'a> Iterator for LabelIter<'a> {
     #[inline]
     fn next(&mut self) -> Option<&'a Pair> {
         let lists = self.0.iter_mut().filter(|list| !list.is_empty());
-        // Names are short and mostly differ at once, so this is faster than calling `memcmp`.
+        // Names are short and usually differ early, so this is faster than calling `memcmp`.
         lists.min_by(|a, b| a[0].0.bytes().cmp(b[0].0.bytes()))?.split_off_first()
     }
 

@@ -1,6 +1,6 @@
-//! Layout of a snapshot: families and series in the order of their names, each with its index among the values.
+//! The layout of a snapshot: its families and series, sorted by name, and the index of each value.
 //!
-//! A layout is made when the registry has changed since the last one and shared by all snapshots until it changes again.
+//! A new layout is built when the registry changes. Snapshots share it until the next change.
 
 mod constants;
 mod list;
@@ -24,13 +24,14 @@ use tachometer_kernel::Statistic;
 /// Where a series' value comes from.
 #[derive(Clone)]
 pub enum ValueSource {
-    /// A counter or a gauge, as the cut has it.
+    /// A counter or a gauge, read from the cut.
     Cells(usize),
     /// A statistic of the process, read after the cut.
     Process(Statistic),
     /// A histogram.
     Head(usize),
-    /// In a layout only: the first of a histogram's [pair of slots](crate::durations), both of which are shown.
+    /// A histogram that combines both of its [pair of slots](crate::durations), given by the first.
+    /// This variant occurs only in layouts.
     Pair(usize),
     /// A float histogram.
     Buckets {
@@ -46,13 +47,14 @@ pub enum ValueSource {
         /// Whether the bits are an `i64` rather than a `u64`.
         is_signed: bool,
     },
-    /// One state of a set: 1 if the gauge in the slot has its index.
+    /// One state of a state set. Its value is 1 if the gauge in the slot holds this state's index.
     State(usize, u32),
     /// Always 1.
     One,
-    /// A function of the host's, called after the cut. The outer pointer is thin, which keeps this type at two words.
+    /// A callback of the application, called after the cut. The outer `Arc` is a thin pointer,
+    /// which keeps this type at two words.
     Callback(Arc<Arc<dyn Fn() -> f64 + Send + Sync>>),
-    /// A place on a page that was read elsewhere.
+    /// An external series, whose value is stored in a [`Page`](crate::page::Page).
     Outside(Arc<Foreign>),
 }
 
@@ -84,16 +86,16 @@ impl ValueSource {
         }
     }
 
-    /// As [`ValueSource::of`], for the series at `index` of those that were registered together from `slot` on.
+    /// Like [`ValueSource::of`], for the series at `index` in a batch whose slots start at `slot`.
     pub fn nth(kind: Kind, slot: usize, index: usize) -> ValueSource {
         match kind {
-            // One cell has the state of all of them.
+            // All states share one cell.
             Kind::StateSet => ValueSource::State(slot, index as u32),
             kind => ValueSource::of(kind, slot + index),
         }
     }
 
-    /// Whether both show the same cell.
+    /// Returns `true` if both sources read the same cell.
     pub fn is_same(&self, other: &ValueSource) -> bool {
         match (self, other) {
             (ValueSource::Cells(a), ValueSource::Cells(b))
@@ -132,11 +134,11 @@ pub struct Layout {
     pub scalars: usize,
     /// The length of a snapshot's histogram columns. Some of their indices may have no series.
     pub histograms: usize,
-    /// The indices that series have left, among the scalars and among the histograms.
+    /// The indices that removed series have freed: first of scalars, then of histograms.
     pub unused: [Vec<usize>; 2],
     /// How it differs from the layout before it. `None` if it was built from scratch.
     pub changes: Option<Changes>,
-    /// Whether a series lacks the constant labels, because it would otherwise have the labels of another.
+    /// Whether the constant labels were omitted from a series to keep it distinct from another.
     pub has_collisions: bool,
 }
 
@@ -151,7 +153,7 @@ pub struct Changes {
     pub since: u64,
     /// The new series, as positions in this layout, in ascending order.
     pub added: Vec<Position>,
-    /// The series that are gone, as positions in the earlier layout, in ascending order.
+    /// The removed series, as positions in the earlier layout, in ascending order.
     pub removed: Vec<Position>,
 }
 
@@ -182,9 +184,9 @@ pub struct SeriesLayout {
     pub labels: Labels,
     /// Where its value is.
     pub source: ValueSource,
-    /// The ID of its registration, which tells it from another series that had the same labels before.
+    /// The ID of its registration, which distinguishes it from earlier series with the same labels.
     pub life: u64,
-    /// See [`SeriesLayout::created`]. Every clock of an engine counts nanoseconds in 64 bits.
+    /// [`SeriesLayout::created`] in nanoseconds. All engine clocks count 64-bit nanoseconds.
     pub created_ns: u64,
     /// Index among the snapshot's scalars, or among its histograms.
     pub value: usize,
@@ -230,7 +232,7 @@ impl SeriesLayout {
         page.is_scraped().then(|| std::ptr::from_ref(page).addr())
     }
 
-    /// Whether this is the [`SCRAPE_TIME`](crate::page::SCRAPE_TIME) of its page.
+    /// Returns `true` if this is the [`SCRAPE_TIME`](crate::page::SCRAPE_TIME) gauge of a source.
     pub fn is_scrape_time(&self) -> bool {
         self.has_role(Role::ScrapeTime)
     }
@@ -244,7 +246,8 @@ impl SeriesLayout {
         matches!(&self.source, ValueSource::Outside(foreign) if foreign.role == role)
     }
 
-    /// For a counter or the sum of a summary that resumes an interrupted series, returns that series' last value as a snapshot has it.
+    /// For a counter or summary sum that resumes an interrupted series, returns that series' last
+    /// value, encoded like a snapshot's scalars.
     pub fn baseline_count(&self, definition: &Definition) -> Option<u64> {
         match self.baseline()? {
             Baseline::Count(count) => Some(definition.bits_of(*count)),
@@ -280,11 +283,11 @@ impl std::panic::RefUnwindSafe for Layout {}
 impl std::panic::UnwindSafe for Layout {}
 
 impl Layout {
-    /// An empty layout with an identity of its own.
+    /// Creates an empty layout with a new ID.
     pub fn unique() -> Layout {
-        // Zero is the empty layout of a snapshot before the first.
+        // ID 0 is reserved for the empty layout that precedes the first snapshot.
         static IDS: AtomicU64 = AtomicU64::new(1);
-        // Relaxed: only unique.
+        // Relaxed: the ID only has to be unique.
         Layout { id: IDS.fetch_add(1, Ordering::Relaxed), ..Layout::default() }
     }
 

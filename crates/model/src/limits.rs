@@ -1,4 +1,4 @@
-//! Limits of names, labels and histograms. `tachometer::limits` says what happens at each.
+//! Limits on names, labels and histograms. `tachometer::limits` describes what happens at each.
 
 /// The maximum length of a metric or label name, in bytes.
 pub const MAX_NAME_BYTES: usize = 256;

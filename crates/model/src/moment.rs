@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-/// A moment on both clocks.
+/// A point in time on both the wall clock and the monotonic clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Moment {
-    /// Since 1970-01-01 UTC. An engine's follows the wall's clock, but not its jumps, and steps back only where that was hours
-    /// ahead.
+    /// The time since the Unix epoch. An engine follows the wall clock, but ignores short-lived
+    /// jumps, and steps back only if it is more than 30 seconds ahead.
     pub unix: Duration,
-    /// On the monotonic clock, since the clock was made.
+    /// The monotonic time since the clock was created.
     pub elapsed: Duration,
 }

@@ -4,7 +4,7 @@ use crate::definition::is_histogram;
 use crate::limits::{MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
 use crate::{Error, Kind};
 
-/// Checks a metric's or a label's name.
+/// Validates a metric or label name. `also` accepts additional characters.
 fn check_name(name: &str, what: &str, also: impl Fn(char) -> bool) -> Result<(), Error> {
     let refuse = |reason: String| Err(Error::InvalidName { name: name.to_owned(), reason });
     if name.is_empty() {

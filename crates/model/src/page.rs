@@ -1,4 +1,4 @@
-//! The values of series that were read from other programs.
+//! Storage for external series, whose values come from another library or process.
 
 use crate::HistogramSnapshot;
 use once_cell::race::OnceBox;
@@ -13,7 +13,8 @@ pub const SCRAPE_TIME: &str = "scrape_timestamp_seconds";
 /// The label of [`SCRAPE_TIME`] that names the source. Its other labels are those that the source adds to its series.
 pub const SCRAPE_TIME_SOURCE: &str = "scrape_source";
 
-/// The value of [`Foreign::read`] until a snapshot has read the series. It is not a version, and as a number it is an unusual NaN.
+/// The value of [`Foreign::read`] until a snapshot has read the series. No histogram has this
+/// version, and as an `f64` it is an unusual NaN.
 pub const UNREAD: u64 = u64::MAX;
 
 /// The position of a value in a page.
@@ -25,10 +26,10 @@ pub enum Place {
     Histogram(usize),
 }
 
-/// What an external series means beyond its kind.
+/// The special meaning of an external series, if any.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// Nothing.
+    /// An ordinary series.
     Plain,
     /// The `_sum` of a summary, which is cumulative although it is a gauge.
     SummarySum,
@@ -36,18 +37,18 @@ pub enum Role {
     ScrapeTime,
 }
 
-/// Where the value of an external series is.
+/// The location and state of an external series' value.
 #[derive(Debug)]
 pub struct Foreign {
     /// The page that holds the value.
     pub page: Arc<Page>,
-    /// Takes the place of `page` if the series has ended while that page is still being set.
+    /// Replaces `page` if the series has ended while that page is still being updated.
     pub last_page: OnceBox<Page>,
-    /// The bits of the number, or the version of the histogram, that the latest snapshot has read; [`UNREAD`] before the first.
+    /// The scalar bits or the histogram version that the latest snapshot read, or [`UNREAD`].
     pub read: AtomicU64,
     /// The position of the value in the page.
     pub place: Place,
-    /// What the series means beyond its kind.
+    /// The special meaning of the series, if any.
     pub role: Role,
     /// Whether this process has counted it from zero.
     pub starts_at_zero: bool,
@@ -56,7 +57,7 @@ pub struct Foreign {
 }
 
 impl Foreign {
-    /// A series that no snapshot has read yet.
+    /// Creates a series that no snapshot has read yet.
     pub fn new(page: Arc<Page>, place: Place, role: Role) -> Foreign {
         let (last_page, read) = (OnceBox::new(), AtomicU64::new(UNREAD));
         Foreign { page, last_page, read, place, role, starts_at_zero: false, baseline: None }
@@ -101,9 +102,9 @@ pub struct Versioned {
 impl Versioned {
     /// Gives `histogram` a new version.
     pub fn new(histogram: Arc<HistogramSnapshot>) -> Versioned {
-        // The cutter counts turns from below, and never gets here.
+        // The cutter's versions count up from zero and never reach this range.
         static VERSIONS: AtomicU64 = AtomicU64::new(1 << 63);
-        // Relaxed: only unique.
+        // Relaxed: the version only has to be unique.
         Versioned { histogram, version: VERSIONS.fetch_add(1, Ordering::Relaxed) }
     }
 }
@@ -115,7 +116,7 @@ impl std::fmt::Debug for Page {
 }
 
 impl Page {
-    /// An empty page. The series of one that `is_scraped` were read from another process.
+    /// Creates an empty page. `is_scraped` is `true` if its values come from another process.
     pub fn new(is_scraped: bool) -> Page {
         Page { values: ArcSwap::default(), is_scraped }
     }
@@ -125,7 +126,7 @@ impl Page {
         self.is_scraped
     }
 
-    /// The page that has the value of a series.
+    /// Returns the page that holds the value of a series.
     pub fn of(foreign: &Foreign) -> &Page {
         foreign.last_page.get().unwrap_or(&foreign.page)
     }
@@ -143,7 +144,7 @@ impl Page {
 
 // Relaxed: a stale `read` only keeps a series for one more snapshot, and is exact under the cutter's lock.
 impl Foreign {
-    /// A number that differs between two values of the series.
+    /// Returns a number that changes whenever the series' value does.
     fn state_in(&self, values: &Values) -> u64 {
         match self.place {
             Place::Scalar(at) => values.scalars[at].to_bits(),
@@ -151,12 +152,13 @@ impl Foreign {
         }
     }
 
-    /// Whether any snapshot has had the series.
+    /// Returns `true` if any snapshot has read the series.
     pub fn was_read(&self) -> bool {
         self.read.load(Ordering::Relaxed) != UNREAD
     }
 
-    /// If no snapshot has had the current value, keeps it regardless of later changes to the page, and returns `true`.
+    /// If no snapshot has read the current value, preserves it against later changes to the page
+    /// and returns `true`.
     pub fn freeze_if_unread(&self) -> bool {
         let values = self.page.values();
         let is_unread = self.read.load(Ordering::Relaxed) != self.state_in(&values);
@@ -185,12 +187,12 @@ impl Foreign {
     }
 }
 
-/// Reads each page once, so that a snapshot has all values of one reading.
+/// Loads each page only once, so that a snapshot sees all of an update or none of it.
 #[derive(Debug, Default)]
 pub struct PageReader(HashMap<*const Page, Arc<Values>>);
 
 impl PageReader {
-    /// The values of the page that has the series.
+    /// Returns the values of the series' page, and marks the series as read.
     pub fn values(&mut self, foreign: &Foreign) -> &Values {
         let page = Page::of(foreign);
         let values = self.0.entry(std::ptr::from_ref(page)).or_insert_with(|| page.values());

@@ -1,4 +1,4 @@
-//! What an operator must see although nobody asked: a line where the host's own lines go, or else on standard error.
+//! Logs messages for operators to the application's logger, or to standard error if there is none.
 
 pub mod escape;
 #[cfg(any(feature = "log", feature = "tracing"))]
@@ -32,12 +32,13 @@ pub fn tell(level: Level, what: impl Display) {
     to_standard_error(&line);
 }
 
-/// Where nobody listens it is lost.
+/// Writes to standard error, ignoring errors.
 fn to_standard_error(line: &str) {
     let _ = std::io::stderr().write_all(format!("tachometer: {line}\n").as_bytes());
 }
 
-/// Waits, though not for long, until the host's logger has what was told: before the process may end.
+/// Waits briefly for pending messages to reach the application's logger. Call this before the
+/// process may exit.
 pub fn settle() {
     #[cfg(any(feature = "log", feature = "tracing"))]
     host::settle();

@@ -8,9 +8,10 @@ use std::collections::{HashMap, HashSet};
 #[derive(Debug)]
 pub struct Constants<'a> {
     constant: &'a Labels,
-    /// By the address of the set without them. That stays unique, because the result contains the set.
+    /// The results, keyed by the address of the input set. The address is not reused, because the
+    /// result keeps the input alive.
     extended: HashMap<usize, Labels, RandomState>,
-    /// Whether [`Constants::add`] has left a series without them.
+    /// Whether [`Constants::add`] has omitted the constant labels from a series.
     pub has_collisions: bool,
 }
 
@@ -20,7 +21,8 @@ impl<'a> Constants<'a> {
         Constants { constant, extended: HashMap::default(), has_collisions: false }
     }
 
-    /// Whether a set has a label with the name of a constant one. Only then can two series become equal.
+    /// Returns `true` if any set has a label with the same name as a constant label. Only then can
+    /// two series collide.
     pub fn can_collide<'l>(&self, mut own: impl Iterator<Item = &'l Labels>) -> bool {
         !self.constant.is_empty() && own.any(|own| self.overlaps(own))
     }
@@ -29,7 +31,7 @@ impl<'a> Constants<'a> {
         self.constant.iter().any(|(name, _)| own.get(name).is_some())
     }
 
-    /// `own` with the constant labels whose names it does not have.
+    /// Returns `own` plus the constant labels whose names it lacks.
     pub fn extend(&mut self, own: &Labels) -> Labels {
         if self.constant.is_empty() {
             return own.clone();
@@ -68,8 +70,8 @@ impl<'a> Constants<'a> {
     }
 }
 
-/// The labels of each series of a family, with the constant ones. A series whose text would then be that of another goes
-/// without them: a page must not contain the same line twice.
+/// Adds the constant labels to each series of a family. A series that would then have the same
+/// labels as another is left unchanged, because a scrape response must not contain duplicates.
 pub fn with_constants<'a>(
     own: impl Iterator<Item = &'a Labels> + Clone,
     constant: &Labels,

@@ -6,7 +6,7 @@ use std::iter::Peekable;
 use std::ops::Index;
 use std::sync::Arc;
 
-/// The most items in a chunk.
+/// The maximum number of items in a chunk.
 const CHUNK: usize = if cfg!(test) { 4 } else { 64 };
 
 /// A list of series, sorted by their labels.
@@ -18,7 +18,7 @@ pub struct SeriesList {
     len: usize,
 }
 
-/// Neighbouring series, or neighbouring chunks of them. It is never empty.
+/// A non-empty run of adjacent series, or of adjacent chunks.
 #[derive(Clone, Debug)]
 struct Chunk<T> {
     /// The number of series before it in its parent.
@@ -37,9 +37,9 @@ struct Edits<'a> {
     added: Peekable<std::vec::IntoIter<(usize, SeriesLayout)>>,
 }
 
-/// What a chunk consists of.
+/// An element of a chunk: a series or a smaller chunk.
 trait Item: Clone {
-    /// Tells `items` their positions in one parent, and returns the number of their series.
+    /// Assigns `items` their offsets within their parent, and returns their total number of series.
     fn number(items: &mut [Self]) -> usize;
 
     /// Appends the edited `items`, whose first series has the index `start`, to `out`.
@@ -77,7 +77,7 @@ impl<T: Item> Item for Chunk<T> {
             let end = start + chunk.len as usize;
             let has_changed = edits.removed.peek().is_some_and(|at| **at < end)
                 || edits.added.peek().is_some_and(|(at, _)| *at <= end);
-            // A short rest joins the next chunk.
+            // A short remainder is merged into the next chunk.
             if has_changed || (1..=CHUNK / 4).contains(&copied.len()) {
                 T::edit(&chunk.items, start, edits, &mut copied);
             } else {
@@ -100,7 +100,7 @@ fn pack<T: Item>(items: &mut Vec<T>, out: &mut Vec<Chunk<T>>) {
     }
 }
 
-/// The last of `chunks` that `is_reached`.
+/// Returns the last chunk for which `is_reached` returns `true`.
 fn last_where<T>(chunks: &[T], is_reached: impl FnMut(&T) -> bool) -> Option<&T> {
     chunks[..chunks.partition_point(is_reached)].last()
 }
@@ -135,8 +135,8 @@ impl SeriesList {
         leaf.items.binary_search_by(compare).map(|at| start + at).map_err(|at| start + at)
     }
 
-    /// Returns this list without the series at the indices `removed`, and with each series of `added` before its index. Both are
-    /// in ascending order.
+    /// Returns a copy without the series at the indices in `removed`, and with each series in
+    /// `added` inserted before its index. Both lists must be in ascending order.
     pub fn edited(&self, removed: &[usize], added: Vec<(usize, SeriesLayout)>) -> Self {
         if self.is_empty() {
             return Vec::from_iter(added.into_iter().map(|(_, one)| one)).into();
@@ -234,7 +234,7 @@ mod tests {
         let old_leaves = Vec::from_iter(old.branches.iter().flat_map(|it| it.items.iter()));
         let is_new =
             |leaf: &&Leaf| old_leaves.iter().all(|it| !Arc::ptr_eq(&it.items, &leaf.items));
-        // Both were full, and are split.
+        // The leaf and the branch were both full, so each is split in two.
         assert_eq!((new_branches.count(), leaves.filter(is_new).count()), (2, 2));
     }
 

@@ -1,4 +1,4 @@
-//! What a snapshot consists of: a value for each series of the layout. Encoders and the history read it by column.
+//! The values of a snapshot, stored in columns for encoders and the history.
 
 use super::HistogramSnapshot;
 use super::gain::Gains;
@@ -19,7 +19,7 @@ pub struct Columns {
     /// The scalar values. Depending on the metric type, each is an unsigned count, a two's
     /// complement integer or the bits of a float.
     pub scalars: Vec<u64>,
-    /// The number of the cut that they are from, for the next snapshot to go on from.
+    /// The number of the cut that the scalars come from. The next snapshot updates them from there.
     pub turn: u64,
     /// The distribution of each histogram.
     pub histograms: Vec<Arc<HistogramSnapshot>>,
@@ -38,13 +38,13 @@ pub struct Columns {
     pub leftovers: Leftovers,
 }
 
-/// The allocations of rows that [`Columns::catch_up`] has replaced, by row in ascending order. A histogram that has just changed
-/// is likely to change again, and can then use them.
+/// The allocations of the rows that [`Columns::catch_up`] has replaced, in ascending row order. A
+/// histogram that has just changed is likely to change again, and can then reuse them.
 #[derive(Debug, Default)]
 pub struct Leftovers(VecDeque<(usize, Arc<HistogramSnapshot>, Arc<[u64]>)>);
 
 impl Leftovers {
-    /// Requests the memory of the next `rows`.
+    /// Prefetches the allocations of the next `rows` rows.
     pub fn prefetch(&self, rows: usize) {
         for (_, histogram, cumulative) in self.0.iter().take(rows) {
             prefetch::shared(histogram);
@@ -52,7 +52,8 @@ impl Leftovers {
         }
     }
 
-    /// Returns `next` and its counts at `bounds` for the row `at`. Calls are in ascending order.
+    /// Returns `next` and its cumulative counts at `bounds`, reusing the allocations of row `at` if
+    /// possible. `at` must increase from call to call.
     pub fn store(
         &mut self,
         at: usize,
@@ -76,7 +77,7 @@ impl Leftovers {
     }
 }
 
-/// One histogram's part of all columns.
+/// One histogram's entries in all columns.
 #[derive(Clone, Debug)]
 pub struct HistogramRow {
     /// All values since the series started.
@@ -92,7 +93,7 @@ pub struct HistogramRow {
 }
 
 impl Columns {
-    /// Empty columns with room for all histograms of `layout`.
+    /// Creates empty columns with capacity for all histograms of `layout`.
     pub fn with_room_for(layout: Arc<Layout>) -> Columns {
         let histograms = layout.histograms;
         Columns {
@@ -128,7 +129,8 @@ impl Columns {
         (histogram, std::mem::replace(&mut self.cumulative[at], row.cumulative))
     }
 
-    /// Takes over the layout and the histograms of `newer`. The scalars of the series in both layouts may stay as old as they are.
+    /// Copies the layout and the histograms from `newer`. The scalars of series that are in both
+    /// layouts may remain stale.
     pub fn catch_up(&mut self, newer: &Columns) {
         if self.histograms.len() > newer.histograms.len() || self.turn == 0 {
             *self = Columns::with_room_for(newer.layout.clone());
@@ -162,7 +164,7 @@ impl Columns {
         self.gains = Gains::default();
     }
 
-    /// Takes over the layout of `newer`, and at least the scalars whose indices have gained or lost a series.
+    /// Copies the layout from `newer`, and at least the scalars of added and removed series.
     fn follow_layout(&mut self, newer: &Columns) {
         let old = std::mem::replace(&mut self.layout, newer.layout.clone());
         match &newer.layout.changes {
@@ -198,7 +200,7 @@ impl Columns {
     }
 }
 
-/// Lengthens `column` to at least `len`. It gets less spare capacity than a `Vec` would take.
+/// Extends `column` to at least `len`, reserving less spare capacity than `Vec` would.
 pub fn grow<T>(column: &mut Vec<T>, len: usize, fill: impl FnMut() -> T) {
     if column.capacity() < len {
         column.reserve_exact(len + len / 8 - column.len());

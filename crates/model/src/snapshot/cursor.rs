@@ -1,4 +1,4 @@
-//! Tells a reader what started, changed, reset or ended since the snapshot that it last committed.
+//! Tracks which series started, changed, reset or ended since a reader's last committed snapshot.
 //!
 //! A reader that sends differences works in three steps. It compares a snapshot with the committed one ([`Cursor::diff`]), and
 //! [stages](Cursor::stage) that snapshot once it is encoded. When it learns whether the data arrived, it calls [`Cursor::commit`] or
@@ -33,12 +33,12 @@ pub struct Cursor {
     matching: Matching,
 }
 
-/// What a [`Cursor`] keeps of a snapshot. A value that it does not keep counts as [`Change::Started`] every time.
+/// What a [`Cursor`] keeps of a snapshot. Other values are always reported as [`Change::Started`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tracked {
     /// Only which series exist.
     Series,
-    /// The series, and the values of all but histograms.
+    /// The series and their scalar values.
     Scalars,
     /// The series, and the contents of histograms.
     Histograms,
@@ -52,11 +52,12 @@ struct State {
     layout: Arc<Layout>,
     generation: u64,
     unix_time: Duration,
-    /// Which of the values are kept. A reader that has none needs whole values, also of series that resume others.
+    /// Which values are kept. Without them, the reader gets whole values, even for a series that
+    /// resumes another.
     has_scalars: bool,
     has_histograms: bool,
     scalars: Vec<u64>,
-    /// `None` for a histogram of which the reader has nothing.
+    /// `None` if the reader has no earlier value of the histogram.
     histograms: Vec<Option<Arc<HistogramSnapshot>>>,
 }
 
@@ -80,7 +81,7 @@ impl Change {
     }
 }
 
-/// The interval that a counter has covered since the committed snapshot.
+/// The increase of a counter since the committed snapshot.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct CounterIncrease<T> {
     /// What happened.
@@ -102,7 +103,8 @@ impl<T: Copy + Default + PartialOrd + std::ops::Sub<Output = T>> CounterIncrease
         CounterIncrease { change, from, to }
     }
 
-    /// Returns the increase. It is zero for a float counter that is NaN or stays infinite, unless that has just started.
+    /// Returns the increase. It is zero for a float counter that is NaN or stays infinite, unless
+    /// the series has just started.
     pub fn amount(self) -> T {
         if self.change == Change::Unchanged { T::default() } else { self.to - self.from }
     }
@@ -121,7 +123,7 @@ impl Cursor {
         Diff { committed: &self.committed, matching: &self.matching, snapshot }
     }
 
-    /// Makes `snapshot` the one that the next [`Cursor::commit`] moves to.
+    /// Stages `snapshot` for the next [`Cursor::commit`].
     pub fn stage(&mut self, snapshot: &Snapshot) {
         let (staged, columns) = (&mut self.staged, &snapshot.columns);
         staged.layout.clone_from(&columns.layout);
@@ -143,7 +145,8 @@ impl Cursor {
         }
     }
 
-    /// Keeps the committed value of each float counter that is NaN, so that its next number is not counted as a whole.
+    /// Keeps the committed value of each float counter that is NaN, so that its next valid value is
+    /// not mistaken for a reset.
     fn skip_unknown_counts(&mut self, snapshot: &Snapshot) {
         let families = snapshot.columns.layout.families.iter();
         let counters = families.filter(|family| family.definition.kind == Kind::FloatCounter);
@@ -175,7 +178,7 @@ impl Cursor {
         }
     }
 
-    /// Moves to the staged snapshot, if there is one.
+    /// Commits the staged snapshot, if there is one.
     pub fn commit(&mut self) {
         if self.has_staged {
             std::mem::swap(&mut self.committed, &mut self.staged);
@@ -195,7 +198,8 @@ impl Cursor {
         self.commit();
     }
 
-    /// The bits of the committed scalar with this name and these labels, whichever series had them.
+    /// Returns the bits of the committed scalar with this name and these labels, regardless of its
+    /// identity.
     pub(super) fn committed_scalar(&self, name: &str, labels: &Labels) -> Option<u64> {
         let (family, series) = matching::find(&self.committed.layout, name, labels)?;
         let value = self.committed.scalars.get(series.value).copied();
@@ -204,7 +208,7 @@ impl Cursor {
 }
 
 impl State {
-    /// The value from which the scalar at index `at` of the later layout of `matching` counts.
+    /// Returns the baseline of the scalar at index `at` in the later layout of `matching`.
     #[inline]
     fn scalar(&self, matching: &Matching, at: usize) -> Option<u64> {
         match matching.earlier_scalar(at) {
@@ -213,7 +217,7 @@ impl State {
         }
     }
 
-    /// As [`State::scalar`], for a histogram.
+    /// Like [`State::scalar`], for a histogram.
     fn histogram<'a>(
         &'a self,
         matching: &'a Matching,

@@ -25,8 +25,8 @@ impl<'a> Delta<'a> {
         self.later.elapsed().saturating_sub(self.earlier.elapsed())
     }
 
-    /// Returns the increase of a counter, summed over its series. Of a float counter, this is the whole part; see
-    /// [`Delta::float_counter`].
+    /// Returns the increase of a counter, summed over its series. The increase of a float counter
+    /// is truncated to an integer; see [`Delta::float_counter`].
     ///
     /// # Errors
     /// Returns an error if the later snapshot has no counter with that name.
@@ -59,9 +59,10 @@ impl<'a> Delta<'a> {
         self.increases(name, labels).map(|(whole, float)| whole as f64 + float)
     }
 
-    /// The increase of a counter of integers, and that of a counter of floats. One of them is zero.
+    /// Returns the increase as an integer and as a float. The one that does not match the counter's
+    /// type is zero.
     fn increases(&self, name: &str, labels: &[(&str, &str)]) -> Result<(u64, f64), Error> {
-        // For the error, and its advice.
+        // Return the snapshot's error if there is no such series.
         self.later.float_counter_with(name, labels)?;
         let (mut whole, mut float) = (0_u64, 0.0);
         for series in self.later.select(name, labels) {
@@ -121,7 +122,8 @@ impl<'a> Delta<'a> {
         Ok(total)
     }
 
-    /// The same series in the earlier snapshot; not one of the same labels that was another.
+    /// Returns the value of the same series in the earlier snapshot. A predecessor with the same
+    /// labels does not match.
     fn before(&self, series: &super::SeriesView<'_>) -> Option<Value<'a>> {
         self.earlier.same(series)
     }

@@ -1,4 +1,4 @@
-//! A snapshot of some of a snapshot's series.
+//! Filters the series of a snapshot.
 
 use super::{Columns, Snapshot};
 use crate::definition::is_histogram;

@@ -25,7 +25,7 @@ impl Gain {
         self.buckets.capacity() * size_of::<(u32, u64)>()
     }
 
-    /// Empties it, and keeps its allocation.
+    /// Clears the gain, keeping its allocation.
     pub fn clear(&mut self) {
         self.buckets.clear();
         self.sum = 0;
@@ -51,8 +51,8 @@ impl Gain {
     }
 }
 
-/// Appends what `later` has and `earlier` had not to `buckets`, and returns the sum of that; `None` if counts fell in
-/// between: then what was appended means nothing.
+/// Appends the increase of each bucket to `buckets`, and returns the increase of the sum. Returns
+/// `None` if a count decreased, in which case the appended entries are invalid.
 fn gained(
     later: &HistogramSnapshot,
     earlier: &HistogramSnapshot,
@@ -77,7 +77,7 @@ fn gained(
             None => now.cells.non_empty().for_each(|(index, count)| push(index, count)),
         }
     }
-    // An octave that only the earlier histogram has is left over.
+    // An octave that only the earlier histogram has means a reset.
     let lost = fell || before.next().is_some();
     (!lost).then(|| later.counts().sum().wrapping_sub(earlier.counts().sum()))
 }
@@ -92,25 +92,27 @@ pub struct Gains {
 
 #[derive(Clone, Copy, Debug)]
 struct Gained {
-    /// The address of the earlier histogram, which tells it from others while a reader keeps it; 0 if nothing is known.
+    /// The address of the earlier histogram, or 0 if the gain is unknown. The address is unique
+    /// while a reader holds that histogram.
     since: usize,
-    /// Where its buckets end.
+    /// The end of this histogram's entries in `Gains::buckets`.
     end: usize,
     sum: u128,
 }
 
 impl Gains {
-    /// Of so many histograms, of which about as many buckets will change as did before.
+    /// Reserves capacity for `histograms` histograms, and for slightly more changed buckets than
+    /// `before` has.
     pub fn with_capacity(histograms: usize, before: &Gains) -> Gains {
         let buckets = Vec::with_capacity(before.buckets.len() + before.buckets.len() / 8);
         Gains { buckets, each: Vec::with_capacity(histograms) }
     }
 
-    /// Notes what histogram `at` is and was. Calls are in ascending order.
+    /// Computes and stores the gain of histogram `at`. `at` must increase from call to call.
     pub fn push(&mut self, at: usize, now: &HistogramSnapshot, before: &Arc<HistogramSnapshot>) {
         let begin = self.buckets.len();
         self.each.resize(at, Gained { since: 0, end: begin, sum: 0 });
-        // Unchanged and new histograms are found without this.
+        // Readers detect unchanged and new histograms without a stored gain.
         let known = !std::ptr::eq(now, &**before) && !before.is_empty();
         let sum = if known { gained(now, before, &mut self.buckets) } else { None };
         if sum.is_none() {

@@ -10,7 +10,8 @@ use hdrhistogram::serialization::interval_log::{
 use std::io;
 use std::time::{Duration, UNIX_EPOCH};
 
-/// A timestamp that is this far before the log's start time is relative to that, as in HdrHistogram's own reader.
+/// As in HdrHistogram's own reader, a timestamp more than this far before the log's start time is
+/// relative to the start time.
 const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
 /// One interval of an HdrHistogram log.
@@ -85,7 +86,8 @@ impl HdrInterval {
         Ok(intervals)
     }
 
-    /// Writes a log. It keeps every bucket's count and times to the millisecond, but has no place for exact sums or extremes.
+    /// Writes a log. The format keeps all bucket counts, and times to the millisecond, but not
+    /// exact sums or extremes.
     ///
     /// # Errors
     /// Returns an error if writing fails, a tag is invalid, or a count or time is too large for the format.

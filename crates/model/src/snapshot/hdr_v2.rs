@@ -1,9 +1,10 @@
-//! The compressed V2 form of HdrHistogram
-//! (<https://github.com/HdrHistogram/HdrHistogram/blob/master/src/main/java/org/HdrHistogram/AbstractHistogram.java>): what
-//! the `hdrhistogram` crate and its siblings in other languages read and write.
+//! HdrHistogram's compressed V2 format
+//! (<https://github.com/HdrHistogram/HdrHistogram/blob/master/src/main/java/org/HdrHistogram/AbstractHistogram.java>),
+//! which the `hdrhistogram` crate and the implementations in other languages read and write.
 //!
-//! Our buckets are HdrHistogram's, one for one, so the counts are written as they stand: a header, then each count as a
-//! variable-length integer, with runs of zeros as one negative number, and all of that through zlib.
+//! The buckets are identical to HdrHistogram's, so counts need no conversion. A header is followed
+//! by each count as a variable-length integer, with a run of zeros as one negative number. The
+//! result is compressed with zlib.
 
 use crate::Error;
 use crate::limits::MAX_JSON_COUNT;
@@ -19,10 +20,10 @@ use flate2::{Compress, Compression, Decompress, FlushCompress, FlushDecompress, 
 const COOKIE: u32 = 0x1C84_9313;
 const COMPRESSED_COOKIE: u32 = 0x1C84_9314;
 const HEADER: usize = 40;
-/// Bytes of the longest integer.
+/// The maximum length of an encoded integer, in bytes.
 const LONGEST: usize = 9;
 
-/// Writes histograms in the compressed V2 form. Keep one: the compressor has some memory.
+/// Writes histograms in the compressed V2 format. Reuse an instance to avoid allocations.
 #[derive(Debug)]
 pub struct HdrV2 {
     compress: Compress,
@@ -38,14 +39,15 @@ impl Default for HdrV2 {
 }
 
 impl HdrV2 {
-    /// The bytes of `histogram`.
+    /// Encodes `histogram`.
     pub(crate) fn bytes(&mut self, histogram: &HistogramSnapshot) -> &[u8] {
         payload(histogram, &mut self.payload);
         let packed = &mut self.packed;
         packed.clear();
         packed.extend_from_slice(&COMPRESSED_COOKIE.to_be_bytes());
         packed.extend_from_slice(&[0; 4]);
-        // More than bytes that cannot be compressed become. It grows as the payload's memory does, seldom and by much.
+        // Enough even for incompressible data. Using the payload's capacity makes reallocation
+        // rare.
         packed.reserve(self.payload.capacity() + self.payload.capacity() / 16 + 128);
         self.compress.reset();
         loop {
@@ -63,7 +65,7 @@ impl HdrV2 {
         packed
     }
 
-    /// The bytes of `histogram` in Base64, at the end of `out`.
+    /// Encodes `histogram` and appends it to `out` in Base64.
     pub fn write_base64(&mut self, histogram: &HistogramSnapshot, out: &mut Vec<u8>) {
         let bytes = self.bytes(histogram);
         let from = out.len();
@@ -75,14 +77,15 @@ impl HdrV2 {
 
 fn payload(histogram: &HistogramSnapshot, out: &mut Vec<u8>) {
     out.clear();
-    // Two bytes are enough for most counts: so it does not grow whenever one of them does.
+    // Two bytes suffice for most counts, so the buffer rarely grows when counts do.
     out.reserve(HEADER + 2 * histogram.cells().stored_buckets());
     out.extend_from_slice(&COOKIE.to_be_bytes());
     // The length, which is not known yet, and an offset that is always zero.
     out.extend_from_slice(&[0; 8]);
     out.extend_from_slice(&u32::from(histogram.precision().figures()).to_be_bytes());
     out.extend_from_slice(&1u64.to_be_bytes());
-    // The highest value that its reader makes room for. Some have signed integers.
+    // The highest trackable value. Some readers use signed integers, so exceed `i64::MAX` only if
+    // necessary.
     let highest = histogram.max().unwrap_or(0).max(i64::MAX as u64);
     let highest = if highest > i64::MAX as u64 { u64::MAX } else { highest };
     out.extend_from_slice(&highest.to_be_bytes());
@@ -101,7 +104,7 @@ fn payload(histogram: &HistogramSnapshot, out: &mut Vec<u8>) {
     out[4..8].copy_from_slice(&length.to_be_bytes());
 }
 
-/// Zigzag, seven bits a byte, but the ninth byte has eight.
+/// Appends a zigzag-encoded integer with seven bits per byte, and eight in the ninth byte.
 #[inline]
 fn integer(out: &mut Vec<u8>, value: i64) {
     let mut value = (value << 1 ^ value >> 63) as u64;
@@ -115,7 +118,7 @@ fn integer(out: &mut Vec<u8>, value: i64) {
     out.push(value as u8);
 }
 
-/// Why bytes are no histogram.
+/// The reason why decoding failed.
 type Refused = String;
 
 /// A histogram that was read from the compressed V2 form.
@@ -182,7 +185,8 @@ pub fn read(bytes: &[u8]) -> Result<Decoded, Refused> {
     Ok(Decoded { precision, buckets, inflated_bytes: payload.len() })
 }
 
-/// Our bucket for the middle of a bucket whose values are in units of 2^`magnitude`. Ours are no wider, so the order is kept.
+/// Maps a bucket whose values are in units of 2^`magnitude` to the bucket that holds its midpoint.
+/// The target buckets are no wider, so the order is preserved.
 fn rescale(precision: Precision, ordinal: usize, magnitude: u32) -> Option<usize> {
     let (low, high) = ends(precision, ordinal);
     let middle = (u128::from(low) + u128::from(high) + 1) << (magnitude - 1);
@@ -190,7 +194,7 @@ fn rescale(precision: Precision, ordinal: usize, magnitude: u32) -> Option<usize
     Some(precision.shape().first_ordinal(octave) + index)
 }
 
-/// The histogram of the compressed V2 form.
+/// Decodes a histogram from the compressed V2 format.
 pub(super) fn decode(bytes: &[u8], unit: Unit) -> Result<HistogramSnapshot, Refused> {
     let Decoded { precision, buckets, .. } = read(bytes)?;
     let (extremes, sums) = (extremes(precision, &buckets), Sums::Middles);
@@ -263,7 +267,7 @@ fn take_integer(bytes: &[u8]) -> Result<(i64, &[u8]), Refused> {
     Err("the last count is truncated".to_owned())
 }
 
-/// Bytes of Base64 text.
+/// Decodes Base64 text.
 pub fn from_base64(text: &str) -> Result<Vec<u8>, Refused> {
     STANDARD.decode(text).map_err(|error| format!("invalid Base64: {error}"))
 }
@@ -301,7 +305,7 @@ impl HistogramSnapshot {
     }
 }
 
-/// The ends of the first and the last bucket.
+/// Returns the lower bound of the first bucket and the upper bound of the last.
 pub fn extremes(precision: Precision, buckets: &[(usize, u64)]) -> Option<(u64, u64)> {
     let (first, last) = (buckets.first()?, buckets.last()?);
     Some((ends(precision, first.0).0, ends(precision, last.0).1))

@@ -1,4 +1,4 @@
-//! A histogram as a snapshot has it: sparse HDR buckets with exact count, sum, minimum and maximum.
+//! The histogram in a snapshot: sparse HDR buckets with an exact count, sum, minimum and maximum.
 
 mod combine;
 mod explicit;
@@ -24,18 +24,20 @@ use tachometer_kernel::histogram::{Counts, Shape};
 /// [`HistogramSnapshot::from_hdr`] keep every count. Merging snapshots from other threads, times or
 /// machines is lossless.
 ///
-/// A float histogram also has [exact counts](HistogramSnapshot::explicit) at its bounds. Its HDR buckets lack the values that are
-/// negative or NaN, that do not fit its [unit](HistogramSnapshot::unit), or that arrived only as bucket counts. If any value is
-/// missing there, the histogram has no known minimum or maximum, and its quantiles and buckets are those of the explicit bounds.
+/// A float histogram also has [exact counts](HistogramSnapshot::explicit) at its bounds. Its HDR
+/// buckets omit values that are negative or NaN, that do not fit its
+/// [unit](HistogramSnapshot::unit), or that arrived only as bucket counts. If they omit any value,
+/// the minimum and maximum are unknown, and quantiles and buckets come from the explicit bounds.
 #[derive(Clone, Debug)]
 pub struct HistogramSnapshot {
     precision: Precision,
     unit: Unit,
-    /// What [`Unit::Billionths`] are parts of, if the metric's name ends in a unit of time. Formats do not carry it.
+    /// The unit of time that [`Unit::Billionths`] subdivides, if the metric's name ends in one. It
+    /// is not serialized.
     scale: DurationScale,
-    /// The bounds that the process that sent it exports.
+    /// For a histogram from another process, the bounds that the sender exports.
     bounds: Option<Received>,
-    /// In a float histogram these are its *detail*, which can lack values.
+    /// The HDR buckets. In a float histogram they are called its *detail*, and can omit values.
     counts: Arc<Counts>,
     explicit: Option<Arc<ExplicitBuckets>>,
 }
@@ -66,7 +68,8 @@ impl HistogramSnapshot {
         self.explicit().filter(|explicit| explicit.count() != self.counts.count())
     }
 
-    /// HDR buckets with all values, at the upper bounds of their explicit buckets if nothing better is known.
+    /// Returns HDR buckets that hold all values. If the detail is incomplete, each value is placed
+    /// at the upper bound of its explicit bucket.
     fn all_counts(&self) -> Arc<Counts> {
         match self.coarse() {
             Some(explicit) => Arc::new(explicit.to_counts(self.precision, self.unit)),
@@ -105,7 +108,8 @@ impl HistogramSnapshot {
     /// histogram's precision are recorded between two snapshots: for example, 500 million durations
     /// of an hour in nanoseconds. Beyond that it is a lower bound.
     ///
-    /// The sum of a float histogram is rounded, and is zero if it is negative; use [`HistogramSnapshot::sum_exported`].
+    /// The sum of a float histogram is rounded, and a negative sum is returned as zero; use
+    /// [`HistogramSnapshot::sum_exported`] instead.
     pub fn sum(&self) -> u128 {
         self.explicit().map_or(self.counts.sum(), |explicit| explicit.recorded_sum(self.unit))
     }
@@ -226,10 +230,12 @@ pub trait HistogramExt {
     /// An empty histogram of the metric `definition`.
     fn empty_of(definition: &Definition) -> Self;
 
-    /// For each bound (ascending, in the recorded unit) the number of values in the buckets up to the one that holds it.
+    /// Returns, for each bound, the number of values up to and including the bucket that holds it.
+    /// `bounds` are ascending and in the recorded unit.
     fn cumulative(&self, bounds: &[u64]) -> Arc<[u64]>;
 
-    /// Returns a histogram of the float histogram `definition` that has no detail. `cumulative` has one count for each bound.
+    /// Creates a float histogram without HDR buckets. `cumulative` has one count for each bound of
+    /// `definition`.
     fn from_explicit(definition: &Definition, cumulative: Arc<[u64]>, count: u64, sum: f64)
     -> Self;
 
@@ -242,8 +248,8 @@ pub trait HistogramExt {
         sum: f64,
     ) -> Self;
 
-    /// As [`HistogramExt::with_explicit`], for `bounds` that were read from a document. Unlike those of a definition, they are
-    /// freed with the histogram.
+    /// Like [`HistogramExt::with_explicit`], for `bounds` that were decoded from input. Unlike the
+    /// bounds of a definition, they are freed with the histogram.
     fn with_received_explicit(
         self,
         bounds: Vec<f64>,
@@ -252,7 +258,8 @@ pub trait HistogramExt {
         sum: f64,
     ) -> Self;
 
-    /// Returns `true` if the HDR buckets hold all values, which they do unless this is a float histogram.
+    /// Returns `true` if the HDR buckets hold all values. Only a float histogram can return
+    /// `false`.
     fn has_detail(&self) -> bool;
 
     /// Returns the HDR buckets alone.
@@ -261,19 +268,20 @@ pub trait HistogramExt {
     /// Returns the HDR buckets. They lack values unless the histogram [has detail](HistogramExt::has_detail).
     fn cells(&self) -> HistogramCells<'_>;
 
-    /// Attaches the bounds that the process that sent this histogram exports. Invalid bounds are ignored.
+    /// Attaches the bounds that the sending process exports. Invalid bounds are ignored.
     fn set_exported_bounds(&mut self, bounds: &[f64]);
 
     /// Returns the bounds from [`HistogramExt::set_exported_bounds`], or the default ones.
     fn exported_bounds(&self) -> crate::Buckets;
 
-    /// Takes the unit of time that [`Unit::Billionths`] are parts of from the metric's `name`.
+    /// Sets the unit of time that [`Unit::Billionths`] subdivides from the metric's `name`.
     fn set_time_unit(&mut self, name: &str);
 
-    /// This histogram in `unit`; `None` unless it has whole units and `unit` has billionths of them.
+    /// Converts the histogram to `unit`. Returns `None` unless it is in whole units and `unit` is
+    /// billionths of them.
     ///
-    /// Count, sum, minimum and maximum stay exact. A bucket always moves to the same bucket, so a converted snapshot can be subtracted
-    /// from a later one of the same series.
+    /// The count, sum, minimum and maximum stay exact. Each bucket always maps to the same target
+    /// bucket, so a converted snapshot can be subtracted from a later one of the same series.
     fn to_billionths(&self, unit: Unit) -> Option<HistogramSnapshot>;
 }
 
@@ -393,7 +401,7 @@ pub fn recorded_bounds(of: &Definition) -> Box<[u64]> {
     of.recorded_bounds()
 }
 
-/// Smallest and largest value of bucket `index` of an octave's block.
+/// Returns the smallest and largest value of bucket `index` in `octave`.
 #[inline]
 pub fn bucket_bounds(shape: Shape, octave: usize, index: usize) -> (u64, u64) {
     shape.bounds(octave, index)

@@ -1,6 +1,7 @@
-//! What all threads recorded up to one moment: immutable, cheap to share and, if complete, a consistent cut.
+//! Snapshots of all recorded values. They are immutable, cheap to share and, if complete,
+//! consistent.
 //!
-//! See the chapter on consistency in the crate's documentation for what a snapshot may and may not show.
+//! The crate documentation of `tachometer` describes the consistency guarantee.
 
 pub mod columns;
 pub mod cursor;
@@ -36,21 +37,21 @@ pub const REJECTED_RECORDS: &str = "tachometer_rejected_records_total";
 
 /// The values of all metrics at one moment.
 ///
-/// It contains every update that happened before the call that made it
-/// (`Engine::refresh`). If it [is complete](Snapshot::is_complete), it is
-/// also causally consistent: if one update happened before another, it never has the later one
-/// without the earlier one. That includes gauges, except those that are read from a callback.
+/// It contains every update that happened before the call that took it, such as `Engine::refresh`.
+/// If it [is complete](Snapshot::is_complete), it is also causally consistent: if one update
+/// happened before another, it never has the later one without the earlier one. That includes
+/// gauges, except those that are read from a callback.
 #[derive(Debug)]
 pub struct Snapshot {
     pub(crate) generation: u64,
     pub(crate) moment: Moment,
-    /// Shards that were read while a thread was inside a record.
+    /// The number of shards that were read while a thread was inside an update.
     pub(crate) moving: usize,
     pub(crate) deferred: usize,
     pub(crate) stragglers: Vec<Straggler>,
     pub(crate) columns: Columns,
     pub(crate) rejected: Vec<(String, u64)>,
-    /// Why each of them was refused.
+    /// The registration error of each entry in `rejected`.
     pub(crate) reasons: Vec<Error>,
 }
 
@@ -78,11 +79,13 @@ impl Snapshot {
         self.moving == 0
     }
 
-    /// The number of threads whose open `Group` was left to the next snapshot. It is nearly always zero.
+    /// Returns the number of threads whose open `Group` was deferred to the next snapshot. It is
+    /// nearly always zero.
     ///
-    /// If it is zero, a complete snapshot that contains an update also contains every group that sent a message which led to that
-    /// update. The aggregator looks for such a moment at most until the cut timeout. It may find none if some thread is nearly always
-    /// inside a group. To be independent of that, send a message after closing the group.
+    /// If it is zero, a complete snapshot that contains the effect of a message also contains the
+    /// group that sent the message. This requires a moment when no group is open. The engine waits
+    /// for one until the cut timeout at most, and may find none if some thread is nearly always
+    /// inside a group. To avoid depending on this, send messages after closing the group.
     pub fn deferred_groups(&self) -> usize {
         self.deferred
     }
@@ -154,8 +157,8 @@ impl Snapshot {
         })
     }
 
-    /// Returns the value of a counter, summed over its series. Of a float counter, this is the whole part; see
-    /// [`Snapshot::float_counter`].
+    /// Returns the value of a counter, summed over its series. The value of a float counter is
+    /// truncated to an integer; see [`Snapshot::float_counter`].
     ///
     /// # Errors
     /// Returns an error if there is no counter with that name.
@@ -318,7 +321,7 @@ fn is_read_as(kind: Kind, asked: Kind) -> bool {
     }
 }
 
-/// What a snapshot says about itself, apart from its series.
+/// The metadata of a snapshot.
 #[derive(Clone, Debug, Default)]
 pub struct Header {
     /// See [`Snapshot::generation`].
@@ -333,7 +336,7 @@ pub struct Header {
     pub stragglers: Vec<Straggler>,
     /// See [`Snapshot::rejected_records`].
     pub rejected: Vec<(String, u64)>,
-    /// Why each of them was refused.
+    /// The registration error of each entry in `rejected`.
     pub reasons: Vec<Error>,
 }
 
@@ -342,7 +345,7 @@ pub trait SnapshotExt {
     /// Assembles a snapshot.
     fn new(header: Header, columns: Columns) -> Snapshot;
 
-    /// Returns a snapshot of the same cut that has other series.
+    /// Returns a snapshot with the same metadata and the given columns.
     fn with_columns(&self, columns: Columns) -> Snapshot;
 
     /// Returns the values of all series, so that a snapshot without readers can be reused.
@@ -351,7 +354,7 @@ pub trait SnapshotExt {
     /// Returns the value of one of its series.
     fn value(&self, definition: &Definition, series: &SeriesLayout) -> Value<'_>;
 
-    /// Returns a snapshot before the first, which has no series.
+    /// Returns the empty snapshot that precedes an engine's first one.
     fn none(moment: Moment) -> Snapshot;
 
     /// Returns the values of all series.
@@ -360,7 +363,8 @@ pub trait SnapshotExt {
     /// Returns the time of the snapshot on both clocks.
     fn moment(&self) -> Moment;
 
-    /// Returns the value here of a series from another snapshot of the engine. A successor with the same labels does not count.
+    /// Returns this snapshot's value for a series from another snapshot of the same engine. A
+    /// different series with the same labels does not match.
     fn same(&self, series: &SeriesView<'_>) -> Option<Value<'_>>;
 }
 

@@ -1,9 +1,11 @@
-//! Snapshots for a reader that sees only some of them, or has series of several processes.
+//! Prepares snapshots for a reader that skips some of them, or that receives series from several
+//! processes.
 //!
-//! A counter or histogram that went since the reader's last snapshot is in the next one, with what it had in the end: otherwise
-//! the reader would never know of what was recorded in between. If another series of the same labels has begun since, that one
-//! is in the snapshot after. A gauge that went is in the next snapshot too, unless the reader has its final value or a successor is live.
-//! A summary that went is in the next snapshot whole, so that encoders can still give it its type.
+//! A counter or histogram that was removed since the reader's last snapshot appears in the next one
+//! with its final value, so that its last updates are not lost. If a new series has taken its
+//! labels, the new series is deferred by one snapshot. A removed gauge also appears once more,
+//! unless the reader already has its final value or a successor exists. A removed summary appears
+//! with all of its parts, so that encoders can still export it as a summary.
 
 use super::columns::HistogramRow;
 use super::cursor::{Cursor, Matching};
@@ -33,7 +35,7 @@ pub struct Gone {
 struct Last {
     definition: Arc<Definition>,
     bounds: Box<[u64]>,
-    /// The first series of these labels.
+    /// The first series that had these labels.
     series: SeriesLayout,
     value: Recorded,
     /// Whether it is a counter, a histogram or the sum of a summary.
@@ -54,7 +56,8 @@ impl Recorded {
         }
     }
 
-    /// Adds the value of a later `series` with the same labels, except for what it took over from an interrupted one.
+    /// Adds the value of a later `series` with the same labels, minus the baseline that it
+    /// inherited from an interrupted series.
     fn add(
         &mut self,
         other: &Recorded,
@@ -84,7 +87,8 @@ impl Recorded {
 }
 
 impl Last {
-    /// This series in the unit of `definition`, if its histogram has had its first duration since the series went.
+    /// Converts this series to the unit of `definition`, if the metric has recorded its first
+    /// duration since the series was removed.
     fn rescaled(&self, definition: &Arc<Definition>, bounds: &[u64]) -> Option<Last> {
         let Recorded::Histogram(row) = &self.value else { return None };
         let is_same =
@@ -104,7 +108,8 @@ impl Last {
 
 impl Gone {
     /// Adds the series that are in `before` but not in `now`, keeping at most `limit` counters and
-    /// histograms, and as many gauges. Info metrics and gauges read from elsewhere have no final value, unless they are part of a summary.
+    /// histograms, and as many gauges. Info metrics and external gauges have no final value, unless
+    /// they are part of a summary.
     pub fn add(&mut self, before: &Snapshot, now: &Snapshot, limit: usize) {
         let (then, now) = (&before.columns, &now.columns.layout);
         let (mut matching, mut later) = (Matching::default(), Gone::default());
@@ -131,7 +136,7 @@ impl Gone {
         self.series.len().max(self.gauges.len())
     }
 
-    /// Removes the gauges whose final value is that of the snapshot which the reader was last `sent`.
+    /// Removes the gauges whose final value the reader already has, according to the cursor `sent`.
     pub fn omit_sent(&mut self, sent: &Cursor) {
         self.gauges.retain(|(name, labels), last| match last.value {
             Recorded::Scalar(bits) if !is_summary(&last.definition) => {
@@ -177,14 +182,16 @@ impl Gone {
     }
 }
 
-/// Prepares snapshots for one reader. Keep one for each reader, because it caches the last layout.
+/// Prepares snapshots for one reader. Use one instance per reader, because it caches the last
+/// layout.
 ///
-/// It omits those of tachometer's own counters by reason, status or path that are still zero,
-/// because they would make up most of what a small program sends.
+/// It omits tachometer's internal counters by reason, status or path while they are zero, because
+/// they would make up most of what a small program sends.
 #[derive(Debug, Default)]
 pub struct Outgoing {
     constant: Labels,
-    /// The last layout without anything gone, the id of the one that it was made of, and how many own counters were zero then.
+    /// The cache: the ID of the source layout (0 if removed series were added), the number of
+    /// internal counters that were zero, and the resulting layout.
     last: (u64, usize, Arc<Layout>),
 }
 
@@ -203,12 +210,13 @@ fn shape(of: &Definition) -> (Kind, Unit, Precision, &'static [f64]) {
     (of.kind, of.unit, of.precision, explicit)
 }
 
-/// Whether a family counts something of tachometer's own.
+/// Whether this is one of tachometer's internal counters.
 fn is_own(definition: &Definition) -> bool {
     definition.kind == Kind::Counter && definition.name.starts_with("tachometer_")
 }
 
-/// Takes what never occurred out of a family of own counters. Series that were registered together are told by their life.
+/// Removes the series of an internal counter that are still zero, except those that were registered
+/// on their own. Series that were registered together share a `life`.
 fn leave_out_unused(family: &mut Draft, scalars: &[u64]) {
     let life = |one: &SeriesLayout| one.life;
     let mut together: BTreeMap<u64, usize> = BTreeMap::new();
@@ -290,7 +298,8 @@ impl Outgoing {
 }
 
 impl Last {
-    /// Puts the series into a snapshot, in the place of a live one of its labels. Returns whether that one has to wait.
+    /// Inserts the series into a snapshot, replacing any live series with the same labels. Returns
+    /// `true` if a live series was deferred.
     fn place(&self, families: &mut Vec<Draft>, columns: &mut Columns, end: bool) -> bool {
         let name = &self.definition.name;
         let found = families.binary_search_by(|family| family.definition.name.cmp(name));
@@ -304,12 +313,13 @@ impl Last {
         if let Some(rescaled) = self.rescaled(definition, bounds) {
             return rescaled.place(families, columns, end);
         }
-        // The name was registered again as something else: the old values would be exported in the wrong unit.
+        // The name now has an incompatible definition, so the old values would be exported in the
+        // wrong unit.
         if shape(definition) != shape(&self.definition) {
             return false;
         }
         let live = series.binary_search_by(|one| one.labels.cmp(&self.series.labels));
-        // The quantiles of a successor wait with its sum and count.
+        // The quantiles of a successor are deferred together with its sum and count.
         let displaces = self.accumulates || is_summary(definition) && !end;
         if live.is_ok() && !displaces {
             return false;

@@ -16,8 +16,8 @@ pub struct SeriesView<'a> {
     pub labels: &'a [(String, String)],
     /// The value.
     pub value: Value<'a>,
-    /// Returns the creation time of the series, since the Unix epoch: the time of the last snapshot
-    /// that did not have it, or of the engine's start.
+    /// The creation time of the series, since the Unix epoch: the time of the last snapshot that
+    /// did not have it, or of the engine's start.
     pub created: Duration,
     pub(crate) extremes: Option<Extremes>,
     pub(crate) exemplars: &'a [Exemplar],
@@ -62,7 +62,8 @@ pub enum Value<'a> {
     Counter(u64),
     /// A count that can increase and decrease.
     UpDownCounter(i64),
-    /// A value that was set. It is 1 for an info metric, and 0 or 1 for a state. A summary's quantiles are such values too.
+    /// A value that was set, or a quantile of a summary. It is 1 for an info metric, and 0 or 1 for
+    /// a state.
     Gauge(f64),
     /// A distribution of integers or of floats.
     Histogram(&'a Arc<HistogramSnapshot>),

@@ -1,12 +1,12 @@
-//! Threads that a cut did not wait for any longer. Their names are asked for only then, so that recording costs nothing for it.
+//! Threads for which a cut timed out. Their names are looked up only then, at no cost to recording.
 
 use super::Snapshot;
 use std::fmt;
 use std::time::Duration;
 use tachometer_kernel::cut::Cut;
 
-/// A thread that delays snapshots because it is stopped in the middle of an update or has a
-/// [group](crate::group()) open.
+/// A thread that delays snapshots because it is stopped in the middle of an update or has a `Group`
+/// open.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Straggler {
@@ -20,12 +20,13 @@ pub struct Straggler {
     pub since: Duration,
 }
 
-/// Those of a cut that was made at `now`, the oldest first; `before` are those of the one before.
+/// Returns the stragglers of a cut made at `now`, oldest first. `before` are those of the previous
+/// cut.
 pub fn stragglers_of(cut: &Cut, now: Duration, before: &[Straggler]) -> Vec<Straggler> {
     let threads = cut.threads.iter().take(cut.moving);
     let mut all: Vec<_> = threads
         .map(|&thread| {
-            // One that has ended since, or has another name, is still the same.
+            // Keep the existing entry, even if the thread has since exited or been renamed.
             let known = before.iter().find(|one| one.thread == thread).cloned();
             known.unwrap_or_else(|| Straggler { name: name_of(thread), thread, since: now })
         })
@@ -53,14 +54,14 @@ fn name_of(thread: u32) -> String {
 
 impl Snapshot {
     /// Returns the threads for which this snapshot timed out, longest delay first. The list has at
-    /// most `limits::MAX_STRAGGLERS` of the [`Snapshot::moving_shards`]
-    /// threads.
+    /// most `tachometer::limits::MAX_STRAGGLERS` of the [`Snapshot::moving_shards`] threads.
     pub fn stragglers(&self) -> &[Straggler] {
         &self.stragglers
     }
 }
 
-/// Names the threads that have delayed snapshots for at least `longer`, which a busy machine does not explain.
+/// Returns a message that names the threads that have delayed snapshots for at least `longer`, or
+/// `None` if there are none.
 pub fn held_up(snapshot: &Snapshot, longer: Duration) -> Option<String> {
     let held = |one: &Straggler| snapshot.moment.elapsed.saturating_sub(one.since);
     let all: Vec<_> = snapshot.stragglers.iter().filter(|one| held(one) >= longer).collect();

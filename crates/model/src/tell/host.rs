@@ -1,30 +1,31 @@
-//! The host's logger: a subscriber of `tracing` if there is one, else that of `log`.
+//! Forwards messages to the application's `tracing` subscriber, or otherwise to its `log` logger.
 //!
-//! It is code of others, which may count with tachometer, take a snapshot, wait or panic; and whoever tells something may be inside
-//! a record or have a lock, the logger's own too. So each line goes there on a thread of its own. There are few: one for a cause.
+//! The logger may record metrics, take a snapshot, block or panic. The caller may be inside an
+//! update or hold a lock, including the logger's. Each message is therefore logged on a new thread.
+//! Messages are rare: there is one for each cause.
 
 use super::{Level, to_standard_error};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::{Builder, sleep};
 use std::time::{Duration, Instant};
 
-/// How long the end of one of our threads waits for what it told: else the end of the process could come first.
+/// How long an exiting thread waits for its messages, which would be lost if the process exited.
 const PATIENCE: Duration = Duration::from_millis(100);
 
-/// Lines that the logger has not taken yet.
+/// The number of messages that the logger has not received yet.
 static UNDERWAY: AtomicUsize = AtomicUsize::new(0);
 
-/// One of them.
+/// A pending message, counted in `UNDERWAY` until it is dropped.
 struct Underway(String);
 
 impl Drop for Underway {
     fn drop(&mut self) {
-        // Release, partner `settle`: the line was taken before.
+        // Release: pairs with the acquire in `settle`, which then sees the message as logged.
         UNDERWAY.fetch_sub(1, Ordering::Release);
     }
 }
 
-/// Whether there may be a logger. Calls nothing of the host's.
+/// Returns `true` if a logger may be installed. This calls no application code.
 pub(super) fn listens() -> bool {
     #[cfg(feature = "tracing")]
     if tracing::dispatcher::has_been_set() {
@@ -37,7 +38,7 @@ pub(super) fn listens() -> bool {
     false
 }
 
-/// Has the logger say it.
+/// Passes `line` to the logger on a new thread.
 pub(super) fn hand_over(level: Level, line: String) {
     // Relaxed: only `settle` waits for it, after the caller has ended.
     UNDERWAY.fetch_add(1, Ordering::Relaxed);
@@ -48,10 +49,10 @@ pub(super) fn hand_over(level: Level, line: String) {
     }
 }
 
-/// Waits until the logger has what was told, but not for long.
+/// Waits until all pending messages are logged, for at most `PATIENCE`.
 pub(super) fn settle() {
     let end = Instant::now() + PATIENCE;
-    // Acquire, partner the end of `Underway`.
+    // Acquire: pairs with the release in `Underway::drop`.
     while UNDERWAY.load(Ordering::Acquire) > 0 && Instant::now() < end {
         sleep(Duration::from_millis(1));
     }

@@ -6,7 +6,7 @@ use crate::{ExplicitBuckets, HistogramSnapshot};
 use std::ops::Range;
 use tachometer_kernel::histogram::Cells;
 
-/// The values that a histogram has gained. Keep one, because its memory is reused.
+/// The values that a histogram has gained. Reuse an instance to avoid allocations.
 #[derive(Debug, Default)]
 pub struct HistogramIncrease {
     count: u64,
@@ -45,7 +45,8 @@ impl HistogramIncrease {
         self.detail_count == self.count
     }
 
-    /// Returns the octaves in ascending order, each with the counts of all its buckets, which may all be zero.
+    /// Returns the power-of-two bucket ranges in ascending order, each with all of its counts. The
+    /// counts of a range may all be zero.
     pub fn octaves(&self) -> impl DoubleEndedIterator<Item = (usize, &[u64])> + Clone {
         self.octaves.iter().map(|(octave, cells)| (*octave, &self.cells[cells.clone()]))
     }
@@ -62,7 +63,8 @@ impl HistogramIncrease {
         self.cumulative.extend_from_slice(now.explicit().map_or(&[], |it| it.cumulative()));
     }
 
-    /// Sets this to the values of `now` that `earlier` does not have, or to all of them if it cannot have grown from that.
+    /// Sets this to the values recorded since `earlier`, or to all values of `now` if the histogram
+    /// is new or was reset.
     pub(super) fn set(
         &mut self,
         now: &HistogramSnapshot,
@@ -85,7 +87,7 @@ impl HistogramIncrease {
 
     /// Returns `false` if the histogram was reset.
     fn subtract(&mut self, now: &HistogramSnapshot, earlier: &HistogramSnapshot) -> bool {
-        // Its first duration may have changed its unit in between.
+        // The histogram's unit changes when it records its first duration.
         let rescaled = earlier.to_billionths(now.unit());
         let earlier = rescaled.as_ref().unwrap_or(earlier);
         self.earlier_sum = earlier.sum_exported();
@@ -114,7 +116,8 @@ impl HistogramIncrease {
         let pairs = now.cumulative().iter().zip(earlier.cumulative());
         self.cumulative.extend(pairs.map(|(now, earlier)| now.saturating_sub(*earlier)));
         self.count = now.count().saturating_sub(earlier.count());
-        // A sum that stays NaN or infinite has gained nothing in an empty interval. A finite one can lag behind its count.
+        // If the sum is NaN or infinite, an empty interval adds nothing. A finite sum can lag
+        // behind the count, so its difference is kept.
         let sum = now.sum() - earlier.sum();
         self.sum = if self.count == 0 && !sum.is_finite() { 0.0 } else { sum };
         true
@@ -166,14 +169,14 @@ impl HistogramIncrease {
 /// Subtracts `was` from `cells`. Returns `false` if a cell would be negative.
 fn subtract<C: Copy + Into<u64>>(cells: &mut [u64], was: &[C]) -> bool {
     let was = was.iter().map(|&count| count.into());
-    // A cell that wrapped around has the highest bit set, or the subtracted one has: so one test at the end covers all cells,
-    // and the loop is vectorized.
+    // After an underflow, the top bit is set in the result or in `was`. One test at the end
+    // therefore covers all cells, and the loop can be vectorized.
     let mut highest = 0;
     for (cell, was) in cells.iter_mut().zip(was.clone()) {
         *cell = cell.wrapping_sub(was);
         highest |= *cell | was;
     }
-    // A count can really be as large: adding `was` again tells.
+    // A valid count can also have the top bit set, so confirm by adding `was` back.
     highest >> 63 == 0 || cells.iter().zip(was).all(|(cell, was)| cell.checked_add(was).is_some())
 }
 

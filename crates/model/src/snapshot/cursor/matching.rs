@@ -1,6 +1,7 @@
-//! Matches the series of two layouts: which go on, at which index, and which have ended.
+//! Matches the series of two layouts, to find the new index of each and those that have ended.
 //!
-//! If the later layout was derived from the earlier one, its list of changes is the answer. Otherwise both are walked in order.
+//! If the later layout was derived from the earlier one, its list of changes is used. Otherwise
+//! both layouts are walked in order.
 
 use crate::definition::is_counter;
 use crate::definition::is_histogram;
@@ -28,9 +29,10 @@ pub struct Ended {
 /// Where the values of one column were in the earlier layout.
 #[derive(Debug)]
 struct Column<T> {
-    /// By index in the later layout. It is not filled in if both layouts are the same.
+    /// Indexed by position in the later column. It is not filled in if both layouts are the same.
     earlier: Vec<Option<u32>>,
-    /// For new series that resume interrupted ones, the values that those had reached.
+    /// For each new series that resumes an interrupted one, the last value of the interrupted
+    /// series.
     baselines: HashMap<usize, T>,
 }
 
@@ -108,7 +110,7 @@ impl Matching {
         }
         new.extend(rest);
 
-        // What is left has started or ended, or has other labels now.
+        // The remaining series have started, ended or changed their labels.
         let mut by_identity: HashMap<Identity, (usize, bool)> =
             old.iter().enumerate().map(|(at, it)| (it.2.identity(), (at, false))).collect();
         for (definition, series) in new {
@@ -158,13 +160,13 @@ impl Matching {
         &self.ended
     }
 
-    /// The earlier index of the scalar at `at`, or `None` if its series has started.
+    /// The earlier index of the scalar at `at`, or `None` if its series is new.
     #[inline]
     pub(super) fn earlier_scalar(&self, at: usize) -> Option<usize> {
         self.earlier(&self.scalars, at)
     }
 
-    /// The earlier index of the histogram at `at`, or `None` if its series has started.
+    /// The earlier index of the histogram at `at`, or `None` if its series is new.
     pub(super) fn earlier_histogram(&self, at: usize) -> Option<usize> {
         self.earlier(&self.histograms, at)
     }
@@ -177,18 +179,19 @@ impl Matching {
         column.earlier[at].map(|earlier| earlier as usize)
     }
 
-    /// The value from which a counter that has started counts, if it resumes another.
+    /// The baseline of a new counter that resumes an interrupted one.
     pub(super) fn baseline_count(&self, at: usize) -> Option<u64> {
         self.scalars.baselines.get(&at).copied()
     }
 
-    /// The contents from which a histogram that has started counts, if it resumes another.
+    /// The baseline of a new histogram that resumes an interrupted one.
     pub(super) fn baseline_histogram(&self, at: usize) -> Option<&Arc<HistogramSnapshot>> {
         self.histograms.baselines.get(&at)
     }
 }
 
-/// Whether the values of one definition can continue those of the other. A histogram's first duration changes its unit.
+/// Whether values of one definition can continue those of the other. The units of histograms may
+/// differ, because the first duration changes the unit.
 fn is_same_type(left: &Definition, right: &Definition) -> bool {
     left.kind == right.kind && (left.unit == right.unit || is_histogram(left.kind))
 }

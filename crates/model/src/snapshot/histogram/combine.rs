@@ -1,4 +1,4 @@
-//! Adding and subtracting histograms, and when two of them can be combined.
+//! Adds and subtracts histograms, and checks that they are compatible.
 
 use super::{ExplicitBuckets, HistogramSnapshot};
 use crate::snapshot::histogram::HistogramExt as _;
@@ -9,17 +9,18 @@ use tachometer_kernel::histogram::Counts;
 impl HistogramSnapshot {
     /// Adds another histogram's values.
     ///
-    /// The units must be equal, or have the same [divisor](Unit::divisor) while one of them names
-    /// no quantity. For example, [`Unit::None`] is compatible with [`Unit::Bytes`], but not with
+    /// The units must be equal, or have the same [divisor](Unit::divisor) while one of them is
+    /// dimensionless. For example, [`Unit::None`] is compatible with [`Unit::Bytes`], but not with
     /// [`Unit::Nanoseconds`]. An empty histogram of [`Unit::None`] is compatible with any unit and
     /// takes that of `other`, so it can serve as an accumulator.
     ///
     /// The result keeps [explicit buckets](HistogramSnapshot::explicit) only if all of its values were counted at the same bounds.
     ///
     /// # Errors
-    /// [`Error::ShapeMismatch`] if the precisions differ, [`Error::UnitMismatch`] if the units do. `self` is then unchanged.
+    /// Returns [`Error::ShapeMismatch`] if the precisions differ, and [`Error::UnitMismatch`] if
+    /// the units do. `self` is then unchanged.
     pub fn merge(&mut self, other: &HistogramSnapshot) -> Result<(), Error> {
-        // A histogram of seconds that has no durations yet is in a coarser unit than one that has.
+        // A histogram of seconds switches to nanoseconds when it records its first duration.
         match (self.unit, other.unit) {
             _ if self.precision != other.precision => {}
             (Unit::Seconds, Unit::Nanoseconds) if self.is_empty() => self.unit = other.unit,
@@ -53,8 +54,7 @@ impl HistogramSnapshot {
     ///
     /// # Errors
     /// Returns an error if the precisions or the units differ, as for [`HistogramSnapshot::merge`].
-    /// The change of unit that a histogram's first duration
-    /// causes is not an error.
+    /// The change of unit that a histogram's first duration causes is not an error.
     pub fn since(&self, earlier: &HistogramSnapshot) -> Result<HistogramSnapshot, Error> {
         if let Some((now, then)) = self.explicit_pair(earlier) {
             self.check_compatible(earlier)?;
@@ -64,7 +64,7 @@ impl HistogramSnapshot {
             return Ok(HistogramSnapshot { counts, explicit: Some(Arc::new(added)), ..*self });
         }
         if self.explicit.is_some() || earlier.explicit.is_some() {
-            // One with other bounds is another series.
+            // Different bounds mean that the series was replaced.
             return self.check_compatible(earlier).map(|()| self.clone());
         }
         // The series may have had its first duration in between.
@@ -115,7 +115,8 @@ impl HistogramSnapshot {
     }
 }
 
-/// Whether a recorded value means the same in both units: they are equal, or have the same scale and one names no quantity.
+/// Whether a recorded value means the same in both units: they are equal, or have the same divisor
+/// and one is dimensionless.
 fn units_agree(left: Unit, right: Unit) -> bool {
     let is_unnamed = left.suffix().is_none() || right.suffix().is_none();
     left == right || is_unnamed && left.divisor() == right.divisor()

@@ -11,7 +11,7 @@ use tachometer_kernel::histogram::Counts;
 /// Returned by [`HistogramSnapshot::explicit`](crate::HistogramSnapshot::explicit).
 #[derive(Clone, Debug)]
 pub struct ExplicitBuckets {
-    /// Owned only if they were read from a document.
+    /// Owned only if they were decoded from input.
     bounds: Cow<'static, [f64]>,
     pub(super) cumulative: Arc<[u64]>,
     count: u64,
@@ -20,7 +20,7 @@ pub struct ExplicitBuckets {
 
 impl PartialEq for ExplicitBuckets {
     fn eq(&self, other: &Self) -> bool {
-        // By its bits, so that a histogram whose sum is NaN equals itself.
+        // Compare the bits, so that a histogram whose sum is NaN equals itself.
         (self.count, self.sum.to_bits()) == (other.count, other.sum.to_bits())
             && self.cumulative == other.cumulative
             && self.bounds == other.bounds
@@ -28,7 +28,7 @@ impl PartialEq for ExplicitBuckets {
 }
 
 impl ExplicitBuckets {
-    /// `cumulative` has one count for each bound. They do not fall, and none is above `count`.
+    /// `cumulative` has one count for each bound. The counts must not decrease or exceed `count`.
     pub(super) fn new(
         bounds: Cow<'static, [f64]>,
         cumulative: Arc<[u64]>,
@@ -49,12 +49,12 @@ impl ExplicitBuckets {
         &self.cumulative
     }
 
-    /// Returns the number of all values, including those above the last bound.
+    /// Returns the total number of values, including those above the last bound.
     pub fn count(&self) -> u64 {
         self.count
     }
 
-    /// Returns the sum of all values. It is NaN if one of them was.
+    /// Returns the sum of all values, which is NaN if any value was NaN.
     pub fn sum(&self) -> f64 {
         self.sum
     }
@@ -97,7 +97,8 @@ impl ExplicitBuckets {
         (self.sum * unit.divisor() as f64).round() as u128
     }
 
-    /// The buckets in which each value counts as the upper bound of its bucket, or as just above the last bound.
+    /// The upper bound and the count of each non-empty bucket. The `+Inf` bucket is placed just
+    /// above the last bound.
     pub(super) fn upper_bounds(&self, unit: Unit) -> impl Iterator<Item = (u64, u64)> {
         self.ranges(unit)
             .map(|(low, high, count)| (if high == u64::MAX { low } else { high }, count))
@@ -117,7 +118,7 @@ impl ExplicitBuckets {
         counts
     }
 
-    /// The values of both, which have the same bounds.
+    /// Adds the counts and sums. Both must have the same bounds.
     pub(super) fn plus(&self, other: &Self) -> Self {
         let pairs = self.cumulative.iter().zip(other.cumulative.iter());
         ExplicitBuckets {
@@ -128,7 +129,8 @@ impl ExplicitBuckets {
         }
     }
 
-    /// Whether this can have grown from `earlier`: it has the same bounds, and no bucket has fewer values.
+    /// Whether this can be a later state of `earlier`: the bounds are equal, and no bucket has
+    /// decreased.
     pub(crate) fn continues(&self, earlier: &Self) -> bool {
         self.bounds == earlier.bounds
             && self.per_bucket().zip(earlier.per_bucket()).all(|(now, then)| now >= then)

@@ -1,4 +1,4 @@
-//! A histogram taken apart and put together again, for formats that carry it whole.
+//! Splits a histogram into its parts and reassembles it, for lossless formats.
 
 use super::HistogramSnapshot;
 use crate::snapshot::histogram::HistogramExt as _;
@@ -118,7 +118,8 @@ pub fn octaves_of(precision: Precision, buckets: &[(usize, u64)]) -> usize {
     buckets.chunk_by(|a, b| octave(a.0) == octave(b.0)).count()
 }
 
-/// Splits `total` into a sum for each octave, as near as possible to what its count allows.
+/// Splits `total` into a sum for each octave, staying as close as possible to the range that the
+/// octave's count allows.
 fn spread(counts: &Counts, total: u128) -> Vec<u128> {
     let shape = counts.shape();
     let mut rest = total;
@@ -146,11 +147,11 @@ pub fn ends(precision: Precision, ordinal: usize) -> (u64, u64) {
     precision.shape().bounds(octave, index)
 }
 
-/// The octave of a bucket, and its place in it.
+/// Returns the octave of a bucket, and its index within that octave.
 #[inline]
 fn place(precision: Precision, ordinal: usize) -> (usize, usize) {
     let half_bits = precision.shape().half_bits();
-    // Octave 0 has two halves of as many buckets as each other octave.
+    // Octave 0 has twice as many buckets as the others.
     match ordinal >> half_bits {
         0 | 1 => (0, ordinal),
         half => (half - 1, ordinal & ((1 << half_bits) - 1)),
