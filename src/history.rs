@@ -48,7 +48,8 @@
 //!
 //! If an upgrade changes a metric's type, unit or precision, queries still see a single series, as
 //! in Prometheus. A window uses the metric's current definition, and converts histograms to the new
-//! precision and unit. If the bounds of a float histogram changed, it has those that did not.
+//! precision and unit. If a float histogram's bounds changed, the window has only the bounds that
+//! stayed the same.
 //!
 //! # Performance and visibility
 //!

@@ -35,7 +35,7 @@
 //! | An adapter's limit of series per metric, by default [`DEFAULT_FAMILY_LIMIT`] | Further label sets share the series `overflow="true"`, or are dropped if they are observed by a callback. | `tachometer_facade_refused_total{reason="limit"}` |
 //! | The capacity of an [`Operations`](crate::Operations), or 32 operations of one kind in a Raft node | Further operations are counted, but their age is unknown. | The log, and a count above the capacity |
 //! | 131,072 requests to one peer without a response (`raft` feature) | The oldest counts as timed out. | `raft_rpc_errors_total` |
-//! | [`MAX_OPENRAFT_MARKS`] checkpoints per log (`openraft` and `raft` features) | Old checkpoints are joined, so the ages and sizes of old entries are less exact. | – |
+//! | [`MAX_OPENRAFT_MARKS`] checkpoints per log (`openraft` and `raft` features) | Old checkpoints are merged, so the ages and sizes of old entries are less exact. | – |
 //!
 //! # Budgets and configuration
 //!
@@ -67,7 +67,7 @@
 //!
 //! | Limit | At the limit | Reported in |
 //! |---|---|---|
-//! | [`MAX_HTTP_CONNECTIONS`] concurrent connections | A request on a further connection replaces an idle connection. If there is none, it gets status 503, unless it is a health probe. Beyond [`MAX_HTTP_REFUSALS`] further connections, the oldest of them is closed. | `tachometer_http_connections_refused_total` |
+//! | [`MAX_HTTP_CONNECTIONS`] concurrent connections | An excess connection that sends a request replaces an idle connection. If there is none, the request gets status 503, unless it is a health probe. With more than [`MAX_HTTP_REFUSALS`] excess connections, the oldest is closed. | `tachometer_http_connections_refused_total` |
 //! | [`MAX_HTTP_HEADER_BYTES`] or [`MAX_HTTP_HEADERS`] per request | The status is 431, and the connection is closed. | `tachometer_http_requests_total{code="431"}` |
 //! | [`HTTP_HEADER_TIMEOUT`] for receiving a request | The status is 408, and the connection is closed. | `tachometer_http_requests_total{code="408"}` |
 //! | [`HTTP_IDLE_TIMEOUT`], [`HTTP_WRITE_TIMEOUT`], [`MAX_HTTP_REQUESTS`] per connection | The connection is closed. | `tachometer_http_connections_closed_total` |

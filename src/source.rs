@@ -76,11 +76,11 @@
 //!
 //! | Sample | In the engine |
 //! |---|---|
-//! | Counter | A [float counter](crate::Kind::FloatCounter). If the application has an integer counter of that name, the series joins it while its value fits |
+//! | Counter | A [float counter](crate::Kind::FloatCounter). If the application has an integer counter of that name, the series becomes part of that metric for as long as its value fits |
 //! | Gauge, state set or unknown type | A gauge |
 //! | Info | An info metric if the name ends in `_info` and the value is 1, otherwise a gauge |
 //! | tachometer histogram | A histogram with identical buckets. It exports the `le` bounds of all sources that have the metric |
-//! | tachometer float histogram | A float histogram with the same buckets. If a bound is negative, or sources disagree about the bounds, as in the next row |
+//! | tachometer float histogram | A float histogram with the same buckets. If a bound is negative, or sources disagree about the bounds, it is split as in the next row |
 //! | Histogram with `le` buckets | `NAME_bucket{le}` and `NAME_count` as float counters, `NAME_sum` as a gauge |
 //! | Gauge histogram | `NAME_bucket{le}`, `NAME_gcount` and `NAME_gsum` as gauges |
 //! | Native histogram | `NAME_count`, `NAME_sum`, and `le` buckets if the response also has them. The native buckets are available only to receivers |

@@ -1,7 +1,8 @@
 //! Shows a registry in the snapshots of tachometer's engine.
 //!
-//! Nothing is shown, and no memory is spent, until an engine runs on the target. The metrics of this crate then become ordinary series
-//! of the target. Each custom collector is called on its own before each snapshot.
+//! Nothing is exported or allocated until an engine runs on the target. The metrics of this crate
+//! then become ordinary series of the target. Each custom collector is called separately before
+//! each snapshot.
 
 use super::registry::{Registered, Target};
 use crate::Registry;
@@ -12,7 +13,8 @@ use tachometer_engine::adapter::{add_named_collector, attached, when_running};
 use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
 use tachometer_engine::standalone::{Description, Inclusion};
 
-/// What a target keeps of a registry. It is dropped with the target, or when the target's scope is unregistered.
+/// A target's state for one included registry. It is dropped with the target, or when the target's
+/// scope is unregistered.
 struct Bridge {
     source: Registry,
     started: Once,
@@ -49,7 +51,7 @@ impl Registry {
     }
 }
 
-/// What every series of a registry gets.
+/// The prefix and the labels that a registry adds to each of its series.
 #[derive(Clone, Default)]
 pub(super) struct Decoration {
     pub(super) prefix: Option<String>,
@@ -104,7 +106,7 @@ impl Shown {
             let families = catch_unwind(AssertUnwindSafe(|| collector.collect()));
             let families = families.unwrap_or_else(|panic| {
                 publisher.interrupt();
-                // For the engine to count.
+                // Propagate the panic so that the engine counts it.
                 resume_unwind(panic)
             });
             let families = families.into_iter();

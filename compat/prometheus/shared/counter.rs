@@ -13,7 +13,7 @@ use tachometer_engine::standalone::{Series, Type};
 #[derive(Debug)]
 pub struct GenericCounter<P: Atomic> {
     series: Arc<Series>,
-    /// Holds the value instead of `series` if the engine has no such type.
+    /// Holds the value instead of `series` if `P` is a type that the engine does not support.
     custom: Option<Arc<P>>,
 }
 

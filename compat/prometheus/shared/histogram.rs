@@ -224,7 +224,7 @@ impl MetricVecBuilder for HistogramVecBuilder {
     type P = HistogramOpts;
     super::vec::build_by_series!();
 
-    /// With invalid options there is none, so that `build` reports the error for each series.
+    /// Returns `None` for invalid options, so that `build` reports the error for each series.
     fn tachometer_type(opts: &HistogramOpts) -> Option<Private<Type>> {
         checked_type(opts).ok().map(Private)
     }

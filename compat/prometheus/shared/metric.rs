@@ -14,7 +14,8 @@ pub trait Collector: Sync + Send {
     /// Returns the current values. Called by each [`gather`](crate::Registry::gather), and before each snapshot of an engine.
     fn collect(&self) -> Vec<MetricFamily>;
 
-    /// Returns the series of a metric of this crate, which are read from a cut and not collected.
+    /// Returns the series if this is one of this crate's metrics, which are read from a cut instead
+    /// of being collected.
     #[doc(hidden)]
     fn tachometer_series(&self) -> Option<Native> {
         None
@@ -41,7 +42,7 @@ impl Native {
         Native { metric, desc: desc_of(series).clone(), metric_type }
     }
 
-    /// Reads `series`, which are of this metric, from `totals`. They are sorted by their labels.
+    /// Reads this metric's `series` from `totals`, and sorts them by their labels.
     pub(crate) fn read(&self, mut series: Vec<Arc<Series>>, totals: &Totals) -> MetricFamily {
         series.sort_unstable_by(|a, b| a.cmp_labels(b));
         let read = |series: &Arc<Series>| match series.of() {
@@ -105,13 +106,13 @@ pub(crate) fn histogram(series: &Series, value: HistogramValue) -> proto::Metric
     metric
 }
 
-/// `value`, if it is of type `T`. The compiler decides this.
+/// Returns `value` if it is of type `T`. The check is optimized away.
 #[inline(always)]
 pub(crate) fn cast<T: Copy + 'static>(value: impl std::any::Any) -> Option<T> {
     (&value as &dyn std::any::Any).downcast_ref().copied()
 }
 
-/// Whether both types are the same. The compiler decides this.
+/// Returns `true` if `A` and `B` are the same type. The check is optimized away.
 #[inline(always)]
 pub(crate) fn is<A: 'static, B: 'static>() -> bool {
     std::any::TypeId::of::<A>() == std::any::TypeId::of::<B>()

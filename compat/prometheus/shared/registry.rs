@@ -29,9 +29,9 @@ struct Tables {
     ids: HashSet<u64>,
     /// The [`Desc::dim_hash`] of each name that was ever registered.
     dimensions: HashMap<String, u64>,
-    /// The registries of tachometer that include this one and have had an engine.
+    /// The tachometer registries that include this one and on which an engine has started.
     targets: Vec<Target>,
-    /// The names whose collectors are not included there.
+    /// The metric names whose collectors are excluded from snapshots.
     excluded: HashSet<String>,
 }
 
@@ -47,7 +47,7 @@ pub(super) struct Registered {
     pub(super) native: Option<Native>,
     /// The names in its descriptors.
     pub(super) names: Vec<String>,
-    /// By the ID of the target.
+    /// Its inclusion in each target, with the target's ID.
     shown: Vec<(usize, Shown)>,
 }
 
@@ -153,7 +153,8 @@ impl Registry {
         Ok(())
     }
 
-    /// Keeps each collector that describes the metric `name` out of tachometer's snapshots, now and when it is registered later.
+    /// Excludes every collector that describes the metric `name` from tachometer's snapshots,
+    /// including collectors that are registered later.
     ///
     /// An engine calls custom collectors before each snapshot. Use this for one that must be called only by
     /// [`gather`](Registry::gather), for example because it resets a value when it is read. `name` is without the registry's prefix.

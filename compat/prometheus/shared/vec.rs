@@ -276,7 +276,8 @@ impl<T: MetricVecBuilder> fmt::Debug for MetricVec<T> {
     }
 }
 
-/// Writes what counters and gauges have in common. `$name` has the fields `series` and `custom`, and the function `engine_type`.
+/// Generates the methods that counters and gauges share. `$name` must have the fields `series` and
+/// `custom`, and the function `engine_type`.
 macro_rules! scalar_metric {
     ($name:ident, $builder:ident, $metric_type:ident) => {
         impl<P: Atomic> $name<P> {
@@ -303,7 +304,7 @@ macro_rules! scalar_metric {
 
             #[inline(always)]
             fn custom(&self) -> Option<&P> {
-                // The compiler decides this, so the usual types do not look at the field.
+                // This is a constant, so the built-in types never read the field.
                 if Self::engine_type().is_some() { None } else { self.custom.as_deref() }
             }
         }

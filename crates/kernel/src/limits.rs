@@ -20,7 +20,7 @@ pub const BATCH_VALUES: usize = 4_096;
 pub const MAX_STRAGGLERS: usize = 8;
 /// The longest that a snapshot waits, beyond its timeout, for a thread that the scheduler does not run.
 pub const MAX_PREEMPTION: Duration = Duration::from_secs(10);
-/// The most updates of a group that can certainly be held back until it closes.
+/// The number of updates that a group is guaranteed to be able to hold back until it closes.
 ///
 /// All updates of the same counter or gauge count as one, and so do four values of a batch.
 pub const MAX_STAGED_UPDATES: usize = if cfg!(tachometer_loom) { 2 } else { 1 << 18 };

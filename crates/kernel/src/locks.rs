@@ -33,7 +33,7 @@ thread_local! {
     static PREPARED: Cell<usize> = const { Cell::new(0) };
 }
 
-/// Keeps `fork` from happening while external series are updated. The holder may wait for a cut.
+/// Blocks `fork` while external series are updated. The holder may wait for a cut.
 pub fn external() -> Held<'static, ()> {
     watch_forks();
     EXTERNAL.lock()
@@ -72,7 +72,8 @@ pub fn reclaim(timeout: Duration) -> bool {
     cutter.has_retired() && cut(&mut cutter, timeout).is_complete()
 }
 
-/// Frees what was retired if that is much. Only a cut frees it, and a process without an engine makes no others.
+/// Frees retired slots and memory once enough have accumulated. Only a cut can free them, and a
+/// process without an engine might otherwise never make one.
 ///
 /// Does nothing if the calling thread holds one of these locks.
 pub fn reclaim_if_due() {

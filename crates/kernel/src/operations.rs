@@ -71,7 +71,8 @@ impl Table {
         if self.claim(slot, start) { Ticket(slot) } else { self.search(start) }
     }
 
-    /// Starts at a position derived from the time, so that the operations of one thread do not form a run that each has to pass.
+    /// Searches for a free slot. The starting position is derived from the time, so that one
+    /// thread's operations do not form a cluster that every search must scan.
     #[inline(never)]
     fn search(&self, start: u64) -> Ticket {
         let (first, slots) = (start.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 40, self.slots.len());

@@ -40,11 +40,11 @@ pub enum Statistic {
     LostRecords,
 }
 
-/// A saved gauge is stored XORed with this, so that zero means that none is saved. It is a NaN; the next NaN is saved in its place,
-/// which for a gauge of integers is the next number.
+/// A saved gauge is XORed with this NaN, so that zero means "not saved". A gauge with exactly these
+/// bits is saved as `UNSAVED + 1`: another NaN, or the next integer.
 const UNSAVED: u64 = 0x7FF8_7461_6368_6F6D;
 
-/// The number of distinct versions of lines.
+/// The number of version counters, which lines share.
 const VERSIONS: usize = 4_096;
 
 fn encode(bits: u64) -> u64 {

@@ -25,7 +25,8 @@ const SMALL_WORDS: usize = SMALL_INDEX + if MODEL { 4 } else { 3_520 };
 const LARGE_INDEX: usize = MAX_STAGED_UPDATES / 2;
 const LARGE_WORDS: usize = LARGE_INDEX + LONGEST_ENTRY * MAX_STAGED_UPDATES;
 
-// The states of the loan. From 1 to `KEPT_CUTS`, the large log is empty, and is taken back after that many cuts.
+// The states of the loan. A value from 1 to `KEPT_CUTS` means that the large log is empty, and is
+// reclaimed after that many more cuts.
 const ABSENT: u64 = 0;
 pub(crate) const KEPT_CUTS: u64 = if MODEL { 2 } else { 16 };
 const WANTED: u64 = u64::MAX - 1;
@@ -78,7 +79,7 @@ impl Staging {
         true
     }
 
-    /// Passes on the updates and forgets them.
+    /// Passes each update to `each`, and clears the log.
     pub(crate) fn drain(&self, each: impl FnMut(Update)) {
         let mut log = self.current.replace(self.small);
         log.drain(each);

@@ -20,9 +20,9 @@ pub const UNREAD: u64 = u64::MAX;
 /// The position of a value in a page.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
-    /// An index in [`Values::scalars`](crate::page::Values::scalars).
+    /// An index in [`Values::scalars`].
     Scalar(usize),
-    /// An index in [`Values::histograms`](crate::page::Values::histograms).
+    /// An index in [`Values::histograms`].
     Histogram(usize),
 }
 

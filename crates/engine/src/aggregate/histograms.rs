@@ -173,7 +173,7 @@ fn read_changed(
             }
             let extremes = cutter.take_extremes(slot);
             let row = row(Arc::new(next), &family.bounds, cutter.cuts());
-            // The extremes of the detail are those of all new values only if it has all of them.
+            // The extremes of the HDR buckets are valid only if those buckets hold all new values.
             let omitted = |of: &HistogramSnapshot| of.count().wrapping_sub(of.counts().count());
             let is_exact = omitted(&row.histogram) == omitted(last);
             columns.set(at, if is_exact { HistogramRow { extremes, ..row } } else { row });

@@ -172,7 +172,8 @@ impl FullFamilies {
             let count = match snapshot.value(definition, series) {
                 Value::Counter(count) => count,
                 Value::Histogram(histogram) => histogram.count(),
-                // An update need not change the other kinds, so any overflow in the process counts.
+                // For other kinds an update may leave the value unchanged, so count any overflow in
+                // the process.
                 _ => self.overflows.1,
             };
             let sum = self.counts.entry(definition.name.clone()).or_default();

@@ -18,7 +18,8 @@ use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 const TOLERANCE: u64 = CLOCK_TOLERANCE.as_nanos() as u64;
 const PATIENCE: u64 = CLOCK_PATIENCE.as_nanos() as u64;
 const SLEW: u64 = CLOCK_SLEW.as_nanos() as u64;
-/// While it catches up, the time loses one part in this many. Rates are too high by the same fraction.
+/// While it catches up, the engine's clock runs slow by one part in this many. Rates are too high
+/// by the same fraction.
 const SLEW_DIVISOR: u64 = 1_000;
 /// A clock that shows an earlier time was never set: September 2001.
 const EVER_SET: u64 = 1_000_000_000_000_000_000;

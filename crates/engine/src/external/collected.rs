@@ -15,7 +15,7 @@ pub struct CollectedFamily {
     pub name: String,
     /// Its description.
     pub help: String,
-    /// All of one type.
+    /// Its series, which must all have the same type.
     pub series: Vec<(LabelPairs, CollectedValue)>,
 }
 
@@ -50,8 +50,8 @@ pub enum CollectedValue {
 #[derive(Debug)]
 pub struct Collected {
     pub(super) table: Table,
-    /// Whether a summary whose name ends in `sum` or `count` has that sample under its own name, as in
-    /// `metrics-exporter-prometheus`.
+    /// Whether to follow `metrics-exporter-prometheus`, which does not add `_sum` or `_count` to a
+    /// summary's name if it already ends in that word.
     pub(crate) omits_repeated_suffixes: bool,
 }
 
@@ -157,7 +157,7 @@ impl CollectedFamily {
         Definition::new(&format!("{}{suffix}", self.name), self.help(), kind, Unit::None)
     }
 
-    /// The help text, cut to the limit.
+    /// The help text, truncated to the limit.
     fn help(&self) -> &str {
         let fits = |end: &usize| self.help.is_char_boundary(*end);
         &self.help[..(0..=self.help.len().min(MAX_HELP_BYTES)).rev().find(fits).unwrap_or(0)]

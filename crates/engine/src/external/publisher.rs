@@ -24,7 +24,7 @@ struct State {
 }
 
 impl Publisher {
-    /// Creates one for `registry`, which it does not keep alive.
+    /// Creates a publisher that holds a weak reference to `registry`.
     pub fn new(registry: &Registry) -> Publisher {
         let state = Mutex::new(State { collected: Collected::new(registry), refused: None });
         Publisher { registry: registry.downgrade(), state }

@@ -33,7 +33,8 @@ pub struct Table {
     pub(super) series: ByKey<Entry>,
     /// The series that [`Table::interrupt`] removed, until the next update.
     pub(super) interrupted: ByKey<Interrupted>,
-    /// The float histograms that are published as `_bucket`, `_sum` and `_count` series, with the last turn that had them.
+    /// The float histograms that are published as `_bucket`, `_sum` and `_count` series, each with
+    /// the number of the last update that set it.
     pub(super) split: HashMap<String, u64>,
     pub(super) free_scalars: Vec<usize>,
     pub(super) free_histograms: Vec<usize>,
@@ -47,7 +48,7 @@ pub(super) struct Entry {
     pub(super) place: Place,
     /// `None` until the registry has accepted it.
     pub(super) placed: Option<Placed>,
-    /// The last turn that gave it a value.
+    /// The number of the last update that set it.
     pub(super) turn: u64,
     /// For a scalar that accumulates, the highest [total](super::ExternalValue::total) so far.
     pub(super) total: Option<f64>,

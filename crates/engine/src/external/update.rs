@@ -66,7 +66,7 @@ pub enum ExternalValue<'a> {
 }
 
 impl ExternalValue<'_> {
-    /// For a scalar that accumulates, the number that falls only when the series is reset.
+    /// For a cumulative scalar, returns the number that decreases only when the series is reset.
     pub(super) fn total(self, kind: Kind) -> Option<f64> {
         match self {
             ExternalValue::Number(value) if is_counter(kind) => Some(value),
@@ -91,7 +91,7 @@ impl ExternalValue<'_> {
         }
     }
 
-    /// Whether this value of a series of `kind` can have grown from `last`.
+    /// Whether this value can continue the interrupted series `last` without a reset.
     fn resumes(self, kind: Kind, last: &Interrupted) -> bool {
         match (self, &last.baseline) {
             _ if kind != last.kind => false,
@@ -107,7 +107,7 @@ impl ExternalValue<'_> {
 /// Returns the definition and the labels of a series, without the labels of the registry's scope.
 type Describe<'a> = &'a dyn Fn() -> (Definition, LabelPairs);
 
-/// An update of a [`Table`] that is in progress. The series that it does not set end.
+/// An update of a [`Table`] that is in progress. Any series that it does not set is ended.
 #[derive(Debug)]
 pub struct Update<'a> {
     table: &'a mut Table,
@@ -119,7 +119,7 @@ pub struct Update<'a> {
     refusals: Vec<Refusal>,
 }
 
-/// What the table needs to handle the registry's answer for a new series.
+/// A new series that is waiting for the registry to accept or refuse it.
 #[derive(Debug)]
 struct Pending {
     key: Box<[u8]>,
@@ -135,7 +135,7 @@ impl<'a> Update<'a> {
         Update { table, values, key, added, removed, refusals }
     }
 
-    /// Sets the value of a series. A counter or histogram that falls starts again as a new series.
+    /// Sets the value of a series. A counter or histogram that decreases restarts as a new series.
     ///
     /// `describe` is only called for a new series. It returns a definition of this `kind`, and the series' labels without
     /// those of the registry's scope. A metric that exists keeps its definition.
@@ -178,7 +178,8 @@ impl<'a> Update<'a> {
                 labels.extend(bound.map(|bound| ("le".to_owned(), canonical_bound(bound))));
                 (Definition::new(&(name + suffix), &help, kind, Unit::None), labels)
             };
-            // The whole histogram may have shown these values already, so they do not count as an increase.
+            // These values may already have been exported as a single histogram, so they do not
+            // count as an increase.
             let key = SeriesKey { suffix, bound, ..whole };
             self.set_one(key, kind, ExternalValue::Number(value), &describe, false);
         };
@@ -297,7 +298,8 @@ impl<'a> Update<'a> {
 }
 
 impl Entry {
-    /// Stores the next value of the series. Returns `false` without an effect if a new series must take its place.
+    /// Stores the next value of the series. Returns `false` and changes nothing if a new series
+    /// must replace it.
     fn advance(&mut self, kind: Kind, value: ExternalValue<'_>, values: &mut Values) -> bool {
         let is_live = |placed: &&Placed| kind == self.kind && !placed.is_evicted();
         let Some(placed) = self.placed.as_ref().filter(is_live) else { return false };

@@ -154,7 +154,7 @@ pub(crate) fn refine() {
     let known = RATE.load(Ordering::Relaxed);
     let rate = track.get_or_insert(Track::from(now)).settle(now, known);
     if rate != known && known != SYSTEM {
-        // Fails if another thread has just given up the counter.
+        // Fails if another thread has just switched to the system clock.
         let _ = RATE.compare_exchange(known, rate, Ordering::Relaxed, Ordering::Relaxed);
     }
 }

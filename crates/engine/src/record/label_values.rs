@@ -1,7 +1,8 @@
 //! Turns the application's label values into plain text before a lookup.
 //!
-//! `AsRef<str>` is the application's code. During a lookup it could close a group, which ends the update that keeps the lookup's
-//! table alive. It could also return another text each time. So it is called once for each value, before the lookup begins.
+//! `AsRef<str>` runs application code. During a lookup it could close a group, which ends the
+//! update that keeps the lookup's table alive. It could also return a different string each time.
+//! It is therefore called once for each value, before the lookup begins.
 
 /// The number of values that are converted without an allocation.
 const INLINE: usize = 8;

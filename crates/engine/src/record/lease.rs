@@ -86,7 +86,7 @@ pub struct LeasedBuckets {
 }
 
 impl LeasedBuckets {
-    /// Creates it for the float histogram in `held`.
+    /// Creates the state for the float histogram in `held`.
     pub fn new(held: &HeldSlot) -> LeasedBuckets {
         let (detail, of) = (AtomicU32::new(held.detail()), held.definition());
         LeasedBuckets { detail, bounds: Bounds::of(of), scale: of.unit.divisor() as f64 }

@@ -1,6 +1,7 @@
 //! Lets a [`ManualClock`] replace the clock of timers on one thread.
 //!
-//! The fast path of a timer does not know of this. Only its fallback, which reads the system's clock, looks for a replacement.
+//! A timer's fast path is unaffected. Only the fallback that reads the system clock checks for a
+//! replacement.
 
 use super::clock;
 use crate::aggregate::time::unix_now;

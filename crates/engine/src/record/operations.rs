@@ -42,7 +42,7 @@ use tachometer_kernel::operations::{Table, Ticket};
 #[derive(Clone)]
 pub struct Operations(Arc<Table>);
 
-/// Operations with the gauges that show them.
+/// A tracker and the gauges that export it.
 struct Exported {
     name: String,
     operations: Operations,
@@ -147,7 +147,7 @@ fn preferred_slot() -> usize {
 #[must_use = "an operation that is dropped immediately is never seen in progress"]
 pub struct Operation<'a> {
     operations: Cow<'a, Operations>,
-    /// `None` once another value has taken over.
+    /// `None` after `into_owned` has moved the ticket out.
     ticket: Option<Ticket>,
     start: u64,
 }

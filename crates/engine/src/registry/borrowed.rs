@@ -7,7 +7,8 @@ use tachometer_kernel::locks;
 use tachometer_kernel::slots::Slots;
 
 impl Registry {
-    /// Registers a series of the valid `definition` in the slots that `lend` returns. Returns `false` if it is invalid or conflicts.
+    /// Registers a series in the slots that `lend` returns. `definition` must be valid. Returns
+    /// `false` if the series is invalid or conflicts with another.
     ///
     /// An existing family keeps its help text.
     pub(crate) fn add_borrowed<'a>(

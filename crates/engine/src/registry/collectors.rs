@@ -10,7 +10,7 @@ use tachometer_model::layout::Labels;
 #[derive(Clone)]
 pub(crate) struct Hook {
     pub(crate) call: Arc<dyn Fn() + Send + Sync>,
-    /// What the log calls it if it blocks.
+    /// The name that is logged if it blocks.
     pub(crate) name: Option<Arc<str>>,
     /// The hook is removed when this is dropped.
     owner: Option<Weak<dyn Any + Send + Sync>>,
@@ -101,7 +101,8 @@ where
     registry.add_hook(call, None, Some(owner))
 }
 
-/// Like [`Registry::add_collector`], for a callback that the log and health call `name` if it blocks.
+/// Like [`Registry::add_collector`], but logs and health reports identify the callback as `name` if
+/// it blocks.
 pub fn add_named_collector(
     registry: &Registry,
     name: &str,
@@ -110,7 +111,7 @@ pub fn add_named_collector(
     registry.add_hook(Arc::new(collect), Some(name.into()), None)
 }
 
-/// Work that waits for a registry's engine.
+/// A callback that runs when an engine starts on the registry.
 pub(crate) struct Deferred(pub(crate) Box<dyn FnOnce() + Send>);
 
 crate::debug! { Deferred {} }
@@ -127,7 +128,7 @@ pub fn when_running(registry: &Registry, start: impl FnOnce() + Send + 'static) 
 }
 
 impl Inner {
-    /// Does the work that has waited for an engine, which has just claimed the registry.
+    /// Runs the deferred callbacks. Called when an engine has claimed the registry.
     pub(crate) fn run_deferred(&self) {
         let setup = locks::setup();
         let deferred = std::mem::take(&mut self.lock().deferred);

@@ -14,7 +14,7 @@ use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::{Labels, ValueSource};
 
-/// In place of the slot of a float histogram's detail, if the process had none left.
+/// The detail slot of a float histogram for which no histogram slot was available.
 pub(crate) const NO_DETAIL: u32 = u32::MAX;
 
 /// The class of slots that a metric needs.
@@ -69,7 +69,7 @@ pub(crate) fn allot_detail(slots: &mut Slots, of: &Definition) -> u32 {
     range.map_or(NO_DETAIL, |range| narrow(range.slot))
 }
 
-/// Gives up the result of [`allot_detail`].
+/// Releases a slot from [`allot_detail`].
 pub(crate) fn retire_detail(detail: u32, precision: Precision) {
     if detail != NO_DETAIL {
         retire(Range {
@@ -274,7 +274,8 @@ pub struct HeldSlot {
 impl Drop for HeldSlot {
     #[allow(unsafe_code)]
     fn drop(&mut self) {
-        // Each lookup in a float family makes a handle, so sweeps watch those series without being told.
+        // Every lookup in a float family creates a handle, so sweeps poll those series instead of
+        // being notified.
         let is_watched = is_float(self.life.definition.kind);
         let scope = self.life.scope.as_ref().filter(|_| !is_watched).cloned();
         // SAFETY: the field is not used again.

@@ -85,12 +85,13 @@ pub(crate) struct Member {
     hash: u64,
     key: Arc<[u8]>,
     pub(crate) lease: Lease,
-    /// What keeps its slots. It is weak, because an expiring series must have no holders.
+    /// The owner of its slots. The reference is weak, because a series can expire only if it has no
+    /// holders.
     life: Weak<Life>,
     /// The index of its tenant. Used under the mutex.
     position: AtomicU32,
-    /// Whether a gauge was updated, or a float metric looked up, since the last sweep. A gauge's value does not tell: it can be set to
-    /// the same value again and again.
+    /// Whether a gauge was updated, or a float metric looked up, since the last sweep. Comparing
+    /// values is not enough, because a gauge can be set to the same value repeatedly.
     is_touched: AtomicBool,
 }
 

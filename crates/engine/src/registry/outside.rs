@@ -80,8 +80,8 @@ impl Placed {
 }
 
 impl Registry {
-    /// Calls `set_values`, removes series and adds others, all between the same two snapshots. Returns a result for each that is
-    /// `added`.
+    /// Calls `set_values`, removes series and adds others, with no snapshot in between. Returns one
+    /// result for each series in `added`.
     pub(crate) fn replace_foreign(
         &self,
         removed: Vec<Placed>,
@@ -131,7 +131,8 @@ impl Family {
             (Kind::Counter | Kind::FloatCounter, kind, Place::Scalar(at)) if is_counter(kind) => {
                 known.holds(foreign.page.values().scalars[at])
             }
-            // Programs disagree about the type of a metric, or give it none. Floats lose nothing by that.
+            // Programs may disagree about a metric's type, or omit it. These kinds are all floats,
+            // so no value is lost.
             (
                 Kind::FloatCounter | Kind::Gauge | Kind::Summary,
                 Kind::Counter | Kind::FloatCounter | Kind::Gauge | Kind::Summary,
@@ -212,7 +213,7 @@ impl Tables {
         Ok(Placed { labels, life })
     }
 
-    /// The family that keeps an external series out, by having its name or the name of one of its samples.
+    /// Returns the family whose name conflicts with an external series or with one of its samples.
     fn obstacle(&self, definition: &Definition, foreign: &Foreign) -> Option<&Family> {
         match self.families.get(&definition.name) {
             Some(family) => (!family.admits(definition, foreign)).then_some(family),

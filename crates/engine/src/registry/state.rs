@@ -48,8 +48,8 @@ pub(crate) struct Tables {
     pub(crate) families: BTreeMap<String, Family>,
     /// Name on the page, to the family that claims it.
     pub(super) claims: BTreeMap<String, String>,
-    /// The histograms whose series have a [pair of slots](tachometer_model::durations). Once one has a duration, the definition that snapshots
-    /// show for it.
+    /// The histograms whose series have a [pair of slots](tachometer_model::durations). The value
+    /// is the definition that snapshots use once the histogram has recorded a duration.
     pub(super) paired: BTreeMap<String, Option<Arc<Definition>>>,
     /// What was registered through each view.
     pub(super) scopes: Scopes,
@@ -71,7 +71,7 @@ pub(crate) struct Tables {
     pub(crate) settings: settings::Settings,
     /// What is called before each cut.
     pub(super) collectors: List<Hook>,
-    /// What is done when an engine starts.
+    /// The callbacks to run when an engine starts.
     pub(super) deferred: Vec<Deferred>,
     /// What lets idle series of a facade go after each cut.
     pub(super) sweepers: List<Weak<dyn expiry::Sweep>>,

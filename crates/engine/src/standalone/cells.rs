@@ -1,8 +1,9 @@
 //! A standalone series: its slots, and how it is updated and read.
 //!
-//! A program can have hundreds of thousands of them, most of which are rarely updated. If each took memory in the shard of every
-//! thread that touches it, memory would grow with the product of the two. So only the first [`DENSE_SLOTS`] of the process start out
-//! in shards. Later series are *sparse*: they are updated [in the shared banks](apply_shared) until they turn out to be hot.
+//! A program can have hundreds of thousands of series, most of which are rarely updated. If each
+//! took memory in the shard of every thread that touches it, memory would grow as series times
+//! threads. Only the process's first [`DENSE_SLOTS`] slots therefore start out in shards. Later
+//! series are *sparse*: they are updated [in the shared banks](apply_shared) until they become hot.
 
 use super::metric::{Common, Type};
 use super::totals::next_birth;
@@ -31,33 +32,38 @@ use tachometer_kernel::{locks, retire};
 
 /// Series in the slots below this record in shards from the start. That is at most 256 KiB for each thread.
 const DENSE_SLOTS: usize = 1 << 14;
-/// A sparse series moves to the shards for good when it has had this many updates between two cuts.
+/// A sparse series moves to the shards permanently after this many updates between two cuts.
 const HOT_UPDATES: u32 = 512;
-/// In the route of a sparse series. It is above every gate, so no fast path accepts the route.
+/// The flag that marks the route of a sparse series. It is above every gate, so no fast path
+/// accepts the route.
 const SPARSE: u32 = 2 * MAX_SCALARS as u32;
-/// The slot of a series that has none. It is above every gate too.
+/// The slot number of a series without slots. It is also above every gate.
 const NO_SLOT: u32 = MAX_SCALARS as u32;
 /// The precision of the detail of histograms.
 pub(super) const DETAIL_PRECISION: Precision = Precision::Two;
 
 /// One series of a [`Metric`](super::Metric). Callers must use only the methods that fit its [`Type`].
 pub struct Series {
-    /// What the fast paths take: the slot, with [`SPARSE`] if they must not be used. Relaxed, because both ways to record are right.
+    /// The argument to the fast paths: the slot, plus [`SPARSE`] if they must not be used. Relaxed,
+    /// because either path records correctly.
     route: AtomicU32,
     /// The first slot, or [`NO_SLOT`].
     pub(super) slot: u32,
-    /// Of a sparse series: the low half of an epoch's number, and below it the updates in that epoch. Racing threads lose counts.
+    /// For a sparse series: the low 16 bits of an epoch in the upper half, and the number of
+    /// updates in that epoch in the lower half. The count is approximate under contention.
     heat: AtomicU32,
-    /// The slot of a histogram's detail, from the time when it is first included in a registry. Released once it is open.
+    /// The slot of a histogram's detail, allocated when the series is first included in a registry.
+    /// It is stored with release ordering once the slot is open.
     pub(super) detail: AtomicU32,
     /// See [`next_birth`].
     pub(super) birth: u64,
     hash: u64,
     pub(super) key: Box<[u8]>,
     pub(super) common: Arc<Common>,
-    /// The words of a series for which the process had no slots.
+    /// The values of a series for which no slots were available.
     locked: Option<Box<Mutex<Vec<u64>>>>,
-    /// Whether it has left its map. Relaxed: a stale `false` shows a refused series in one more snapshot.
+    /// Whether it was removed from its map. Relaxed: a stale `false` shows a refused series in one
+    /// more snapshot.
     pub(super) is_removed: AtomicBool,
 }
 
@@ -148,7 +154,7 @@ impl Series {
         differing.map_or(by_length, |(own, other)| own.wrapping_add(1).cmp(&other.wrapping_add(1)))
     }
 
-    /// Returns what its metric was [created](super::Metric::series_of) with.
+    /// Returns the attachment that its metric was [created](super::Metric::series_of) with.
     pub fn attachment(&self) -> &dyn Any {
         &*self.common.attachment
     }
@@ -169,7 +175,7 @@ impl Series {
         self.route.load(Ordering::Relaxed)
     }
 
-    /// Its slots, which are none if its words are locked.
+    /// Returns its slots. The range is empty if its values are behind a mutex.
     pub(super) fn slots(&self) -> Range<usize> {
         let len = if self.locked.is_some() { 0 } else { self.common.of.words() };
         self.slot as usize..self.slot as usize + len
@@ -231,7 +237,7 @@ impl Series {
         self.apply([sum].into_iter().chain(used.map(|(slot, n)| Update::Add { slot, n })));
     }
 
-    /// Makes `updates` as one, by the general path.
+    /// Applies `updates` atomically, on the general path.
     #[inline(always)]
     fn apply(&self, updates: impl Iterator<Item = Update> + Clone) {
         if let Some(mut words) = self.locked() {
@@ -252,7 +258,8 @@ impl Series {
         if self.route() & SPARSE != 0 {
             let epoch = apply_shared(updates.clone());
             if epoch.is_none_or(|epoch| self.heat_up(epoch) >= HOT_UPDATES) {
-                // Before the first update of a shard, so that a reader which follows that update looks there.
+                // Stored before the first update of a shard, so that a reader that sees the update
+                // also reads the shards.
                 self.route.store(self.slot, Ordering::Relaxed);
             }
             if epoch.is_some() {
@@ -265,7 +272,7 @@ impl Series {
         }
     }
 
-    /// Counts an update, and returns the number of those in `epoch`.
+    /// Counts an update, and returns the number of updates in `epoch`.
     #[inline]
     fn heat_up(&self, epoch: u64) -> u32 {
         let (heat, epoch) = (self.heat.load(Ordering::Relaxed), u32::from(epoch as u16));
@@ -343,13 +350,15 @@ impl Series {
         }
     }
 
-    /// Makes a cut if updates are pending. Returns whether the totals now have all that had finished.
+    /// Makes a cut if updates are pending. Returns whether the totals now include all finished
+    /// updates.
     fn drain(&self, cutter: &mut Cutter) -> bool {
         !self.slots().any(|slot| cutter.is_pending(slot))
             || locks::cut(cutter, DEFAULT_CUT_TIMEOUT).is_complete()
     }
 
-    /// Makes a counter start again from zero. In the registries that include it, a new series takes the place of the old one.
+    /// Resets a counter to zero. In each registry that includes it, a new series replaces the old
+    /// one.
     pub fn reset(self: &Arc<Self>) {
         if let Some(mut words) = self.locked() {
             return words.fill(0);

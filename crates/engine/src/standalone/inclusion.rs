@@ -1,8 +1,10 @@
-//! Shows a standalone metric in a registry.
+//! Includes a standalone metric in a registry.
 //!
-//! Each of its series is registered there, and borrows its slots. The registry's own metrics come first, as they do before external
-//! series. A series that cannot be registered, or that was evicted, is [published](Publisher) as an external series before each snapshot
-//! instead. That admits what can still be shown, such as a histogram whose bounds differ from those of its family, and reports the rest.
+//! Each of its series is registered there, and the registry borrows its slots. The registry's own
+//! metrics take precedence, as they do over external series. A series that cannot be registered, or
+//! that was evicted, is instead [published](Publisher) as an external series before each snapshot.
+//! The publisher exports what it can, such as a histogram whose bounds differ from those of its
+//! family, and reports the rest.
 
 use super::cells::{DETAIL_PRECISION, Series};
 use super::metric::{Metric, Type};
@@ -103,7 +105,7 @@ impl Drop for Inclusion {
 #[derive(Debug)]
 pub(super) struct View {
     registry: WeakRegistry,
-    /// The series that is included, if the others of its map are not.
+    /// Set if only this series of the map is included.
     only: Option<Weak<Series>>,
     definition: Definition,
     is_valid: bool,
@@ -139,7 +141,8 @@ impl Borrowed {
         Arc::strong_count(&self.series) > 1
     }
 
-    /// Notes that the registry has dropped the series although it has not ended. The caller holds the registry's lock.
+    /// Records that the registry has evicted the series while it is still live. The caller holds
+    /// the registry's lock.
     pub(crate) fn evicted(&self) {
         if let Some(view) = self.view.upgrade() {
             view.refuse(&self.series);

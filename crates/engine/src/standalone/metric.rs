@@ -64,7 +64,7 @@ impl Type {
 pub(super) struct Common {
     pub(super) of: Type,
     pub(super) bounds: Bounds,
-    /// The recorded units of a histogram's detail in one exported unit.
+    /// The number of a histogram's HDR units in one exported unit.
     pub(super) scale: f64,
     pub(super) attachment: Box<dyn Any + Send + Sync>,
     /// The registries that include the metric. The lock also orders all changes to its set of series.
@@ -88,7 +88,7 @@ impl Common {
 /// The series of a metric.
 #[derive(Clone, Debug)]
 pub enum Metric {
-    /// A series of its own, or one of a map.
+    /// A single series, which may belong to a map.
     One(Arc<Series>),
     /// A series for each combination of label values.
     Many(Arc<SeriesMap>),
@@ -169,7 +169,8 @@ impl SeriesMap {
         let views = self.common.views();
         self.find_locked(values).unwrap_or_else(|| {
             let series = Arc::new(Series::new(&self.common, values));
-            // First, so that a snapshot which has an update of the series also has the series.
+            // Register it first, so that a snapshot that has an update of the series also has the
+            // series.
             for view in views.iter() {
                 view.add(&series);
             }

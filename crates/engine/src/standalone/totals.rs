@@ -10,10 +10,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 /// Up to this many counters are read one by one, which does not interrupt other threads as a cut does.
 const MOST_LIVE_COUNTERS: usize = 256;
 
-/// Relaxed: a series is counted before its first update, so before every cut that has one.
+/// The number of series created so far. Relaxed: a series is counted before its first update, and
+/// therefore before any cut that contains one.
 static BIRTHS: AtomicU64 = AtomicU64::new(0);
 
-/// Numbers a series whose slots were just allocated.
+/// Returns the creation number for a series whose slots were just allocated.
 pub(super) fn next_birth() -> u64 {
     BIRTHS.fetch_add(1, Ordering::Relaxed)
 }
@@ -26,9 +27,10 @@ pub struct Totals {
     /// The slot of the first word.
     first: usize,
     words: Vec<u64>,
-    /// The number of series that were created before the copy. A later one may have the slots of one that the copy has.
+    /// The number of series that were created before the copy. A later series may reuse slots that
+    /// are in the copy.
     births: u64,
-    /// Whether the copy is not used, and each series is read by itself.
+    /// Whether each series is read directly instead of from the copy.
     is_live: bool,
 }
 

@@ -90,8 +90,9 @@ impl Recorded {
 }
 
 impl Summaries {
-    /// Finds or registers the metric `name` in this scope of `registry`. Its series expire after they were idle for `expire_after`,
-    /// and then return from zero. With `like_exporter`, they are those of `metrics-exporter-prometheus`.
+    /// Finds or registers the metric `name` in this scope of `registry`. Its series expire after
+    /// being idle for `expire_after`, and restart from zero. With `like_exporter`, they behave like
+    /// those of `metrics-exporter-prometheus`.
     ///
     /// # Errors
     /// The name is invalid, or the metric is registered with other settings.

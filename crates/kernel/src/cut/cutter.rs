@@ -20,9 +20,10 @@ use crate::sync::{Ordering, barrier, fence};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// The most flips that a cut makes to find a gap between groups, and also the most that may end with a torn bank.
+/// The maximum number of flips to find a gap between groups. It also limits the flips that end with
+/// a torn bank.
 const MOST_TURNS: u32 = if cfg!(tachometer_loom) { 3 } else { 64 };
-/// The flips that may end with a torn bank, whatever the timeout, before the cut gives up.
+/// The number of flips that may end with a torn bank even after the timeout has passed.
 const TORN_TURNS: u32 = 16;
 /// A pool is kept for the next epoch if its blocks had this many values on average.
 const HOT_VALUES: u64 = 64;
@@ -162,8 +163,9 @@ impl Cutter {
 
     /// Closes the gates, flips, and waits. `number` counts the turns of the cut from one.
     ///
-    /// A cut that flips twice may flip many times. So the gates then stay closed, which spares the next turn its barrier. That sends
-    /// every update down the slow path, so they open again if the wait is long.
+    /// A cut that flips twice is likely to flip many times, so the gates then stay closed and the
+    /// next turn needs no barrier. Closed gates send every update down the slow path, so they
+    /// reopen if the wait is long.
     fn turn(&mut self, number: u32, timeout: Duration, cut: &mut Cut) -> Turn {
         let (began, cell) = (Instant::now(), &domain().epoch);
         let old = cell.load();

@@ -201,7 +201,7 @@ impl Histograms {
         if let Some(counts) = self.counts(from).cloned() {
             let extremes = self.take_recent(from);
             self.change(to, extremes).merge(&counts);
-            // The values must outlast the roll-back of an incomplete cut.
+            // The values must survive the rollback of an incomplete cut.
             let saved = self.provisional.iter_mut().filter(|(slot, _)| *slot == to);
             for (_, saved) in saved.filter(|_| !is_weak(Site::MergeSaved)) {
                 let empty = || Arc::new(Counts::new(domain().shape(to)));

@@ -18,7 +18,7 @@ use crate::sync::weaken::{Site, is_weak};
 use crate::sync::{Ordering, fence, relax};
 use std::ops::Range;
 
-/// A reader that has failed this often yields, in case the cutting thread needs its CPU.
+/// A reader yields after this many failed attempts, in case the cutting thread needs its CPU.
 const SPINS: u32 = 64;
 
 /// The banks that can hold updates of some slots.
@@ -37,7 +37,7 @@ pub fn latest(slots: Range<usize>, banks: Banks) -> u64 {
     let Some(shared) = domain().shared().filter(|it| slots.end <= it.arena.scalars()) else {
         return 0;
     };
-    // Versions only rise, so their sum is unchanged only if each is.
+    // Versions only increase, so an unchanged sum means that none of them changed.
     let versions = |order| {
         let lines = slots.start / LINE..slots.end.div_ceil(LINE);
         lines
@@ -76,7 +76,7 @@ pub(super) fn move_line(shared: &Shared, slot: usize, write: impl FnOnce()) {
     version.store(before + 2, Ordering::Release);
 }
 
-/// Adds words that are of the type of `slot`.
+/// Sums `words` as floats if `slot` is a float cell, and otherwise as integers.
 fn add(slot: usize, words: impl Iterator<Item = u64>) -> u64 {
     if floats::is_float(slot) {
         words.fold(0, |total, word| floats::add(total, f64::from_bits(word)))

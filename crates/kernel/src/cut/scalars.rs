@@ -15,7 +15,7 @@ use std::ops::Range;
 
 const _: () = assert!(LINE <= u8::BITS as usize);
 
-/// Adds two words of the type of `slot`.
+/// Adds two words as floats if `slot` is a float cell, and otherwise as integers.
 #[inline]
 fn add(slot: usize, left: u64, right: u64) -> u64 {
     if floats::is_float(slot) {
@@ -99,7 +99,8 @@ impl Scalars {
 
     fn peek_line(&mut self, bank: Cells, first: usize) {
         for (slot, delta) in (first..).zip(scalars::read_line(bank, first, Read::Peek)) {
-            // A float addition cannot be taken back exactly, so it waits for the drain.
+            // A float addition cannot be undone exactly, so it is deferred until the bank is
+            // drained.
             if delta != 0 && !floats::is_float(slot) {
                 self.values[slot] = self.values[slot].wrapping_add(delta);
                 self.changes.push(slot);

@@ -126,7 +126,8 @@ impl Waiter {
             if cfg!(tachometer_loom) && timeout.is_zero() {
                 break;
             }
-            // A model has no clock: it waits for ever or not at all, and its third look makes the wait long.
+            // A model has no clock. It waits forever or not at all, and a wait counts as long from
+            // its third poll.
             if sleep == LONGEST_SLEEP || cfg!(tachometer_loom) && spins == 2 {
                 on_long_wait();
             }

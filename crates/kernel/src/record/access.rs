@@ -124,7 +124,7 @@ pub fn apply(update: Update) {
 pub fn gauge(slot: u32) -> u64 {
     let bits = domain().shared().map_or(0, |shared| shared.gauge(slot as usize));
     let seat = LOCAL.with(|local| local.seat()).filter(|seat| seat.bank.load(STATE) == STAGED);
-    // The access keeps a signal handler away from the staged updates.
+    // Holding the access keeps signal handlers from touching the staged updates.
     let access = seat.map(|seat| Access::join(seat, STAGED));
     let change = seat.and_then(|seat| seat.shard.staging.gauge_change(slot));
     drop(access);

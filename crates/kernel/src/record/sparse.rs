@@ -1,4 +1,5 @@
-//! Updates of counters that are too many, and too rarely updated, to deserve memory in every thread's shard.
+//! Updates of counters that are too numerous and too rarely updated to justify memory in every
+//! thread's shard.
 //!
 //! They go to the shared bank of the thread's epoch, with an atomic addition. The thread enters its own bank as for any update, and
 //! the cut drains a shared bank only after it has waited for all threads of that epoch. So the protocol's claims hold for them. A slot
@@ -12,7 +13,7 @@ use crate::domain::domain;
 use crate::storage::layout::STAGED;
 use crate::update::Update;
 
-/// Makes `updates` as one, with the additions in a shared bank, and returns the number of their epoch.
+/// Applies `updates` atomically, adding to a shared bank, and returns the number of their epoch.
 ///
 /// Returns `None` without an effect if the thread is holding back a group, which writes its own bank when it closes.
 #[inline]

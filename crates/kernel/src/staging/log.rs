@@ -7,10 +7,10 @@ use crate::floats;
 use crate::update::{GaugeChange, Traced, Update};
 use std::cell::Cell;
 
-/// The words of an entry with an exemplar. No update takes more.
+/// The length in words of the largest entry, which is one with an exemplar.
 pub(super) const LONGEST_ENTRY: usize = 5;
 
-/// What the data of an entry is.
+/// The meaning of an entry's data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
     /// The sum of the additions to a counter.
@@ -65,10 +65,11 @@ impl Header {
     }
 }
 
-/// A view of a log. Of the copies of one, only one may have entries.
+/// A view of a log. If it is copied, only one copy may hold entries.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Log {
-    /// By hash of the slot, a *link* to the newest entry of a scalar: the position of its data, or zero.
+    /// A hash table of *links* to the newest scalar entry in each chain. A link is the position of
+    /// the entry's data, or zero.
     index: &'static [Cell<u64>],
     entries: &'static [Cell<u64>],
     /// The words of `entries` that are in use.

@@ -51,7 +51,8 @@ impl Bounds {
         Bounds { bounds: bounds.into(), starts: starts.collect(), first_key, shift }
     }
 
-    /// The search in the bounds of a float metric. Like each distinct list of bounds, it is stored once and never freed.
+    /// Returns the bucket lookup for a float metric's bounds. One is stored for each distinct list,
+    /// and never freed.
     pub(crate) fn of(definition: &Definition) -> &'static Bounds {
         static TABLES: Mutex<BTreeMap<(usize, usize), &'static Bounds>> =
             Mutex::new(BTreeMap::new());

@@ -14,15 +14,16 @@ pub(crate) struct BucketCells {
     pub(crate) slot: u32,
     /// The slot of the HDR histogram, or [`NO_DETAIL`].
     pub(crate) detail: u32,
-    /// The recorded units of the detail in one exported unit.
+    /// The number of HDR units in one exported unit.
     pub(crate) scale: f64,
 }
 
 impl BucketCells {
-    /// Adds `value` once, by the fast path. Returns `false` without an effect if the caller must make the [updates](Self::updates).
+    /// Records `value` on the fast path. If it returns `false`, nothing was recorded and the caller
+    /// must apply the [updates](Self::updates).
     #[inline(always)]
     pub(crate) fn try_observe(self, bounds: &Bounds, value: f64) -> bool {
-        // A histogram with more buckets than this holds has no slots.
+        // The cast is lossless, because a histogram with more buckets gets no slots.
         let offset = (bounds.bucket(value) + 1) as u16;
         match self.in_detail(value) {
             Some(whole) => try_observe_in_detail(self.slot, offset, value, self.detail, whole),

@@ -24,7 +24,7 @@ pub trait Sealed: Clone + Send + Sync + 'static {
     fn of_series(series: Series) -> Self;
 }
 
-/// A series of a family, whose kind and bounds it has.
+/// One series of a family, with the family's kind and bounds.
 #[derive(Debug)]
 pub struct Series(HeldSlot, &'static Bounds);
 
@@ -46,10 +46,12 @@ impl Sealed for FloatHistogram {
     }
 }
 
-/// Float counters or histograms by label values. The number of labels is not part of the type.
+/// A family of float counters or histograms, indexed by label values. The number of labels is not
+/// part of the type.
 ///
-/// Like a [`Family`](crate::Family), it has a [limit](crate::MetricBuilder::limit), and further label values share a series
-/// labelled `overflow="true"`. So do values that are too long, or of which there are too few or too many. Series that have no handle
+/// Like a [`Family`](crate::Family), it has a [limit](crate::MetricBuilder::limit), beyond which
+/// new label values share a series labelled `overflow="true"`. A lookup with a value that is too
+/// long, or with the wrong number of values, also returns that series. Series that have no handle
 /// can [expire](crate::MetricBuilder::expire_after).
 ///
 /// ```
@@ -77,7 +79,7 @@ impl<M: FloatMetric> fmt::Debug for FloatFamily<M> {
 }
 
 impl<M: FloatMetric> FloatFamily<M> {
-    /// `members` are of the kind of `M`.
+    /// `members` must have the same kind as `M`.
     pub(super) fn new(members: Arc<Members>) -> Self {
         FloatFamily { bounds: Bounds::of(members.definition()), members, metric: PhantomData }
     }

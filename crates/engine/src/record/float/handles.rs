@@ -72,9 +72,11 @@ fn refuse(value: f64) {
 
 /// A distribution of `f64` values, which may be negative, with exact counts at the bounds that it was registered with.
 ///
-/// It is part of the consistent cut, and joins the thread's open [group](crate::group). It also counts its values in HDR buckets, so
-/// snapshots and queries have quantiles within 1 % and the extremes to nine decimal places. For a time in which it records a value
-/// that those buckets [cannot hold](crate::HistogramSnapshot), such as a negative one, quantiles come from the bounds instead.
+/// It is part of the consistent cut, and joins the thread's open [group](crate::group). It also
+/// counts its values in HDR buckets, so snapshots and queries have quantiles within 1 % and
+/// extremes to nine decimal places. If a time range contains a value that those buckets
+/// [cannot hold](crate::HistogramSnapshot), such as a negative one, its quantiles come from the
+/// bounds instead.
 ///
 /// ```
 /// let registry = tachometer::Registry::new();

@@ -55,7 +55,7 @@ impl MetricBuilder<'_> {
     }
 
     fn with_bounds(self, bounds: &[f64]) -> Self {
-        // Now, so that the first call of `time` does not.
+        // Calibrate now, so that the first call to `time` does not have to.
         clock::calibrate();
         self.buckets(Buckets::computed(bounds))
     }

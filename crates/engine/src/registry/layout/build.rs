@@ -13,10 +13,12 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The layout of `registry` now; `last` if nothing changed since. The caller holds the cutter's lock.
+/// Returns the current layout of `registry`, which is `last` if nothing has changed. The caller
+/// holds the cutter's lock.
 ///
-/// `constant` labels are added to every series that has no label of that name. What is not in `known`, the layout that
-/// this engine or the one before it had, began after `since`, the time of the last snapshot.
+/// `constant` labels are added to every series that has no label of that name. `known` is the
+/// latest layout of this engine or its predecessor. Series that it lacks started after `since`, the
+/// time of the last snapshot.
 pub(crate) fn layout_of(
     registry: &Inner,
     last: Option<&Arc<Layout>>,

@@ -32,7 +32,8 @@ struct Updater<'a> {
     created: Duration,
 }
 
-/// Fills `next`, which is empty, with `last` after `edits`. Returns `None` if that takes a build from scratch.
+/// Fills the empty layout `next` by applying `edits` to `last`. Returns `None` if a full rebuild is
+/// required.
 pub(super) fn updated(
     last: &Layout,
     next: Layout,

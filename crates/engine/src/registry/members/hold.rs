@@ -1,4 +1,4 @@
-//! Finds a member and holds its slots, without a lock if it exists.
+//! Finds a family member and holds its slots. This takes no lock if the member exists.
 //!
 //! The lookup marks the member as used inside an update, so the sweep after the next cut keeps it. From then on, sweeps see the holder.
 //! An update through a handle that is dropped again in between is therefore in a cut before the series can expire.
@@ -25,7 +25,7 @@ impl Members {
         member.life.upgrade().map(HeldSlot::of)
     }
 
-    /// The member of `values`, unless it has expired. If it was about to, it stays.
+    /// Returns the member for `values` unless it has expired, and cancels a pending expiry.
     #[inline(always)]
     fn keep_existing<'a>(
         &'a self,
@@ -47,7 +47,8 @@ impl Members {
             return self.overflow.clone();
         }
         drop(access);
-        // Inside the engine, as a global allocator can be, joining would wait for this thread's own locks.
+        // If the engine was reentered, for example from a global allocator, adding a member would
+        // deadlock.
         let Some(_busy) = Busy::begin() else { return self.overflow().clone() };
         let held = self.handle(values);
         self.settle();
@@ -78,14 +79,17 @@ impl Members {
         has_room && Busy::begin().is_some_and(|_busy| self.join(values, None).is_some())
     }
 
-    /// Whether the later update may create its series. It must not if the application has removed that since the reservation.
+    /// Whether the later update may create its series. It must not if the application has removed
+    /// the series since the reservation.
     pub(crate) fn may_create(&self, Reservation(expired): Reservation) -> bool {
-        // Relaxed: the caller has found the series missing, and the count rises before a series that expires is taken out.
+        // Relaxed: the caller has found the series missing, and the count is incremented before an
+        // expired series is removed.
         expired != Some(self.expired.load(Ordering::Relaxed))
     }
 }
 
-/// The number of a family's series that had expired when one was [reserved](Members::reserve). `None` if it had no room.
+/// The family's count of expired series at the time of a [reservation](Members::reserve), or `None`
+/// if the family was full.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Reservation(Option<u32>);
 
