@@ -9,8 +9,9 @@ use tachometer_kernel::slots::Slots;
 use tachometer_model::definition::is_cumulative;
 
 impl Registry {
-    /// Registers a series of the valid `definition` in the slots that `lend` returns. Returns `false` if it is invalid or conflicts,
-    /// or if it would have to wait for an ended series with its labels and `may_wait` is `false`.
+    /// Registers a series in the slots that `lend` returns. `definition` must be valid. Returns
+    /// `false` if the series is invalid or conflicts with another. Unless `may_wait` is set, it also
+    /// conflicts with an ended series that must be shown first.
     ///
     /// An existing family keeps its help text.
     pub(crate) fn add_borrowed<'a>(

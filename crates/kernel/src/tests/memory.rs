@@ -13,9 +13,9 @@ use crate::{Statistic, Usage, statistic};
 fn the_parts_of_an_arena_do_not_overlap() {
     let [shard, shared] = [Shard::COLUMNS, Shared::COLUMNS].map(|columns| Plan {
         has_journal: true,
-        ..Plan::within(16 << 20, Extent::SMALL, columns)
+        ..Plan::within(20 << 20, Extent::SMALL, columns)
     });
-    assert!([shard, shared].iter().all(|plan| plan.bytes().abs_diff(16 << 20) <= 128 << 10));
+    assert!([shard, shared].iter().all(|plan| plan.bytes().abs_diff(20 << 20) <= 128 << 10));
     for plan in [shard, shared, Plan { pool: shard.gap(), ..shard }] {
         let columns = plan.columns;
         let arena = &*Arena::create(plan, |arena| arena).unwrap();
@@ -91,7 +91,7 @@ fn sizes_follow_the_number_of_shards_and_the_address_space() {
         let shards = [0, 63, 64, 1_023, 1_024].map(sizes::shard_plan).map(size);
         assert_eq!(shards, [(256, large), (256, large), (32, medium), (32, medium), (8, small)]);
         let shared: Vec<_> = sizes::shared_plans().map(|plan| size(plan).0).collect();
-        assert_eq!(shared, [65_536, 16_384, 4_096, 1_024, 256, 64]);
+        assert_eq!(shared, [65_536, 16_384, 4_096, 1_024, 256, 62]);
         assert_eq!((sizes::arena_bytes(), shared[0] << 20), (ARENA_BYTES, SHARED_ARENA_BYTES));
 
         assert_eq!(plans_within(32 << 30).map(size), [(32, medium), (4_096, medium)]);

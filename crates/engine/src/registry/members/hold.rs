@@ -1,4 +1,4 @@
-//! Finds a member and holds its slots, without a lock if it exists.
+//! Finds a family member and holds its slots. This takes no lock if the member exists.
 //!
 //! The lookup marks the member as used inside an update, so the sweep after the next cut keeps it. From then on, sweeps see the holder.
 //! An update through a handle that is dropped again in between is therefore in a cut before the series can expire.
@@ -25,7 +25,7 @@ impl Members {
         member.life.upgrade().map(HeldSlot::of)
     }
 
-    /// The member of `values`, unless it has expired. If it was about to, it stays.
+    /// Returns the member for `values` unless it has expired, and cancels a pending expiry.
     #[inline(always)]
     fn keep_existing<'a>(
         &'a self,
@@ -47,7 +47,8 @@ impl Members {
             return self.overflow.clone();
         }
         drop(access);
-        // Inside the engine, as a global allocator can be, joining would wait for this thread's own locks.
+        // If the engine was reentered, for example from a global allocator, adding a member would
+        // deadlock.
         let Some(_busy) = Busy::begin() else { return self.overflow().clone() };
         let held = self.handle(values);
         self.settle();
