@@ -34,7 +34,7 @@ impl Registry {
         let is_taken = family.live(&labels).is_some()
             || !may_wait
                 && is_cumulative(definition.kind)
-                && family.series.contains_key(&Key::of(&labels));
+                && family.series.get(&Key::of(&labels)).is_some();
         if shape(&family.definition) != shape(definition) || is_taken {
             return false;
         }
