@@ -45,6 +45,9 @@ unsafe impl GlobalAlloc for Counting {
             live.inc();
             peak.set(live.value() as f64);
         }
+        if let Some(summary) = SUMMARY.get() {
+            summary.record(layout.size() as f64);
+        }
         if EVERY_KIND_IS_ON.load(Relaxed) {
             record_in_every_kind(layout.size() as u64);
         }
@@ -96,6 +99,19 @@ fn the_hosts_allocator() {
             "{more:?}"
         );
         IS_ON.store(false, Relaxed);
+    });
+}
+
+static SUMMARY: OnceLock<tachometer::Summary> = OnceLock::new();
+
+#[test]
+fn a_summary_works_in_the_allocator() {
+    own_process(|| {
+        let (registry, settings) = (Registry::new(), tachometer::SummarySettings::new());
+        let engine = by_hand_with(&registry, &ManualClock::at(Duration::ZERO));
+        SUMMARY.set(registry.summary("size", "Sizes.", settings).unwrap()).unwrap();
+        allocate(100);
+        assert!(engine.refresh().counter("size_count").unwrap() >= 100);
     });
 }
 

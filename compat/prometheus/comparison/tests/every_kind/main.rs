@@ -15,11 +15,12 @@ mod program;
 mod samples;
 mod snapshots;
 
-use catalogue::Kind;
+use catalogue::{Kind, Series};
 use exports::Receiver;
 use model::{Model, State};
-use operations::Operation;
+use operations::{Operation, Update};
 use program::{IDLE_TIMEOUT, Program};
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -78,6 +79,7 @@ struct Run {
     receivers: Vec<Receiver>,
     /// Each snapshot so far, and what it should contain.
     taken: Vec<(Arc<Snapshot>, State)>,
+    were_reset: BTreeSet<Series>,
 }
 
 impl Run {
@@ -92,11 +94,33 @@ impl Run {
         let sums = LabelSums::new(&engine.handle(), &over).unwrap();
         let (model, receivers) = (Model::default(), exports::receivers());
         let taken = vec![(engine.refresh(), State::new())];
-        Run { random, clock, engine, program, model, history, sums, receivers, taken }
+        Run {
+            random,
+            clock,
+            engine,
+            program,
+            model,
+            history,
+            sums,
+            receivers,
+            taken,
+            were_reset: BTreeSet::new(),
+        }
     }
 
     fn apply(&mut self, operation: Operation) {
         match operation {
+            // As in Prometheus, a reset is only known by the fall between two snapshots.
+            Operation::Update(series, Update::Reset)
+            | Operation::UpdateOnThread(series, Update::Reset) => {
+                self.check(self.refresh_after(1), true);
+                self.program.update(series, Update::Reset);
+                self.model.update(series, Update::Reset);
+                self.check(self.refresh_after(1), true);
+                self.were_reset.insert(series);
+            }
+            // Such a series is read like a custom collector, which has no final value.
+            Operation::Remove(series) if self.were_reset.contains(&series) => {}
             Operation::Update(series, update) => {
                 self.program.update(series, update);
                 self.model.update(series, update);

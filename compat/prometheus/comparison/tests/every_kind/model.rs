@@ -34,6 +34,7 @@ impl Model {
             Life { id: self.lives, values: Vec::new() }
         });
         match update {
+            Update::Reset if life.values.iter().all(|value| *value == 0.0) => {}
             Update::Reset => {
                 self.lives += 1;
                 *life = Life { id: self.lives, values: Vec::new() };

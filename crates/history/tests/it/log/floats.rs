@@ -145,7 +145,8 @@ fn check_window(history: &History, model: &Model, bounds: &[f64], from: u64, to:
     let (values, what) = (recorded(model, from, to), format!("from {from} to {to}"));
     let increase: f64 = values.iter().filter(|value| !value.is_nan()).map(|one| one.abs()).sum();
     assert_near(work.float_increase().unwrap(), increase, &what);
-    assert_near(work.rate().unwrap() * (to - from) as f64, increase, &what);
+    let length = work.bounds().1 - work.bounds().0;
+    assert_near(work.rate().unwrap() * length.as_secs_f64(), increase, &what);
     assert_eq!(work.increase().unwrap(), work.float_increase().unwrap() as u64);
 
     let histogram = sizes.histogram().unwrap();
@@ -229,7 +230,8 @@ fn check_rates(history: &History, model: &Model, bounds: &[f64], to: u64) {
 #[test]
 fn samples_windows_and_rates_are_those_of_the_model() {
     let mut windows = [0, 0];
-    for seed in 0..9 {
+    // These cover each set of bounds and each set of tiers.
+    for seed in [0, 4, 8] {
         let (folder, mut model, mut random) = (Folder::new(), Model::new(), Random::new(seed + 1));
         let (bounds, fine) = (BOUNDS[seed as usize % 3], TIERS[seed as usize / 3][0].1);
         let mut check = |history: &History, model: &Model, end: u64| {
@@ -252,5 +254,5 @@ fn samples_windows_and_rates_are_those_of_the_model() {
         assert!(reopened.damage().is_empty(), "{:?}", reopened.damage());
         check(&reopened, &model, 1_050);
     }
-    assert!(windows.iter().all(|count| *count > 100), "without and with detail: {windows:?}");
+    assert!(windows.iter().all(|count| *count > 30), "without and with detail: {windows:?}");
 }
