@@ -157,7 +157,7 @@ impl Follower {
         if now.generation() > seen.latest.generation() {
             let before = std::mem::replace(&mut seen.latest, now.clone());
             if before.columns().layout.id != now.columns().layout.id {
-                self.keep_ended(&mut seen, &before.columns());
+                self.keep_ended(&mut seen, before.columns());
                 self.limit_ended(&mut seen);
             }
         }

@@ -355,7 +355,7 @@ impl Definition {
 /// The methods of a [`Definition`] that are not part of the public API.
 pub trait DefinitionExt {
     /// Creates a definition with the default precision and buckets.
-    fn new(name: &str, help: &str, kind: Kind, unit: Unit) -> Definition;
+    fn new(name: &str, help: &str, kind: Kind, unit: Unit) -> Self;
 
     /// Checks name, unit, help and buckets.
     fn check(&self) -> Result<(), Error>;

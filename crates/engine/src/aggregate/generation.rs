@@ -61,7 +61,7 @@ impl Generations {
         let mut columns =
             spare.map_or_else(Columns::default, |mut spare| std::mem::take(spare.columns_mut()));
         if let Some(base) = self.base.as_ref().filter(|_| !is_current) {
-            columns.catch_up(&base.columns());
+            columns.catch_up(base.columns());
         }
         let moment = clock.now();
         let mut cutter = locks::cutter();
@@ -119,7 +119,7 @@ impl Generations {
     pub(super) fn release_old_counts(&mut self) {
         if let (Some(spare), Some(base)) = (self.spare.as_mut().and_then(Arc::get_mut), &self.base)
         {
-            spare.columns_mut().catch_up(&base.columns());
+            spare.columns_mut().catch_up(base.columns());
             self.is_spare_current = true;
         }
     }

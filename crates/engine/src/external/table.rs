@@ -108,9 +108,10 @@ impl Table {
     /// next update resume them, so that their earlier values are not counted again.
     pub fn interrupt(&mut self, fill: impl Fn(&mut Update<'_>)) {
         let values = self.page.values();
-        let state =
-            |(key, entry): (&Box<[u8]>, &Entry)| Some((key.clone(), entry.interrupted(&values)?));
-        self.interrupted.extend(self.series.iter().filter_map(state));
+        let all = self.series.iter();
+        self.interrupted.extend(
+            all.filter_map(|(key, entry)| Some((key.clone(), entry.interrupted(&values)?))),
+        );
         self.apply(&fill);
     }
 

@@ -343,7 +343,7 @@ pub struct Header {
 /// The methods of a [`Snapshot`] that are not part of the public API.
 pub trait SnapshotExt {
     /// Assembles a snapshot.
-    fn new(header: Header, columns: Columns) -> Snapshot;
+    fn new(header: Header, columns: Columns) -> Self;
 
     /// Returns a snapshot with the same metadata and the given columns.
     fn with_columns(&self, columns: Columns) -> Snapshot;

@@ -168,11 +168,10 @@ impl Group {
     }
 }
 
-fn write(
-    out: &mut String,
-    groups: &[(&(String, Labels), [Option<f64>; 7])],
-    window_ms: i64,
-) -> Result<(), QueryError> {
+/// A metric's name and labels, and its statistics.
+type Row<'a> = (&'a (String, Labels), [Option<f64>; 7]);
+
+fn write(out: &mut String, groups: &[Row<'_>], window_ms: i64) -> Result<(), QueryError> {
     let Some(((name, _), _)) = groups.first() else { return Ok(()) };
     let shown: Vec<String> = groups.iter().map(|((_, labels), _)| braces(labels)).collect();
     let had = out.capacity();
