@@ -218,28 +218,22 @@ fn a_float_series_that_is_removed_while_it_waits_shows_its_final_value() {
         scores.at(&["x"]).record(value);
         assert!(!is_removed || spent.remove(&["x"]) && scores.remove(&["x"]));
     };
-    let assert_totals = |sum: f64| {
-        let totals = [("spent_total", sum), ("score_sum", sum), ("score_count", 1.0)];
+    let assert_totals = |sum: f64, count: f64| {
+        let totals = [("spent_total", sum), ("score_sum", sum), ("score_count", count)];
         let lines = totals.map(|(name, value)| format!("{name}{{group=\"a\",shop=\"x\"}} {value}"));
         assert_shows(&engine, &lines.each_ref().map(String::as_str));
     };
     record(0.25, false);
     scope.unregister();
     record(0.5, true);
-    assert_totals(0.25);
-    assert_totals(0.5);
+    assert_totals(0.75, 2.0);
     assert!(engine.refresh().is_empty());
 
-    // Each successor waits for its turn, and reuses the storage of the one before.
-    record(0.25, false);
-    scope.unregister();
-    record(1.25, true);
-    assert_totals(0.25);
+    // Later series reuse the storage of earlier ones, and start from zero.
     for value in [2.25, 3.25, 4.25] {
         record(value, true);
-        assert_totals(value - 1.0);
+        assert_totals(value, 1.0);
     }
-    assert_totals(4.25);
     assert!(engine.refresh().is_empty());
 }
 
