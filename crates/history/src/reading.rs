@@ -9,6 +9,7 @@ use crate::store::{Store, Zero};
 use crate::total::Total;
 use std::ops::Range;
 use std::sync::Arc;
+#[cfg(feature = "promql")]
 use tachometer_engine::columns::Gain;
 use tachometer_engine::{HistogramSnapshot, Kind};
 

@@ -82,7 +82,7 @@ fn a_component_is_unknown_until_one_of_its_alerting_rules_has_data() {
     let text = browser.wait("the chip", |browser| browser.text("#health .chip.unknown"));
     assert_eq!(text, "orders unknown");
     let title = browser.run("return document.querySelector('#health .chip.unknown').title");
-    assert_eq!(title, "None of its alerting rules has data.");
+    assert_eq!(title, "It has no checks, and no alerting rule with data.");
 
     registry.gauge("queue", "Orders that are waiting.").expect("a gauge").set(1.0);
     process.advance(1);
