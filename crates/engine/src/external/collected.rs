@@ -127,7 +127,8 @@ impl CollectedFamily {
                     };
                     let counts = buckets.iter().map(|bucket| bucket.1).collect();
                     let value = HistogramSnapshot::from_explicit(definition, counts, count, sum);
-                    let value = ExternalValue::Histogram(&Arc::new(value));
+                    let value = Arc::new(value);
+                    let value = ExternalValue::Histogram(&value);
                     update.set(whole, definition.kind, value, || {
                         (definition.clone(), labels.clone())
                     });
