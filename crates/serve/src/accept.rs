@@ -1,90 +1,93 @@
-//! What a client would rather have: `Accept` and `Accept-Encoding` with their quality values (RFC 9110, 12.4 and 12.5).
-//! Pure functions over text from outside.
+//! Content negotiation with `Accept` and `Accept-Encoding` (RFC 9110, 12.4 and 12.5).
 //!
-//! An element that cannot be read (`q=2`, no slash in a media type) is passed over; the others still count.
+//! The input is untrusted. A malformed element (`q=2`, or a media type without a slash) is skipped,
+//! and the others still apply.
 
 use super::coding::Coding;
 
-/// Weights in thousandths, as RFC 9110 has them.
+/// A quality value in thousandths, the precision that RFC 9110 allows.
 type Weight = u16;
-const FULL: Weight = 1_000;
+const MAX_WEIGHT: Weight = 1_000;
 
 type Parameters = Vec<(String, String)>;
 
-/// A media type with its parameters, of a format or of a client's `Accept`.
+/// The media type of a format, or a media range from an `Accept` header.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct MediaType {
     kind: String,
     subtype: String,
-    /// Names in lower case.
+    /// Parameter names are lowercase.
     parameters: Parameters,
 }
 
 impl MediaType {
     pub(super) fn parse(text: &str) -> Option<MediaType> {
-        let (media, _) = media(text)?;
-        let whole = !media.kind.contains('*') && !media.subtype.contains('*');
-        whole.then_some(media)
+        let (media, _) = parse_media_range(text)?;
+        let is_concrete = !media.kind.contains('*') && !media.subtype.contains('*');
+        is_concrete.then_some(media)
     }
 
-    /// How closely `range` describes this type; `None` if it does not. A parameter that a format does not have
-    /// (`charset`, `escaping`) takes no part.
-    fn closeness(&self, range: &MediaType) -> Option<usize> {
+    /// Returns how specifically `range` matches this type, or `None` if it does not match.
+    /// Parameters that this type lacks (`charset`, `escaping`) are ignored.
+    fn specificity(&self, range: &MediaType) -> Option<usize> {
         let level = match (&*range.kind, &*range.subtype) {
             ("*", "*") => 0,
             (kind, "*") if *kind == self.kind => 1,
             (kind, subtype) if *kind == self.kind && *subtype == self.subtype => 2,
             _ => return None,
         };
-        let mut same = 0;
+        let mut equal_parameters = 0;
         for (name, value) in &self.parameters {
-            match range.parameters.iter().find(|wanted| wanted.0 == *name) {
-                Some(wanted) if !wanted.1.eq_ignore_ascii_case(value) => return None,
-                Some(_) => same += 1,
+            match range.parameters.iter().find(|parameter| parameter.0 == *name) {
+                Some(parameter) if !parameter.1.eq_ignore_ascii_case(value) => return None,
+                Some(_) => equal_parameters += 1,
                 None => {}
             }
         }
-        // More than a format has parameters: the level always decides first.
-        Some(level * 100 + same)
+        // No format has 100 parameters, so the level always takes precedence.
+        Some(level * 100 + equal_parameters)
     }
 }
 
-/// Which of `formats` a client with this `Accept` would rather have: an index; the first one if it accepts none, as
-/// Prometheus' clients do.
+/// Returns the index of the format that `accept` prefers. If it accepts none, returns the first
+/// format, as Prometheus client libraries do.
 ///
-/// For each format the closest range gives the weight. The largest weight wins; among equals the one that was named more
-/// closely, then the one that was named first, then the one that stands first in `formats`.
+/// Each format takes the weight of its most specific range, and the highest weight wins. Ties are
+/// broken by specificity, then by order in the header, then by order in `formats`.
 pub(super) fn format<'a>(
     accept: &str,
     formats: impl Iterator<Item = &'a MediaType> + Clone,
 ) -> usize {
-    let ranges: Vec<(MediaType, Weight)> = split(accept, ',').filter_map(media).collect();
+    let ranges: Vec<(MediaType, Weight)> =
+        split(accept, ',').filter_map(parse_media_range).collect();
     let mut best = ((0, 0, 0), 0);
     for (index, format) in formats.enumerate() {
-        let described = ranges.iter().enumerate().filter_map(|(place, (range, weight))| {
-            // The earlier, the larger.
-            Some((format.closeness(range)?, *weight, ranges.len() - place))
+        let matches = ranges.iter().enumerate().filter_map(|(rank, (range, weight))| {
+            // Earlier ranges rank higher.
+            Some((format.specificity(range)?, *weight, ranges.len() - rank))
         });
-        // Of two ranges that are equally close, the one that weighs more.
-        let Some((closeness, weight, place)) = described.max() else { continue };
-        if weight > 0 && (weight, closeness, place) > best.0 {
-            best = ((weight, closeness, place), index);
+        // Among equally specific ranges, the higher weight wins.
+        let Some((specificity, weight, rank)) = matches.max() else { continue };
+        if weight > 0 && (weight, specificity, rank) > best.0 {
+            best = ((weight, specificity, rank), index);
         }
     }
     best.1
 }
 
-/// Which coding a client with this `Accept-Encoding` would rather have; `None` if it refuses all there are, the plain
-/// form among them. Among equals the smallest page wins: zstd, gzip, none.
+/// Returns the coding that an `Accept-Encoding` header prefers, or `None` if it rejects all of
+/// them, including identity. Ties go to the best compression: zstd, then gzip, then identity.
 pub(super) fn coding(accept: Option<&str>) -> Option<Coding> {
     let Some(accept) = accept else { return Some(Coding::Identity) };
-    let elements: Vec<_> = split(accept, ',').filter_map(element).collect();
-    let first = |is: &dyn Fn(&str) -> bool| elements.iter().find(|one| is(one.0)).map(|one| one.2);
-    let others = first(&|name| name == "*");
-    let named = |coding: Coding| first(&|name| coding.is_called(name)).or(others);
-    let weight = |coding: Coding| match (named(coding), coding) {
+    let elements: Vec<_> = split(accept, ',').filter_map(parse_element).collect();
+    let first_weight = |predicate: &dyn Fn(&str) -> bool| {
+        elements.iter().find(|(name, ..)| predicate(name)).map(|(.., weight)| *weight)
+    };
+    let wildcard = first_weight(&|name| name == "*");
+    let listed_weight = |coding: Coding| first_weight(&|name| coding.has_name(name)).or(wildcard);
+    let weight = |coding: Coding| match (listed_weight(coding), coding) {
         (Some(weight), _) => u32::from(weight) * 2,
-        // Not named: acceptable, after everything that is.
+        // Unlisted identity is acceptable, but ranks below every listed coding.
         (None, Coding::Identity) => 1,
         (None, _) => 0,
     };
@@ -92,8 +95,8 @@ pub(super) fn coding(accept: Option<&str>) -> Option<Coding> {
     all.filter(|(weight, _)| *weight > 0).max_by_key(|(weight, _)| *weight).map(|(_, c)| c)
 }
 
-fn media(text: &str) -> Option<(MediaType, Weight)> {
-    let (name, parameters, weight) = element(text)?;
+fn parse_media_range(text: &str) -> Option<(MediaType, Weight)> {
+    let (name, parameters, weight) = parse_element(text)?;
     let (kind, subtype) = name.split_once('/')?;
     let token = |text: &str| {
         let is_token = !text.is_empty() && text.bytes().all(|b| b.is_ascii_graphic());
@@ -104,38 +107,38 @@ fn media(text: &str) -> Option<(MediaType, Weight)> {
     is_range.then_some((MediaType { kind, subtype, parameters }, weight))
 }
 
-/// An element of a list: its name, its parameters, with names in lower case, and its weight.
-fn element(text: &str) -> Option<(&str, Parameters, Weight)> {
+/// Parses a list element into its name, parameters (with lowercase names) and weight.
+fn parse_element(text: &str) -> Option<(&str, Parameters, Weight)> {
     let mut parts = split(text, ';');
     let name = parts.next()?.trim();
-    let (mut parameters, mut weight) = (Vec::new(), FULL);
+    let (mut parameters, mut weight) = (Vec::new(), MAX_WEIGHT);
     for part in parts {
         let Some((name, value)) = part.trim().split_once('=') else { continue };
         match name.trim().to_ascii_lowercase() {
             name if name == "q" => weight = quality(value.trim())?,
-            name => parameters.push((name, unquoted(value.trim()))),
+            name => parameters.push((name, unquote(value.trim()))),
         }
     }
     (!name.is_empty()).then_some((name, parameters, weight))
 }
 
-/// A quality value: `0` to `1`, with up to three digits behind the point.
+/// Parses a quality value: `0` to `1`, with up to three decimal places.
 fn quality(text: &str) -> Option<Weight> {
-    let (whole, rest) = text.split_once('.').unwrap_or((text, ""));
-    let whole: Weight = match whole {
+    let (integer, fraction) = text.split_once('.').unwrap_or((text, ""));
+    let integer: Weight = match integer {
         "0" => 0,
-        "1" => FULL,
+        "1" => MAX_WEIGHT,
         _ => return None,
     };
-    if rest.len() > 3 || !rest.bytes().all(|b| b.is_ascii_digit()) {
+    if fraction.len() > 3 || !fraction.bytes().all(|b| b.is_ascii_digit()) {
         return None;
     }
-    let digits: Weight = if rest.is_empty() { 0 } else { rest.parse().ok()? };
-    let weight = whole + digits * [FULL, 100, 10, 1][rest.len()];
-    (weight <= FULL).then_some(weight)
+    let digits: Weight = if fraction.is_empty() { 0 } else { fraction.parse().ok()? };
+    let weight = integer + digits * [MAX_WEIGHT, 100, 10, 1][fraction.len()];
+    (weight <= MAX_WEIGHT).then_some(weight)
 }
 
-fn unquoted(value: &str) -> String {
+fn unquote(value: &str) -> String {
     let Some(inner) = value.strip_prefix('"').and_then(|v| v.strip_suffix('"')) else {
         return value.to_owned();
     };

@@ -1,19 +1,20 @@
-//! The files of the live page. They stand in the program as they are in `assets`: no build step, and nothing is fetched from
-//! anywhere else. Each but the page itself, which says where they are, is packed once, when somebody asks for it.
+//! The dashboard's files, embedded unchanged from `assets`. There is no build step, and nothing is
+//! loaded from other origins. Each file is compressed once, on first use, except the index page,
+//! whose content depends on the request path.
 //!
-//! A client keeps a file and asks each time whether it is still the same (`ETag`, `Cache-Control: no-cache`), so that a page
-//! never mixes files of two versions of the program. What browsers may do for the page is as little as it needs: [`POLICY`].
+//! Clients revalidate cached files on every use (`ETag`, `Cache-Control: no-cache`), so the
+//! dashboard never mixes files from two versions. [`POLICY`] grants only the permissions it needs.
 
 use super::coding::Coding;
-use super::own::Code;
-use super::site::{Body, Reply};
+use super::metrics::Code;
+use super::service::{Body, Reply};
 use std::sync::{Arc, OnceLock};
 
-/// Only scripts, styles and data of this listener; no frames, no forms.
+/// Allows only this listener's scripts, styles and data, and no frames or forms.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// Stands in the page for the relative path to its files.
+/// The index page's placeholder for the relative path to its files.
 const ROOT: &str = "{{root}}";
 
 const HTML: &str = "text/html; charset=utf-8";
@@ -22,7 +23,7 @@ const STYLE: &str = "text/css; charset=utf-8";
 const TEXT: &str = "text/plain; charset=utf-8";
 const IMAGE: &str = "image/svg+xml";
 
-/// A file, its type, and its content.
+/// A file's name, content type and content.
 type File = (&'static str, &'static str, &'static [u8]);
 
 macro_rules! files {
@@ -31,7 +32,7 @@ macro_rules! files {
     };
 }
 
-/// All but the page itself, by their names below `/page/`.
+/// The files below `/page/`, which excludes the index page.
 const FILES: &[File] = if cfg!(not(feature = "page")) {
     &[]
 } else {
@@ -65,7 +66,7 @@ const INDEX: &str = if cfg!(feature = "page") { include_str!("assets/index.html"
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Asset {
-    /// The page, with the relative path to its files.
+    /// The index page, with the relative path to its files.
     Index {
         root: String,
     },
@@ -73,25 +74,25 @@ pub(super) enum Asset {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Wanted {
+pub(super) struct AssetRequest {
     pub(super) asset: Asset,
     pub(super) coding: Coding,
-    pub(super) known: Option<String>,
+    pub(super) if_none_match: Option<String>,
 }
 
 impl Asset {
-    /// The asset at `place`, behind the listener's prefix.
-    pub(super) fn at(place: &str, prefix: &str) -> Option<Asset> {
-        match place {
-            // Without a slash at the end, ways begin in the directory above.
+    /// Returns the asset at `path`, which is relative to the listener's prefix.
+    pub(super) fn from_path(path: &str, prefix: &str) -> Option<Asset> {
+        match path {
+            // Without a trailing slash, relative URLs resolve against the parent directory.
             "" => {
                 let last = prefix.rsplit('/').next().unwrap_or_default();
                 Some(Asset::Index { root: format!("{last}/") })
             }
-            // Where links of alerts lead, which are Prometheus's: the page asks what they ask.
+            // Alerts link to `/graph`, as in Prometheus. The dashboard runs the link's query.
             "/" | "/graph" => Some(Asset::Index { root: "./".to_owned() }),
             _ => {
-                let name = place.strip_prefix("/page/")?;
+                let name = path.strip_prefix("/page/")?;
                 FILES.iter().position(|file| file.0 == name).map(Asset::File)
             }
         }
@@ -99,38 +100,43 @@ impl Asset {
 }
 
 /// A compressed file and its `ETag`.
-struct Packed {
+struct Compressed {
     bytes: Arc<Vec<u8>>,
     tag: String,
 }
 
-fn packed(content: &[u8], coding: Coding) -> Option<Packed> {
+fn compress(content: &[u8], coding: Coding) -> Option<Compressed> {
     let tag = format!("\"{:08x}-{}\"", crc32fast::hash(content), coding.name().unwrap_or("plain"));
-    Some(Packed { bytes: Arc::new(coding.pack(content)?), tag })
+    Some(Compressed { bytes: Arc::new(coding.compress(content)?), tag })
 }
 
-/// The file of a place in [`FILES`].
-fn file(index: usize, coding: Coding) -> Option<&'static Packed> {
-    /// By file and coding.
-    static PACKED: [[OnceLock<Option<Packed>>; Coding::ALL.len()]; FILES.len()] =
+/// Returns the compressed form of `FILES[index]`.
+fn file(index: usize, coding: Coding) -> Option<&'static Compressed> {
+    /// Indexed by file and coding.
+    static CACHE: [[OnceLock<Option<Compressed>>; Coding::ALL.len()]; FILES.len()] =
         [const { [const { OnceLock::new() }; Coding::ALL.len()] }; FILES.len()];
-    let at = Coding::ALL.iter().position(|known| *known == coding)?;
-    PACKED.get(index)?[at].get_or_init(|| packed(FILES[index].2, coding)).as_ref()
+    let at = Coding::ALL.iter().position(|candidate| *candidate == coding)?;
+    CACHE.get(index)?[at].get_or_init(|| compress(FILES[index].2, coding)).as_ref()
 }
 
-pub(super) fn reply(wanted: &Wanted) -> Reply {
-    let (kind, bytes, tag) = match &wanted.asset {
+pub(super) fn reply(request: &AssetRequest) -> Reply {
+    let (kind, bytes, tag) = match &request.asset {
         Asset::Index { root } => {
             let page = INDEX.replace(ROOT, root);
-            let Some(page) = packed(page.as_bytes(), wanted.coding) else { return no_memory() };
+            let Some(page) = compress(page.as_bytes(), request.coding) else {
+                return out_of_memory();
+            };
             (HTML, page.bytes, page.tag)
         }
-        Asset::File(index) => match file(*index, wanted.coding) {
+        Asset::File(index) => match file(*index, request.coding) {
             Some(file) => (FILES[*index].1, file.bytes.clone(), file.tag.clone()),
-            None => return no_memory(),
+            None => return out_of_memory(),
         },
     };
-    let has_it = wanted.known.as_deref().is_some_and(|known| is_among(&tag, known));
+    let is_cached = request
+        .if_none_match
+        .as_deref()
+        .is_some_and(|if_none_match| matches_etag(&tag, if_none_match));
     let mut headers = vec![
         ("ETag", tag),
         ("Cache-Control", "no-cache".to_owned()),
@@ -139,29 +145,30 @@ pub(super) fn reply(wanted: &Wanted) -> Reply {
         ("X-Content-Type-Options", "nosniff".to_owned()),
         ("Referrer-Policy", "no-referrer".to_owned()),
     ];
-    if has_it {
+    if is_cached {
         return Reply {
             code: Code::NotModified,
             headers,
             body: Body::Text(String::new()),
-            room: None,
+            reservation: None,
         };
     }
     headers.push(("Content-Type", kind.to_owned()));
-    if let Some(coding) = wanted.coding.name() {
+    if let Some(coding) = request.coding.name() {
         headers.push(("Content-Encoding", coding.to_owned()));
     }
-    Reply { code: Code::Ok, headers, body: Body::File(bytes), room: None }
+    Reply { code: Code::Ok, headers, body: Body::Shared(bytes), reservation: None }
 }
 
-fn no_memory() -> Reply {
+fn out_of_memory() -> Reply {
     Reply::error(Code::Unavailable, "not enough memory to compress the dashboard")
 }
 
-/// Whether a tag is in the list of an `If-None-Match` (RFC 9110, 13.1.2: the weak comparison).
-fn is_among(tag: &str, known: &str) -> bool {
-    let mut tags = known.split(',').map(|one| one.trim().trim_start_matches("W/"));
-    tags.any(|one| one == "*" || one == tag)
+/// Whether `tag` matches an `If-None-Match` list by weak comparison (RFC 9110, 13.1.2).
+fn matches_etag(tag: &str, if_none_match: &str) -> bool {
+    let mut tags =
+        if_none_match.split(',').map(|candidate| candidate.trim().trim_start_matches("W/"));
+    tags.any(|candidate| candidate == "*" || candidate == tag)
 }
 
 #[cfg(all(test, feature = "page"))]

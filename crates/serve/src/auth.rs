@@ -1,28 +1,28 @@
-//! Who may read: user and password, or a token (RFC 7617, RFC 6750), compared in a time that does not tell how much of a
-//! guess was right: see [`Secret`].
+//! Basic and bearer authentication (RFC 7617, RFC 6750). Credentials are compared in constant time:
+//! see [`Secret`].
 
 use std::sync::Arc;
 use tachometer_net::reload::Reloading;
 use tachometer_net::secret::Secret;
 
-/// The valid credentials. Without any, none are asked for.
+/// The accepted credentials. If there are none, authentication is disabled.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Auth {
     /// `user:password` in base64, as clients send it.
     pub(super) basic: Vec<Arc<Reloading<Secret>>>,
     pub(super) bearer: Vec<Arc<Reloading<Secret>>>,
-    /// Whether the health endpoints ask for credentials too.
-    pub(super) closed_health: bool,
+    /// Whether the health endpoints also require credentials.
+    pub(super) protect_health: bool,
 }
 
 impl Auth {
-    pub(super) fn is_on(&self) -> bool {
+    pub(super) fn is_enabled(&self) -> bool {
         !self.basic.is_empty() || !self.bearer.is_empty()
     }
 
-    /// Whether a request with this `Authorization` may read.
-    pub(super) fn lets_in(&self, authorization: Option<&[u8]>) -> bool {
-        if !self.is_on() {
+    /// Whether a request with this `Authorization` header is authorized.
+    pub(super) fn allows(&self, authorization: Option<&[u8]>) -> bool {
+        if !self.is_enabled() {
             return true;
         }
         let Some(given) = authorization.map(<[u8]>::trim_ascii) else { return false };
@@ -33,8 +33,8 @@ impl Auth {
             _ if scheme.eq_ignore_ascii_case(b"bearer") => &self.bearer,
             _ => return false,
         };
-        // All of them, so that the time does not tell which one was right either.
-        secrets.iter().fold(false, |good, secret| good | secret.get().is(given))
+        // Compare with every secret, so that timing does not reveal which one matched.
+        secrets.iter().fold(false, |matched, secret| matched | secret.get().is(given))
     }
 
     /// Describes the kinds of credentials that are accepted.
@@ -51,6 +51,6 @@ impl Auth {
         let basic = "Basic realm=\"tachometer\", charset=\"UTF-8\"";
         let bearer = "Bearer realm=\"tachometer\"";
         let all = [(basic, !self.basic.is_empty()), (bearer, !self.bearer.is_empty())];
-        all.into_iter().filter(|(_, wanted)| *wanted).map(|(challenge, _)| challenge)
+        all.into_iter().filter(|(_, is_enabled)| *is_enabled).map(|(challenge, _)| challenge)
     }
 }

@@ -50,34 +50,34 @@ impl ListenerBuilder {
     ///
     /// Returns the same errors as [`router`]. Also fails if a setting is invalid.
     pub fn router(self, engine: &Engine) -> Result<Router, Error> {
-        let rules = self.rules.clone();
+        let config = self.config.clone();
         let responder = self.responder(engine)?;
-        let has_calls = rules.api || rules.alerts;
+        let has_calls = config.api || config.alerts;
         let mut paths = vec!["/metrics", "/health", "/health/live", "/health/ready", "/stats"];
         if has_calls {
             paths.extend(["/api/v1/{*rest}", "/metrics/aggregated"]);
         }
         let is_covered = |path: &str| has_calls && path.starts_with("/api/v1/");
-        paths.extend(rules.hosts.paths().filter(|path| !is_covered(path)));
-        if rules.has_page() {
+        paths.extend(config.custom.paths().filter(|path| !is_covered(path)));
+        if config.has_dashboard() {
             paths.push("/page/{file}");
-            if !rules.hosts.has("/graph") {
+            if !config.custom.has("/graph") {
                 paths.push("/graph");
             }
         }
-        if rules.prefix.is_empty() || rules.has_page() {
+        if config.prefix.is_empty() || config.has_dashboard() {
             paths.push("/");
         }
-        if !rules.prefix.is_empty() {
+        if !config.prefix.is_empty() {
             paths.push("");
         }
-        let at = |path: &str| format!("{}{path}", rules.prefix);
+        let prefixed = |path: &str| format!("{}{path}", config.prefix);
         let mut router = Router::new();
-        if rules.alerts {
-            router = router.route(&at("/api/v1/events"), axum::routing::any(events::answer));
+        if config.alerts {
+            router = router.route(&prefixed("/api/v1/events"), axum::routing::any(events::answer));
         }
         for path in paths {
-            router = router.route(&at(path), axum::routing::any(answer));
+            router = router.route(&prefixed(path), axum::routing::any(answer));
         }
         Ok(router.with_state(responder))
     }
@@ -85,25 +85,26 @@ impl ListenerBuilder {
 
 async fn answer(State(responder): State<Responder>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
-    // Only a query's parameters come in a body; the listener leaves all others unread as well.
+    // Only API calls read a body, as in the listener.
     let is_call = parts.method == "POST" && parts.uri.path().contains("/api/v1/");
-    let body = match is_call {
-        true => axum::body::to_bytes(body, MAX_HTTP_FORM_BYTES).await,
-        false => Ok(Bytes::new()),
+    let body = if is_call {
+        axum::body::to_bytes(body, MAX_HTTP_FORM_BYTES).await
+    } else {
+        Ok(Bytes::new())
     };
     let Ok(body) = body else { return StatusCode::PAYLOAD_TOO_LARGE.into_response() };
     let body = body.to_vec();
-    // Dropped with this future, which the server drops when the client leaves.
-    let waits = Arc::new(());
-    let asker = Arc::downgrade(&waits);
+    // The server drops this future when the client disconnects, which cancels the query.
+    let guard = Arc::new(());
+    let requester = Arc::downgrade(&guard);
     let respond = move || {
         let target = parts.uri.path_and_query().map_or("/", |target| target.as_str());
         let headers = parts.headers.iter().map(|(name, value)| (name.as_str(), value.as_bytes()));
-        responder.respond_to(parts.method.as_str(), target, headers, body, Some(asker))
+        responder.respond_to(parts.method.as_str(), target, headers, body, Some(requester))
     };
     match tokio::task::spawn_blocking(respond).await {
         Ok(answer) => response(answer),
-        // The runtime ends, or making the page panicked, which the panic hook has shown.
+        // The runtime is shutting down, or the task panicked and the panic hook reported it.
         Err(_) => StatusCode::SERVICE_UNAVAILABLE.into_response(),
     }
 }
@@ -119,14 +120,14 @@ fn response(answer: Answer) -> Response {
             response.headers_mut().append(name, value);
         }
     }
-    *response.body_mut() = Body::from(Bytes::from_owner(Shared(answer.into_body())));
+    *response.body_mut() = Body::from(Bytes::from_owner(SharedBody(answer.into_body())));
     response
 }
 
-/// Shares the bytes of a page between responses.
-struct Shared(Arc<Vec<u8>>);
+/// Shares a body between responses without copying it.
+struct SharedBody(Arc<Vec<u8>>);
 
-impl AsRef<[u8]> for Shared {
+impl AsRef<[u8]> for SharedBody {
     fn as_ref(&self) -> &[u8] {
         &self.0
     }

@@ -1,18 +1,18 @@
 //! Settings of a listener.
 
-mod answers;
 mod bind;
 pub mod configure;
+mod endpoints;
 
 #[cfg(doc)]
 use super::Listener;
 #[cfg(feature = "promql")]
-use super::api::Queries;
+use super::api::QueryConfig;
 use super::formats::OPENMETRICS;
 use super::network::Network;
-use super::request::Rules;
+use super::request::ServiceConfig;
+use super::service::NodeHealth;
 use super::settings::Limits;
-use super::site::NodeHealth;
 #[cfg(feature = "tls")]
 use std::path::Path;
 use std::path::PathBuf;
@@ -41,18 +41,18 @@ use tachometer_net::secret::{Credential, Secret, basic_pair};
 #[derive(Clone, Debug, Default)]
 #[must_use = "nothing listens until `bind`"]
 pub struct ListenerBuilder {
-    pub(super) rules: Rules,
+    pub(super) config: ServiceConfig,
     pub(super) limits: Limits,
     #[cfg(feature = "promql")]
-    pub(super) queries: Queries,
+    pub(super) queries: QueryConfig,
     pub(super) health: Option<Arc<dyn NodeHealth>>,
     allowed: Vec<Network>,
-    /// `0o600`, if it is not set.
+    /// Defaults to `0o600`.
     socket_mode: Option<u32>,
     #[cfg(feature = "tls")]
     tls: Option<(PathBuf, PathBuf)>,
     /// The first invalid setting, reported by `bind`.
-    wrong: Option<Error>,
+    first_error: Option<Error>,
 }
 
 impl ListenerBuilder {
@@ -61,15 +61,15 @@ impl ListenerBuilder {
     pub fn prefix(mut self, prefix: impl Into<String>) -> Self {
         let prefix = prefix.into();
         let prefix = prefix.strip_suffix('/').unwrap_or(&prefix);
-        let fine = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte);
-        let segments = prefix.is_empty() || (prefix.starts_with('/') && !prefix.contains("//"));
-        if !segments || !prefix.bytes().all(fine) {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte);
+        let is_path = prefix.is_empty() || (prefix.starts_with('/') && !prefix.contains("//"));
+        if !is_path || !prefix.bytes().all(is_allowed) {
             let reason = format!(
                 "{prefix:?} is invalid; use a path that begins with a slash and contains only letters, digits, '-', '.', '_' and '~', such as /internal"
             );
-            self.wrong.get_or_insert(Error::InvalidSetting { setting: "prefix", reason });
+            self.first_error.get_or_insert(Error::InvalidSetting { setting: "prefix", reason });
         }
-        self.rules.prefix = prefix.to_owned();
+        self.config.prefix = prefix.to_owned();
         self
     }
 
@@ -93,8 +93,8 @@ impl ListenerBuilder {
         media_type: &str,
         encoder: impl Fn() -> Box<dyn Encoder> + Send + Sync + 'static,
     ) -> Self {
-        if let Err(error) = self.rules.formats.add(media_type, encoder) {
-            self.wrong.get_or_insert(error);
+        if let Err(error) = self.config.formats.add(media_type, encoder) {
+            self.first_error.get_or_insert(error);
         }
         self
     }
@@ -124,23 +124,24 @@ impl ListenerBuilder {
         label: &str,
         metrics: impl IntoIterator<Item = impl AsRef<str>>,
     ) -> Self {
-        let mut wrong = check_label_name(label, Kind::Histogram).err().map(|why| why.to_string());
+        let mut problem =
+            check_label_name(label, Kind::Histogram).err().map(|reason| reason.to_string());
         let mut is_empty = true;
         for pattern in metrics {
             let pattern = pattern.as_ref();
             if check_pattern(pattern).is_err() {
-                wrong.get_or_insert(format!(
+                problem.get_or_insert(format!(
                     "{pattern:?} is neither a metric name nor a prefix followed by '*', such as raft_*"
                 ));
             }
-            self.rules.sum_over.add(label, pattern);
+            self.config.sum_over.add(label, pattern);
             is_empty = false;
         }
         if is_empty {
-            wrong.get_or_insert(format!("no metrics are given for {label:?}; use \"*\" for all"));
+            problem.get_or_insert(format!("no metrics are given for {label:?}; use \"*\" for all"));
         }
-        if let Some(reason) = wrong {
-            self.wrong.get_or_insert(Error::InvalidSetting { setting: "sum_over", reason });
+        if let Some(reason) = problem {
+            self.first_error.get_or_insert(Error::InvalidSetting { setting: "sum_over", reason });
         }
         self
     }
@@ -202,8 +203,8 @@ impl ListenerBuilder {
             Ok(Secret::new(basic_pair(&user, password)))
         });
         match pair {
-            Ok(pair) => self.rules.auth.basic.push(Arc::new(pair)),
-            Err(error) => self.wrong = self.wrong.or(Some(error)),
+            Ok(pair) => self.config.auth.basic.push(Arc::new(pair)),
+            Err(error) => self.first_error = self.first_error.or(Some(error)),
         }
         self
     }
@@ -232,8 +233,8 @@ impl ListenerBuilder {
             Ok(Secret::new(token.trim()))
         });
         match token {
-            Ok(token) => self.rules.auth.bearer.push(Arc::new(token)),
-            Err(error) => self.wrong = self.wrong.or(Some(error)),
+            Ok(token) => self.config.auth.bearer.push(Arc::new(token)),
+            Err(error) => self.first_error = self.first_error.or(Some(error)),
         }
         self
     }
@@ -243,7 +244,7 @@ impl ListenerBuilder {
     /// By default, any client that may connect can read them, because probes rarely have
     /// credentials and only learn whether the engine is working.
     pub fn protect_health(mut self, wanted: bool) -> Self {
-        self.rules.auth.closed_health = wanted;
+        self.config.auth.protect_health = wanted;
         self
     }
 

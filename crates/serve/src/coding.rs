@@ -1,8 +1,8 @@
-//! Content codings: how pages are compressed.
+//! Content codings for compressing responses.
 //!
-//! gzip comes with the listener, since scrapers ask for it unless told not to, and a page shrinks to a tenth; zstd, which
-//! is faster and needs a C compiler to build, is a feature of its own. Both at their fast end: the thread that packs
-//! serves everybody else as well.
+//! gzip is always available, because scrapers request it by default and it shrinks a scrape to a
+//! tenth. zstd is faster but needs a C compiler, so it is a separate feature. Both use their
+//! fastest level, because compression runs on the thread that serves all clients.
 
 use std::io::Write as _;
 
@@ -15,7 +15,7 @@ pub(super) enum Coding {
 }
 
 impl Coding {
-    /// All codings, those with smaller results last.
+    /// All codings, from the weakest compression to the strongest.
     pub(super) const ALL: &[Coding] = &[
         Coding::Identity,
         Coding::Gzip,
@@ -23,7 +23,7 @@ impl Coding {
         Coding::Zstd,
     ];
 
-    /// As `Content-Encoding` has it; `None` for a page as it is.
+    /// Returns the `Content-Encoding` value, or `None` for identity.
     pub(super) fn name(self) -> Option<&'static str> {
         match self {
             Coding::Identity => None,
@@ -33,29 +33,30 @@ impl Coding {
         }
     }
 
-    pub(super) fn is_called(self, name: &str) -> bool {
+    pub(super) fn has_name(self, name: &str) -> bool {
         name.eq_ignore_ascii_case(self.name().unwrap_or("identity"))
             || (self == Coding::Gzip && name.eq_ignore_ascii_case("x-gzip"))
     }
 
-    /// Compresses `page`; `None` if the coder has no memory.
-    pub(super) fn pack(self, page: &[u8]) -> Option<Vec<u8>> {
-        // What a page usually shrinks to.
-        let room = Vec::with_capacity(page.len() / 8);
+    /// Compresses `body`. Returns `None` if the encoder runs out of memory.
+    pub(super) fn compress(self, body: &[u8]) -> Option<Vec<u8>> {
+        // A typical compression ratio.
+        let output = Vec::with_capacity(body.len() / 8);
         match self {
-            Coding::Identity => Some(page.to_vec()),
+            Coding::Identity => Some(body.to_vec()),
             Coding::Gzip => {
-                let mut coder = flate2::write::GzEncoder::new(room, flate2::Compression::fast());
-                coder.write_all(page).ok()?;
-                coder.finish().ok()
+                let mut encoder =
+                    flate2::write::GzEncoder::new(output, flate2::Compression::fast());
+                encoder.write_all(body).ok()?;
+                encoder.finish().ok()
             }
             #[cfg(feature = "zstd")]
             Coding::Zstd => {
-                let mut coder = zstd::stream::write::Encoder::new(room, 1).ok()?;
-                // Decoders then know at once how much room they need.
-                coder.set_pledged_src_size(Some(page.len() as u64)).ok()?;
-                coder.write_all(page).ok()?;
-                coder.finish().ok()
+                let mut encoder = zstd::stream::write::Encoder::new(output, 1).ok()?;
+                // This lets decoders allocate their output up front.
+                encoder.set_pledged_src_size(Some(body.len() as u64)).ok()?;
+                encoder.write_all(body).ok()?;
+                encoder.finish().ok()
             }
         }
     }

@@ -1,42 +1,46 @@
-//! One client: what it sent, what it is being sent, and until when it may take.
+//! The state machine of one client connection.
 //!
-//! States, and what leads from one to the next:
+//! | From | On | To |
+//! |---|---|---|
+//! | `Reading` | a complete request | `RequestReady` |
+//! | `Reading` | a request head with a form to follow | `Form` |
+//! | `Reading`, `Form` | an invalid, oversized or late request | `Sending` |
+//! | `Form` | the end of the form | `RequestReady` |
+//! | `RequestReady` | `answer` | `Sending`, or `Streaming` for events |
+//! | `RequestReady` | `take_call` | `Evaluating` |
+//! | `Evaluating` | `deliver` | `Sending`, or `Live` for a dashboard's first tick |
+//! | `Sending` | the end of the response | `Reading` with keep-alive, otherwise `Closing` |
 //!
-//! ```text
-//!     Reading ──a whole request──► Asked ──answer()──► Sending ──all sent, keep──► Reading
-//!        │ └──a head, and a form to come──► Form ──all of it──► Asked ──call()──► Evaluating ──deliver()──► Sending
-//!        │                                                │
-//!        └──not a request, too large, too late──► Sending └──all sent, close──► Closing ──► gone
-//! ```
+//! `Streaming` and `Live` last until the connection ends. `Live` repeats its call for each tick.
 //!
-//! From `Asked` a stream of events leads to `Streaming`, which only the end of the connection ends; so does, from `Evaluating`, the
-//! first tick of a stream of the live page to `Live`, from where calls are made again and again.
+//! Every state has a deadline, so a stalled connection always ends:
 //!
-//! Each state has a deadline, so a connection that nobody moves ends: `Reading` at the time limit
-//! for a request (a 408 if it was begun), or between requests at the idle limit; `Sending` at the
-//! write limit; `Closing`, where the client has been told and its leftovers are read away so that a
-//! reset does not overtake the response, at the linger limit. `Form` has the deadline of `Reading`. `Evaluating` (a call of
-//! the query API, which other threads answer) has the query's own time limit and some grace; who meets it is told, and closed. So is,
-//! soon, who closes meanwhile; whatever ends this state ends the evaluation.
-//! `Streaming` has the write limit while there is something to send, and the time of a heartbeat, which it then sends, while there is
-//! nothing.
+//! - `Reading` and `Form`: the request timeout (status 408 if a request has begun), or the idle
+//!   timeout between requests.
+//! - `Evaluating`: the query timeout plus a grace period, shortened if the client half-closes. The
+//!   client then gets an error and the connection closes. Leaving this state cancels the call.
+//! - `Sending`: the write timeout.
+//! - `Streaming`: the write timeout while there is data to send, and otherwise the time of the next
+//!   heartbeat.
+//! - `Closing`: the linger timeout. Remaining input is discarded in this state, so that a TCP reset
+//!   does not overtake the response.
 //!
-//! The stream does not block, and sockets report readiness once: after `Progress::Waiting` the
-//! stream has said `WouldBlock`, and after `Progress::Again` it has not, so the worker must come
-//! back by itself. One step handles one request, so that a client who pipelines takes turns with
-//! the others.
+//! The stream is non-blocking and readiness is edge-triggered. `Progress::Waiting` means that the
+//! stream returned `WouldBlock`. After `Progress::Again` it has not, so the worker must step the
+//! connection again without an event. Each step handles at most one request, so a client that
+//! pipelines cannot starve the others.
 //!
-//! Time is an argument, and the stream a trait: tests run this without sockets and without waiting.
+//! Time is an argument and the stream is a trait, so tests need neither sockets nor sleeps.
 
-use super::calls::{left, too_late};
-use super::events::{EventStream, HEARTBEAT, OPENING};
+use super::calls::{client_closed, timed_out};
+use super::events::{EventStream, HEARTBEAT, PREAMBLE};
 use super::live::LiveStream;
-use super::own::{Code, Limit, OwnMetrics, Path};
-use super::page::{Key, Page};
-use super::request::{Asks, Parsed, Request, parse};
+use super::metrics::{Code, Limit, ListenerMetrics, Path};
+use super::request::{Parsed, Request, Route, parse};
 use super::response::Outbox;
+use super::scrape::{Scrape, ScrapeKey};
+use super::service::{Body, Reply, Service};
 use super::settings::Limits;
-use super::site::{Body, Reply, Site};
 use std::io::{ErrorKind, Read, Write};
 use std::sync::Arc;
 use std::time::Instant;
@@ -48,18 +52,18 @@ mod streams;
 
 /// A connection's stream.
 pub(super) trait Stream: Read + Write {
-    /// Tells the client that nothing more will be sent.
-    fn end(&mut self);
+    /// Shuts down the write half.
+    fn shutdown_write(&mut self);
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Progress {
     /// Nothing to do until the stream is ready or the deadline passes.
     Waiting,
-    /// There may be more to do at once, after the other connections' turn.
+    /// More work may be possible. Step again after the other connections.
     Again,
-    /// A request waits for [`Connection::answer`].
-    Asked,
+    /// A request is waiting for [`Connection::answer`].
+    RequestReady,
     /// The connection has ended; drop it.
     Ended,
 }
@@ -67,12 +71,12 @@ pub(super) enum Progress {
 pub(super) struct Connection<S> {
     stream: S,
     limits: Limits,
-    /// Bytes of the next request, and perhaps of those after it.
+    /// Bytes of the next request, and of any pipelined ones.
     buffer: Box<[u8]>,
     filled: usize,
-    /// The client sends no more.
-    all_read: bool,
-    answered: u32,
+    /// Whether the client has closed its write half.
+    read_closed: bool,
+    responses: u32,
     /// Over the limit on connections. Its first request decides whether it is admitted.
     is_extra: bool,
     /// When the connection was accepted, or its last response was sent.
@@ -83,27 +87,27 @@ pub(super) struct Connection<S> {
 
 enum State {
     Reading,
-    Asked {
+    RequestReady {
         request: Request,
         since: Instant,
     },
-    /// A head, and how many bytes of its form are missing.
+    /// The request head is parsed, and `missing` bytes of its form have yet to arrive.
     Form {
         request: Request,
         missing: usize,
     },
-    /// The pool answers.
+    /// The pool is handling the call.
     Evaluating {
         request: Request,
-        #[expect(dead_code, reason = "whoever evaluates stops once it is gone")]
-        asker: Arc<()>,
+        #[expect(dead_code, reason = "dropping it cancels the evaluation")]
+        requester: Arc<()>,
     },
     Sending {
         response: Outbox,
-        keep: bool,
-        scrape: Option<Instant>,
-        /// Whether it answers a query.
-        query: bool,
+        keep_alive: bool,
+        scrape_start: Option<Instant>,
+        /// Whether this is the response to a query.
+        is_query: bool,
     },
     Streaming {
         events: EventStream,
@@ -120,8 +124,8 @@ impl<S: Stream> Connection<S> {
             limits,
             buffer: Box::default(),
             filled: 0,
-            all_read: false,
-            answered: 0,
+            read_closed: false,
+            responses: 0,
             is_extra: false,
             idle_since: now,
             state: State::Reading,
@@ -137,189 +141,211 @@ impl<S: Stream> Connection<S> {
         self.deadline
     }
 
-    /// Goes as far as the stream and one request allow.
-    pub(super) fn step(&mut self, now: Instant, site: &Site) -> Progress {
+    /// Makes progress until the stream blocks or one request is ready.
+    pub(super) fn step(&mut self, now: Instant, service: &Service) -> Progress {
         match self.state {
-            State::Reading => self.read(now, site),
-            State::Asked { .. } => Progress::Asked,
-            State::Form { .. } => self.read_form(now, site),
-            State::Evaluating { .. } => self.watch(now),
-            State::Sending { .. } => self.send(now, &site.own),
-            State::Streaming { .. } => self.stream_on(now, &site.own),
-            State::Live(_) => self.live_on(),
-            State::Closing => self.read_away(),
+            State::Reading => self.read(now, service),
+            State::RequestReady { .. } => Progress::RequestReady,
+            State::Form { .. } => self.read_form(now, service),
+            State::Evaluating { .. } => self.poll_disconnect(now),
+            State::Sending { .. } => self.send(now, &service.metrics),
+            State::Streaming { .. } => self.send_events(now, &service.metrics),
+            State::Live(_) => self.send_live(),
+            State::Closing => self.drain(),
         }
     }
 
-    /// The number of the page that is being sent.
-    pub(super) fn sends_page(&self) -> Option<u64> {
+    /// Returns the ID of the scrape response that is being sent.
+    pub(super) fn sending_scrape(&self) -> Option<u64> {
         let State::Sending { response, .. } = &self.state else { return None };
-        response.page()
+        response.scrape_id()
     }
 
-    /// The page that the waiting request asks for.
-    pub(super) fn wants_page(&self) -> Option<&Key> {
+    /// Returns the key of the waiting request, if it is a scrape.
+    pub(super) fn requested_scrape(&self) -> Option<&ScrapeKey> {
         match &self.state {
-            State::Asked { request: Request { asks: Asks::Page(key), .. }, .. } => Some(key),
+            State::RequestReady { request: Request { route: Route::Scrape(key), .. }, .. } => {
+                Some(key)
+            }
             _ => None,
         }
     }
 
-    /// Answers the waiting request. There is no page once the engine has ended.
-    pub(super) fn answer(&mut self, page: Option<Page>, now: Instant, site: &Site) -> Progress {
-        let State::Asked { request, since } = &self.state else { return Progress::Waiting };
+    /// Responds to the waiting request. `scrape` is `None` once the engine has stopped.
+    pub(super) fn answer(
+        &mut self,
+        scrape: Option<Scrape>,
+        now: Instant,
+        service: &Service,
+    ) -> Progress {
+        let State::RequestReady { request, since } = &self.state else { return Progress::Waiting };
         let (request, since) = (request.clone(), *since);
-        if let Asks::Events(last) = &request.asks
-            && !request.bare
+        if let Route::Events(last_id) = &request.route
+            && !request.is_head
         {
-            return match site.events(last.as_deref()) {
+            return match service.events(last_id.as_deref()) {
                 Ok((events, reply)) => {
-                    self.state = State::Streaming { events, out: Outbox::stream(&reply, OPENING) };
+                    self.state = State::Streaming { events, out: Outbox::stream(&reply, PREAMBLE) };
                     self.deadline = now + HTTP_WRITE_TIMEOUT;
-                    self.stream_on(now, &site.own)
+                    self.send_events(now, &service.metrics)
                 }
-                Err(reply) => self.respond(request, reply, since, now, site),
+                Err(reply) => self.respond(request, reply, since, now, service),
             };
         }
-        let reply = site.reply(&request, page, None, now);
-        self.respond(request, reply, since, now, site)
+        let reply = service.reply(&request, scrape, None, now);
+        self.respond(request, reply, since, now, service)
     }
 
-    /// Answers `request`, which was read at `since`.
+    /// Responds to `request`, which was read at `since`.
     fn respond(
         &mut self,
         mut request: Request,
         reply: Reply,
         since: Instant,
         now: Instant,
-        site: &Site,
+        service: &Service,
     ) -> Progress {
-        self.answered += 1;
-        if request.keep_alive && self.answered == MAX_HTTP_REQUESTS {
-            site.own.closed(Limit::Requests);
+        self.responses += 1;
+        if request.keep_alive && self.responses == MAX_HTTP_REQUESTS {
+            service.metrics.record_closed(Limit::Requests);
             request.keep_alive = false;
         }
-        self.begin(reply, Some((&request, since)), now);
-        self.send(now, &site.own)
+        self.start_response(reply, Some((&request, since)), now);
+        self.send(now, &service.metrics)
     }
 
     /// Acts on the deadline, if it has passed.
-    pub(super) fn expire(&mut self, now: Instant, site: &Site) -> Progress {
+    pub(super) fn expire(&mut self, now: Instant, service: &Service) -> Progress {
         if now < self.deadline {
             return Progress::Waiting;
         }
         match self.state {
-            State::Reading | State::Form { .. } if self.is_extra => self.turn_away(now, site),
+            State::Reading | State::Form { .. } if self.is_extra => {
+                self.reject_over_limit(now, service)
+            }
             State::Reading if self.filled == 0 => {
-                site.own.closed(Limit::Idle);
+                service.metrics.record_closed(Limit::Idle);
                 Progress::Ended
             }
             State::Reading | State::Form { .. } => {
-                let why = "timed out while reading the request";
-                self.refuse(Code::RequestTimeout, why, now, site)
+                let reason = "timed out while reading the request";
+                self.reject_invalid(Code::RequestTimeout, reason, now, service)
             }
             State::Evaluating { ref mut request, .. } => {
-                // The answer may still come, and must not meet another call.
+                // The result may still arrive, and must not be mistaken for that of a later call.
                 request.keep_alive = false;
-                let reply = if self.all_read { left() } else { too_late() };
-                self.deliver((reply, false), now, site)
+                let reply = if self.read_closed { client_closed() } else { timed_out() };
+                self.deliver(reply, false, now, service)
             }
             State::Streaming { ref mut out, .. } if out.is_empty() => {
                 out.text().extend_from_slice(HEARTBEAT);
                 self.deadline = now + HTTP_WRITE_TIMEOUT;
-                self.stream_on(now, &site.own)
+                self.send_events(now, &service.metrics)
             }
-            // Between ticks, `tick` sees to the deadline.
-            State::Live(ref live) if live.out.is_empty() && live.asked.is_none() => {
+            // Between ticks, `tick` maintains the deadline.
+            State::Live(ref live) if live.out.is_empty() && live.in_flight.is_none() => {
                 Progress::Waiting
             }
-            // The client does not read; or, of the live page, the source does not return.
+            // The client is not reading, or the source of a dashboard tick hangs.
             State::Sending { .. } | State::Streaming { .. } | State::Live(_) => {
-                site.own.closed(Limit::Write);
+                service.metrics.record_closed(Limit::Write);
                 Progress::Ended
             }
-            State::Asked { .. } => Progress::Asked,
+            State::RequestReady { .. } => Progress::RequestReady,
             State::Closing => Progress::Ended,
         }
     }
 
-    /// Begins to send an answer: without a request the last one.
-    fn begin(&mut self, reply: Reply, to: Option<(&Request, Instant)>, now: Instant) {
-        let (bare, keep) = to.map_or((false, false), |(to, _)| (to.bare, to.keep_alive));
-        let scrape = to.filter(|_| matches!(reply.body, Body::Page(_))).map(|(_, since)| since);
-        let query = to.is_some_and(|(to, _)| to.asks_query());
-        self.state =
-            State::Sending { response: Outbox::new(reply, bare, keep), keep, scrape, query };
+    /// Starts sending `reply`. Without a request, the connection closes afterwards.
+    fn start_response(&mut self, reply: Reply, request: Option<(&Request, Instant)>, now: Instant) {
+        let (is_head, keep_alive) =
+            request.map_or((false, false), |(request, _)| (request.is_head, request.keep_alive));
+        let scrape_start =
+            request.filter(|_| matches!(reply.body, Body::Scrape(_))).map(|(_, since)| since);
+        let is_query = request.is_some_and(|(request, _)| request.is_query());
+        self.state = State::Sending {
+            response: Outbox::new(reply, is_head, keep_alive),
+            keep_alive,
+            scrape_start,
+            is_query,
+        };
         self.deadline = now + HTTP_WRITE_TIMEOUT;
     }
 
-    /// Answers something that is not a request, and closes: what follows cannot be understood either.
-    fn refuse(&mut self, code: Code, why: &str, now: Instant, site: &Site) -> Progress {
-        site.own.answered(Path::Other, code);
-        self.begin(Reply::error(code, why), None, now);
-        self.send(now, &site.own)
+    /// Rejects an invalid request and closes the connection, because later input cannot be framed.
+    fn reject_invalid(
+        &mut self,
+        code: Code,
+        reason: &str,
+        now: Instant,
+        service: &Service,
+    ) -> Progress {
+        service.metrics.record_response(Path::Other, code);
+        self.start_response(Reply::error(code, reason), None, now);
+        self.send(now, &service.metrics)
     }
 
-    fn send(&mut self, now: Instant, own: &OwnMetrics) -> Progress {
-        let State::Sending { response, keep, scrape, .. } = &mut self.state else {
+    fn send(&mut self, now: Instant, metrics: &ListenerMetrics) -> Progress {
+        let State::Sending { response, keep_alive, scrape_start, .. } = &mut self.state else {
             return Progress::Again;
         };
         match response.send(&mut self.stream) {
-            Ok(()) if response.goes_on() => return Progress::Again,
+            Ok(()) if response.refill() => return Progress::Again,
             Ok(()) => {}
             Err(error) if error.kind() == ErrorKind::WouldBlock => return Progress::Waiting,
             Err(_) => return Progress::Ended,
         }
-        if let Some(since) = scrape {
-            own.scraped(since.elapsed());
+        if let Some(since) = scrape_start {
+            metrics.record_scrape(since.elapsed());
         }
-        if *keep {
+        if *keep_alive {
             (self.state, self.idle_since) = (State::Reading, now);
-            let begun = self.filled > 0;
-            self.deadline = now + if begun { self.limits.request_time } else { HTTP_IDLE_TIMEOUT };
+            let has_input = self.filled > 0;
+            self.deadline =
+                now + if has_input { self.limits.request_time } else { HTTP_IDLE_TIMEOUT };
         } else {
-            self.stream.end();
+            self.stream.shutdown_write();
             self.state = State::Closing;
             self.deadline = now + HTTP_LINGER;
         }
         Progress::Again
     }
 
-    fn read(&mut self, now: Instant, site: &Site) -> Progress {
+    fn read(&mut self, now: Instant, service: &Service) -> Progress {
         if self.buffer.is_empty() {
             self.buffer = vec![0; self.limits.header_bytes].into();
         }
         loop {
-            match parse(&self.buffer[..self.filled], &site.rules) {
-                Parsed::Whole(request, len) => {
+            match parse(&self.buffer[..self.filled], &service.config) {
+                Parsed::Complete(request, len) => {
                     self.buffer.copy_within(len..self.filled, 0);
                     self.filled -= len;
-                    self.state = State::Asked { request, since: now };
-                    return Progress::Asked;
+                    self.state = State::RequestReady { request, since: now };
+                    return Progress::RequestReady;
                 }
                 Parsed::Head(mut request, len, form) => {
-                    let here = form.min(self.filled - len);
-                    let Asks::Api(call) = &mut request.asks else { return Progress::Ended };
-                    call.body.extend_from_slice(&self.buffer[len..len + here]);
-                    self.buffer.copy_within(len + here..self.filled, 0);
-                    self.filled -= len + here;
-                    self.state = State::Form { request, missing: form - here };
-                    return self.read_form(now, site);
+                    let buffered = form.min(self.filled - len);
+                    let Route::Api(call) = &mut request.route else { return Progress::Ended };
+                    call.body.extend_from_slice(&self.buffer[len..len + buffered]);
+                    self.buffer.copy_within(len + buffered..self.filled, 0);
+                    self.filled -= len + buffered;
+                    self.state = State::Form { request, missing: form - buffered };
+                    return self.read_form(now, service);
                 }
-                Parsed::Refused(code, why) => {
-                    return self.refuse(code, why, now, site);
+                Parsed::Refused(code, reason) => {
+                    return self.reject_invalid(code, reason, now, service);
                 }
                 Parsed::Partial if self.filled == self.buffer.len() => {
-                    let why = "the request line and headers are too long";
-                    return self.refuse(Code::HeaderTooLarge, why, now, site);
+                    let reason = "the request line and headers are too long";
+                    return self.reject_invalid(Code::HeaderTooLarge, reason, now, service);
                 }
-                Parsed::Partial if self.all_read => return Progress::Ended,
+                Parsed::Partial if self.read_closed => return Progress::Ended,
                 Parsed::Partial => {}
             }
             match self.stream.read(&mut self.buffer[self.filled..]) {
-                Ok(0) => self.all_read = true,
+                Ok(0) => self.read_closed = true,
                 Ok(len) => {
-                    if self.filled == 0 && self.answered > 0 {
+                    if self.filled == 0 && self.responses > 0 {
                         self.deadline = now + self.limits.request_time;
                     }
                     self.filled += len;
@@ -331,9 +357,9 @@ impl<S: Stream> Connection<S> {
         }
     }
 
-    fn read_away(&mut self) -> Progress {
-        let mut waste = [0; 4096];
-        match self.stream.read(&mut waste) {
+    fn drain(&mut self) -> Progress {
+        let mut discarded = [0; 4096];
+        match self.stream.read(&mut discarded) {
             Ok(0) => Progress::Ended,
             Ok(_) => Progress::Again,
             Err(error) if error.kind() == ErrorKind::Interrupted => Progress::Again,

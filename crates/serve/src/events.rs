@@ -1,13 +1,13 @@
-//! `/api/v1/events`: what alerts do, as server-sent events, while they do it.
+//! `/api/v1/events`: alert state changes as server-sent events.
 //!
-//! Evaluations of rules write, on their own thread (`api::rules`): each change of an alert becomes a text once, and is kept in a ring. Streams read: each
-//! has a place in the ring, and takes what comes after it whenever its client has taken all that it was given. Of
-//! generations only the latest is kept, since each says all that the one before did. The lock is held for pushing and copying texts;
-//! nobody waits for a client under it.
+//! The rule evaluation thread serializes each change once (`api::rules`) and appends it to a ring
+//! buffer. Each stream has a cursor into the ring, and reads on once its client has received the
+//! previous batch. Only the latest `generation` event is kept, because it supersedes the earlier
+//! ones. The lock is held only to append and copy text, never during I/O.
 //!
-//! A stream whose place has left the ring is behind. If that is so because one evaluation alone had more changes than the ring
-//! has places, the client is told how many it missed. If it is so because the client did not read, its connection is closed, and
-//! when it comes back with `Last-Event-ID` it is told the same.
+//! A stream's cursor can fall out of the ring. If a single evaluation produced more changes than
+//! the ring holds, the client receives a `missed` event. If the client was too slow, its connection
+//! is closed, and it receives that event when it reconnects with `Last-Event-ID`.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -16,38 +16,38 @@ use tachometer_limits::{
     HTTP_EVENT_BATCH_BYTES, MAX_HTTP_EVENT_STREAMS, MAX_RULE_EVENT_BYTES, MAX_RULE_EVENTS,
 };
 
-/// How a stream begins: browsers come back after a second.
-pub(super) const OPENING: &[u8] = b"retry: 1000\n\n";
+/// Starts each stream, and makes browsers reconnect after one second.
+pub(super) const PREAMBLE: &[u8] = b"retry: 1000\n\n";
 /// A comment, which clients ignore.
 pub(super) const HEARTBEAT: &[u8] = b":\n\n";
 
-/// Woken when there are new events; looks by itself which of its clients want them.
-pub(super) trait Sleeper: Send + Sync {
+/// Is woken when there are new events, and then polls its own streams.
+pub(super) trait Subscriber: Send + Sync {
     fn wake(&self);
 }
 
-/// Writes an event for whoever reads it: there may be nobody.
-pub(super) type Written = Box<dyn Fn() -> String + Send>;
+/// Serializes an event on demand, because it may have no readers.
+pub(super) type LazyEvent = Box<dyn Fn() -> String + Send>;
 
-/// The events of one listener. See the module.
+/// The event log of one listener.
 pub(super) struct Events {
-    /// Begins each id, so that ids of another run are not taken for these.
-    run: String,
+    /// The prefix of each event ID, which distinguishes IDs from earlier runs of the process.
+    run_id: String,
     inner: Mutex<Inner>,
 }
 
 #[derive(Default)]
 struct Inner {
     ring: VecDeque<Arc<str>>,
-    /// Bytes of all texts in the ring.
+    /// The total size of the events in the ring.
     bytes: usize,
-    /// The number of the next event; those in the ring are right before it.
+    /// The sequence number of the next event. The ring holds the events just before it.
     next: u64,
-    /// `next` before the last evaluation.
-    round: u64,
-    /// The number of generations, and the event of the last.
-    generation: (u64, Option<Written>),
-    sleepers: Vec<Weak<dyn Sleeper>>,
+    /// The value of `next` before the last evaluation.
+    round_start: u64,
+    /// The number of `generation` events so far, and the latest one.
+    generation: (u64, Option<LazyEvent>),
+    subscribers: Vec<Weak<dyn Subscriber>>,
     streams: usize,
 }
 
@@ -70,38 +70,41 @@ impl Inner {
 
 impl Events {
     pub(super) fn new() -> Events {
-        Events { run: format!("{:x}", unix_now().as_millis()), inner: Mutex::default() }
+        Events { run_id: format!("{:x}", unix_now().as_millis()), inner: Mutex::default() }
     }
 
-    /// Adds the events of an evaluation, and that of its generation, and wakes those that wait for them.
-    pub(super) fn publish(&self, changes: Vec<String>, generation: Option<Written>) {
+    /// Appends the events of one evaluation and wakes the subscribers.
+    pub(super) fn publish(&self, changes: Vec<String>, generation: Option<LazyEvent>) {
         let mut inner = self.lock();
-        inner.round = inner.next;
+        inner.round_start = inner.next;
         for text in changes {
             let number = inner.next;
-            inner.push(format!("id: {}-{number}\n{text}", self.run));
+            inner.push(format!("id: {}-{number}\n{text}", self.run_id));
         }
         if generation.is_some() {
             inner.generation = (inner.generation.0 + 1, generation);
         }
-        inner.sleepers.retain(|sleeper| sleeper.strong_count() > 0);
-        // A listener none of whose clients waits for events sleeps on.
-        let sleepers = inner.sleepers.iter().filter(|_| inner.streams > 0);
-        let sleepers: Vec<_> = sleepers.filter_map(Weak::upgrade).collect();
+        inner.subscribers.retain(|subscriber| subscriber.strong_count() > 0);
+        // Do not wake subscribers while no stream is open.
+        let subscribers = inner.subscribers.iter().filter(|_| inner.streams > 0);
+        let subscribers: Vec<_> = subscribers.filter_map(Weak::upgrade).collect();
         drop(inner);
-        sleepers.iter().for_each(|sleeper| sleeper.wake());
+        for subscriber in &subscribers {
+            subscriber.wake();
+        }
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Wakes `sleeper` after each evaluation, until it is dropped.
-    pub(super) fn wake(&self, sleeper: Weak<dyn Sleeper>) {
-        self.lock().sleepers.push(sleeper);
+    /// Wakes `subscriber` after each evaluation, until it is dropped.
+    pub(super) fn subscribe(&self, subscriber: Weak<dyn Subscriber>) {
+        self.lock().subscribers.push(subscriber);
     }
 
-    /// A stream of what comes after the event with the id `last`, or from now on; `None` if there are as many as there can be.
+    /// Opens a stream of the events after the ID `last`, or of new events if there is no ID.
+    /// Returns `None` if too many streams are open.
     pub(super) fn stream(self: &Arc<Self>, last: Option<&str>) -> Option<EventStream> {
         let mut inner = self.lock();
         if inner.streams >= MAX_HTTP_EVENT_STREAMS {
@@ -109,7 +112,8 @@ impl Events {
         }
         inner.streams += 1;
         let mut stream = EventStream { events: self.clone(), next: 0, generation: 0, missed: None };
-        let number = |id: &str| id.strip_prefix(&*self.run)?.strip_prefix('-')?.parse::<u64>().ok();
+        let number =
+            |id: &str| id.strip_prefix(&*self.run_id)?.strip_prefix('-')?.parse::<u64>().ok();
         stream.next = match last {
             None => inner.next,
             Some(id) => match number(id).and_then(|last| last.checked_add(1)) {
@@ -118,7 +122,8 @@ impl Events {
                     stream.missed = (missed > 0).then(|| missed.to_string());
                     next.max(inner.first())
                 }
-                // Of another run, or of nobody: all that there is, and nobody knows what there was.
+                // The ID is invalid or from another run. Replay the ring, and report an unknown
+                // number of missed events.
                 _ => {
                     stream.missed = Some("null".to_owned());
                     inner.first()
@@ -131,42 +136,42 @@ impl Events {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Taken {
+pub(super) enum ReadOutcome {
     Events,
-    Nothing,
-    /// The client was too slow: events are missing.
-    Behind,
+    Empty,
+    /// The client was too slow and has missed events.
+    Lagged,
 }
 
 pub(super) struct EventStream {
     events: Arc<Events>,
-    /// The number of the event that it takes next.
+    /// The sequence number of the next event to read.
     next: u64,
-    /// How many generations there were when it last took one.
+    /// The number of `generation` events when this stream last read one.
     generation: u64,
-    /// How many events it will not get, in JSON; not told yet.
+    /// The count for a pending `missed` event, as JSON.
     missed: Option<String>,
 }
 
 impl EventStream {
     #[cfg(feature = "axum")]
-    pub(super) fn wake(&self, sleeper: Weak<dyn Sleeper>) {
-        self.events.wake(sleeper);
+    pub(super) fn subscribe(&self, subscriber: Weak<dyn Subscriber>) {
+        self.events.subscribe(subscriber);
     }
 
-    /// Whether its next event is gone because its client was too slow.
-    pub(super) fn is_behind(&self) -> bool {
+    /// Whether the next event was evicted because the client was too slow.
+    pub(super) fn is_lagging(&self) -> bool {
         let inner = self.events.lock();
-        self.next < inner.first() && self.next < inner.round
+        self.next < inner.first() && self.next < inner.round_start
     }
 
-    /// Takes what came, up to a batch.
-    pub(super) fn take(&mut self, out: &mut Vec<u8>) -> Taken {
+    /// Appends up to one batch of pending events to `out`.
+    pub(super) fn take(&mut self, out: &mut Vec<u8>) -> ReadOutcome {
         let inner = self.events.lock();
         let first = inner.first();
         if self.next < first {
-            if self.next < inner.round {
-                return Taken::Behind;
+            if self.next < inner.round_start {
+                return ReadOutcome::Lagged;
             }
             self.missed = Some((first - self.next).to_string());
             self.next = first;
@@ -181,13 +186,13 @@ impl EventStream {
             out.extend_from_slice(text.as_bytes());
             self.next += 1;
         }
-        // After all changes that belong to it, or came before.
+        // A `generation` event follows all changes up to that snapshot.
         if self.next == inner.next && self.generation < inner.generation.0 {
             self.generation = inner.generation.0;
-            let text = inner.generation.1.as_ref().map(|written| written());
+            let text = inner.generation.1.as_ref().map(|serialize| serialize());
             out.extend_from_slice(text.unwrap_or_default().as_bytes());
         }
-        if out.is_empty() { Taken::Nothing } else { Taken::Events }
+        if out.is_empty() { ReadOutcome::Empty } else { ReadOutcome::Events }
     }
 }
 

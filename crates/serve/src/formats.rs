@@ -1,4 +1,4 @@
-//! The table of formats of `/metrics`: a media type and an encoder each.
+//! The formats of `/metrics`, each with a media type and an encoder.
 
 use super::accept::{self, MediaType};
 use std::fmt;
@@ -8,16 +8,17 @@ use tachometer_engine::Error;
 use tachometer_export::JsonEncoder;
 use tachometer_export::{CsvEncoder, Encoder, OpenMetricsEncoder, ProtobufEncoder, TextEncoder};
 
-/// OpenMetrics, as the table has it.
+/// The media type under which OpenMetrics is registered.
 pub(super) const OPENMETRICS: &str = "application/openmetrics-text; version=1.0.0";
 
-type Make = fn() -> Box<dyn Encoder>;
+type NewEncoder = fn() -> Box<dyn Encoder>;
 
-/// The formats that come with the crate. The first one is for clients who accept none of them, or all alike.
+/// The built-in formats. The first is the default for clients that accept none, or have no
+/// preference.
 ///
-/// The parameters are those by which clients tell versions apart; a client who states another value does not get the
-/// format, one who does not state it does.
-const BUILT_IN: &[(&str, Make)] = &[
+/// Parameters distinguish versions. A client that requests a different value does not receive the
+/// format, but one that omits the parameter does.
+const BUILT_IN: &[(&str, NewEncoder)] = &[
     ("text/plain; version=0.0.4", || Box::new(TextEncoder::new())),
     (OPENMETRICS, || Box::new(OpenMetricsEncoder::new())),
     (
@@ -49,7 +50,7 @@ impl Default for Formats {
     fn default() -> Self {
         let mut formats = Formats(Vec::new());
         for (media, encoder) in BUILT_IN {
-            formats.add(media, encoder).expect("tested: the table's media types can be read");
+            formats.add(media, encoder).expect("built-in media types are valid");
         }
         formats
     }
@@ -69,8 +70,8 @@ impl Formats {
             ),
         })?;
         let format = Format { text: text.to_owned(), media, encoder: Arc::new(encoder) };
-        match self.0.iter_mut().find(|known| known.media == format.media) {
-            Some(known) => *known = format,
+        match self.0.iter_mut().find(|existing| existing.media == format.media) {
+            Some(existing) => *existing = format,
             None => self.0.push(format),
         }
         Ok(())
@@ -100,19 +101,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_encoder_writes_what_the_table_says() {
+    fn content_types_select_their_own_encoder() {
         let formats = Formats::default();
-        assert_eq!(formats.len(), BUILT_IN.len(), "no two of the table are the same");
+        assert_eq!(formats.len(), BUILT_IN.len(), "built-in media types must be distinct");
         for (index, format) in formats.0.iter().enumerate() {
             let encoder = formats.encoder(index);
-            // Who asks for exactly what an encoder says that it writes gets that encoder.
+            // Requesting an encoder's own content type selects that encoder.
             assert_eq!(formats.choose(encoder.content_type()), index, "{format:?}");
             assert_eq!(formats.choose(&format.text), index, "{format:?}");
         }
     }
 
     #[test]
-    fn a_format_of_the_hosts_is_added_or_replaces_one() {
+    fn custom_format_is_added_or_replaces_a_built_in_one() {
         let mut formats = Formats::default();
         formats.add("application/x-own", || Box::new(TextEncoder::new())).unwrap();
         assert_eq!(formats.choose("application/x-own"), BUILT_IN.len());

@@ -1,31 +1,31 @@
-//! Writes JSON: what the listener says about itself, and the answers of the query API.
+//! A small JSON writer for status pages and query API responses.
 
 use std::fmt::Write as _;
 use std::time::Duration;
 use tachometer_limits::MAX_HTTP_ANSWER_BYTES;
 
-/// A text that grows with each value.
+/// An output buffer for JSON.
 pub(super) struct Json {
     pub(super) text: String,
-    /// From how many bytes on the rest of a list is left out.
-    pub(super) most: usize,
-    /// Whether one was.
-    pub(super) is_cut: bool,
+    /// Lists are truncated once the text exceeds this many bytes.
+    pub(super) max: usize,
+    /// Whether a list was truncated.
+    pub(super) is_truncated: bool,
 }
 
-/// What can be written. A function writes what it likes.
+/// A value that can be written as JSON. Closures implement it to write arbitrary text.
 pub(super) trait Value {
     fn write(self, out: &mut Json);
 }
 
 impl Json {
     pub(super) fn of(value: impl Value) -> Json {
-        Json::within(MAX_HTTP_ANSWER_BYTES, value)
+        Json::with_limit(MAX_HTTP_ANSWER_BYTES, value)
     }
 
-    /// As [`Json::of`], with lists of about so many bytes at most.
-    pub(super) fn within(most: usize, value: impl Value) -> Json {
-        let mut out = Json { text: String::with_capacity(256), most, is_cut: false };
+    /// Like [`Json::of`], but truncates lists after about `max` bytes.
+    pub(super) fn with_limit(max: usize, value: impl Value) -> Json {
+        let mut out = Json { text: String::with_capacity(256), max, is_truncated: false };
         value.write(&mut out);
         out
     }
@@ -39,7 +39,7 @@ impl Json {
         self
     }
 
-    /// A comma, unless the list or object has just begun: no value ends like that.
+    /// Writes a comma, unless a list or object was just opened. No value ends with `{` or `[`.
     pub(super) fn separate(&mut self) {
         if !self.text.ends_with(['{', '[']) {
             self.text.push(',');
@@ -59,18 +59,18 @@ pub(super) fn list(items: impl IntoIterator<Item = impl Value>) -> impl Value {
     |out: &mut Json| {
         out.text.push('[');
         let mut items = items.into_iter();
-        while !out.is_cut
+        while !out.is_truncated
             && let Some(item) = items.next()
         {
             out.separate();
             item.write(out);
-            out.is_cut |= out.text.len() > out.most;
+            out.is_truncated |= out.text.len() > out.max;
         }
         out.text.push(']');
     }
 }
 
-/// A value that is JSON already.
+/// A value that is already serialized.
 pub(super) fn raw(text: impl AsRef<str>) -> impl Value {
     move |out: &mut Json| out.text.push_str(text.as_ref())
 }
@@ -81,7 +81,7 @@ impl<F: FnOnce(&mut Json)> Value for F {
     }
 }
 
-macro_rules! as_it_is_shown {
+macro_rules! impl_value_via_display {
     ($($kind:ty),+) => {
         $(impl Value for $kind {
             fn write(self, out: &mut Json) {
@@ -92,17 +92,17 @@ macro_rules! as_it_is_shown {
     };
 }
 
-as_it_is_shown!(bool, i32, u64, usize);
+impl_value_via_display!(bool, i32, u64, usize);
 
 impl Value for f64 {
-    /// Not a number and infinity, which JSON does not have, are written as null.
+    /// Writes NaN and infinity as null, because JSON cannot represent them.
     fn write(self, out: &mut Json) {
         raw(if self.is_finite() { self.to_string() } else { "null".to_owned() }).write(out);
     }
 }
 
 impl Value for Duration {
-    /// Seconds.
+    /// Writes the duration in seconds.
     fn write(self, out: &mut Json) {
         self.as_secs_f64().write(out);
     }
@@ -128,14 +128,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_are_escaped_and_what_is_no_number_is_null() {
+    fn escapes_strings_and_writes_nan_as_null() {
         let text = "a \"b\" \\ \n \u{1} ü";
         let json = Json::of(object(|out| {
             let none = None::<bool>;
             out.field("text", text).field("numbers", list([0.25, f64::NAN])).field("none", none);
             out.field("{", list(["[", "{"])).field("empty", object(|out| out)).field("whole", 1_u64)
         }));
-        let wanted = r#"{"text":"a \"b\" \\ \n \u0001 ü","numbers":[0.25,null],"none":null,"{":["[","{"],"empty":{},"whole":1}"#;
-        assert_eq!(json.text, wanted);
+        let expected = r#"{"text":"a \"b\" \\ \n \u0001 ü","numbers":[0.25,null],"none":null,"{":["[","{"],"empty":{},"whole":1}"#;
+        assert_eq!(json.text, expected);
     }
 }

@@ -7,11 +7,11 @@
 //!
 //! # Implementation
 //!
-//! `worker` accepts connections and handles their events. `line` wraps a plain or encrypted (`tls`)
-//! socket, and `connection` does the I/O and enforces the deadlines for one client. `request`
-//! parses requests with the help of `accept`, `query` and `auth`. `site` produces responses and
-//! runs `calls` on a thread pool. `page` encodes snapshots in one of the `formats`, `response`
-//! writes response heads, and `own` records the listener's metrics.
+//! `worker` accepts connections and handles their events. `transport` wraps a plain or encrypted
+//! (`tls`) socket, and `connection` does the I/O and enforces the deadlines for one client.
+//! `request` parses requests with the help of `accept`, `query` and `auth`. `service` produces
+//! responses and runs `calls` on a thread pool. `scrape` encodes snapshots in one of the `formats`,
+//! `response` writes response heads, and `metrics` records the listener's metrics.
 //!
 //! Each iteration of the worker first reads from all clients and then takes one snapshot for all
 //! pending scrapes. A hundred simultaneous scrapes cost one snapshot, plus one encoding pass per
@@ -41,22 +41,22 @@ mod connection;
 mod events;
 mod formats;
 mod json;
-mod line;
 mod live;
+mod metrics;
 mod network;
-mod own;
-mod page;
 mod query;
 mod request;
 mod responder;
 mod response;
+mod scrape;
+mod service;
 mod settings;
-mod site;
 mod stats;
 #[cfg(test)]
 mod tests;
 #[cfg(feature = "tls")]
 mod tls;
+mod transport;
 #[cfg(unix)]
 mod unix;
 #[cfg(feature = "promql")]
@@ -67,8 +67,8 @@ mod worker;
 pub use self::axum::router;
 pub use builder::{ListenerBuilder, configure};
 pub use calls::{EndpointAnswer, EndpointError, EndpointRequest};
+pub use metrics::own_declarations;
 pub use network::{InvalidNetwork, Network};
-pub use own::own_declarations;
 pub use responder::{Answer, Responder};
 #[cfg(feature = "promql")]
 pub use window::rate_window;
@@ -161,7 +161,7 @@ impl fmt::Display for Address {
 #[must_use = "the listener stops when it is dropped"]
 pub struct Listener {
     address: Address,
-    /// Wakes the worker, which then looks whether it is to stop.
+    /// Wakes the worker so that it checks `stopping`.
     waker: Arc<Waker>,
     stopping: Arc<AtomicBool>,
     thread: OwnThread,
@@ -221,9 +221,10 @@ impl Listener {
     /// sockets belong to the parent.
     pub fn stop(&self) {
         self.thread.stop(|| {
-            // Release, with the acquire in `worker::Worker::run`: what came before stopping is seen by the worker's end.
+            // Release pairs with the acquire in `worker::Worker::run`, so the worker sees all
+            // writes made before `stop`.
             self.stopping.store(true, Ordering::Release);
-            // Fails only if the worker, and so the other end, is gone.
+            // This fails only if the worker has already exited.
             let _ = self.waker.wake();
         });
     }
@@ -235,10 +236,13 @@ impl Drop for Listener {
     }
 }
 
-/// The error for an address that the system refused, with advice.
-fn refused(address: &(impl ToSocketAddrs + fmt::Debug), error: io::Error) -> Error {
-    let port =
-        address.to_socket_addrs().ok().and_then(|mut all| all.next()).map_or(0, |a| a.port());
+/// Converts an error from binding `address`, and adds advice.
+fn bind_error(address: &(impl ToSocketAddrs + fmt::Debug), error: io::Error) -> Error {
+    let port = address
+        .to_socket_addrs()
+        .ok()
+        .and_then(|mut addresses| addresses.next())
+        .map_or(0, |a| a.port());
     let advice = match error.kind() {
         ErrorKind::AddrInUse => format!(
             "another process is already listening there, perhaps an earlier run of this program \

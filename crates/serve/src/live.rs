@@ -1,9 +1,12 @@
-//! A viewer's stream of the live page. The pool evaluates its ticks, one at a time, and they are sent as server-sent events. A viewer who
-//! reads slowly gets the next tick after the last was read: a tick has all values, so none is missed.
+//! One viewer's stream of dashboard ticks.
+//!
+//! The pool evaluates one tick at a time, and each is sent as a server-sent event. A slow viewer
+//! gets the next tick only after reading the previous one. Every tick is complete, so skipping
+//! snapshots loses nothing.
 
 use super::calls::Call;
 use super::response::Outbox;
-use super::site::{Body, Reply};
+use super::service::{Body, Reply};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_limits::{HTTP_LIVE_BACKEND_GAP, HTTP_LIVE_GAP, HTTP_LIVE_PATIENCE};
@@ -11,38 +14,39 @@ use tachometer_limits::{HTTP_LIVE_BACKEND_GAP, HTTP_LIVE_GAP, HTTP_LIVE_PATIENCE
 /// The time between ticks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Pace {
-    /// Not more often than this.
-    pub(super) gap: Duration,
-    /// Not less often than this, whether there is a new generation or not.
-    pub(super) patience: Duration,
+    /// The minimum time between ticks.
+    pub(super) min_gap: Duration,
+    /// The maximum time between ticks, even without a new snapshot.
+    pub(super) max_gap: Duration,
 }
 
 impl Pace {
-    /// For an engine with this interval. Without evaluations to wake it, a stream looks as often as there should be generations.
-    pub(super) fn of(interval: Option<Duration>, is_woken: bool, is_elsewhere: bool) -> Pace {
-        let gap = if is_elsewhere { HTTP_LIVE_BACKEND_GAP } else { HTTP_LIVE_GAP };
-        let by_itself = interval.unwrap_or(HTTP_LIVE_PATIENCE).min(HTTP_LIVE_PATIENCE);
-        let patience = if is_woken { HTTP_LIVE_PATIENCE } else { by_itself };
-        Pace { gap, patience: patience.max(gap) }
+    /// Returns the pace for an engine's snapshot `interval`. A stream that is not woken by rule
+    /// evaluations polls at that interval.
+    pub(super) fn new(interval: Option<Duration>, is_woken: bool, uses_backend: bool) -> Pace {
+        let min_gap = if uses_backend { HTTP_LIVE_BACKEND_GAP } else { HTTP_LIVE_GAP };
+        let poll_interval = interval.unwrap_or(HTTP_LIVE_PATIENCE).min(HTTP_LIVE_PATIENCE);
+        let max_gap = if is_woken { HTTP_LIVE_PATIENCE } else { poll_interval };
+        Pace { min_gap, max_gap: max_gap.max(min_gap) }
     }
 }
 
 pub(super) struct LiveStream {
     pub(super) call: Call,
     pub(super) out: Outbox,
-    /// While a tick is being made: without it, whoever makes it stops.
-    pub(super) asked: Option<Arc<()>>,
-    /// When the last tick was asked for, and for which generation.
-    pub(super) last: (Instant, Option<u64>),
+    /// Set while a tick is being evaluated. Dropping it cancels the evaluation.
+    pub(super) in_flight: Option<Arc<()>>,
+    /// When the last tick was requested, and for which snapshot generation.
+    pub(super) last_tick: (Instant, Option<u64>),
 }
 
 impl LiveStream {
-    /// Adds a tick, or the error in its place, to what is sent.
+    /// Queues a tick, or an error response in its place, for sending.
     pub(super) fn push(&mut self, tick: &Reply) {
-        self.asked = None;
+        self.in_flight = None;
         let out = self.out.text();
         out.extend_from_slice(b"event: tick\ndata: ");
-        // JSON of one line: line ends within texts are escaped.
+        // The JSON is a single line, because newlines in strings are escaped.
         if let Body::Text(text) = &tick.body {
             out.extend_from_slice(text.as_bytes());
         }
@@ -55,10 +59,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stream_without_rules_looks_as_often_as_there_are_generations() {
-        let pace = |ms, woken, elsewhere| {
-            let pace = Pace::of(Some(Duration::from_millis(ms)), woken, elsewhere);
-            (pace.gap, pace.patience)
+    fn stream_without_rules_polls_at_the_snapshot_interval() {
+        let pace = |ms, woken, backend| {
+            let pace = Pace::new(Some(Duration::from_millis(ms)), woken, backend);
+            (pace.min_gap, pace.max_gap)
         };
         assert_eq!(pace(1_000, true, false), (HTTP_LIVE_GAP, HTTP_LIVE_PATIENCE));
         assert_eq!(pace(1_000, false, false), (HTTP_LIVE_GAP, Duration::from_secs(1)));

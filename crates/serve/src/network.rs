@@ -1,4 +1,4 @@
-//! Networks of an allow list, as `10.0.0.0/8`.
+//! CIDR networks for the allow list.
 
 use ipnet::IpNet;
 use std::fmt;
@@ -60,12 +60,12 @@ impl FromStr for Network {
     type Err = InvalidNetwork;
 
     fn from_str(text: &str) -> Result<Network, InvalidNetwork> {
-        let shown: String = text.chars().take(80).collect();
+        let excerpt: String = text.chars().take(80).collect();
         let (address, prefix) = text.split_once('/').unzip();
         // The standard library refuses leading zeros, which other programs read as octal.
         let address = address.unwrap_or(text).parse::<IpAddr>();
         let invalid = |reason: &str| InvalidNetwork {
-            message: format!("{shown:?} {reason}"),
+            message: format!("{excerpt:?} {reason}"),
             source: address.clone().err(),
         };
         let network = match (&address, prefix) {

@@ -1,91 +1,92 @@
-//! Reads requests: from bytes to what is asked for, by the settings of the listener. Pure functions.
+//! Parses and routes requests, without any I/O.
 
 use super::accept;
-use super::assets::{Asset, Wanted};
+use super::assets::{Asset, AssetRequest};
 use super::auth::Auth;
-use super::calls::{Call, Endpoint, Endpoints, Lane};
+use super::calls::{Call, CustomEndpoints, Endpoint, Lane};
 use super::formats::Formats;
-use super::own::{Code, Path};
-use super::page::Key;
+use super::metrics::{Code, Path};
 use super::query;
+use super::scrape::ScrapeKey;
 use tachometer_limits::{MAX_HTTP_FORM_BYTES, MAX_HTTP_HEADERS};
 
-/// Answers other methods where forms are accepted.
+/// The error message for other methods on endpoints that accept forms.
 pub(super) const GET_OR_POST: &str = "only GET, HEAD and POST are supported";
 
-/// Answers a client that accepts no coding.
+/// The error message for a client that accepts no coding.
 const NO_CODING: &str = "Accept-Encoding rejects every supported encoding, including identity";
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Rules {
-    /// The prefix of every path: empty, or with a slash in front and none behind.
+pub(super) struct ServiceConfig {
+    /// The prefix of every path. Unless it is empty, it has a leading slash and no trailing one.
     pub(super) prefix: String,
     pub(super) formats: Formats,
     pub(super) sum_over: tachometer_engine::columns::SumOver,
     pub(super) auth: Auth,
-    /// Endpoints of the host's own.
-    pub(super) hosts: Endpoints,
+    /// The application's custom endpoints.
+    pub(super) custom: CustomEndpoints,
+    /// Whether the query API is served.
     pub(super) api: bool,
+    /// Whether local rules and alerts are served.
     pub(super) alerts: bool,
-    /// Whether a backend answers, which may have rules of its own.
-    pub(super) elsewhere: bool,
-    /// Whether the live page is switched off.
-    pub(super) no_page: bool,
+    /// Whether queries go to a backend, which may have its own rules.
+    pub(super) has_backend: bool,
+    pub(super) dashboard_disabled: bool,
 }
 
-impl Rules {
-    /// Whether there is the live page: only where there is something to show.
-    pub(super) fn has_page(&self) -> bool {
-        cfg!(feature = "page") && !self.no_page && (self.api || self.alerts)
+impl ServiceConfig {
+    /// Whether the dashboard is served. It needs queries or rules to display.
+    pub(super) fn has_dashboard(&self) -> bool {
+        cfg!(feature = "page") && !self.dashboard_disabled && (self.api || self.alerts)
     }
 
-    /// The endpoint of a path, if something is answered there.
+    /// Returns the endpoint at `path`, if it is enabled.
     fn endpoint(&self, path: &str) -> Option<Endpoint> {
-        if self.hosts.has(path) {
-            return Some(Endpoint::Host(path.to_owned()));
+        if self.custom.has(path) {
+            return Some(Endpoint::Custom(path.to_owned()));
         }
-        Endpoint::of(path).filter(|endpoint| self.has(endpoint))
+        Endpoint::from_path(path).filter(|endpoint| self.has(endpoint))
     }
 
     fn has(&self, endpoint: &Endpoint) -> bool {
         match endpoint {
-            Endpoint::Rules | Endpoint::Alerts => self.alerts || self.elsewhere,
-            Endpoint::Bundles | Endpoint::Heatmap | Endpoint::Live => self.has_page(),
-            // Clients ask it first, whatever they ask then.
+            Endpoint::Rules | Endpoint::Alerts => self.alerts || self.has_backend,
+            Endpoint::Bundles | Endpoint::Heatmap | Endpoint::Live => self.has_dashboard(),
+            // Clients request this before any other endpoint.
             Endpoint::Status("buildinfo") => self.api || self.alerts,
             _ => self.api,
         }
     }
 }
 
-/// What a request asks for, and how it is to be answered.
+/// A routed request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Request {
     pub(super) path: Path,
-    pub(super) asks: Asks,
-    /// `HEAD`: the answer has no body.
-    pub(super) bare: bool,
-    /// Whether the client wants to send another on this connection, and can.
+    pub(super) route: Route,
+    /// Whether the method is `HEAD`, so that the response has no body.
+    pub(super) is_head: bool,
+    /// Whether the connection stays open after the response.
     pub(super) keep_alive: bool,
 }
 
 impl Request {
-    /// Whether it asks for a stream of the live page.
-    pub(super) fn asks_live(&self) -> bool {
-        matches!(&self.asks, Asks::Api(call) if call.endpoint == Endpoint::Live) && !self.bare
+    /// Whether the request opens a stream of dashboard ticks.
+    pub(super) fn wants_live_stream(&self) -> bool {
+        matches!(&self.route, Route::Api(call) if call.endpoint == Endpoint::Live) && !self.is_head
     }
 
-    /// Whether it is a call that may take its time.
-    pub(super) fn asks_query(&self) -> bool {
-        matches!(&self.asks, Asks::Api(call) if call.lane() == Lane::Queries)
+    /// Whether the request runs in the query lane.
+    pub(super) fn is_query(&self) -> bool {
+        matches!(&self.route, Route::Api(call) if call.lane() == Lane::Queries)
     }
 
     /// Adds the body, if the request is a call.
     pub(super) fn with_body(mut self, body: Vec<u8>) -> Request {
-        if let Asks::Api(call) = &mut self.asks {
+        if let Route::Api(call) = &mut self.route {
             if body.len() > MAX_HTTP_FORM_BYTES {
-                let why = format!("a form body must not exceed {MAX_HTTP_FORM_BYTES} bytes");
-                self.asks = Asks::Refused(Code::ContentTooLarge, why);
+                let reason = format!("a form body must not exceed {MAX_HTTP_FORM_BYTES} bytes");
+                self.route = Route::Refused(Code::ContentTooLarge, reason);
             } else {
                 call.body = body;
             }
@@ -95,26 +96,26 @@ impl Request {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Asks {
+pub(super) enum Route {
     Index,
-    /// A file of the live page.
-    Asset(Wanted),
-    Page(Key),
+    /// A dashboard file.
+    Asset(AssetRequest),
+    Scrape(ScrapeKey),
     Health(Probe),
     Stats,
     Api(Call),
-    /// The events after the one with this id, or from now on.
+    /// The event stream, with the client's `Last-Event-ID`.
     Events(Option<String>),
-    /// An error, and why.
+    /// An error status and its message.
     Refused(Code, String),
 }
 
 /// The health endpoints.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Probe {
-    /// `/health`, for a client that may read the rest.
+    /// `/health` for an authorized client.
     Report,
-    /// `/health`, for a client without credentials: only whether all is well.
+    /// `/health` for an unauthenticated client, which gets only the overall status.
     Summary,
     Ready,
     Live,
@@ -124,7 +125,7 @@ pub(super) enum Probe {
 pub(super) enum Parsed {
     Partial,
     /// A request and its length.
-    Whole(Request, usize),
+    Complete(Request, usize),
     /// A request's head, its length, and the length of the form that follows.
     Head(Request, usize, usize),
     /// Not a valid request; the connection has to close.
@@ -132,7 +133,7 @@ pub(super) enum Parsed {
 }
 
 /// Parses the request at the beginning of `bytes` (RFC 9112).
-pub(super) fn parse(bytes: &[u8], rules: &Rules) -> Parsed {
+pub(super) fn parse(bytes: &[u8], config: &ServiceConfig) -> Parsed {
     let mut headers = [httparse::EMPTY_HEADER; MAX_HTTP_HEADERS];
     let mut request = httparse::Request::new(&mut headers);
     let len = match request.parse(bytes) {
@@ -143,45 +144,46 @@ pub(super) fn parse(bytes: &[u8], rules: &Rules) -> Parsed {
         }
         Err(_) => return Parsed::Refused(Code::BadRequest, "this is not an HTTP/1 request"),
     };
-    // HTTP/1.0 closes unless asked to stay, 1.1 stays unless asked to close.
-    let old = request.version == Some(0);
-    let mut keep_alive = !old;
-    let mut hosts = 0;
+    // Keep-alive is opt-in for HTTP/1.0 and the default for HTTP/1.1.
+    let is_http_10 = request.version == Some(0);
+    let mut keep_alive = !is_http_10;
+    let mut host_headers = 0;
     let (mut chunked, mut length) = (false, Ok(0));
     for header in request.headers.iter() {
-        let is = |name: &str| header.name.eq_ignore_ascii_case(name);
-        if is("host") {
-            hosts += 1;
-        } else if is("connection") {
+        let is_named = |name: &str| header.name.eq_ignore_ascii_case(name);
+        if is_named("host") {
+            host_headers += 1;
+        } else if is_named("connection") {
             let has = |token: &[u8]| {
                 let mut tokens = header.value.split(|&byte| byte == b',');
                 tokens.any(|t| t.trim_ascii().eq_ignore_ascii_case(token))
             };
             keep_alive = (keep_alive || has(b"keep-alive")) && !has(b"close");
-        } else if is("content-length") {
+        } else if is_named("content-length") {
             let value = std::str::from_utf8(header.value.trim_ascii()).unwrap_or_default();
             let digits = !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit());
-            // What does not fit is too much as well; two lengths that differ are none.
-            let this =
+            // An overflowing length counts as too large. Conflicting lengths are invalid.
+            let parsed =
                 if digits { Ok(value.parse::<usize>().unwrap_or(usize::MAX)) } else { Err(()) };
-            length = if length == Ok(0) || length == this { this } else { Err(()) };
-        } else if is("transfer-encoding") {
+            length = if length == Ok(0) || length == parsed { parsed } else { Err(()) };
+        } else if is_named("transfer-encoding") {
             chunked = true;
         }
     }
-    if hosts > 1 || (hosts == 0 && !old) {
+    if host_headers > 1 || (host_headers == 0 && !is_http_10) {
         return Parsed::Refused(
             Code::BadRequest,
             "an HTTP/1.1 request must have exactly one Host header",
         );
     }
-    let headers: Vec<_> = request.headers.iter().map(|one| (one.name, one.value)).collect();
+    let headers: Vec<_> =
+        request.headers.iter().map(|header| (header.name, header.value)).collect();
     let (method, target) = (request.method.unwrap_or_default(), request.path.unwrap_or_default());
-    let request = Request { keep_alive, ..read(method, target, &headers, rules) };
-    if method == "POST" && matches!(request.asks, Asks::Api(_)) {
-        let refused = |code, why: &str| {
-            let asks = Asks::Refused(code, why.to_owned());
-            Parsed::Whole(Request { asks, keep_alive: false, ..request.clone() }, len)
+    let request = Request { keep_alive, ..route_request(method, target, &headers, config) };
+    if method == "POST" && matches!(request.route, Route::Api(_)) {
+        let refused = |code, reason: &str| {
+            let route = Route::Refused(code, reason.to_owned());
+            Parsed::Complete(Request { route, keep_alive: false, ..request.clone() }, len)
         };
         return match length {
             _ if chunked => {
@@ -195,117 +197,132 @@ pub(super) fn parse(bytes: &[u8], rules: &Rules) -> Parsed {
             Ok(form) => Parsed::Head(request, len, form),
         };
     }
-    // Nothing else here takes a body. Rather than to find where it ends, answer and close.
+    // No other endpoint reads a body. Close after responding instead of skipping it.
     let keep_alive = keep_alive && !chunked && length == Ok(0);
-    Parsed::Whole(Request { keep_alive, ..request }, len)
+    Parsed::Complete(Request { keep_alive, ..request }, len)
 }
 
-/// Names and values.
+/// Header names and values.
 pub(super) type Headers<'a> = [(&'a str, &'a [u8])];
 
-/// Reads a request that is already split into its parts.
-pub(super) fn read(method: &str, target: &str, headers: &Headers<'_>, rules: &Rules) -> Request {
-    let (place, query) = place(target, &rules.prefix);
-    let of = |path| Request { path, asks: Asks::Index, bare: method == "HEAD", keep_alive: false };
-    let refused = |path, code, why: String| Request { asks: Asks::Refused(code, why), ..of(path) };
-    let endpoint = place.and_then(|path| rules.endpoint(path));
-    let asset = place.filter(|_| rules.has_page()).and_then(|at| Asset::at(at, &rules.prefix));
-    let path = match (&endpoint, place) {
+/// Routes a request that is already split into its parts.
+pub(super) fn route_request(
+    method: &str,
+    target: &str,
+    headers: &Headers<'_>,
+    config: &ServiceConfig,
+) -> Request {
+    let (local_path, query) = split_target(target, &config.prefix);
+    let base =
+        |path| Request { path, route: Route::Index, is_head: method == "HEAD", keep_alive: false };
+    let refused =
+        |path, code, reason: String| Request { route: Route::Refused(code, reason), ..base(path) };
+    let endpoint = local_path.and_then(|path| config.endpoint(path));
+    let asset = local_path
+        .filter(|_| config.has_dashboard())
+        .and_then(|path| Asset::from_path(path, &config.prefix));
+    let path = match (&endpoint, local_path) {
         (Some(Endpoint::Aggregated), _) => Path::Aggregated,
-        (Some(Endpoint::Host(_)), _) => Path::Host,
+        (Some(Endpoint::Custom(_)), _) => Path::Custom,
         (Some(_), _) => Path::Api,
         (None, Some("" | "/")) => Path::Root,
         (None, Some("/metrics")) => Path::Metrics,
         (None, Some("/health" | "/health/ready" | "/health/live")) => Path::Health,
         (None, Some("/stats")) => Path::Stats,
-        (None, Some("/api/v1/events")) if rules.alerts => Path::Events,
-        _ if asset.is_some() => Path::Page,
+        (None, Some("/api/v1/events")) if config.alerts => Path::Events,
+        _ if asset.is_some() => Path::Dashboard,
         _ => Path::Other,
     };
-    let open = path == Path::Health && !rules.auth.closed_health;
-    let known = rules.auth.lets_in(all(headers, "authorization").next());
-    if !open && !known {
-        let why = format!("authentication required: send {}", rules.auth.accepted());
-        return refused(path, Code::Unauthorized, why);
+    let is_public = path == Path::Health && !config.auth.protect_health;
+    let is_authorized = config.auth.allows(header_values(headers, "authorization").next());
+    if !is_public && !is_authorized {
+        let reason = format!("authentication required: send {}", config.auth.accepted());
+        return refused(path, Code::Unauthorized, reason);
     }
     if path == Path::Other {
-        let at = &rules.prefix;
-        let page = if rules.has_page() { " (the dashboard)" } else { "" };
-        let why = format!("not found; try {at}/{page}, {at}/metrics, {at}/health or {at}/stats");
-        return refused(path, Code::NotFound, why);
+        let prefix = &config.prefix;
+        let hint = if config.has_dashboard() { " (the dashboard)" } else { "" };
+        let reason = format!(
+            "not found; try {prefix}/{hint}, {prefix}/metrics, {prefix}/health or {prefix}/stats"
+        );
+        return refused(path, Code::NotFound, reason);
     }
     if let Some(endpoint) = endpoint {
-        let takes_forms = endpoint.takes_forms();
-        if method != "GET" && method != "HEAD" && (method != "POST" || !takes_forms) {
-            let why = if takes_forms { GET_OR_POST } else { "only GET and HEAD are supported" };
-            return refused(path, Code::MethodNotAllowed, why.to_owned());
+        let accepts_post = endpoint.accepts_post();
+        if method != "GET" && method != "HEAD" && (method != "POST" || !accepts_post) {
+            let reason = if accepts_post { GET_OR_POST } else { "only GET and HEAD are supported" };
+            return refused(path, Code::MethodNotAllowed, reason.to_owned());
         }
-        let kind = all(headers, "content-type").next().unwrap_or_default();
+        let kind = header_values(headers, "content-type").next().unwrap_or_default();
         let kind = kind.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii();
         let form = kind.eq_ignore_ascii_case(b"application/x-www-form-urlencoded");
         let has_form = form && method == "POST";
         let (query, body) = (query.to_owned(), Vec::new());
         let call = Call { endpoint, query, has_form, body, is_slow: false };
-        return Request { asks: Asks::Api(call), ..of(path) };
+        return Request { route: Route::Api(call), ..base(path) };
     }
     if method != "GET" && method != "HEAD" {
-        let why = "only GET and HEAD are supported".to_owned();
-        return refused(path, Code::MethodNotAllowed, why);
+        let reason = "only GET and HEAD are supported".to_owned();
+        return refused(path, Code::MethodNotAllowed, reason);
     }
     if let Some(asset) = asset {
-        let known = joined(headers, "if-none-match");
-        let accept = joined(headers, "accept-encoding");
-        let asks = match accept::coding(accept.as_deref()) {
-            Some(coding) => Asks::Asset(Wanted { asset, coding, known }),
-            None => Asks::Refused(Code::NotAcceptable, NO_CODING.to_owned()),
+        let if_none_match = joined_header(headers, "if-none-match");
+        let accept = joined_header(headers, "accept-encoding");
+        let route = match accept::coding(accept.as_deref()) {
+            Some(coding) => Route::Asset(AssetRequest { asset, coding, if_none_match }),
+            None => Route::Refused(Code::NotAcceptable, NO_CODING.to_owned()),
         };
-        return Request { asks, ..of(path) };
+        return Request { route, ..base(path) };
     }
-    let asks = match place {
-        Some("/health/live") => Asks::Health(Probe::Live),
-        Some("/health/ready") => Asks::Health(Probe::Ready),
-        Some("/health") if known => Asks::Health(Probe::Report),
-        Some("/health") => Asks::Health(Probe::Summary),
-        Some("/stats") => Asks::Stats,
+    let route = match local_path {
+        Some("/health/live") => Route::Health(Probe::Live),
+        Some("/health/ready") => Route::Health(Probe::Ready),
+        Some("/health") if is_authorized => Route::Health(Probe::Report),
+        Some("/health") => Route::Health(Probe::Summary),
+        Some("/stats") => Route::Stats,
         Some("/api/v1/events") => {
-            let last = all(headers, "last-event-id").next().map(String::from_utf8_lossy);
-            Asks::Events(last.filter(|id| !id.is_empty()).map(|id| id.into_owned()))
+            let last = header_values(headers, "last-event-id").next().map(String::from_utf8_lossy);
+            Route::Events(last.filter(|id| !id.is_empty()).map(|id| id.into_owned()))
         }
-        Some("/metrics") => match key(query, headers, rules) {
-            Ok(key) => Asks::Page(key),
-            Err((code, why)) => Asks::Refused(code, why),
+        Some("/metrics") => match scrape_key(query, headers, config) {
+            Ok(key) => Route::Scrape(key),
+            Err((code, reason)) => Route::Refused(code, reason),
         },
-        _ => Asks::Index,
+        _ => Route::Index,
     };
-    Request { asks, ..of(path) }
+    Request { route, ..base(path) }
 }
 
-fn key(query: &str, headers: &Headers<'_>, rules: &Rules) -> Result<Key, (Code, String)> {
-    let query = query::parse(query).map_err(|why| (Code::BadRequest, why))?;
-    let accept = joined(headers, "accept").unwrap_or_default();
-    let format = rules.formats.choose(&accept);
-    let accept = joined(headers, "accept-encoding");
+fn scrape_key(
+    query: &str,
+    headers: &Headers<'_>,
+    config: &ServiceConfig,
+) -> Result<ScrapeKey, (Code, String)> {
+    let query = query::parse(query).map_err(|reason| (Code::BadRequest, reason))?;
+    let accept = joined_header(headers, "accept").unwrap_or_default();
+    let format = config.formats.choose(&accept);
+    let accept = joined_header(headers, "accept-encoding");
     let coding = accept::coding(accept.as_deref());
     let coding = coding.ok_or_else(|| (Code::NotAcceptable, NO_CODING.to_owned()))?;
-    Ok(Key { format, coding, query })
+    Ok(ScrapeKey { format, coding, query })
 }
 
-fn all<'a>(headers: &Headers<'a>, name: &str) -> impl Iterator<Item = &'a [u8]> {
+fn header_values<'a>(headers: &Headers<'a>, name: &str) -> impl Iterator<Item = &'a [u8]> {
     headers
         .iter()
-        .filter(move |(known, _)| known.eq_ignore_ascii_case(name))
+        .filter(move |(header, _)| header.eq_ignore_ascii_case(name))
         .map(|(_, value)| *value)
 }
 
 /// All values of a header, joined to one list.
-fn joined(headers: &Headers<'_>, name: &str) -> Option<String> {
-    let values: Vec<_> = all(headers, name).map(String::from_utf8_lossy).collect();
+fn joined_header(headers: &Headers<'_>, name: &str) -> Option<String> {
+    let values: Vec<_> = header_values(headers, name).map(String::from_utf8_lossy).collect();
     (!values.is_empty()).then(|| values.join(","))
 }
 
-/// The path of a request's target behind `prefix` (`None` if it is not there) and its query: without `http://host` where
-/// a proxy left it.
-fn place<'a>(target: &'a str, prefix: &str) -> (Option<&'a str>, &'a str) {
+/// Splits a request target into its path after `prefix` (`None` if the prefix is missing) and its
+/// query string. Accepts the absolute form, `http://host/path`, that proxies send.
+fn split_target<'a>(target: &'a str, prefix: &str) -> (Option<&'a str>, &'a str) {
     let target = match target.split_once("://") {
         Some((scheme, rest)) if !scheme.contains('/') => {
             rest.find(['/', '?']).map_or("/", |at| &rest[at..])
@@ -313,6 +330,6 @@ fn place<'a>(target: &'a str, prefix: &str) -> (Option<&'a str>, &'a str) {
         _ => target,
     };
     let (path, query) = target.split_once('?').unwrap_or((target, ""));
-    let behind = path.strip_prefix(prefix).filter(|rest| rest.is_empty() || rest.starts_with('/'));
-    (behind, query)
+    let rest = path.strip_prefix(prefix).filter(|rest| rest.is_empty() || rest.starts_with('/'));
+    (rest, query)
 }

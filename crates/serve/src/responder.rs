@@ -1,11 +1,11 @@
-//! The endpoints without the sockets: for a host that has an HTTP server of its own.
+//! Serves the endpoints from an application's own HTTP server.
 
 use super::ListenerBuilder;
-use super::calls::{Asker, Calls};
-use super::own::OwnMetrics;
-use super::page::{Page, Pages};
-use super::request::{Asks, Request, read};
-use super::site::{Body, Reply, Site};
+use super::calls::{Calls, Requester};
+use super::metrics::ListenerMetrics;
+use super::request::{Request, Route, route_request};
+use super::scrape::{Scrape, ScrapeRenderer};
+use super::service::{Body, Reply, Service};
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
@@ -35,12 +35,12 @@ use tachometer_engine::{Engine, Error};
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Clone)]
-pub struct Responder(Arc<Endpoints>);
+pub struct Responder(Arc<Shared>);
 
-struct Endpoints {
-    site: Site,
-    /// Locked while a page is made, so that a second request for it finds it done.
-    pages: Mutex<Pages>,
+struct Shared {
+    service: Service,
+    /// Locked during encoding, so that a concurrent scrape can reuse the result.
+    renderer: Mutex<ScrapeRenderer>,
 }
 
 /// An HTTP response produced by a [`Responder`]. Clones share the body.
@@ -59,7 +59,7 @@ pub struct Answer {
 }
 
 impl Answer {
-    fn of(mut reply: Reply) -> Answer {
+    fn from_reply(mut reply: Reply) -> Answer {
         let body = std::mem::replace(&mut reply.body, Body::Text(String::new()));
         Answer { head: reply, body: body.into_bytes() }
     }
@@ -109,9 +109,9 @@ impl Responder {
         ListenerBuilder::default().responder(engine)
     }
 
-    pub(super) fn of(site: Site) -> Responder {
-        let pages = Mutex::new(Pages::new(&site));
-        Responder(Arc::new(Endpoints { site, pages }))
+    pub(super) fn from_service(service: Service) -> Responder {
+        let renderer = Mutex::new(ScrapeRenderer::new(&service));
+        Responder(Arc::new(Shared { service, renderer }))
     }
 
     /// Handles a request, given its method, its target (path and query string) and its headers.
@@ -140,29 +140,29 @@ impl Responder {
         self.respond_to(method, target, headers, body, None)
     }
 
-    /// The same; soon with an error, if it is a query, once `asker` is gone.
+    /// Like `respond_with`, but cancels a query soon after `requester` is dropped.
     pub(super) fn respond_to<'a>(
         &self,
         method: &str,
         target: &str,
         headers: impl IntoIterator<Item = (&'a str, &'a [u8])>,
         body: Vec<u8>,
-        asker: Asker,
+        requester: Requester,
     ) -> Answer {
         let headers: Vec<_> = headers.into_iter().collect();
-        let site = &self.0.site;
-        let began = Instant::now();
-        let request = read(method, target, &headers, &site.rules).with_body(body);
-        let page = self.page(&request);
-        let scraped = page.is_some();
-        let reply = site.reply(&request, page, asker, Instant::now());
-        if scraped {
-            site.own.scraped(began.elapsed());
+        let service = &self.0.service;
+        let started = Instant::now();
+        let request = route_request(method, target, &headers, &service.config).with_body(body);
+        let scrape = self.scrape(&request);
+        let is_scrape = scrape.is_some();
+        let reply = service.reply(&request, scrape, requester, Instant::now());
+        if is_scrape {
+            service.metrics.record_scrape(started.elapsed());
         }
-        Answer::of(reply)
+        Answer::from_reply(reply)
     }
 
-    /// A stream of events and its head, or the answer that there is none.
+    /// Opens an event stream and returns it with the response head, or returns a complete response.
     #[cfg(feature = "axum")]
     pub(super) fn stream(
         &self,
@@ -170,43 +170,43 @@ impl Responder {
         target: &str,
         headers: &super::request::Headers<'_>,
     ) -> Result<(super::events::EventStream, Answer), Answer> {
-        let site = &self.0.site;
-        let request = read(method, target, headers, &site.rules);
-        let stream = match &request.asks {
-            Asks::Events(last) if !request.bare => site.events(last.as_deref()),
-            _ => Err(site.reply(&request, None, None, Instant::now())),
+        let service = &self.0.service;
+        let request = route_request(method, target, headers, &service.config);
+        let stream = match &request.route {
+            Route::Events(last_id) if !request.is_head => service.events(last_id.as_deref()),
+            _ => Err(service.reply(&request, None, None, Instant::now())),
         };
-        stream.map(|(stream, head)| (stream, Answer::of(head))).map_err(Answer::of)
+        stream.map(|(stream, head)| (stream, Answer::from_reply(head))).map_err(Answer::from_reply)
     }
 
-    /// Counts a client that did not take its events in time.
+    /// Counts a client that read its event stream too slowly.
     #[cfg(feature = "axum")]
-    pub(super) fn was_slow(&self) {
-        self.0.site.own.closed(super::own::Limit::Slow);
+    pub(super) fn record_slow_client(&self) {
+        self.0.service.metrics.record_closed(super::metrics::Limit::Slow);
     }
 
-    fn page(&self, request: &Request) -> Option<Page> {
-        let Asks::Page(key) = &request.asks else { return None };
-        // Before the lock: those who wait for it have asked, and take the snapshot that has them all.
-        let cut = self.0.site.snapshot(key.query.latest)?;
-        let mut pages = self.0.pages.lock().unwrap_or_else(PoisonError::into_inner);
-        Some(pages.page(&cut, key))
+    fn scrape(&self, request: &Request) -> Option<Scrape> {
+        let Route::Scrape(key) = &request.route else { return None };
+        // Take the snapshot before locking, so that concurrent scrapes can share it.
+        let snapshot = self.0.service.snapshot(key.query.latest)?;
+        let mut renderer = self.0.renderer.lock().unwrap_or_else(PoisonError::into_inner);
+        Some(renderer.render(&snapshot, key))
     }
 }
 
-/// What a builder's listener, responder or router serves of `engine`.
-pub(super) fn site(engine: &Engine, mut builder: ListenerBuilder) -> Result<Site, Error> {
-    builder.rules.sum_over.extend(&super::configure::process_sums());
-    let own = OwnMetrics::register(engine)?;
+/// Creates the service behind a listener, responder or router.
+pub(super) fn service(engine: &Engine, mut builder: ListenerBuilder) -> Result<Service, Error> {
+    builder.config.sum_over.extend(&super::configure::process_sums());
+    let metrics = ListenerMetrics::register(engine)?;
     #[cfg(feature = "promql")]
     let (api, events) = builder.queries.start(engine, builder.health.clone())?;
     #[cfg(not(feature = "promql"))]
     let (api, events) = (None, None);
-    Ok(Site {
+    Ok(Service {
         engine: engine.handle(),
-        own,
-        calls: Arc::new(Calls::new(api, builder.rules.hosts.clone())),
-        rules: builder.rules,
+        metrics,
+        calls: Arc::new(Calls::new(api, builder.config.custom.clone())),
+        config: builder.config,
         events,
         health: builder.health,
         limits: builder.limits,

@@ -1,35 +1,35 @@
-//! Responses on their way: head and a short text in one buffer, then what is not copied: a page that all who get it share, a longer text,
-//! or the pieces of one that is written while it is sent.
+//! Buffers outgoing responses. The head and a short body share one buffer. A longer body is sent
+//! without copying, or is generated in chunks while it is sent.
 
-use super::own::Code;
-use super::site::{Body, Long, Place, Reply};
+use super::metrics::Code;
+use super::service::{Body, Position, Reply, StreamingBody};
 use std::fmt::Write as _;
 use std::io::{self, ErrorKind, Write};
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 use tachometer_engine::resources::Room;
 
-/// A text of up to so many bytes goes with its head.
-const SHORT: usize = 16 << 10;
+/// Bodies up to this size, in bytes, are copied into the head's buffer.
+const MAX_INLINE_BYTES: usize = 16 << 10;
 
-/// What is on its way to a client; empty once the client has all of it.
+/// Data that has yet to be sent to a client.
 pub(super) struct Outbox {
-    /// The head, and a short text or a piece of a long one.
+    /// The head and a short body, or one chunk of a streaming body.
     text: Vec<u8>,
-    /// What follows.
-    page: Option<Arc<Vec<u8>>>,
-    /// The number of the page that this is, if it is one.
-    id: Option<u64>,
-    /// What is written once all of this was sent, and from where on.
-    long: Option<(Arc<dyn Long>, Place)>,
+    /// The body that follows `text`.
+    shared_body: Option<Arc<Vec<u8>>>,
+    /// The ID of the scrape response in `shared_body`, if it is one.
+    scrape_id: Option<u64>,
+    /// A body with more chunks to generate, and the position of the next one.
+    streaming: Option<(Arc<dyn StreamingBody>, Position)>,
     sent: usize,
-    /// What it takes of the memory for requests.
-    room: Option<Arc<Room>>,
+    /// The share of the request memory budget that this response holds.
+    reservation: Option<Arc<Room>>,
 }
 
 impl Code {
     pub(super) fn number(self) -> u16 {
-        // Three digits each, by the table below.
+        // Every phrase starts with the three-digit code.
         self.phrase()[..3].parse().unwrap_or(500)
     }
 
@@ -55,87 +55,105 @@ impl Code {
 }
 
 impl Outbox {
-    /// A whole response. One that is `bare`, to a `HEAD`, is sent without its body.
-    pub(super) fn new(reply: Reply, bare: bool, keep: bool) -> Outbox {
-        // The length of what a client has already is that of the whole, of which nothing is sent.
+    /// Buffers a complete response. The body is omitted if `is_head` is set.
+    pub(super) fn new(reply: Reply, is_head: bool, keep_alive: bool) -> Outbox {
+        // A 304 response has no body, and a `Content-Length` would have to be that of the full
+        // file.
         let length = (reply.code != Code::NotModified).then(|| reply.body.length());
-        let text = head(&reply, length, keep);
-        let mut out = Outbox { text, page: None, id: None, long: None, sent: 0, room: reply.room };
+        let text = head(&reply, length, keep_alive);
+        let mut out = Outbox {
+            text,
+            shared_body: None,
+            scrape_id: None,
+            streaming: None,
+            sent: 0,
+            reservation: reply.reservation,
+        };
         match reply.body {
-            _ if bare => {}
-            Body::Page(page) => {
-                (out.page, out.id, out.room) = (Some(page.bytes), Some(page.id), page.room);
+            _ if is_head => {}
+            Body::Scrape(scrape) => {
+                out.shared_body = Some(scrape.bytes);
+                out.scrape_id = Some(scrape.id);
+                out.reservation = scrape.reservation;
             }
-            Body::Long(long) => out.long = Some((long, (0, 0))),
+            Body::Streaming(streaming) => out.streaming = Some((streaming, (0, 0))),
             other => match other.into_bytes() {
-                short if short.len() <= SHORT => out.text.extend_from_slice(&short),
-                long => out.page = Some(long),
+                short if short.len() <= MAX_INLINE_BYTES => out.text.extend_from_slice(&short),
+                large => out.shared_body = Some(large),
             },
         }
         out
     }
 
-    /// The beginning of a response whose end is that of the connection.
-    pub(super) fn stream(reply: &Reply, opening: &[u8]) -> Outbox {
-        let text = [&head(reply, None, false), opening].concat();
-        Outbox { text, page: None, id: None, long: None, sent: 0, room: None }
+    /// Starts a response that ends when the connection closes.
+    pub(super) fn stream(reply: &Reply, preamble: &[u8]) -> Outbox {
+        let text = [&head(reply, None, false), preamble].concat();
+        Outbox {
+            text,
+            shared_body: None,
+            scrape_id: None,
+            streaming: None,
+            sent: 0,
+            reservation: None,
+        }
     }
 
-    /// The number of the page that this keeps in memory.
-    pub(super) fn page(&self) -> Option<u64> {
-        self.id
+    /// Returns the ID of the scrape response that this keeps in memory.
+    pub(super) fn scrape_id(&self) -> Option<u64> {
+        self.scrape_id
     }
 
     pub(super) fn is_empty(&self) -> bool {
         self.text.is_empty()
     }
 
-    /// The text, to be added to.
+    /// Returns the buffer, for appending to it.
     pub(super) fn text(&mut self) -> &mut Vec<u8> {
         &mut self.text
     }
 
-    /// Writes the next piece, to be sent in a turn of its own: others are served meanwhile. Nothing, if all was sent.
-    pub(super) fn goes_on(&mut self) -> bool {
-        let Some((long, place)) = self.long.take() else {
-            self.room = None;
+    /// Generates the next chunk, or returns `false` if there is none. The caller sends it in a
+    /// later turn, so that other clients are served in between.
+    pub(super) fn refill(&mut self) -> bool {
+        let Some((streaming, position)) = self.streaming.take() else {
+            self.reservation = None;
             return false;
         };
-        let next = long.write(place, &mut self.text);
-        self.long = next.map(|place| (long, place));
+        let next = streaming.write(position, &mut self.text);
+        self.streaming = next.map(|position| (streaming, position));
         true
     }
 
-    /// Sends what there is. `WouldBlock` if the client has to read first.
+    /// Sends all buffered data. Returns `WouldBlock` if the client has to read first.
     pub(super) fn send(&mut self, stream: &mut impl Write) -> io::Result<()> {
-        // Not `write_vectored`: unlike `write` it would raise SIGPIPE where a host that is not a
-        // Rust program left it on.
+        // Avoid `write_vectored`: unlike `write`, it can raise SIGPIPE, which a non-Rust
+        // application may not ignore.
         loop {
-            let page = self.page.as_ref().map_or(&[][..], |page| page);
-            let left = match self.sent.checked_sub(self.text.len()) {
+            let shared_body = self.shared_body.as_ref().map_or(&[][..], |shared_body| shared_body);
+            let remaining = match self.sent.checked_sub(self.text.len()) {
                 None => &self.text[self.sent..],
-                Some(at) => &page[at..],
+                Some(offset) => &shared_body[offset..],
             };
-            if left.is_empty() {
+            if remaining.is_empty() {
                 break;
             }
-            match stream.write(left) {
+            match stream.write(remaining) {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
                 Ok(sent) => self.sent += sent,
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) => return Err(error),
             }
         }
-        // What a stream that encrypts holds back must have gone as well.
+        // A TLS stream may still hold buffered data.
         stream.flush()?;
         self.text.clear();
-        (self.page, self.id, self.sent) = (None, None, 0);
+        (self.shared_body, self.scrape_id, self.sent) = (None, None, 0);
         Ok(())
     }
 }
 
-fn head(reply: &Reply, length: Option<usize>, keep: bool) -> Vec<u8> {
-    // A clock before 1970 has no date in HTTP.
+fn head(reply: &Reply, length: Option<usize>, keep_alive: bool) -> Vec<u8> {
+    // HTTP dates cannot represent times before 1970.
     let now = httpdate::HttpDate::from(SystemTime::now().max(UNIX_EPOCH));
     let mut head = format!("HTTP/1.1 {}\r\nDate: {now}\r\n", reply.code.phrase());
     // Writing to a string does not fail.
@@ -145,6 +163,6 @@ fn head(reply: &Reply, length: Option<usize>, keep: bool) -> Vec<u8> {
     if let Some(length) = length {
         let _ = write!(head, "Content-Length: {length}\r\n");
     }
-    let _ = write!(head, "Connection: {}\r\n\r\n", if keep { "keep-alive" } else { "close" });
+    let _ = write!(head, "Connection: {}\r\n\r\n", if keep_alive { "keep-alive" } else { "close" });
     head.into_bytes()
 }

@@ -1,4 +1,4 @@
-//! Limits of a listener that can be set.
+//! The configurable limits of a listener.
 
 use super::json::Json;
 use std::fmt;
@@ -14,9 +14,9 @@ use tachometer_limits::{
 pub(super) struct Limits {
     pub(super) connections: usize,
     pub(super) header_bytes: usize,
-    /// From a request's first byte to its last.
+    /// The timeout from a request's first byte to its last.
     pub(super) request_time: Duration,
-    /// Different pages that are made in one turn.
+    /// The maximum number of distinct scrape responses rendered in one turn.
     pub(super) renders: usize,
 }
 
@@ -32,7 +32,7 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// For `/stats`.
+    /// Writes the limits for `/stats`.
     pub(super) fn write<'a>(&self, out: &'a mut Json) -> &'a mut Json {
         out.field("connections", self.connections)
             .field("header_bytes", self.header_bytes)
@@ -44,15 +44,15 @@ impl Limits {
     }
 
     pub(super) fn check(&self) -> Result<(), Error> {
-        let seconds = Duration::from_millis(10)..=HTTP_IDLE_TIMEOUT;
-        within("connections", self.connections, &(1..=1 << 16))?;
-        within("header_bytes", self.header_bytes, &(256..=1 << 20))?;
-        within("request_time", self.request_time, &seconds)?;
-        within("concurrent_renders", self.renders, &(1..=MAX_HTTP_PAGES))
+        let request_times = Duration::from_millis(10)..=HTTP_IDLE_TIMEOUT;
+        check_range("connections", self.connections, &(1..=1 << 16))?;
+        check_range("header_bytes", self.header_bytes, &(256..=1 << 20))?;
+        check_range("request_time", self.request_time, &request_times)?;
+        check_range("concurrent_renders", self.renders, &(1..=MAX_HTTP_PAGES))
     }
 }
 
-fn within<T: PartialOrd + fmt::Debug>(
+fn check_range<T: PartialOrd + fmt::Debug>(
     setting: &'static str,
     value: T,
     range: &RangeInclusive<T>,
@@ -60,7 +60,7 @@ fn within<T: PartialOrd + fmt::Debug>(
     if range.contains(&value) {
         return Ok(());
     }
-    let (least, most) = (range.start(), range.end());
-    let reason = format!("{value:?} is not between {least:?} and {most:?}");
+    let (min, max) = (range.start(), range.end());
+    let reason = format!("{value:?} is not between {min:?} and {max:?}");
     Err(Error::InvalidSetting { setting, reason })
 }

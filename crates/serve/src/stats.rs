@@ -1,10 +1,10 @@
-//! `/stats`: what the engine costs and holds, for an operator to read. Nothing here is secret: no addresses of clients and no
+//! `/stats`: the engine's resource usage, for operators. It contains no client addresses or
 //! credentials.
 //!
-//! What the engine records about itself is taken from the latest snapshot, and null where it records nothing.
+//! Self-monitoring values come from the latest snapshot, and are null if self-monitoring is off.
 
 use super::json::{Value, list, object};
-use super::site::Site;
+use super::service::Service;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
 use tachometer_engine::diagnostics::Degradation;
@@ -12,7 +12,7 @@ use tachometer_engine::resources::{Memory, Processor, ShardUse};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_engine::{LabelEnum, Snapshot};
 
-pub(super) fn of(site: &Site, handle: Option<&EngineHandle>) -> impl Value {
+pub(super) fn report(service: &Service, handle: Option<&EngineHandle>) -> impl Value {
     let used = ShardUse::now();
     let shards = object(move |out| {
         out.field("all", used.shards)
@@ -27,68 +27,78 @@ pub(super) fn of(site: &Site, handle: Option<&EngineHandle>) -> impl Value {
         out.field("shards", used.max_shards)
             .field("scalars", tachometer_engine::limits::MAX_SCALARS)
             .field("histograms", tachometer_engine::limits::MAX_HISTOGRAMS);
-        site.limits.write(out)
+        service.limits.write(out)
     });
     object(move |out| {
         out.field("version", env!("CARGO_PKG_VERSION"))
             .field("engine", handle.map(engine))
             .field("shards", shards)
             .field("overflow", overflow)
-            .field("listener", listener(site))
+            .field("listener", listener(service))
             .field("limits", limits)
             .field("memory", memory())
-            .field("processor", processor())
-            .field("degraded", degraded(site.engine.degradations(), true))
-            .field("not_written", list(tachometer_log::troubles().into_iter().map(not_written)))
+            .field("processor", cpu())
+            .field("degraded", degraded(service.engine.degradations(), true))
+            .field(
+                "not_written",
+                list(
+                    tachometer_log::troubles()
+                        .into_iter()
+                        .map(|(what, reason)| write_failure(what, reason)),
+                ),
+            )
     })
 }
 
-fn text<L: LabelEnum>(value: L) -> &'static str {
+fn label_value<L: LabelEnum>(value: L) -> &'static str {
     L::VALUES[value.index()]
 }
 
-/// What histories, queues and requests keep, and may keep.
+/// The memory usage and limits of histories, queues and requests.
 fn memory() -> impl Value {
     let now = Memory::now();
     object(move |out| {
         now.parts.iter().fold(out.field("limit_bytes", now.limit), |out, &(part, bytes, limit)| {
             out.field(
-                text(part),
+                label_value(part),
                 object(move |out| out.field("bytes", bytes).field("limit_bytes", limit)),
             )
         })
     })
 }
 
-/// What the engine's own threads take, and what is done less so that it is no more.
-fn processor() -> impl Value {
+/// The CPU time of the engine's threads, and the throttling that keeps it within the budget.
+fn cpu() -> impl Value {
     let now = Processor::now();
     object(move |out| {
         let out = out.field("limit", now.budget).field("queries_wait", now.queries_wait);
         let out = out.field("rules_every_seconds", now.rules_step);
         let out = out.field("rows_every_seconds", now.rows_step);
         now.work.iter().fold(out, |out, &(work, spent, load)| {
-            out.field(text(work), object(move |out| out.field("seconds", spent).field("now", load)))
+            out.field(
+                label_value(work),
+                object(move |out| out.field("seconds", spent).field("now", load)),
+            )
         })
     })
 }
 
-/// The problems that degrade monitoring, optionally `with_text`.
-pub(super) fn degraded(all: Vec<Degradation>, with_text: bool) -> impl Value {
-    list(all.into_iter().map(move |one| {
+/// The problems that degrade monitoring. Descriptions are included only if `with_text` is set.
+pub(super) fn degraded(problems: Vec<Degradation>, with_text: bool) -> impl Value {
+    list(problems.into_iter().map(move |problem| {
         object(move |out| {
-            out.field("part", one.part.as_str());
+            out.field("part", problem.part.as_str());
             if with_text {
-                out.field("what", &*one.what);
+                out.field("what", &*problem.what);
             }
-            out.field("since", one.since.unix.as_millis() as f64 / 1_000.0)
+            out.field("since", problem.since.unix.as_millis() as f64 / 1_000.0)
         })
     }))
 }
 
-/// A file that cannot be written now: what belongs there is in memory.
-fn not_written((what, why): (&'static str, String)) -> impl Value {
-    object(move |out| out.field("what", what).field("reason", &*why))
+/// A file that currently cannot be written, so its data is held in memory.
+fn write_failure(what: &'static str, reason: String) -> impl Value {
+    object(move |out| out.field("what", what).field("reason", &*reason))
 }
 
 fn engine(handle: &EngineHandle) -> impl Value {
@@ -96,7 +106,8 @@ fn engine(handle: &EngineHandle) -> impl Value {
         let latest = &*handle.latest();
         let layout = &latest.columns().layout;
         let counter = |name| latest.counter(name).ok();
-        let histograms = layout.families.iter().filter(|it| is_histogram(it.definition.kind));
+        let histograms =
+            layout.families.iter().filter(|family| is_histogram(family.definition.kind));
         out.field("state", handle.vital().state())
             .field("generation", latest.generation())
             .field("age_seconds", handle.age(latest))
@@ -111,13 +122,13 @@ fn engine(handle: &EngineHandle) -> impl Value {
             .field("clock_jumps", handle.clock_jumps().0)
             .field("clock_off_seconds", handle.clock_jumps().1)
             .field("callback_panics", counter("tachometer_callback_panics_total"))
-            .field("cut_wait_seconds", spread(latest, "tachometer_cut_wait_seconds"))
-            .field("generation_seconds", spread(latest, "tachometer_generation_seconds"))
+            .field("cut_wait_seconds", histogram_summary(latest, "tachometer_cut_wait_seconds"))
+            .field("generation_seconds", histogram_summary(latest, "tachometer_generation_seconds"))
     })
 }
 
-/// Median, tail and count of one of the engine's histograms.
-fn spread(latest: &Snapshot, name: &str) -> impl Value {
+/// The count, median, 99th percentile and maximum of one of the engine's histograms.
+fn histogram_summary(latest: &Snapshot, name: &str) -> impl Value {
     let histogram = latest.histogram(name).ok();
     histogram.map(|histogram| {
         object(move |out| {
@@ -129,17 +140,17 @@ fn spread(latest: &Snapshot, name: &str) -> impl Value {
     })
 }
 
-fn listener(site: &Site) -> impl Value {
-    let tally = &site.own.tally;
+fn listener(service: &Service) -> impl Value {
+    let totals = &service.metrics.totals;
     let count = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
     object(move |out| {
-        out.field("connections", count(&tally.open))
-            .field("requests", count(&tally.requests))
-            .field("errors", count(&tally.errors))
-            .field("pages", count(&tally.pages))
-            .field("refused", count(&tally.refused))
-            .field("closed_at_a_limit", count(&tally.closed))
-            .field("authentication", site.rules.auth.is_on())
-            .field("formats", list(site.rules.formats.names()))
+        out.field("connections", count(&totals.open))
+            .field("requests", count(&totals.requests))
+            .field("errors", count(&totals.errors))
+            .field("pages", count(&totals.scrapes))
+            .field("refused", count(&totals.refused))
+            .field("closed_at_a_limit", count(&totals.closed))
+            .field("authentication", service.config.auth.is_enabled())
+            .field("formats", list(service.config.formats.names()))
     })
 }

@@ -1,11 +1,11 @@
-//! Deadlines and limits of a connection, without sockets and without waiting.
+//! Tests of a connection's deadlines and limits, without sockets or sleeps.
 
 use super::coding::Coding;
 use super::connection::{Connection, Progress, Stream};
-use super::page::{Key, Page, Pages};
 use super::query::Query;
+use super::scrape::{Scrape, ScrapeKey, ScrapeRenderer};
+use super::service::Service;
 use super::settings::Limits;
-use super::site::Site;
 use std::cell::Cell;
 use std::io::{self, ErrorKind, Read, Write};
 use std::time::{Duration, Instant};
@@ -14,36 +14,36 @@ use tachometer_limits::{
     HTTP_HEADER_TIMEOUT, HTTP_IDLE_TIMEOUT, HTTP_LINGER, HTTP_WRITE_TIMEOUT, MAX_HTTP_REQUESTS,
 };
 
-/// A client in memory: what it sends, what it got, and how many more bytes it will take.
+/// An in-memory client. It accepts `capacity` more bytes before writes to it block.
 #[derive(Debug, Default)]
 struct Client {
-    sends: Vec<u8>,
+    to_send: Vec<u8>,
     hangs_up: bool,
-    got: Vec<u8>,
-    takes: usize,
-    told_the_end: Cell<bool>,
+    received: Vec<u8>,
+    capacity: usize,
+    is_shut_down: Cell<bool>,
 }
 
 impl Read for Client {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.sends.is_empty() && !self.hangs_up {
+        if self.to_send.is_empty() && !self.hangs_up {
             return Err(ErrorKind::WouldBlock.into());
         }
-        let len = buffer.len().min(self.sends.len());
-        buffer[..len].copy_from_slice(&self.sends[..len]);
-        self.sends.drain(..len);
+        let len = buffer.len().min(self.to_send.len());
+        buffer[..len].copy_from_slice(&self.to_send[..len]);
+        self.to_send.drain(..len);
         Ok(len)
     }
 }
 
 impl Write for Client {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let len = bytes.len().min(self.takes);
+        let len = bytes.len().min(self.capacity);
         if len == 0 {
             return Err(ErrorKind::WouldBlock.into());
         }
-        self.got.extend_from_slice(&bytes[..len]);
-        self.takes -= len;
+        self.received.extend_from_slice(&bytes[..len]);
+        self.capacity -= len;
         Ok(len)
     }
 
@@ -53,43 +53,43 @@ impl Write for Client {
 }
 
 impl Stream for Client {
-    fn end(&mut self) {
-        self.told_the_end.set(true);
+    fn shutdown_write(&mut self) {
+        self.is_shut_down.set(true);
     }
 }
 
 const GET: &[u8] = b"GET / HTTP/1.1\r\nHost: h\r\n\r\n";
 const SECOND: Duration = Duration::from_secs(1);
 
-fn connect(sends: &[u8], takes: usize, now: Instant) -> Connection<Client> {
-    let client = Client { sends: sends.to_vec(), takes, ..Client::default() };
+fn connect(to_send: &[u8], capacity: usize, now: Instant) -> Connection<Client> {
+    let client = Client { to_send: to_send.to_vec(), capacity, ..Client::default() };
     Connection::new(client, Limits::default(), now)
 }
 
-/// A site whose engine has ended.
-fn site() -> Site {
-    Site::default()
+/// A service whose engine has stopped.
+fn service() -> Service {
+    Service::default()
 }
 
-fn page() -> Page {
-    Page {
+fn scrape() -> Scrape {
+    Scrape {
         id: 1,
         bytes: Vec::from("up 1\n").into(),
         content_type: "text/plain".into(),
         coding: Coding::Identity,
         generation: 7,
         complete: true,
-        cut_at: Instant::now(),
-        room: Some(Default::default()),
+        taken_at: Instant::now(),
+        reservation: Some(Default::default()),
     }
 }
 
-/// Steps and answers until the connection waits or ends.
+/// Steps the connection and responds to its requests until it blocks or ends.
 fn run(connection: &mut Connection<Client>, now: Instant) -> Progress {
-    let site = site();
+    let service = service();
     loop {
-        match connection.step(now, &site) {
-            Progress::Asked => match connection.answer(Some(page()), now, &site) {
+        match connection.step(now, &service) {
+            Progress::RequestReady => match connection.answer(Some(scrape()), now, &service) {
                 Progress::Again => {}
                 progress => return progress,
             },
@@ -99,118 +99,118 @@ fn run(connection: &mut Connection<Client>, now: Instant) -> Progress {
     }
 }
 
-fn got(connection: &mut Connection<Client>) -> String {
-    String::from_utf8(connection.stream().got.clone()).unwrap()
+fn received(connection: &mut Connection<Client>) -> String {
+    String::from_utf8(connection.stream().received.clone()).unwrap()
 }
 
 fn expire(connection: &mut Connection<Client>, now: Instant) -> Progress {
-    connection.expire(now, &site())
+    connection.expire(now, &service())
 }
 
 #[test]
-fn dripping_does_not_move_the_deadline() {
+fn slow_request_does_not_extend_the_deadline() {
     let start = Instant::now();
     let mut connection = connect(b"", 9999, start);
     let mut now = start;
     for byte in GET {
         now += HTTP_HEADER_TIMEOUT / 20;
-        connection.stream().sends.push(*byte);
+        connection.stream().to_send.push(*byte);
         assert_eq!(run(&mut connection, now), Progress::Waiting);
         if now >= start + HTTP_HEADER_TIMEOUT {
             break;
         }
     }
     assert_eq!(expire(&mut connection, now), Progress::Again);
-    assert!(got(&mut connection).starts_with("HTTP/1.1 408 "));
-    // The rest of the request is read away, and the wait for the client's end has an end.
-    connection.stream().sends = vec![b'x'; 100_000];
+    assert!(received(&mut connection).starts_with("HTTP/1.1 408 "));
+    // The remaining input is discarded, until the linger timeout.
+    connection.stream().to_send = vec![b'x'; 100_000];
     assert_eq!(run(&mut connection, now), Progress::Waiting);
-    assert!(connection.stream().sends.is_empty());
+    assert!(connection.stream().to_send.is_empty());
     assert_eq!(expire(&mut connection, now + HTTP_LINGER), Progress::Ended);
 }
 
 #[test]
-fn between_requests_the_idle_limit_holds_and_within_one_the_header_limit() {
+fn idle_timeout_applies_between_requests_and_header_timeout_within_one() {
     let mut now = Instant::now();
     let mut connection = connect(GET, 9999, now);
     assert_eq!(run(&mut connection, now), Progress::Waiting);
     assert_eq!(expire(&mut connection, now + HTTP_IDLE_TIMEOUT - SECOND), Progress::Waiting);
     now += HTTP_IDLE_TIMEOUT / 2;
-    connection.stream().sends = b"GET".to_vec();
+    connection.stream().to_send = b"GET".to_vec();
     assert_eq!(run(&mut connection, now), Progress::Waiting);
     assert_eq!(connection.deadline(), now + HTTP_HEADER_TIMEOUT);
 
     let mut idle = connect(GET, 9999, now);
     run(&mut idle, now);
-    let answered = got(&mut idle);
+    let answered = received(&mut idle);
     assert_eq!(expire(&mut idle, now + HTTP_IDLE_TIMEOUT), Progress::Ended);
-    assert_eq!(got(&mut idle), answered);
+    assert_eq!(received(&mut idle), answered);
 }
 
 #[test]
-fn a_client_that_does_not_read_is_dropped_after_the_write_limit() {
+fn client_that_does_not_read_is_dropped_at_the_write_timeout() {
     let now = Instant::now();
     let mut connection = connect(&GET.repeat(3), 10, now);
     assert_eq!(run(&mut connection, now), Progress::Waiting);
-    assert_eq!(got(&mut connection).len(), 10);
-    // Nor does a little progress move the deadline.
-    connection.stream().takes = 10;
+    assert_eq!(received(&mut connection).len(), 10);
+    // Partial progress does not extend the deadline.
+    connection.stream().capacity = 10;
     let late = now + HTTP_WRITE_TIMEOUT - SECOND;
     assert_eq!(run(&mut connection, late), Progress::Waiting);
     assert_eq!(expire(&mut connection, late), Progress::Waiting);
     assert_eq!(expire(&mut connection, now + HTTP_WRITE_TIMEOUT), Progress::Ended);
-    assert_eq!(got(&mut connection).len(), 20, "and no second request was answered meanwhile");
+    assert_eq!(received(&mut connection).len(), 20, "the second request must not be answered");
 }
 
 #[test]
-fn one_step_answers_one_request_and_the_last_allowed_one_closes() {
+fn each_step_handles_one_request_until_the_request_limit() {
     let now = Instant::now();
-    let site = site();
+    let service = service();
     let many = MAX_HTTP_REQUESTS as usize + 5;
     let mut connection = connect(&GET.repeat(many), usize::MAX, now);
-    assert_eq!(connection.step(now, &site), Progress::Asked);
-    assert_eq!(connection.answer(None, now, &site), Progress::Again);
-    assert_eq!(got(&mut connection).matches("HTTP/1.1 200 OK").count(), 1);
+    assert_eq!(connection.step(now, &service), Progress::RequestReady);
+    assert_eq!(connection.answer(None, now, &service), Progress::Again);
+    assert_eq!(received(&mut connection).matches("HTTP/1.1 200 OK").count(), 1);
 
     assert_eq!(run(&mut connection, now), Progress::Waiting);
-    let all = got(&mut connection);
-    assert_eq!(all.matches("HTTP/1.1 200 OK").count(), MAX_HTTP_REQUESTS as usize);
-    assert_eq!(all.matches("Connection: close").count(), 1);
-    assert!(connection.stream().told_the_end.get());
+    let responses = received(&mut connection);
+    assert_eq!(responses.matches("HTTP/1.1 200 OK").count(), MAX_HTTP_REQUESTS as usize);
+    assert_eq!(responses.matches("Connection: close").count(), 1);
+    assert!(connection.stream().is_shut_down.get());
 }
 
 #[test]
-fn a_page_is_made_once_for_each_format_coding_and_generation() {
+fn scrape_is_rendered_once_per_format_coding_and_snapshot() {
     let registry = Registry::new();
     registry.counter("events_total", "Events.").unwrap();
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
-    let mut pages = Pages::new(&Site::default());
-    let key = |coding| Key { format: 0, coding, query: Query::default() };
+    let mut renderer = ScrapeRenderer::new(&Service::default());
+    let key = |coding| ScrapeKey { format: 0, coding, query: Query::default() };
     let now = Instant::now();
     for generation in 1..=3 {
-        let cut = (engine.refresh(), now);
+        let snapshot = (engine.refresh(), now);
         for _ in 0..100 {
             for &coding in Coding::ALL {
-                let page = pages.page(&cut, &key(coding));
-                assert_eq!((page.generation, page.coding), (generation, coding));
+                let scrape = renderer.render(&snapshot, &key(coding));
+                assert_eq!((scrape.generation, scrape.coding), (generation, coding));
             }
         }
-        assert_eq!(pages.made(), generation * Coding::ALL.len() as u64);
+        assert_eq!(renderer.rendered(), generation * Coding::ALL.len() as u64);
     }
-    // Some of the series: made anew, and it does not disturb the others.
-    let cut = (engine.snapshot(), now);
-    let made = pages.made();
+    // A filtered response is rendered separately, and leaves the cache intact.
+    let snapshot = (engine.snapshot(), now);
+    let rendered = renderer.rendered();
     let query = super::query::parse("name[]=none").unwrap();
-    let some = Key { query, ..key(Coding::Identity) };
-    assert!(pages.page(&cut, &some).bytes.is_empty());
-    assert!(!pages.page(&cut, &key(Coding::Identity)).bytes.is_empty());
-    assert_eq!(pages.made(), made + 1);
+    let filtered = ScrapeKey { query, ..key(Coding::Identity) };
+    assert!(renderer.render(&snapshot, &filtered).bytes.is_empty());
+    assert!(!renderer.render(&snapshot, &key(Coding::Identity)).bytes.is_empty());
+    assert_eq!(renderer.rendered(), rendered + 1);
 }
 
 #[test]
 #[cfg(all(feature = "history", feature = "rules"))]
-fn a_stream_of_events_beats_while_there_is_nothing_and_ends_where_nobody_reads() {
+fn event_stream_sends_heartbeats_and_drops_a_stalled_client() {
     use tachometer_limits::HTTP_EVENT_HEARTBEAT;
     use tachometer_rules::RuleManager;
     let registry = Registry::new();
@@ -218,31 +218,35 @@ fn a_stream_of_events_beats_while_there_is_nothing_and_ends_where_nobody_reads()
     let engine = engine.start().unwrap();
     let history = tachometer_history::History::builder().start(&engine).unwrap();
     let manager = RuleManager::builder().start(&engine, &history).unwrap();
-    let site = super::responder::site(&engine, super::ListenerBuilder::default().rules(&manager));
-    let site = site.unwrap();
+    let service =
+        super::responder::service(&engine, super::ListenerBuilder::default().rules(&manager));
+    let service = service.unwrap();
     let mut now = Instant::now();
     let request = b"GET /api/v1/events HTTP/1.1\r\nHost: h\r\n\r\n";
     let mut connection = connect(request, 9999, now);
-    assert_eq!(connection.step(now, &site), Progress::Asked);
-    assert_eq!(connection.answer(None, now, &site), Progress::Waiting);
-    assert!(connection.streams() && got(&mut connection).ends_with("\r\n\r\nretry: 1000\n\n"));
+    assert_eq!(connection.step(now, &service), Progress::RequestReady);
+    assert_eq!(connection.answer(None, now, &service), Progress::Waiting);
+    assert!(
+        connection.is_streaming() && received(&mut connection).ends_with("\r\n\r\nretry: 1000\n\n")
+    );
     for _ in 0..3 {
         assert_eq!(connection.deadline(), now + HTTP_EVENT_HEARTBEAT);
         now += HTTP_EVENT_HEARTBEAT;
-        assert_eq!(connection.expire(now, &site), Progress::Waiting);
+        assert_eq!(connection.expire(now, &service), Progress::Waiting);
     }
-    assert!(got(&mut connection).ends_with("retry: 1000\n\n:\n\n:\n\n:\n\n"));
+    assert!(received(&mut connection).ends_with("retry: 1000\n\n:\n\n:\n\n:\n\n"));
     engine.refresh();
-    assert_eq!(connection.step(now, &site), Progress::Waiting);
+    assert_eq!(connection.step(now, &service), Progress::Waiting);
     assert!(
-        got(&mut connection).contains("data: {\"generation\":1,\"at\":\"1970-01-01T00:00:01Z\"}")
+        received(&mut connection)
+            .contains("data: {\"generation\":1,\"at\":\"1970-01-01T00:00:01Z\"}")
     );
-    // From here on it takes nothing, however much there is.
-    connection.stream().takes = 0;
+    // The client stops reading, and new events do not extend its deadline.
+    connection.stream().capacity = 0;
     engine.refresh();
-    assert_eq!(connection.step(now, &site), Progress::Waiting);
+    assert_eq!(connection.step(now, &service), Progress::Waiting);
     let last = now + HTTP_WRITE_TIMEOUT;
     engine.refresh();
-    assert_eq!(connection.step(last - SECOND, &site), Progress::Waiting);
-    assert_eq!((connection.deadline(), connection.expire(last, &site)), (last, Progress::Ended));
+    assert_eq!(connection.step(last - SECOND, &service), Progress::Waiting);
+    assert_eq!((connection.deadline(), connection.expire(last, &service)), (last, Progress::Ended));
 }

@@ -1,4 +1,4 @@
-//! Unix sockets: the file, who may open it, and what an earlier process left behind.
+//! Binds Unix sockets, and manages their files and permissions.
 
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -7,7 +7,7 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::path::{Path, PathBuf};
 use tachometer_engine::Error;
 
-/// The file of a socket that listens; removed with the value, unless somebody has put another in its place.
+/// The file of a listening socket. It is removed on drop, unless it has been replaced.
 pub(super) struct SocketFile {
     path: PathBuf,
     /// Device and inode.
@@ -17,7 +17,7 @@ pub(super) struct SocketFile {
 impl Drop for SocketFile {
     fn drop(&mut self) {
         if identity(&self.path).is_ok_and(|file| file == self.file) {
-            // If it stays, the next listener finds that nobody listens there.
+            // If this fails, the next listener removes the stale file.
             let _ = fs::remove_file(&self.path);
         }
     }
@@ -28,24 +28,24 @@ fn identity(path: &Path) -> io::Result<(u64, u64)> {
     Ok((file.dev(), file.ino()))
 }
 
-/// Listens at `path`, which gets `mode`. A socket that an earlier process left there, and that nobody listens on, is
-/// replaced; anything else is left alone.
+/// Binds to `path` and sets its permissions to `mode`. Replaces a stale socket from an earlier
+/// process, but no other file.
 pub(super) fn bind(path: &Path, mode: u32) -> Result<(UnixListener, SocketFile), Error> {
-    let refused = |error: io::Error| Error::Io {
+    let bind_error = |error: io::Error| Error::Io {
         attempt: format!("listen on the Unix socket {}", path.display()),
         kind: error.kind(),
         reason: format!("{error}; {}", advice(&error)),
     };
     let socket = match UnixListener::bind(path) {
         Err(error) if error.kind() == ErrorKind::AddrInUse => {
-            remove_stale(path).map_err(refused)?;
+            remove_stale(path).map_err(bind_error)?;
             UnixListener::bind(path)
         }
         bound => bound,
     };
-    let socket = socket.map_err(refused)?;
-    let file = SocketFile { path: path.to_owned(), file: identity(path).map_err(refused)? };
-    fs::set_permissions(path, fs::Permissions::from_mode(mode)).map_err(refused)?;
+    let socket = socket.map_err(bind_error)?;
+    let file = SocketFile { path: path.to_owned(), file: identity(path).map_err(bind_error)? };
+    fs::set_permissions(path, fs::Permissions::from_mode(mode)).map_err(bind_error)?;
     Ok((socket, file))
 }
 

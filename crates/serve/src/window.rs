@@ -1,25 +1,28 @@
-//! Over how long rates are taken: a window must have some of the samples that are kept of that time. A history has fine rows of the last
-//! minutes and coarser ones before, and a server elsewhere has what it scraped.
+//! Chooses windows for rates. A window must contain enough samples, but their spacing varies: a
+//! history keeps recent samples at a finer resolution than old ones, and a backend has its own
+//! scrape interval.
 
 use std::collections::HashSet;
 use std::time::Duration;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{Content, METRIC_NAME, MatchOp, Matcher, Query, Series, Source};
 
-/// What a window is for.
+/// The kind of chart that a window is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Shown {
-    /// Rates on a line: one sample may be missing, or late, and none is left out between two points.
+pub(crate) enum Chart {
+    /// A line of rates. The window tolerates one missing or late sample, and leaves no gap between
+    /// points.
     Line,
-    /// A column of a heat map, which should have no values of the one before.
+    /// A heat map column, which should not overlap the previous one.
     Column,
 }
 
-/// Series of a metric that are looked at.
-const SERIES: usize = 4;
-/// Tiers of a history, each of which a longer window may need.
+/// The maximum number of a metric's series to examine.
+const PROBED_SERIES: usize = 4;
+/// The maximum number of history tiers that a growing window can reach into.
 const TIERS: usize = 4;
-/// Scraped series are examined over at least this many milliseconds, because a shorter time may not have two scrapes.
+/// Scraped series are examined over at least this many milliseconds, because a shorter time may not
+/// have two scrapes.
 pub(crate) const SCRAPE_LOOKBACK_MS: i64 = 5 * 60_000;
 
 /// Returns a range duration suitable for applying `rate` and similar functions to `metric`.
@@ -56,53 +59,59 @@ pub fn rate_window(
     (start_ms, end_ms): (i64, i64),
     step: Duration,
 ) -> Duration {
-    let named = Matcher::new(METRIC_NAME, MatchOp::Equal, metric).ok();
-    // One that evaluates by itself would have to send all of its samples.
-    let named = named.filter(|_| !source.evaluates());
-    let apart = |from_ms| {
-        let found = named
-            .as_ref()
-            .and_then(|named| apart(source, std::slice::from_ref(named), (from_ms, end_ms)));
+    let matcher = Matcher::new(METRIC_NAME, MatchOp::Equal, metric).ok();
+    // A source that evaluates queries remotely would have to send all of its samples.
+    let matcher = matcher.filter(|_| !source.evaluates());
+    let spacing_from = |from_ms| {
+        let found = matcher.as_ref().and_then(|matcher| {
+            min_spacing(source, std::slice::from_ref(matcher), (from_ms, end_ms))
+        });
         found.unwrap_or_default()
     };
-    fitting(apart, start_ms, step, Shown::Line)
+    fit_window(spacing_from, start_ms, step, Chart::Line)
 }
 
-/// The window that fits times from `start_ms` on that are `step` apart, where samples from a time on are as far apart as `apart` says.
-pub(crate) fn fitting(
-    apart: impl Fn(i64) -> Duration,
+/// Returns a window for evaluations that are `step` apart from `start_ms` on. `spacing_from`
+/// returns the sample spacing from a given time on.
+pub(crate) fn fit_window(
+    spacing_from: impl Fn(i64) -> Duration,
     start_ms: i64,
     step: Duration,
-    shown: Shown,
+    chart: Chart,
 ) -> Duration {
     let mut window = Duration::ZERO;
-    // A longer window begins earlier, where there may be fewer samples.
+    // A longer window starts earlier, where samples may be sparser.
     for _ in 0..TIERS {
-        let apart = apart(start_ms.saturating_sub(window.as_millis() as i64));
-        let fitting = match shown {
-            Shown::Line => (step + apart).max(apart * 4),
-            Shown::Column => step.max(apart * 3),
+        let spacing = spacing_from(start_ms.saturating_sub(window.as_millis() as i64));
+        let needed = match chart {
+            Chart::Line => (step + spacing).max(spacing * 4),
+            Chart::Column => step.max(spacing * 3),
         };
-        if fitting <= window {
+        if needed <= window {
             break;
         }
-        window = fitting;
+        window = needed;
     }
     window
 }
 
-/// How far apart the samples are that a query reads of these series, if there are some.
-pub(crate) fn apart(
+/// Returns the smallest sample spacing among the first few matching series.
+pub(crate) fn min_spacing(
     source: &dyn Source,
     matchers: &[Matcher],
     (from_ms, to_ms): (i64, i64),
 ) -> Option<Duration> {
     let series = source.select(matchers, from_ms, to_ms).ok()?;
-    series.iter().take(SERIES).filter_map(|one| of_series(&**one, from_ms, to_ms)).min()
+    series
+        .iter()
+        .take(PROBED_SERIES)
+        .filter_map(|series| series_spacing(&**series, from_ms, to_ms))
+        .min()
 }
 
-/// Returns the longest usual distance between samples among the targets whose series `query` reads over a range.
-pub(crate) fn widest(
+/// Returns the largest sample spacing among the targets whose series `query` reads with a range
+/// selector.
+pub(crate) fn max_spacing(
     source: &dyn Source,
     query: &Query,
     (from_ms, to_ms): (i64, i64),
@@ -110,17 +119,18 @@ pub(crate) fn widest(
     let from_ms = from_ms.min(to_ms.saturating_sub(SCRAPE_LOOKBACK_MS));
     let mut widest = None;
     query.any_selector(|matchers, back_ms| {
-        let all = (back_ms > 0).then(|| source.select(matchers, from_ms, to_ms).ok());
-        let all = all.flatten().unwrap_or_default();
-        // All series of a target have the same interval, so one that has enough samples stands for the others.
+        let selected = (back_ms > 0).then(|| source.select(matchers, from_ms, to_ms).ok());
+        let selected = selected.flatten().unwrap_or_default();
+        // All series of a target have the same interval, so one that has enough samples stands for
+        // the others.
         let mut targets = HashSet::new();
-        for series in &all {
+        for series in &selected {
             let target = ["instance", "source"].map(|name| series.labels().get(name));
             if !targets.contains(&target)
-                && let Some(apart) = of_series(&**series, from_ms, to_ms)
+                && let Some(spacing) = series_spacing(&**series, from_ms, to_ms)
             {
                 targets.insert(target);
-                widest = widest.max(Some(apart));
+                widest = widest.max(Some(spacing));
             }
         }
         widest.is_some()
@@ -128,19 +138,21 @@ pub(crate) fn widest(
     widest
 }
 
-fn of_series(series: &dyn Series, from_ms: i64, to_ms: i64) -> Option<Duration> {
+fn series_spacing(series: &dyn Series, from_ms: i64, to_ms: i64) -> Option<Duration> {
     if series.content() == Content::Histograms {
-        let all = series.increase(from_ms, to_ms)?;
-        let mean = (all.last_ms - all.first_ms).checked_div(all.samples as i64 - 1)?;
-        return usual(&[(0, 0.0), (mean, 0.0)]);
+        let increase = series.increase(from_ms, to_ms)?;
+        let mean =
+            (increase.last_ms - increase.first_ms).checked_div(increase.samples as i64 - 1)?;
+        return typical_spacing(&[(0, 0.0), (mean, 0.0)]);
     }
     let mut floats = Vec::new();
     series.floats(from_ms, to_ms, &mut floats);
-    usual(&floats)
+    typical_spacing(&floats)
 }
 
-/// The usual distance of samples, as people set it: in whole seconds, or tenths of one.
-pub(crate) fn usual(samples: &[(i64, f64)]) -> Option<Duration> {
+/// Returns the median time between samples, rounded like a configured interval: to seconds, or to
+/// tenths of a second.
+pub(crate) fn typical_spacing(samples: &[(i64, f64)]) -> Option<Duration> {
     let mut gaps: Vec<i64> = samples.windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
     gaps.sort_unstable();
     let gap = *gaps.get(gaps.len() / 2)?;
@@ -154,32 +166,34 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_usual_distance_is_that_of_most_samples() {
-        let of = |times: &[i64]| {
+    fn typical_spacing_is_the_rounded_median() {
+        let spacing_ms = |times: &[i64]| {
             let samples: Vec<_> = times.iter().map(|time| (*time, 0.0)).collect();
-            usual(&samples).map(|gap| gap.as_millis())
+            typical_spacing(&samples).map(|gap| gap.as_millis())
         };
-        assert_eq!(of(&[]), None);
-        assert_eq!(of(&[5]), None);
-        assert_eq!(of(&[0, 15_002]), Some(15_000));
-        assert_eq!(of(&[0, 1_004, 2_001, 3_010, 60_000, 61_003]), Some(1_000));
-        assert_eq!(of(&[0, 203, 399, 601]), Some(200));
-        assert_eq!(of(&[0, 3, 5]), Some(100));
+        assert_eq!(spacing_ms(&[]), None);
+        assert_eq!(spacing_ms(&[5]), None);
+        assert_eq!(spacing_ms(&[0, 15_002]), Some(15_000));
+        assert_eq!(spacing_ms(&[0, 1_004, 2_001, 3_010, 60_000, 61_003]), Some(1_000));
+        assert_eq!(spacing_ms(&[0, 203, 399, 601]), Some(200));
+        assert_eq!(spacing_ms(&[0, 3, 5]), Some(100));
     }
 
     #[test]
-    fn a_window_has_samples_where_it_begins_too() {
+    fn window_accounts_for_the_spacing_at_its_start() {
         let seconds = Duration::from_secs;
-        // Fine up to time 0, and coarse before.
-        let apart = |from_ms| if from_ms < 0 { seconds(15) } else { seconds(1) };
-        let fit = |start_ms, step, shown| fitting(apart, start_ms, seconds(step), shown).as_secs();
-        assert_eq!(fit(60_000, 1, Shown::Line), 4);
-        assert_eq!(fit(60_000, 12, Shown::Line), 13);
-        assert_eq!(fit(60_000, 1, Shown::Column), 3);
-        // The first window would begin where there is only every fifteenth second.
-        assert_eq!(fit(2_000, 1, Shown::Line), 60);
-        assert_eq!(fit(-60_000, 12, Shown::Line), 60);
-        assert_eq!(fit(-60_000, 288, Shown::Line), 303);
-        assert_eq!(fit(-60_000, 288, Shown::Column), 288);
+        // The spacing is 15 s before time 0, and 1 s after it.
+        let spacing_from = |from_ms| if from_ms < 0 { seconds(15) } else { seconds(1) };
+        let fit = |start_ms, step, chart| {
+            fit_window(spacing_from, start_ms, seconds(step), chart).as_secs()
+        };
+        assert_eq!(fit(60_000, 1, Chart::Line), 4);
+        assert_eq!(fit(60_000, 12, Chart::Line), 13);
+        assert_eq!(fit(60_000, 1, Chart::Column), 3);
+        // The initial window would start in the coarse tier.
+        assert_eq!(fit(2_000, 1, Chart::Line), 60);
+        assert_eq!(fit(-60_000, 12, Chart::Line), 60);
+        assert_eq!(fit(-60_000, 288, Chart::Line), 303);
+        assert_eq!(fit(-60_000, 288, Chart::Column), 288);
     }
 }

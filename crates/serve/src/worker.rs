@@ -1,19 +1,18 @@
-//! The listener's thread: waits for events, and in each turn accepts, reads, answers, and ends what
-//! is overdue.
+//! The listener thread's event loop. Each turn accepts connections, reads requests, responds, and
+//! expires overdue connections.
 //!
-//! The order within a turn is the protocol. Reading comes before answering, so that the one
-//! snapshot of a turn was asked for after all requests it answers had arrived. Reading also comes
-//! before expiry, so that a client is not blamed for the time that the thread itself took. A
-//! connection takes one step a turn.
+//! The order matters. Reading precedes responding, so that the turn's snapshot is taken after all
+//! the requests that it serves have arrived. Reading also precedes expiry, so that a client does
+//! not time out because this thread was slow. Each connection takes one step per turn.
 
 use super::calls::{self, Job, Lane, Pool};
 use super::connection::{Connection, Progress};
-use super::events::Sleeper;
-use super::line::{Encryption, Line, Socket};
+use super::events::Subscriber;
+use super::metrics::Limit;
 use super::network::Network;
-use super::own::Limit;
-use super::page::{Key, Page, Pages};
-use super::site::Site;
+use super::scrape::{Scrape, ScrapeKey, ScrapeRenderer};
+use super::service::Service;
+use super::transport::{Encryption, Socket, Transport};
 use mio::{Events, Interest, Poll, Token, Waker};
 use std::collections::{BTreeSet, HashMap};
 use std::io::{self, ErrorKind};
@@ -27,101 +26,105 @@ use tachometer_limits::{
     MAX_HTTP_LIVE_STREAMS, MAX_HTTP_PAGES, MAX_HTTP_QUERIES, MAX_HTTP_REFUSALS,
 };
 
-/// Another thread wakes the worker: to stop, for answers, or for events.
+/// Other threads wake the worker to stop it, or to deliver results or events.
 const WAKE: Token = Token(0);
 const ACCEPT: Token = Token(1);
 const FIRST_CONNECTION: usize = 2;
 
-/// The listening socket, and who may connect.
-pub(super) struct Door {
+/// The listening socket, with its allow list and TLS configuration.
+pub(super) struct Acceptor {
     pub(super) socket: Socket,
-    /// Everybody, if it is empty.
+    /// An empty list allows all clients.
     pub(super) allowed: Vec<Network>,
     pub(super) encryption: Option<Encryption>,
 }
 
-impl Door {
-    /// Whether a client may connect. One without an address came through a Unix socket, whose mode decides.
-    fn lets_in(&self, from: Option<IpAddr>) -> bool {
+impl Acceptor {
+    /// Whether a client may connect. A client without an address uses a Unix socket, whose
+    /// permissions control access.
+    fn allows(&self, peer: Option<IpAddr>) -> bool {
         self.allowed.is_empty()
-            || from.is_none_or(|from| self.allowed.iter().any(|network| network.contains(from)))
+            || peer.is_none_or(|peer| self.allowed.iter().any(|network| network.contains(peer)))
     }
 }
 
 pub(super) struct Worker {
     poll: Poll,
-    door: Door,
-    /// When to accept without an event, if connections may be waiting.
+    acceptor: Acceptor,
+    /// When to accept again without an event, because connections may be pending.
     accept_at: Option<Instant>,
-    /// By token, which is never used again.
-    connections: HashMap<usize, Connection<Line>>,
-    next: usize,
+    /// Keyed by token. Tokens are never reused.
+    connections: HashMap<usize, Connection<Transport>>,
+    next_token: usize,
     /// Connections to step in the next turn without an event.
     again: Vec<usize>,
-    pages: Pages,
-    site: Site,
+    renderer: ScrapeRenderer,
+    service: Service,
     stopping: Arc<AtomicBool>,
     pool: Option<Pool>,
 }
 
-impl Sleeper for Waker {
+impl Subscriber for Waker {
     fn wake(&self) {
-        // Fails only if the listener is gone.
+        // This fails only if the listener has stopped.
         let _ = Waker::wake(self);
     }
 }
 
 impl Worker {
     pub(super) fn new(
-        mut door: Door,
-        site: Site,
+        mut acceptor: Acceptor,
+        service: Service,
     ) -> io::Result<(Worker, Arc<Waker>, Arc<AtomicBool>)> {
         let poll = Poll::new()?;
         let waker = Arc::new(Waker::new(poll.registry(), WAKE)?);
         let stopping = Arc::<AtomicBool>::default();
-        door.socket.register(poll.registry(), ACCEPT)?;
-        let pool = match site.calls.is_empty() {
-            true => None,
-            false => Some(Pool::start(site.calls.clone(), site.rules.has_page(), waker.clone())?),
+        acceptor.socket.register(poll.registry(), ACCEPT)?;
+        let pool = if service.calls.is_empty() {
+            None
+        } else {
+            Some(Pool::start(service.calls.clone(), service.config.has_dashboard(), waker.clone())?)
         };
-        if let Some(events) = &site.events {
-            let sleeper: Arc<dyn Sleeper> = waker.clone();
-            events.wake(Arc::downgrade(&sleeper));
+        if let Some(events) = &service.events {
+            let subscriber: Arc<dyn Subscriber> = waker.clone();
+            events.subscribe(Arc::downgrade(&subscriber));
         }
         let worker = Worker {
             poll,
-            door,
+            acceptor,
             accept_at: None,
             connections: HashMap::new(),
-            next: FIRST_CONNECTION,
+            next_token: FIRST_CONNECTION,
             again: Vec::new(),
-            pages: Pages::new(&site),
-            site,
+            renderer: ScrapeRenderer::new(&service),
+            service,
             stopping: stopping.clone(),
             pool,
         };
         Ok((worker, waker, stopping))
     }
 
-    /// The thread. Returns, and closes everything, when it is woken to stop.
+    /// Runs the event loop until the listener is stopped, and then closes all connections.
     pub(super) fn run(mut self) {
         let mut events = Events::with_capacity(1024);
         loop {
-            match self.poll.poll(&mut events, self.patience()) {
+            match self.poll.poll(&mut events, self.poll_timeout()) {
                 Ok(()) => {}
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
-                // The descriptor is not one any more: somebody closed what is not theirs. Nothing
-                // can be served.
+                // Other code in the process closed the poll descriptor, so serving is impossible.
                 Err(_) => return,
             }
             let (now, _working) = (Instant::now(), Working::begin(Work::Pages));
             let mut ready = std::mem::take(&mut self.again);
             for event in &events {
                 match event.token() {
-                    // Acquire, with the release in `Listener::stop`.
+                    // Acquire pairs with the release in `Listener::stop`.
                     WAKE if self.stopping.load(Ordering::Acquire) => return,
                     WAKE => {
-                        let streams = self.connections.iter().filter(|(_, one)| one.streams());
+                        let streams = self
+                            .connections
+                            .iter()
+                            .filter(|(_, connection)| connection.is_streaming());
                         ready.extend(streams.map(|(id, _)| *id));
                     }
                     ACCEPT => self.accept_at = Some(now),
@@ -132,8 +135,8 @@ impl Worker {
         }
     }
 
-    /// How long to wait for events: not at all if there is work, else until the next deadline.
-    fn patience(&self) -> Option<Duration> {
+    /// Returns how long to wait for events: zero if there is work, or until the next deadline.
+    fn poll_timeout(&self) -> Option<Duration> {
         if !self.again.is_empty() {
             return Some(Duration::ZERO);
         }
@@ -148,77 +151,78 @@ impl Worker {
         }
         ready.sort_unstable();
         ready.dedup();
-        let mut asked = Vec::new();
+        let mut pending = Vec::new();
         for id in ready {
-            self.with(id, |connection, site| match connection.step(now, site) {
-                Progress::Asked => {
-                    asked.push(id);
+            self.with_connection(id, |connection, service| match connection.step(now, service) {
+                Progress::RequestReady => {
+                    pending.push(id);
                     Progress::Waiting
                 }
                 progress => progress,
             });
         }
-        asked.retain(|id| self.admit(*id, now));
-        self.evaluate(&mut asked, now);
-        self.answer(asked);
+        pending.retain(|id| self.admit(*id, now));
+        self.evaluate(&mut pending, now);
+        self.answer(pending);
         self.tick(now);
         self.expire(now);
-        // Relaxed: for whoever is curious.
-        self.site.own.tally.open.store(self.connections.len() as u64, Ordering::Relaxed);
+        // Relaxed: the value is only a statistic.
+        self.service.metrics.totals.open.store(self.connections.len() as u64, Ordering::Relaxed);
     }
 
-    /// Accepts waiting connections, up to a turn's worth.
+    /// Accepts pending connections, up to the limit for one turn.
     fn accept(&mut self, ready: &mut Vec<usize>, now: Instant) {
         let mut extras = self.extras();
-        let mut free = self.site.limits.connections - (self.connections.len() - extras.len());
-        let first_new = self.next;
-        for _ in 0..self.site.limits.connections {
+        let mut free = self.service.limits.connections - (self.connections.len() - extras.len());
+        let first_new = self.next_token;
+        for _ in 0..self.service.limits.connections {
             let is_full = free == 0 && extras.len() == MAX_HTTP_REFUSALS;
             if is_full && extras.first().is_some_and(|oldest| *oldest >= first_new) {
-                // No connection is displaced before it was read. The next turn accepts the rest.
+                // Never displace a connection before reading it. The next turn accepts the rest.
                 return;
             }
-            let (line, from) = match self.door.socket.accept() {
+            let (stream, peer) = match self.acceptor.socket.accept() {
                 Ok(accepted) => accepted,
-                // The client was gone before it was accepted.
+                // The client disconnected before it was accepted.
                 Err(error) if error.kind() == ErrorKind::ConnectionAborted => continue,
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
                 Err(error) => {
-                    // Without a descriptor or memory the connection keeps waiting.
+                    // If descriptors or memory ran out, the connection stays queued. Retry after a
+                    // backoff.
                     let is_waiting = error.kind() != ErrorKind::WouldBlock;
                     self.accept_at = is_waiting.then(|| now + HTTP_ACCEPT_PAUSE);
                     return;
                 }
             };
-            if !self.door.lets_in(from) {
-                self.site.own.closed(Limit::Network);
+            if !self.acceptor.allows(peer) {
+                self.service.metrics.record_closed(Limit::Network);
                 continue;
             }
-            let encrypted = match &self.door.encryption {
-                Some(encrypt) => encrypt(line),
-                None => Ok(line),
+            let encrypted = match &self.acceptor.encryption {
+                Some(encrypt) => encrypt(stream),
+                None => Ok(stream),
             };
-            // Without memory for a session it could not be served.
-            let Ok(line) = encrypted else { continue };
+            // Drop the connection if its TLS session cannot be allocated.
+            let Ok(stream) = encrypted else { continue };
             let mut connection = match free {
-                0 => Connection::extra(line, self.site.limits, now),
-                _ => Connection::new(line, self.site.limits, now),
+                0 => Connection::extra(stream, self.service.limits, now),
+                _ => Connection::new(stream, self.service.limits, now),
             };
-            let (socket, id) = (connection.stream().socket(), self.next);
+            let (socket, id) = (connection.stream().socket(), self.next_token);
             let events = Interest::READABLE | Interest::WRITABLE;
-            // Without events it could not be served; dropping it tells the client.
+            // The connection cannot be served without events, so close it.
             if self.poll.registry().register(socket, Token(id), events).is_err() {
                 continue;
             }
             if is_full {
                 let oldest = extras.pop_first().and_then(|id| self.connections.remove(&id));
                 if oldest.is_some_and(|oldest| oldest.awaits_request()) {
-                    self.site.own.refused();
+                    self.service.metrics.record_refused();
                 }
             }
             extras.extend(connection.is_extra().then_some(id));
             free = free.saturating_sub(1);
-            self.next += 1;
+            self.next_token += 1;
             self.connections.insert(id, connection);
             ready.push(id);
         }
@@ -226,108 +230,121 @@ impl Worker {
 
     /// Returns the connections beyond the limit, oldest first.
     fn extras(&self) -> BTreeSet<usize> {
-        self.connections.iter().filter(|(_, one)| one.is_extra()).map(|(id, _)| *id).collect()
+        self.connections
+            .iter()
+            .filter(|(_, connection)| connection.is_extra())
+            .map(|(id, _)| *id)
+            .collect()
     }
 
-    /// Decides whether the request that connection `id` has sent is answered, and rejects it otherwise.
+    /// Decides whether the request that connection `id` has sent is answered, and rejects it
+    /// otherwise.
     ///
-    /// A connection beyond the limit takes a place that has become free, or that of the longest-idle connection. Failing that,
-    /// only a health probe is answered.
+    /// A connection beyond the limit takes a place that has become free, or that of the
+    /// longest-idle connection. Failing that, only a health probe is answered.
     fn admit(&mut self, id: usize, now: Instant) -> bool {
         if !self.connections.get(&id).is_some_and(Connection::is_extra) {
             return true;
         }
         let admitted = self.connections.len() - self.extras().len();
-        let has_place = admitted < self.site.limits.connections || self.close_longest_idle(now);
+        let has_slot = admitted < self.service.limits.connections || self.close_longest_idle(now);
         let Some(connection) = self.connections.get_mut(&id) else { return false };
-        if has_place {
+        if has_slot {
             connection.admit();
         } else if !connection.allow_probe() {
-            self.with(id, |connection, site| connection.turn_away(now, site));
+            self.with_connection(id, |connection, service| {
+                connection.reject_over_limit(now, service)
+            });
             return false;
         }
         true
     }
 
     fn close_longest_idle(&mut self, now: Instant) -> bool {
-        let all = self.connections.iter();
-        let idle = all.filter_map(|(id, one)| Some((one.replaceable_since(now)?, *id)));
+        let connections = self.connections.iter();
+        let idle = connections
+            .filter_map(|(id, connection)| Some((connection.replaceable_since(now)?, *id)));
         let Some((_, id)) = idle.min() else { return false };
         self.connections.remove(&id);
-        self.site.own.closed(Limit::Idle);
+        self.service.metrics.record_closed(Limit::Idle);
         true
     }
 
-    /// Has the pool answer calls, and sends what it has answered.
-    fn evaluate(&mut self, asked: &mut Vec<usize>, now: Instant) {
+    /// Delivers the pool's results, and submits the calls among `pending` to it.
+    fn evaluate(&mut self, pending: &mut Vec<usize>, now: Instant) {
         for (Job { connection: id, call, .. }, reply) in
-            self.pool.as_ref().map(Pool::done).unwrap_or_default()
+            self.pool.as_ref().map(Pool::take_finished).unwrap_or_default()
         {
-            self.with(id, |connection, site| connection.deliver((reply, call.is_slow), now, site));
+            self.with_connection(id, |connection, service| {
+                connection.deliver(reply, call.is_slow, now, service)
+            });
         }
         let Some(pool) = &self.pool else { return };
         let mut refused = Vec::new();
-        let limit = self.site.calls.time_limit().saturating_add(HTTP_QUERY_GRACE);
+        let limit = self.service.calls.time_limit().saturating_add(HTTP_QUERY_GRACE);
         let deadline = now.checked_add(limit).unwrap_or(now + HTTP_IDLE_TIMEOUT);
-        let mut waiting = self.connections.values().filter(|one| one.has_query()).count();
-        let mut live = self.connections.values().filter(|one| one.is_live()).count();
-        asked.retain(|id| {
+        let mut waiting =
+            self.connections.values().filter(|connection| connection.has_query()).count();
+        let mut live = self.connections.values().filter(|connection| connection.is_live()).count();
+        pending.retain(|id| {
             let Some(connection) = self.connections.get_mut(id) else { return false };
-            let asks_live = connection.asks_live();
-            let Some((call, asker)) = connection.call(deadline) else { return true };
+            let wants_live_stream = connection.wants_live_stream();
+            let Some((call, requester)) = connection.take_call(deadline) else { return true };
             let is_query = call.lane() == Lane::Queries;
-            let refusal = if asks_live && live >= MAX_HTTP_LIVE_STREAMS {
+            let refusal = if wants_live_stream && live >= MAX_HTTP_LIVE_STREAMS {
                 Some(calls::too_many_viewers())
             } else {
-                (is_query && waiting >= MAX_HTTP_QUERIES).then(calls::too_many)
+                (is_query && waiting >= MAX_HTTP_QUERIES).then(calls::too_many_queries)
             };
             match refusal {
                 Some(reply) => refused.push((*id, reply)),
                 None => {
                     live += usize::from(connection.is_live());
                     waiting += usize::from(is_query);
-                    pool.submit(Job { connection: *id, call, asker });
-                    // It may have left already.
+                    pool.submit(Job { connection: *id, call, requester });
+                    // The client may already have disconnected.
                     self.again.push(*id);
                 }
             }
             false
         });
         for (id, reply) in refused {
-            self.with(id, |connection, site| connection.deliver((reply, false), now, site));
+            self.with_connection(id, |connection, service| {
+                connection.deliver(reply, false, now, service)
+            });
         }
     }
 
-    /// Has the pool evaluate the ticks of the live page that are due.
+    /// Submits the dashboard ticks that are due.
     fn tick(&mut self, now: Instant) {
         let Some(pool) = &self.pool else { return };
         if !self.connections.values().any(Connection::is_live) {
             return;
         }
-        let (generation, pace) = (self.site.generation(), self.site.pace());
+        let (generation, pace) = (self.service.generation(), self.service.pace());
         let deadline = now + HTTP_LIVE_TIME_LIMIT + HTTP_QUERY_GRACE;
         for (id, connection) in &mut self.connections {
-            if let Some((call, asker)) = connection.tick((now, deadline), generation, pace) {
-                pool.submit(Job { connection: *id, call, asker });
+            if let Some((call, requester)) = connection.tick(now, deadline, generation, pace) {
+                pool.submit(Job { connection: *id, call, requester });
             }
         }
     }
 
-    /// Answers those who asked, all from one snapshot: a page for each format, coding and filter, up to a turn's worth.
-    /// Who asked for one more waits for the next turn.
-    fn answer(&mut self, asked: Vec<usize>) {
-        let mut keys: Vec<Key> = Vec::new();
-        let mut due = Vec::with_capacity(asked.len());
-        for id in asked {
-            let wanted = self.connections.get(&id).and_then(Connection::wants_page);
-            let page = match wanted {
+    /// Responds to the `pending` requests from one snapshot, rendering each combination of format,
+    /// coding and filter once. Scrapes beyond the render limit wait for the next turn.
+    fn answer(&mut self, pending: Vec<usize>) {
+        let mut keys: Vec<ScrapeKey> = Vec::new();
+        let mut due = Vec::with_capacity(pending.len());
+        for id in pending {
+            let requested = self.connections.get(&id).and_then(Connection::requested_scrape);
+            let scrape = match requested {
                 None => None,
-                Some(key) => match keys.iter().position(|known| known.is_same_page(key)) {
-                    Some(at) => {
-                        keys[at].query.latest &= key.query.latest;
-                        Some(at)
+                Some(key) => match keys.iter().position(|other| other.is_same_response(key)) {
+                    Some(index) => {
+                        keys[index].query.latest &= key.query.latest;
+                        Some(index)
                     }
-                    None if keys.len() == self.site.limits.renders => {
+                    None if keys.len() == self.service.limits.renders => {
                         self.again.push(id);
                         continue;
                     }
@@ -337,39 +354,40 @@ impl Worker {
                     }
                 },
             };
-            due.push((id, page));
+            due.push((id, scrape));
         }
-        let pages = self.make(&keys);
-        // Making the pages took its time.
+        let scrapes = self.render(&keys);
+        // Rendering may have taken a while.
         let now = Instant::now();
-        for (id, at) in due {
-            let page = at.and_then(|at| pages.get(at)).cloned();
-            self.with(id, |connection, site| connection.answer(page, now, site));
+        for (id, index) in due {
+            let scrape = index.and_then(|index| scrapes.get(index)).cloned();
+            self.with_connection(id, |connection, service| connection.answer(scrape, now, service));
         }
     }
 
-    /// The pages of one snapshot for `keys`; none once the engine has ended.
-    fn make(&mut self, keys: &[Key]) -> Vec<Page> {
+    /// Renders one snapshot for each of `keys`. Returns an empty list once the engine has stopped.
+    fn render(&mut self, keys: &[ScrapeKey]) -> Vec<Scrape> {
         if keys.is_empty() {
             return Vec::new();
         }
-        self.make_room(keys.len());
-        let latest_will_do = keys.iter().all(|key| key.query.latest);
-        let Some(cut) = self.site.snapshot(latest_will_do) else { return Vec::new() };
-        keys.iter().map(|key| self.pages.page(&cut, key)).collect()
+        self.evict_oldest_scrapes(keys.len());
+        let allow_cached = keys.iter().all(|key| key.query.latest);
+        let Some(snapshot) = self.service.snapshot(allow_cached) else { return Vec::new() };
+        keys.iter().map(|key| self.renderer.render(&snapshot, key)).collect()
     }
 
-    /// Keeps the pages in memory within the limit: closes the connections that still read the oldest.
-    fn make_room(&mut self, further: usize) {
-        let mut sent: BTreeSet<u64> =
-            self.connections.values().filter_map(Connection::sends_page).collect();
-        while sent.len() + further > MAX_HTTP_PAGES {
-            let Some(oldest) = sent.pop_first() else { return };
+    /// Frees capacity for `additional` scrape responses, by closing the connections that are still
+    /// reading the oldest ones.
+    fn evict_oldest_scrapes(&mut self, additional: usize) {
+        let mut in_flight: BTreeSet<u64> =
+            self.connections.values().filter_map(Connection::sending_scrape).collect();
+        while in_flight.len() + additional > MAX_HTTP_PAGES {
+            let Some(oldest) = in_flight.pop_first() else { return };
             self.connections.retain(|_, connection| {
-                let keep = connection.sends_page() != Some(oldest);
+                let keep = connection.sending_scrape() != Some(oldest);
                 if !keep {
-                    self.site.own.closed(Limit::Pages);
-                    self.site.own.scrape_failed("clients read too slowly, so the connections with the oldest responses are closed");
+                    self.service.metrics.record_closed(Limit::Scrapes);
+                    self.service.metrics.scrape_failed("clients read too slowly, so the connections with the oldest responses are closed");
                 }
                 keep
             });
@@ -380,15 +398,19 @@ impl Worker {
         let overdue = self.connections.iter().filter(|(_, c)| c.deadline() <= now);
         let overdue: Vec<usize> = overdue.map(|(id, _)| *id).collect();
         for id in overdue {
-            self.with(id, |connection, site| connection.expire(now, site));
+            self.with_connection(id, |connection, service| connection.expire(now, service));
         }
     }
 
-    /// Does something with a connection, if it is still there.
-    fn with(&mut self, id: usize, act: impl FnOnce(&mut Connection<Line>, &Site) -> Progress) {
-        match self.connections.get_mut(&id).map(|connection| act(connection, &self.site)) {
+    /// Applies `act` to a connection if it still exists, and handles the resulting progress.
+    fn with_connection(
+        &mut self,
+        id: usize,
+        act: impl FnOnce(&mut Connection<Transport>, &Service) -> Progress,
+    ) {
+        match self.connections.get_mut(&id).map(|connection| act(connection, &self.service)) {
             None | Some(Progress::Waiting) => {}
-            Some(Progress::Again | Progress::Asked) => self.again.push(id),
+            Some(Progress::Again | Progress::RequestReady) => self.again.push(id),
             Some(Progress::Ended) => drop(self.connections.remove(&id)),
         }
     }

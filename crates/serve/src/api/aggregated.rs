@@ -1,19 +1,21 @@
-//! `/metrics/aggregated`: what each series was like over a window that ends now, as Prometheus text 0.0.4.
+//! `/metrics/aggregated`: statistics of each series over a recent window, in the Prometheus text
+//! format 0.0.4.
 //!
-//! Of each metric there are seven gauges, named after it: `…_avg`, `…_min`, `…_max`, `…_sum`, `…_p50`, `…_p95`, `…_p99`.
+//! Each metric produces seven gauges: `…_avg`, `…_min`, `…_max`, `…_sum`, `…_p50`, `…_p95` and
+//! `…_p99`.
 //!
-//! | series of | are statistics of |
+//! | Series | The statistics describe |
 //! |---|---|
-//! | numbers | the samples in the window, both ends of it in, as `avg_over_time` and its like have them |
-//! | histograms | the values that were recorded within the window; minimum and maximum are bounds of HDR buckets, and absent if only explicit buckets are known |
-//! | counters (by their metadata, or a name that ends in `_total`) | how fast they rose, per second, from each sample to the next; `…_sum` is by how much in all |
+//! | floats | The samples in the window, including both ends, as in `avg_over_time`. |
+//! | histograms | The values recorded in the window. The minimum and maximum are HDR bucket bounds, and are omitted for explicit buckets. |
+//! | counters (by metadata or a `_total` suffix) | The per-second rates between consecutive samples. `…_sum` is the total increase. |
 //!
-//! A counter that falls began anew at zero. With `by=label` the series that have the same value of that label become one: their
-//! samples, values or rises are taken together. What has no samples in the window is not on the page.
+//! A decrease in a counter is a reset to zero. With `by=label`, series that have the same value of
+//! that label are pooled. Series without samples in the window are omitted.
 
 use super::parameters::time;
-use super::write::{number, too_long};
-use super::{Failure, Form, shown, times};
+use super::write::{number, response_too_large};
+use super::{ApiError, Form, excerpt, times};
 use std::collections::{BTreeMap, HashSet};
 use std::fmt::Write as _;
 use tachometer_limits::{DEFAULT_AGGREGATION_WINDOW, MAX_HTTP_ANSWER_BYTES};
@@ -27,33 +29,37 @@ use tachometer_query::{Request, is_label_name};
 const STATISTICS: [&str; 7] = ["avg", "min", "max", "sum", "p50", "p95", "p99"];
 const QUANTILES: [f64; 3] = [0.5, 0.95, 0.99];
 
-pub(super) fn page(
+pub(super) fn render(
     source: &dyn Source,
     request: &Request,
     now: i64,
     form: &Form,
-) -> Result<String, Failure> {
+) -> Result<String, ApiError> {
     let window = match form.first("window").map(times::duration) {
         None => DEFAULT_AGGREGATION_WINDOW.as_millis() as i64,
         Some(Ok(ns)) if ns >= 1_000_000 => ns / 1_000_000,
-        Some(short) => {
-            let why = short
+        Some(invalid) => {
+            let reason = invalid
                 .err()
                 .unwrap_or_else(|| "the value must be at least a millisecond".to_owned());
-            return Err(Failure::parameter("window", why));
+            return Err(ApiError::parameter("window", reason));
         }
     };
     let by = form.first("by");
     if let Some(name) = by.filter(|name| !is_label_name(name)) {
-        return Err(Failure::parameter("by", format!("{} is not a valid label name", shown(name))));
+        return Err(ApiError::parameter(
+            "by",
+            format!("{} is not a valid label name", excerpt(name)),
+        ));
     }
     let to = time(form, "time")?.unwrap_or(now);
     let from = to.saturating_sub(window).saturating_add(i64::from(request.settings().left_open));
     let mut reader = Reader { request, from, to, floats: Vec::new() };
     let metadata = source.metadata(None);
-    let counters = metadata.iter().filter(|one| one.kind == "counter").map(|one| &*one.metric);
+    let counters =
+        metadata.iter().filter(|entry| entry.kind == "counter").map(|entry| &*entry.metric);
     let counters: HashSet<&str> = counters.collect();
-    let known: HashSet<&str> = metadata.iter().map(|one| &*one.metric).collect();
+    let known: HashSet<&str> = metadata.iter().map(|entry| &*entry.metric).collect();
     let is_counter = |name: &str| {
         let family = name.strip_suffix("_total");
         counters.contains(name)
@@ -67,10 +73,11 @@ pub(super) fn page(
             None => series.labels().without_name(),
             Some(label) => Labels::new(series.labels().get(label).map(|value| (label, value))),
         };
-        let (bytes, had) = (labels.bytes() + name.len() + size_of::<Group>(), groups.len());
+        let (bytes, previous_size) =
+            (labels.bytes() + name.len() + size_of::<Group>(), groups.len());
         let group = groups.entry((name.to_owned(), labels)).or_default();
         reader.add(group, &*series, is_counter(name))?;
-        request.take((groups.len() - had) * bytes)?;
+        request.take((groups.len() - previous_size) * bytes)?;
     }
     let mut out = String::new();
     let groups: Vec<_> =
@@ -97,9 +104,9 @@ impl Reader<'_> {
         series: &dyn Series,
         is_counter: bool,
     ) -> Result<(), QueryError> {
-        let (floats, had) = (&mut self.floats, group.bytes());
+        let (floats, previous_size) = (&mut self.floats, group.bytes());
         floats.clear();
-        // A histogram's numbers are stale markers.
+        // The only floats in a histogram series are staleness markers.
         if series.content() != Content::Histograms {
             series.floats(self.from, self.to, floats);
             floats.retain(|(_, value)| !is_stale(*value));
@@ -109,9 +116,9 @@ impl Reader<'_> {
         if is_counter {
             for pair in floats.windows(2) {
                 let [(before, old), (time, new)] = [pair[0], pair[1]];
-                let rise = if new < old { new } else { new - old };
-                group.values.push(rise / ((time - before) as f64 / 1000.0));
-                *group.sum.get_or_insert(0.0) += rise;
+                let delta = if new < old { new } else { new - old };
+                group.values.push(delta / ((time - before) as f64 / 1000.0));
+                *group.sum.get_or_insert(0.0) += delta;
             }
         } else {
             group.values.extend(floats.iter().map(|(_, value)| *value));
@@ -120,9 +127,9 @@ impl Reader<'_> {
             && let Some(increase) = series.increase(self.from, self.to)
         {
             read += increase.delta.buckets().len() + 1;
-            group.values_of_histograms.add(&increase.delta);
+            group.histogram.add(&increase.delta);
         }
-        self.request.take(group.bytes().saturating_sub(had))?;
+        self.request.take(group.bytes().saturating_sub(previous_size))?;
         self.request.read(read)?;
         self.request.check()
     }
@@ -132,19 +139,20 @@ impl Reader<'_> {
 #[derive(Default)]
 struct Group {
     values: Vec<f64>,
-    /// The sum, where it is not that of `values`.
+    /// The total increase of counters, whose `values` are rates.
     sum: Option<f64>,
-    values_of_histograms: Distribution,
+    histogram: Distribution,
 }
 
 impl Group {
     fn bytes(&self) -> usize {
-        self.values.capacity() * size_of::<f64>() + self.values_of_histograms.bytes()
+        self.values.capacity() * size_of::<f64>() + self.histogram.bytes()
     }
 
-    /// In the order of [`STATISTICS`]; `None` without values. Histograms go before numbers.
+    /// Returns the values of [`STATISTICS`] in order, or `None` if the group is empty. Histograms
+    /// take precedence over floats.
     fn statistics(&mut self) -> Option<[Option<f64>; 7]> {
-        let histogram = &self.values_of_histograms;
+        let histogram = &self.histogram;
         if histogram.count() > 0.0 {
             let is_explicit = matches!(histogram.layout(), Layout::Custom(_));
             let buckets = if is_explicit { &[] } else { histogram.buckets() };
@@ -160,7 +168,7 @@ impl Group {
         let total: f64 = self.values.iter().sum();
         sort(&mut self.values);
         let [p50, p95, p99] = QUANTILES.map(|q| quantile_of_sorted(q, &self.values));
-        // NaN only if all of them are, as `min_over_time` has it.
+        // As in `min_over_time`, the result is NaN only if all values are.
         let low = self.values.iter().copied().fold(f64::NAN, f64::min);
         let high = self.values.iter().copied().fold(f64::NAN, f64::max);
         let average = total / self.values.len() as f64;
@@ -173,8 +181,9 @@ type Row<'a> = (&'a (String, Labels), [Option<f64>; 7]);
 
 fn write(out: &mut String, groups: &[Row<'_>], window_ms: i64) -> Result<(), QueryError> {
     let Some(((name, _), _)) = groups.first() else { return Ok(()) };
-    let shown: Vec<String> = groups.iter().map(|((_, labels), _)| braces(labels)).collect();
-    let had = out.capacity();
+    let label_texts: Vec<String> =
+        groups.iter().map(|((_, labels), _)| format_labels(labels)).collect();
+    let previous_size = out.capacity();
     // Writing to a string does not fail.
     for (index, statistic) in STATISTICS.iter().enumerate() {
         if groups.iter().all(|(_, values)| values[index].is_none()) {
@@ -183,24 +192,24 @@ fn write(out: &mut String, groups: &[Row<'_>], window_ms: i64) -> Result<(), Que
         let seconds = window_ms as f64 / 1000.0;
         let _ = writeln!(out, "# HELP {name}_{statistic} {statistic} of {name} over {seconds} s.");
         let _ = writeln!(out, "# TYPE {name}_{statistic} gauge");
-        for ((_, values), labels) in groups.iter().zip(&shown) {
+        for ((_, values), labels) in groups.iter().zip(&label_texts) {
             let Some(value) = values[index] else { continue };
             out.extend([name, "_", statistic, labels, " "]);
             number(out, value);
             out.push('\n');
             if out.len() > MAX_HTTP_ANSWER_BYTES {
-                return Err(too_long(MAX_HTTP_ANSWER_BYTES));
+                return Err(response_too_large(MAX_HTTP_ANSWER_BYTES));
             }
         }
     }
-    take(out.capacity() - had)
+    take(out.capacity() - previous_size)
 }
 
-/// Labels in the text format, with braces unless there are none.
-fn braces(labels: &Labels) -> String {
+/// Formats labels for the text format. An empty set has no braces.
+fn format_labels(labels: &Labels) -> String {
     let mut out = String::new();
-    for (at, (label, value)) in labels.iter().enumerate() {
-        let before = if at == 0 { '{' } else { ',' };
+    for (index, (label, value)) in labels.iter().enumerate() {
+        let before = if index == 0 { '{' } else { ',' };
         let value = value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
         // Writing to a string does not fail.
         let _ = write!(out, "{before}{label}=\"{value}\"");

@@ -1,11 +1,15 @@
-//! `/api/v1/query` and `/api/v1/query_range`. Answers are written in pieces: a long one while it is sent, so that of a million points
-//! there is one copy in memory, and a little of its text.
+//! `/api/v1/query` and `/api/v1/query_range`.
+//!
+//! A large result is serialized in chunks while it is sent, so memory holds only one copy of its
+//! points and one chunk of text.
 
-use super::parameters::{bounded, limit, query, range_of, time};
-use super::write::{Written, at, number, plain, points, quoted, too_long, written};
-use super::{Api, Failure, Form, warn_of_limit};
+use super::parameters::{limit, parse_range, query, time, with_client_limits};
+use super::write::{
+    JsonResult, number, plain, points, quoted, response_too_large, timestamped, to_json,
+};
+use super::{Api, ApiError, Form, warn_if_truncated};
 use crate::json::{Json, Value, raw};
-use crate::site::{Body, Long, Place};
+use crate::service::{Body, Position, StreamingBody};
 use std::sync::Arc;
 use tachometer_limits::MAX_HTTP_QUERY_ANSWER_BYTES;
 use tachometer_query::Request;
@@ -17,11 +21,11 @@ impl Api {
         source: &dyn Source,
         context: &Context,
         form: &Form,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<Answer, ApiError> {
         let time = time(form, "time")?.unwrap_or_else(|| self.now());
-        let context = bounded(context, form)?;
+        let context = with_client_limits(context, form)?;
         let limit = limit(form)?;
-        Ok(cut(query(form)?.instant_in(source, time, &context)?, limit))
+        Ok(truncate(query(form)?.instant_in(source, time, &context)?, limit))
     }
 
     pub(super) fn range(
@@ -29,72 +33,75 @@ impl Api {
         source: &dyn Source,
         context: &Context,
         form: &Form,
-    ) -> Result<Answer, Failure> {
-        let ((start, end), step_ms) = range_of(form)?;
-        let context = bounded(context, form)?;
+    ) -> Result<Answer, ApiError> {
+        let ((start, end), step_ms) = parse_range(form)?;
+        let context = with_client_limits(context, form)?;
         let limit = limit(form)?;
-        Ok(cut(query(form)?.range_in(source, (start, end), step_ms, &context)?, limit))
+        Ok(truncate(query(form)?.range_in(source, (start, end), step_ms, &context)?, limit))
     }
 }
 
-/// The first series of an answer.
-fn cut(mut answer: Answer, limit: usize) -> Answer {
-    let all = match &mut answer {
+/// Keeps the first `limit` series of a result.
+fn truncate(mut answer: Answer, limit: usize) -> Answer {
+    let total = match &mut answer {
         Answer::Vector(samples) => {
-            let all = samples.len();
+            let total = samples.len();
             samples.truncate(limit);
-            all
+            total
         }
         Answer::Matrix(ranges) => {
-            let all = ranges.len();
+            let total = ranges.len();
             ranges.truncate(limit);
-            all
+            total
         }
         _ => 0,
     };
-    warn_of_limit(all, limit);
+    warn_if_truncated(total, limit);
     answer
 }
 
-/// What all successes begin with.
-pub(super) const BEGINNING: &str = "{\"status\":\"success\",\"data\":";
+/// The start of every successful response.
+pub(super) const SUCCESS_PREFIX: &str = "{\"status\":\"success\",\"data\":";
 
-/// Bytes of a piece, about.
-const PIECE: usize = 64 << 10;
-/// A text of up to so many bytes is kept as it was written.
-const SHORT: usize = 1 << 20;
+/// The approximate size of a chunk, in bytes.
+const CHUNK_BYTES: usize = 64 << 10;
+/// Responses up to this size, in bytes, are buffered instead of streamed.
+const MAX_BUFFERED_BYTES: usize = 1 << 20;
 
-/// Writes a query's `data` from `place` on, but for the brace at its end. Where it goes on, if there were `size` bytes before that.
-fn write(answer: &Answer, place: Place, size: usize, out: &mut Json) -> Option<Place> {
+/// Writes a query's `data` from `position`, without the closing brace. Stops once `out` has `size`
+/// bytes, and then returns the position to resume from.
+fn write(answer: &Answer, position: Position, size: usize, out: &mut Json) -> Option<Position> {
     let (kind, list) = match answer {
         Answer::Scalar { .. } => ("scalar", ""),
         Answer::Text { .. } => ("string", ""),
         Answer::Vector(_) => ("vector", "["),
         Answer::Matrix(_) => ("matrix", "["),
     };
-    if place == (0, 0) {
+    if position == (0, 0) {
         out.text.push('{');
         out.field("resultType", kind).field("result", raw(list));
     }
     match answer {
-        Answer::Scalar { time_ms, value } => at(*time_ms, quoted(plain, *value)).write(out),
-        Answer::Text { time_ms, value } => at(*time_ms, &**value).write(out),
+        Answer::Scalar { time_ms, value } => {
+            timestamped(*time_ms, quoted(plain, *value)).write(out)
+        }
+        Answer::Text { time_ms, value } => timestamped(*time_ms, &**value).write(out),
         Answer::Vector(samples) => {
-            for (nth, sample) in samples.iter().enumerate().skip(place.0) {
-                if nth > place.0 && out.text.len() >= size {
-                    return Some((nth, 0));
+            for (index, sample) in samples.iter().enumerate().skip(position.0) {
+                if index > position.0 && out.text.len() >= size {
+                    return Some((index, 0));
                 }
-                instant(sample, out);
+                write_sample(sample, out);
             }
         }
         Answer::Matrix(ranges) => {
-            for (nth, one) in ranges.iter().enumerate().skip(place.0) {
-                if nth > place.0 && out.text.len() >= size {
-                    return Some((nth, 0));
+            for (index, series) in ranges.iter().enumerate().skip(position.0) {
+                if index > position.0 && out.text.len() >= size {
+                    return Some((index, 0));
                 }
-                let first = if nth == place.0 { place.1 } else { 0 };
-                if let Some(next) = range(one, first, size, out) {
-                    return Some((nth, next));
+                let first = if index == position.0 { position.1 } else { 0 };
+                if let Some(next) = write_series(series, first, size, out) {
+                    return Some((index, next));
                 }
             }
         }
@@ -103,29 +110,31 @@ fn write(answer: &Answer, place: Place, size: usize, out: &mut Json) -> Option<P
     None
 }
 
-fn instant(sample: &InstantSample, out: &mut Json) {
+fn write_sample(sample: &InstantSample, out: &mut Json) {
     out.separate();
     out.text.push('{');
     out.field("metric", &sample.labels);
     match &sample.value {
-        Sample::Float(value) => out.field("value", at(sample.time_ms, quoted(number, *value))),
-        Sample::Histogram(value) => out.field("histogram", at(sample.time_ms, &**value)),
+        Sample::Float(value) => {
+            out.field("value", timestamped(sample.time_ms, quoted(number, *value)))
+        }
+        Sample::Histogram(value) => out.field("histogram", timestamped(sample.time_ms, &**value)),
     };
     out.text.push('}');
 }
 
-/// Writes a series from one of its points on: its numbers, then its histograms. Where it goes on, if there were `size` bytes before its
-/// end.
-fn range(range: &SampleRange, first: usize, size: usize, out: &mut Json) -> Option<usize> {
+/// Writes a series from point `first`: its floats, then its histograms. Stops once `out` has `size`
+/// bytes, and then returns the point to resume from.
+fn write_series(range: &SampleRange, first: usize, size: usize, out: &mut Json) -> Option<usize> {
     let floats = range.floats.len();
-    let all = floats + range.histograms.len();
+    let total = floats + range.histograms.len();
     if first == 0 {
         out.separate();
         out.text.push('{');
         out.field("metric", &range.labels);
     }
     let mut point = first;
-    while point < all {
+    while point < total {
         if point > first && out.text.len() >= size {
             return Some(point);
         }
@@ -139,98 +148,98 @@ fn range(range: &SampleRange, first: usize, size: usize, out: &mut Json) -> Opti
         point += match &range.floats[point.min(floats)..] {
             [] => {
                 let (time, value) = &range.histograms[point - floats];
-                at(*time, &**value).write(out);
+                timestamped(*time, &**value).write(out);
                 1
             }
             rest => points(&mut out.text, rest, size),
         };
     }
-    out.text.push_str(if all > 0 { "]}" } else { "}" });
+    out.text.push_str(if total > 0 { "]}" } else { "}" });
     None
 }
 
-/// The whole `data`, as a part of another answer.
-pub(super) fn data(answer: &Answer) -> Written {
-    written(|out: &mut Json| {
-        out.is_cut |= write(answer, (0, 0), out.most, out).is_some();
+/// Serializes the complete `data`, for embedding in another response.
+pub(super) fn data(answer: &Answer) -> JsonResult {
+    to_json(|out: &mut Json| {
+        out.is_truncated |= write(answer, (0, 0), out.max, out).is_some();
         out.text.push('}');
     })
 }
 
-/// A success of a query. A long one is written twice: once to know its length, and again while it is sent.
+/// A successful query response. A large one is serialized twice: once to compute its length, and
+/// again while it is sent.
 #[derive(Debug)]
-struct Success {
+struct SuccessBody {
     answer: Answer,
-    /// What follows the result.
-    ending: String,
+    /// The text that follows the result.
+    suffix: String,
     length: usize,
 }
 
-impl Long for Success {
+impl StreamingBody for SuccessBody {
     fn length(&self) -> usize {
         self.length
     }
 
-    fn write(&self, place: Place, out: &mut Vec<u8>) -> Option<Place> {
+    fn write(&self, position: Position, out: &mut Vec<u8>) -> Option<Position> {
         let mut next = None;
-        let piece = Json::within(usize::MAX, |piece: &mut Json| {
-            piece.text.push_str(if place == (0, 0) { BEGINNING } else { "" });
-            next = write(&self.answer, place, PIECE, piece);
-            piece.text.push_str(if next.is_none() { &self.ending } else { "" });
+        let chunk = Json::with_limit(usize::MAX, |chunk: &mut Json| {
+            chunk.text.push_str(if position == (0, 0) { SUCCESS_PREFIX } else { "" });
+            next = write(&self.answer, position, CHUNK_BYTES, chunk);
+            chunk.text.push_str(if next.is_none() { &self.suffix } else { "" });
         });
-        out.extend_from_slice(piece.text.as_bytes());
+        out.extend_from_slice(chunk.text.as_bytes());
         next
     }
 }
 
-/// The body of a success, with `ending` behind its result, and what it takes of memory until it was sent.
+/// Returns the body of a successful response, with `suffix` after the result, and the bytes of
+/// memory that it holds until it is sent.
 pub(super) fn body(
     answer: Answer,
-    ending: String,
+    suffix: String,
     request: &Request,
-) -> Result<(Body, usize), Failure> {
-    let mut success = Success { answer, ending, length: 0 };
+) -> Result<(Body, usize), ApiError> {
+    let mut success = SuccessBody { answer, suffix, length: 0 };
     let (mut text, mut next) = (Vec::new(), Some((0, 0)));
-    while let Some(place) = next {
+    while let Some(position) = next {
         request.check()?;
-        if success.length > SHORT {
+        if success.length > MAX_BUFFERED_BYTES {
             text.clear();
         }
         let before = text.len();
-        next = success.write(place, &mut text);
+        next = success.write(position, &mut text);
         success.length += text.len() - before;
         if success.length > MAX_HTTP_QUERY_ANSWER_BYTES {
-            return Err(too_long(MAX_HTTP_QUERY_ANSWER_BYTES).into());
+            return Err(response_too_large(MAX_HTTP_QUERY_ANSWER_BYTES).into());
         }
     }
-    Ok(match success.length == text.len() {
-        true => (Body::File(Arc::new(text)), success.length),
-        false => {
-            let bytes = bytes(&success.answer);
-            (Body::Long(Arc::new(success)), bytes)
-        }
-    })
+    if success.length == text.len() {
+        return Ok((Body::Shared(Arc::new(text)), success.length));
+    }
+    let bytes = memory_size(&success.answer);
+    Ok((Body::Streaming(Arc::new(success)), bytes))
 }
 
-fn bytes(answer: &Answer) -> usize {
-    let distribution = |one: &Arc<Distribution>| size_of::<(i64, usize)>() + one.bytes();
+fn memory_size(answer: &Answer) -> usize {
+    let distribution = |value: &Arc<Distribution>| size_of::<(i64, usize)>() + value.bytes();
     match answer {
         Answer::Vector(samples) => samples
             .iter()
-            .map(|one| {
-                let value = match &one.value {
+            .map(|series| {
+                let value = match &series.value {
                     Sample::Histogram(value) => distribution(value),
                     Sample::Float(_) => 0,
                 };
-                size_of_val(one) + one.labels.bytes() + value
+                size_of_val(series) + series.labels.bytes() + value
             })
             .sum(),
         Answer::Matrix(ranges) => ranges
             .iter()
-            .map(|one| {
-                let histograms = one.histograms.iter().map(|(_, value)| distribution(value));
-                let floats = one.floats.capacity() * size_of::<(i64, f64)>();
-                size_of_val(one) + one.labels.bytes() + floats + histograms.sum::<usize>()
+            .map(|series| {
+                let histograms = series.histograms.iter().map(|(_, value)| distribution(value));
+                let floats = series.floats.capacity() * size_of::<(i64, f64)>();
+                size_of_val(series) + series.labels.bytes() + floats + histograms.sum::<usize>()
             })
             .sum(),
         _ => 0,
@@ -242,9 +251,8 @@ mod tests {
     use super::*;
     use tachometer_query::{Bucket, Labels};
 
-    /// Pieces put together are what is written at once, wherever they end.
     #[test]
-    fn pieces_are_the_whole() {
+    fn concatenated_chunks_equal_the_complete_response() {
         let histogram = |count: f64| {
             let bucket = Bucket { lower: 1.0, upper: 2.0, count };
             Arc::new(Distribution::new(count, count, vec![bucket]))
@@ -256,7 +264,7 @@ mod tests {
                 .map(|time| (time * 1_000, histogram(time as f64)))
                 .collect(),
         };
-        let all = [range("x", 3, 0), range("y", 0, 3), range("z", 2, 2), range("none", 0, 0)];
+        let ranges = [range("x", 3, 0), range("y", 0, 3), range("z", 2, 2), range("none", 0, 0)];
         let instant = |at: usize| InstantSample {
             labels: Labels::new([("a", &*at.to_string())]),
             time_ms: 1_500,
@@ -267,27 +275,27 @@ mod tests {
             },
         };
         let answers = [
-            Answer::Matrix(all.to_vec()),
+            Answer::Matrix(ranges.to_vec()),
             Answer::Matrix(Vec::new()),
             Answer::Vector((0..4).map(instant).collect()),
             Answer::Scalar { time_ms: 1_000, value: 1.5 },
             Answer::Text { time_ms: 1_000, value: "\"".to_owned() },
         ];
         for answer in answers {
-            let whole = data(&answer).unwrap();
-            let json: serde_json::Value = serde_json::from_str(&whole).unwrap();
-            assert!(json["result"].is_array(), "{whole}");
+            let complete = data(&answer).unwrap();
+            let json: serde_json::Value = serde_json::from_str(&complete).unwrap();
+            assert!(json["result"].is_array(), "{complete}");
             for size in [1, 40, 100, 300] {
-                let (mut text, mut next, mut pieces) = (String::new(), Some((0, 0)), 0);
-                while let Some(place) = next {
-                    let piece = Json::within(usize::MAX, |out: &mut Json| {
-                        next = write(&answer, place, size, out);
+                let (mut text, mut next, mut chunks) = (String::new(), Some((0, 0)), 0);
+                while let Some(position) = next {
+                    let chunk = Json::with_limit(usize::MAX, |out: &mut Json| {
+                        next = write(&answer, position, size, out);
                     });
-                    text += &piece.text;
-                    pieces += 1;
+                    text += &chunk.text;
+                    chunks += 1;
                 }
-                assert_eq!(text + "}", whole, "{size}");
-                assert!(pieces > 1 || size > 1 || !whole.contains("metric"), "{whole}");
+                assert_eq!(text + "}", complete, "{size}");
+                assert!(chunks > 1 || size > 1 || !complete.contains("metric"), "{complete}");
             }
         }
     }

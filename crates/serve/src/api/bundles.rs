@@ -1,4 +1,4 @@
-//! `/api/v1/bundles`: what the bundles in use say of themselves, for whoever draws their panels.
+//! `/api/v1/bundles`: the declarations of the bundles in use, for clients that draw their panels.
 //!
 //! ```json
 //! [{"id":"raft","name":"RaftMetrics","title":"Raft","prefix":"raft_","help":"…",
@@ -13,25 +13,26 @@
 //!              "component":"consensus","summary":"…","description":"…","action":"…"}]}]
 //! ```
 //!
-//! All expressions of a panel are in its unit: a series for which something is declared in another unit has several. In a
-//! panel, the targets of its thresholds come first, in their order. In a target's expression `$window` stands for the window of a rate; a
-//! query may leave it so.
+//! All expressions of a panel share its unit, so a series with declarations in several units has
+//! several panels. The targets that belong to thresholds come first, in threshold order. In a
+//! target's expression, `$window` is a placeholder for the window of a rate. The query API accepts
+//! it as is.
 
-use super::{Data, Failure};
+use super::{ApiError, Data};
 use serde_json::{Value, json};
 use std::sync::Arc;
 use tachometer_engine::Kind;
 use tachometer_engine::declare::{Alert, Bundle, Panel, PanelKind, PanelUnit, Series, WINDOW};
 
 pub(super) fn data(bundles: &[Arc<Bundle>]) -> Data {
-    let all: Vec<Value> = bundles.iter().map(|bundle| of(bundle)).collect();
-    let text = serde_json::to_string(&all);
-    // Texts and numbers, and maps whose keys are texts: nothing that JSON could refuse.
-    let text = text.map_err(|why| Failure { kind: "internal", why: why.to_string() })?;
+    let values: Vec<Value> = bundles.iter().map(|bundle| bundle_json(bundle)).collect();
+    let text = serde_json::to_string(&values);
+    // This cannot fail: the values are strings, numbers and maps with string keys.
+    let text = text.map_err(|reason| ApiError { kind: "internal", reason: reason.to_string() })?;
     Ok(text)
 }
 
-fn of(bundle: &Bundle) -> Value {
+fn bundle_json(bundle: &Bundle) -> Value {
     let section = |(title, series): (&str, Vec<&Series>)| {
         let panels: Vec<Value> = series.into_iter().flat_map(panels).collect();
         json!({ "title": title, "panels": panels })
@@ -47,13 +48,13 @@ fn of(bundle: &Bundle) -> Value {
     })
 }
 
-/// The series' own panel, and one for each further unit.
+/// Returns the series' main panel, and one more for each additional unit.
 fn panels(series: &Series) -> Vec<Value> {
     let panels = series.panels().into_iter().enumerate();
-    panels.map(|(nth, one)| panel(series, one, nth)).collect()
+    panels.map(|(index, declared)| panel(series, declared, index)).collect()
 }
 
-fn panel(series: &Series, panel: Panel, nth: usize) -> Value {
+fn panel(series: &Series, panel: Panel, index: usize) -> Value {
     let Panel { title, question, kind, unit, targets, thresholds, states, histogram } = panel;
     let labels = series.labels().iter();
     let labels: Vec<Value> =
@@ -72,15 +73,15 @@ fn panel(series: &Series, panel: Panel, nth: usize) -> Value {
     });
     json!({
         "metric": series.full_name(),
-        "type": word(series.kind()),
+        "type": type_name(series.kind()),
         "help": series.help(),
         "labels": labels,
         "title": title,
         "question": question,
-        "kind": drawn(kind),
-        "unit": measured(unit),
-        "headline": nth == 0 && series.is_headline(),
-        "low_is_worse": nth == 0 && series.is_low_worse(),
+        "kind": panel_kind_name(kind),
+        "unit": unit_name(unit),
+        "headline": index == 0 && series.is_headline(),
+        "low_is_worse": index == 0 && series.is_low_worse(),
         "derived": series.expression(),
         "targets": targets,
         "thresholds": thresholds.collect::<Vec<_>>(),
@@ -105,7 +106,7 @@ fn alert(alert: &Alert) -> Value {
     })
 }
 
-fn word(kind: Kind) -> &'static str {
+fn type_name(kind: Kind) -> &'static str {
     match kind {
         Kind::Counter | Kind::FloatCounter => "counter",
         Kind::Gauge | Kind::UpDownCounter | Kind::Summary => "gauge",
@@ -115,7 +116,7 @@ fn word(kind: Kind) -> &'static str {
     }
 }
 
-fn drawn(kind: PanelKind) -> &'static str {
+fn panel_kind_name(kind: PanelKind) -> &'static str {
     match kind {
         PanelKind::Lines => "lines",
         PanelKind::Heatmap => "heatmap",
@@ -124,7 +125,7 @@ fn drawn(kind: PanelKind) -> &'static str {
     }
 }
 
-fn measured(unit: PanelUnit) -> &'static str {
+fn unit_name(unit: PanelUnit) -> &'static str {
     match unit {
         PanelUnit::Number => "number",
         PanelUnit::PerSecond => "per_second",

@@ -8,8 +8,8 @@
 //! `alerts` holds positions in the update's list of alerts, worst first. A [`Listing`] can shorten
 //! that list, but the other fields always describe all alerts of the cause.
 
-use super::write::written;
-use super::{Active, Failure, Listing};
+use super::write::to_json;
+use super::{ActiveAlerts, ApiError, Listing};
 use crate::json::{Value, list, object, raw};
 use serde_json::Value as Parsed;
 use tachometer_query::Labels;
@@ -38,11 +38,14 @@ pub(super) fn summarize<V: Value>(
     entries: &[Entry<'_>],
     listing: Listing<'_>,
     alert: impl Fn(usize) -> V,
-) -> Result<Active, Failure> {
+) -> Result<ActiveAlerts, ApiError> {
     let labels: Vec<&Labels> = entries.iter().map(|entry| entry.labels).collect();
     let states: Vec<_> = entries.iter().map(|entry| (entry.labels, entry.state)).collect();
-    let is_wanted = |at: &usize| {
-        listing.group.zip(labels[*at].get("group")).is_none_or(|(wanted, own)| wanted == own)
+    let is_wanted = |index: &usize| {
+        listing
+            .group
+            .zip(labels[*index].get("group"))
+            .is_none_or(|(wanted, actual)| wanted == actual)
     };
     let mut listed = Vec::new();
     let causes = causes_by_state(&states).into_iter().map(|cause| {
@@ -53,8 +56,9 @@ pub(super) fn summarize<V: Value>(
         }
         let (positions, groups) = (start..listed.len(), cause.group_count(&labels));
         let worst = &entries[cause.alerts[0]];
-        let alike = cause.alerts.iter().map(|at| &entries[*at]).filter(|e| e.state == worst.state);
-        let since_ms = alike.map(|entry| entry.since_ms).min().unwrap_or(worst.since_ms);
+        let same_state =
+            cause.alerts.iter().map(|index| &entries[*index]).filter(|e| e.state == worst.state);
+        let since_ms = same_state.map(|entry| entry.since_ms).min().unwrap_or(worst.since_ms);
         object(move |out| {
             out.field("node", cause.node.as_deref())
                 .field("state", worst.state.as_str())
@@ -65,21 +69,21 @@ pub(super) fn summarize<V: Value>(
                 .field("alerts", list(positions))
         })
     });
-    let causes = written(list(causes))?;
-    Ok(Active { causes, alerts: written(list(listed.into_iter().map(alert)))? })
+    let causes = to_json(list(causes))?;
+    Ok(ActiveAlerts { causes, alerts: to_json(list(listed.into_iter().map(alert)))? })
 }
 
 /// Splits a cause's alerts by rule, in the order of each rule's first alert.
 fn by_rule<'a>(cause: &Cause, entries: &[Entry<'a>]) -> Vec<RuleAlerts<'a>> {
     let mut rules: Vec<RuleAlerts<'a>> = Vec::new();
-    for &at in &cause.alerts {
-        let name = entries[at].labels.get("alertname").unwrap_or_default();
+    for &index in &cause.alerts {
+        let name = entries[index].labels.get("alertname").unwrap_or_default();
         match rules.iter_mut().find(|rule| rule.name == name) {
-            Some(rule) => rule.alerts.push(at),
-            None => rules.push(RuleAlerts { name, alerts: vec![at] }),
+            Some(rule) => rule.alerts.push(index),
+            None => rules.push(RuleAlerts { name, alerts: vec![index] }),
         }
     }
-    let is_pending = |at: &usize| entries[*at].state != AlertState::Firing;
+    let is_pending = |index: &usize| entries[*index].state != AlertState::Firing;
     for rule in &mut rules {
         rule.alerts.sort_by(|a, b| {
             let by_badness = entries[*b].badness.total_cmp(&entries[*a].badness);
@@ -90,7 +94,7 @@ fn by_rule<'a>(cause: &Cause, entries: &[Entry<'a>]) -> Vec<RuleAlerts<'a>> {
 }
 
 fn counts(rule: &RuleAlerts<'_>, entries: &[Entry<'_>]) -> impl Value {
-    let firing = rule.alerts.partition_point(|at| entries[*at].state == AlertState::Firing);
+    let firing = rule.alerts.partition_point(|index| entries[*index].state == AlertState::Firing);
     let pending = rule.alerts.len() - firing;
     object(move |out| {
         out.field("name", rule.name).field("firing", firing).field("pending", pending)
@@ -99,7 +103,10 @@ fn counts(rule: &RuleAlerts<'_>, entries: &[Entry<'_>]) -> impl Value {
 
 /// Like [`summarize`], for a list of alerts in the JSON of the Prometheus API. Returns `None` if
 /// `text` is not such a list.
-pub(super) fn summarize_json(text: &str, listing: Listing<'_>) -> Option<Result<Active, Failure>> {
+pub(super) fn summarize_json(
+    text: &str,
+    listing: Listing<'_>,
+) -> Option<Result<ActiveAlerts, ApiError>> {
     let alerts: Vec<Parsed> = serde_json::from_str(text).ok()?;
     let labels_of = |alert: &Parsed| {
         let pairs = alert["labels"].as_object()?.iter();
@@ -112,7 +119,7 @@ pub(super) fn summarize_json(text: &str, listing: Listing<'_>) -> Option<Result<
         since_ms: alert["activeAt"].as_str().and_then(parse_rfc3339).unwrap_or_default(),
         badness: alert["value"].as_str().and_then(|value| value.parse().ok()).unwrap_or_default(),
     });
-    Some(summarize(&entries.collect::<Vec<_>>(), listing, |at| raw(alerts[at].to_string())))
+    Some(summarize(&entries.collect::<Vec<_>>(), listing, |index| raw(alerts[index].to_string())))
 }
 
 #[cfg(test)]

@@ -1,9 +1,9 @@
-//! `/api/v1/query_exemplars`: the latest exemplars of the histograms that an expression asks for, as the last snapshot has them. A history
-//! keeps none.
+//! `/api/v1/query_exemplars`: the exemplars of the histograms that an expression selects. They come
+//! from the latest snapshot, because the history does not store exemplars.
 
 use super::parameters::{query, time};
-use super::write::{number, written};
-use super::{Api, Data, Failure, Form, times};
+use super::write::{number, to_json};
+use super::{Api, ApiError, Data, Form, times};
 use crate::json::raw;
 use serde_json::{Value, json};
 use tachometer_engine::Exemplar;
@@ -17,40 +17,47 @@ impl Api {
         let start = time(form, "start")?.unwrap_or(times::EARLIEST_MS);
         let end = time(form, "end")?.unwrap_or(times::LATEST_MS);
         if end < start {
-            return Err(Failure::bad_data("end timestamp must not be before start timestamp"));
+            return Err(ApiError::bad_data("end timestamp must not be before start timestamp"));
         }
         let mut selectors: Vec<Vec<Matcher>> = Vec::new();
         query(form)?.any_selector(|matchers, _| {
             selectors.push(matchers.to_vec());
             false
         });
-        let latest = self.shown.engine.latest();
+        let latest = self.dashboard.engine.latest();
         let columns = latest.columns();
-        let series = columns.layout.series().filter(|(of, _)| is_histogram(of.kind));
+        let series =
+            columns.layout.series().filter(|(definition, _)| is_histogram(definition.kind));
         let found = series.filter_map(|(definition, series)| {
             let exemplars = columns.exemplars[series.value].as_deref()?;
-            // Who asks for a classic histogram names its buckets.
+            // Queries for a classic histogram select its `_bucket` series.
             let name = &definition.name;
             let labels = [name.clone(), format!("{name}_bucket")].into_iter().find_map(|name| {
-                let own = series.labels.iter().map(|(name, value)| (&**name, &**value));
-                let labels = Labels::new(own.chain([(METRIC_NAME, &*name)]));
-                let asks = |one: &Vec<Matcher>| one.iter().all(|one| one.matches(&labels));
-                selectors.iter().any(asks).then_some(labels)
+                let pairs = series.labels.iter().map(|(name, value)| (&**name, &**value));
+                let labels = Labels::new(pairs.chain([(METRIC_NAME, &*name)]));
+                let selects = |selector: &Vec<Matcher>| {
+                    selector.iter().all(|matcher| matcher.matches(&labels))
+                };
+                selectors.iter().any(selects).then_some(labels)
             })?;
             let divisor = definition.unit.divisor() as f64;
-            let within =
-                |one: &&Exemplar| (start..=end).contains(&(one.unix_time.as_millis() as i64));
-            let shown: Vec<Value> =
-                exemplars.iter().filter(within).map(|one| shown(one, divisor)).collect();
+            let in_range = |exemplar: &&Exemplar| {
+                (start..=end).contains(&(exemplar.unix_time.as_millis() as i64))
+            };
+            let listed: Vec<Value> = exemplars
+                .iter()
+                .filter(in_range)
+                .map(|exemplar| exemplar_json(exemplar, divisor))
+                .collect();
             let labels: serde_json::Map<_, _> =
                 labels.iter().map(|(name, value)| (name.to_owned(), Value::from(value))).collect();
-            (!shown.is_empty()).then(|| json!({ "seriesLabels": labels, "exemplars": shown }))
+            (!listed.is_empty()).then(|| json!({ "seriesLabels": labels, "exemplars": listed }))
         });
-        Ok(written(raw(Value::Array(found.collect()).to_string()))?)
+        Ok(to_json(raw(Value::Array(found.collect()).to_string()))?)
     }
 }
 
-fn shown(exemplar: &Exemplar, divisor: f64) -> Value {
+fn exemplar_json(exemplar: &Exemplar, divisor: f64) -> Value {
     let text = |bytes: &[u8]| {
         let mut text = vec![0; 2 * bytes.len()];
         hex(&mut text, bytes);

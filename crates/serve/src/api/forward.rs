@@ -1,61 +1,61 @@
-//! Calls that a backend answers: their parameters are looked at here, its answers are handed on as they are.
+//! Validates API calls, forwards them to a backend, and passes its responses through unchanged.
 //!
-//! Of the parameters only those of the API's table are handed on, and at most one value of those that have one: what else a backend
-//! understands (another tenant, another source) is for the operator to set. The text of a query is the backend's to judge: its
-//! language may be larger.
+//! Only standard API parameters are forwarded, and single-valued ones only once. Other parameters,
+//! such as a tenant or a data source, are reserved for the operator. Queries are not parsed here,
+//! because the backend may support a larger language.
 
-use super::parameters::{bounds, limit, metadata_limits, range_of, time};
-use super::{Call, Endpoint, Failure, Form, shown};
+use super::parameters::{apply_client_limits, limit, metadata_limits, parse_range, time};
+use super::{ApiError, Call, Endpoint, Form, excerpt};
 use crate::backend::{Backend, BackendError, Shape};
-use crate::own::Code;
-use crate::site::Reply;
+use crate::metrics::Code;
+use crate::service::Reply;
 use tachometer_limits::MAX_QUERY_BYTES;
 use tachometer_query::Settings;
 use tachometer_query::is_label_name;
 
-/// The backend's answer; nothing to calls that are answered here.
+/// Returns the backend's response, or `None` if the call is handled locally.
 pub(super) fn answer(
     backend: &Backend,
     call: &Call,
     mut settings: Settings,
     form: &Form,
-) -> Result<Option<Reply>, Failure> {
-    const OF_LISTS: &[&str] = &["start", "end", "limit"];
-    let (values, timeout);
+) -> Result<Option<Reply>, ApiError> {
+    const LIST_PARAMETERS: &[&str] = &["start", "end", "limit"];
+    let (owned_path, timeout);
     let (path, shape, names): (_, _, &[&'static str]) = match &call.endpoint {
         Endpoint::Query => ("query", Shape::Result, &["query", "time", "limit", "stats"]),
         Endpoint::QueryRange => {
-            range_of(form)?;
+            parse_range(form)?;
             let names = &["query", "start", "end", "step", "limit", "stats"];
             ("query_range", Shape::Result, names)
         }
-        Endpoint::Series => ("series", Shape::List, OF_LISTS),
-        Endpoint::Labels => ("labels", Shape::List, OF_LISTS),
-        // As it is in the path: what else there is in names comes escaped.
+        Endpoint::Series => ("series", Shape::List, LIST_PARAMETERS),
+        Endpoint::Labels => ("labels", Shape::List, LIST_PARAMETERS),
+        // The name goes into a URL path. Names with other characters must arrive escaped.
         Endpoint::LabelValues(name) if !is_label_name(name) => {
-            return Err(Failure::bad_data(format!("invalid label name: {}", shown(name))));
+            return Err(ApiError::bad_data(format!("invalid label name: {}", excerpt(name))));
         }
         Endpoint::LabelValues(name) => {
-            values = format!("label/{name}/values");
-            (&*values, Shape::List, OF_LISTS)
+            owned_path = format!("label/{name}/values");
+            (&*owned_path, Shape::List, LIST_PARAMETERS)
         }
         Endpoint::Metadata => {
             metadata_limits(form)?;
             ("metadata", Shape::Object, &["metric", "limit", "limit_per_metric"])
         }
         Endpoint::Exemplars => ("query_exemplars", Shape::List, &["query", "start", "end"]),
-        Endpoint::Status(of) => {
-            values = format!("status/{of}");
-            (&*values, Shape::Object, &["limit"])
+        Endpoint::Status(page) => {
+            owned_path = format!("status/{page}");
+            (&*owned_path, Shape::Object, &["limit"])
         }
         Endpoint::Rules => {
             let names = &["type", "exclude_alerts", "group_limit", "group_next_token"];
             ("rules", Shape::Object, names)
         }
         Endpoint::Alerts => ("alerts", Shape::Object, &[]),
-        // The host answers before anybody is asked.
-        Endpoint::Aggregated | Endpoint::Host(_) => return Ok(None),
-        // Made of samples that are fetched, or of nothing but the text.
+        // These are dispatched before the backend is consulted.
+        Endpoint::Aggregated | Endpoint::Custom(_) => return Ok(None),
+        // These are computed locally, from fetched samples or from the query text alone.
         Endpoint::Bundles | Endpoint::Heatmap | Endpoint::Live => return Ok(None),
         Endpoint::FormatQuery | Endpoint::ParseQuery => return Ok(None),
     };
@@ -64,47 +64,47 @@ pub(super) fn answer(
     }
     let mut parameters: Vec<(&str, &str)> =
         names.iter().filter_map(|name| Some((*name, form.first(name)?))).collect();
-    let is_long = |query: &str| query.len() > MAX_QUERY_BYTES;
-    if names.contains(&"query") && form.first("query").is_some_and(is_long) {
-        let why = format!("more than {MAX_QUERY_BYTES} bytes in a query; split it");
-        return Err(Failure::parameter("query", why));
+    let is_too_long = |query: &str| query.len() > MAX_QUERY_BYTES;
+    if names.contains(&"query") && form.first("query").is_some_and(is_too_long) {
+        let reason = format!("more than {MAX_QUERY_BYTES} bytes in a query; split it");
+        return Err(ApiError::parameter("query", reason));
     }
     if shape == Shape::Result {
-        bounds(&mut settings, form)?;
-        // It gives up when we do.
+        apply_client_limits(&mut settings, form)?;
+        // Make the backend time out when this request does.
         timeout = format!("{}ms", settings.time_limit.as_millis().max(1));
         parameters.push(("timeout", &timeout));
         parameters.extend(form.first("lookback_delta").map(|text| ("lookback_delta", text)));
     }
     let repeated: &[&str] = match call.endpoint {
         Endpoint::Rules => &["rule_name[]", "rule_group[]", "file[]", "match[]"],
-        _ if names == OF_LISTS => &["match[]"],
+        _ if names == LIST_PARAMETERS => &["match[]"],
         _ => &[],
     };
     for name in repeated {
         parameters.extend(form.all(name).map(|text| (*name, text)));
     }
-    if names == OF_LISTS {
+    if names == LIST_PARAMETERS {
         limit(form)?;
         if call.endpoint == Endpoint::Series && form.all("match[]").next().is_none() {
-            return Err(Failure::bad_data("no match[] parameter provided"));
+            return Err(ApiError::bad_data("no match[] parameter provided"));
         }
     }
-    let (path, post) = (format!("/api/v1/{path}"), call.endpoint.takes_forms());
+    let (path, post) = (format!("/api/v1/{path}"), call.endpoint.accepts_post());
     let check = |text: &str| shape.check(text);
     let (code, text) = match backend.call(&path, &parameters, post, settings.time_limit, check) {
         Ok(body) => (Code::Ok, body),
-        Err(said) => match (&said.error, said.text) {
+        Err(failure) => match (&failure.error, failure.text) {
             (BackendError::Answered { status, .. }, Some(text)) => (code(*status), text),
             (error, _) => {
-                return Err(Failure { kind: error.own_kind(), why: error.to_string() });
+                return Err(ApiError { kind: error.transport_kind(), reason: error.to_string() });
             }
         },
     };
     Ok(Some(Reply::text(code, "application/json", text)))
 }
 
-/// The status of a backend's error, or the nearest that the listener has.
+/// Maps a backend's error status to the closest one that the listener supports.
 fn code(status: u16) -> Code {
     match status {
         400 => Code::BadRequest,

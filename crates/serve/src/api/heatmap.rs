@@ -1,22 +1,24 @@
-//! `/api/v1/heatmap`: where the values of a histogram lie over time. An expression that results in histograms, as
-//! `increase(wait_seconds[5s])` does, is evaluated at steps as `query_range` does it; all series of a step together are a column.
+//! `/api/v1/heatmap`: the distribution of a histogram's values over time.
 //!
-//! HDR histograms have hundreds of buckets, of which a screen shows few: rows are fractions of an octave
-//! ([`RESOLUTION`] to each), the same for every column of every answer, so that columns can be put side by side and added. A
-//! value `v` is in the row `floor(log2(v) * RESOLUTION)`. A bucket that is wider than a row (of a classic histogram) is spread evenly
-//! over its rows.
+//! An expression that returns histograms, such as `increase(wait_seconds[5s])`, is evaluated like a
+//! range query. The series at each step are merged into one column.
+//!
+//! HDR histograms have more buckets than a screen can show, so each power-of-two range is divided
+//! into [`RESOLUTION`] rows: a value `v` is in row `floor(log2(v) * RESOLUTION)`. All responses use
+//! the same rows, so their columns can be aligned and added. A classic histogram's bucket that is
+//! wider than a row is spread evenly over its rows.
 //!
 //! ```json
 //! {"resolution":4,"columns":[{"time":1700000000,"count":12,"zero":0,"quantiles":[0.0001],"first":-53,"counts":[3,0,9]}]}
 //! ```
 //!
-//! `first` is the row of the first of `counts`, `zero` the number of values that are zero, or less; `quantiles` are those of the whole
-//! column that parameters `quantile` asked for, of the buckets as they were before they became rows. Classic histograms are understood
-//! as well: series that differ in `le`.
+//! `first` is the row of `counts[0]`, and `zero` counts the values that are zero or negative.
+//! `quantiles` has one value for each `quantile` parameter, computed from the original buckets.
+//! Series that differ only in `le` are treated as a classic histogram.
 
-use super::parameters::{bounded, query, range_of};
-use super::write::{Written, number, seconds, written};
-use super::{Api, Data, Failure, Form};
+use super::parameters::{parse_range, query, with_client_limits};
+use super::write::{JsonResult, number, seconds, to_json};
+use super::{Api, ApiError, Data, Form};
 use crate::json::{Json, Value, list, object};
 use std::collections::BTreeMap;
 use tachometer_limits::MAX_HEATMAP_COLUMNS;
@@ -27,35 +29,35 @@ use tachometer_query::{
 
 const RESOLUTION: f64 = 4.0;
 
-/// The values of all series, by step.
+/// The merged distribution of all series at each step.
 type Columns = BTreeMap<i64, Distribution>;
 
 impl Api {
     pub(super) fn heatmap(&self, context: &Context, form: &Form) -> Data {
-        let (span, step_ms) = range_of(form)?;
+        let (span, step_ms) = parse_range(form)?;
         if (span.1 - span.0) / step_ms >= MAX_HEATMAP_COLUMNS as i64 {
-            let why = format!(
+            let reason = format!(
                 "a heat map can have at most {MAX_HEATMAP_COLUMNS} columns; use a longer step"
             );
-            return Err(Failure::bad_data(why));
+            return Err(ApiError::bad_data(reason));
         }
-        let context = bounded(context, form)?;
+        let context = with_client_limits(context, form)?;
         let answer = query(form)?.range_in(&*self.source, span, step_ms, &context)?;
-        Ok(shown(&columns(&answer)?, &quantiles(form)?)?)
+        Ok(render(&columns(&answer)?, &quantiles(form)?)?)
     }
 }
 
-pub(super) fn quantiles(form: &Form) -> Result<Vec<f64>, Failure> {
-    let one = |text: &str| text.parse().ok().filter(|quantile| (0.0..=1.0).contains(quantile));
-    let all = form.all("quantile").map(|text| {
-        one(text).ok_or_else(|| {
-            Failure::parameter("quantile", "a quantile must be a number from 0 to 1")
+pub(super) fn quantiles(form: &Form) -> Result<Vec<f64>, ApiError> {
+    let parse = |text: &str| text.parse().ok().filter(|quantile| (0.0..=1.0).contains(quantile));
+    let quantiles = form.all("quantile").map(|text| {
+        parse(text).ok_or_else(|| {
+            ApiError::parameter("quantile", "a quantile must be a number from 0 to 1")
         })
     });
-    all.collect()
+    quantiles.collect()
 }
 
-/// An answer as a heat map; an error, if it is of numbers that are no buckets either.
+/// Converts a query result to columns. Fails if it has floats that are not histogram buckets.
 pub(super) fn columns(answer: &Answer) -> Result<Columns, QueryError> {
     let (mut columns, mut classic) = (Columns::new(), Classic::new());
     match answer {
@@ -65,9 +67,9 @@ pub(super) fn columns(answer: &Answer) -> Result<Columns, QueryError> {
                     columns.entry(*time).or_default().add(histogram);
                 }
                 if !range.floats.is_empty() {
-                    let of = bound_of(&range.labels)?;
+                    let bucket = split_bound(&range.labels)?;
                     for (time, value) in &range.floats {
-                        note(&mut classic, *time, &of, *value)?;
+                        add_bucket(&mut classic, *time, &bucket, *value)?;
                     }
                 }
             }
@@ -77,17 +79,17 @@ pub(super) fn columns(answer: &Answer) -> Result<Columns, QueryError> {
                 match value {
                     Sample::Histogram(value) => columns.entry(*time_ms).or_default().add(value),
                     Sample::Float(value) => {
-                        note(&mut classic, *time_ms, &bound_of(labels)?, *value)?
+                        add_bucket(&mut classic, *time_ms, &split_bound(labels)?, *value)?
                     }
                 }
             }
         }
         _ => return Err(no_buckets()),
     }
-    // A histogram that is there in both ways is one.
+    // Do not count a histogram twice if it is present in both native and classic form.
     classic.retain(|(time, _), _| !columns.contains_key(time));
     for ((time, _), bounds) in classic {
-        columns.entry(time).or_default().add(&of_bounds(bounds));
+        columns.entry(time).or_default().add(&from_cumulative(bounds));
     }
     Ok(columns)
 }
@@ -98,36 +100,39 @@ fn no_buckets() -> QueryError {
     )
 }
 
-/// Cumulative counts up to bounded, by time and the labels beside `le`.
+/// Upper bounds and cumulative counts, keyed by time and the labels other than `le`.
 type Classic = BTreeMap<(i64, Labels), Vec<(f64, f64)>>;
 
-/// The bound of a classic histogram's bucket, and its other labels.
-fn bound_of(labels: &Labels) -> Result<(f64, Labels), QueryError> {
+/// Returns the upper bound of a classic histogram's bucket, and its other labels.
+fn split_bound(labels: &Labels) -> Result<(f64, Labels), QueryError> {
     let bound = labels.get("le").and_then(|bound| bound.parse::<f64>().ok());
     let others = labels.iter().filter(|(name, _)| *name != "le");
     Ok((bound.ok_or_else(no_buckets)?, Labels::new(others)))
 }
 
-fn note(
+fn add_bucket(
     classic: &mut Classic,
     time: i64,
     (bound, others): &(f64, Labels),
     value: f64,
 ) -> Result<(), QueryError> {
     let bounds = classic.entry((time, others.clone())).or_default();
-    let had = bounds.capacity();
+    let old_capacity = bounds.capacity();
     bounds.push((*bound, value));
-    // With the place of a new list.
-    take((bounds.capacity() - had) * size_of::<(f64, f64)>() + if had == 0 { 96 } else { 0 })
+    // A new list also costs a map entry.
+    take(
+        (bounds.capacity() - old_capacity) * size_of::<(f64, f64)>()
+            + if old_capacity == 0 { 96 } else { 0 },
+    )
 }
 
-fn of_bounds(mut bounds: Vec<(f64, f64)>) -> Distribution {
+fn from_cumulative(mut bounds: Vec<(f64, f64)>) -> Distribution {
     bounds.retain(|(_, count)| count.is_finite());
     bounds.sort_by(|a, b| a.0.total_cmp(&b.0));
     let (mut lower, mut before) = (0.0, 0.0);
     let mut buckets = Vec::with_capacity(bounds.len());
     for (bound, count) in bounds {
-        // Nobody knows how far the last one reaches.
+        // The `+Inf` bucket has no known extent, so collapse it onto its lower bound.
         let upper = if bound.is_finite() { bound } else { lower };
         buckets.push(Bucket {
             lower: f64::min(lower, upper),
@@ -139,7 +144,7 @@ fn of_bounds(mut bounds: Vec<(f64, f64)>) -> Distribution {
     Distribution::new(before, f64::NAN, buckets)
 }
 
-/// The number of values that are not above zero, the first row, and the counts from there on.
+/// Returns the count of non-positive values, the first row, and the counts from that row on.
 fn rows(column: &Distribution) -> (f64, i32, Vec<f64>) {
     let mut zero = 0.0;
     let mut rows: BTreeMap<i32, f64> = BTreeMap::new();
@@ -152,11 +157,11 @@ fn rows(column: &Distribution) -> (f64, i32, Vec<f64>) {
         }
         // The first bucket of a classic histogram begins at zero, which has no logarithm.
         let lower = if bucket.lower > 0.0 { bucket.lower } else { upper / 2.0 };
-        let at = |value: f64| value.log2() * RESOLUTION;
-        let (from, to) = (at(lower), at(upper));
+        let row_of = |value: f64| value.log2() * RESOLUTION;
+        let (from, to) = (row_of(lower), row_of(upper));
         let (first, last) = (from.floor() as i32, to.floor() as i32);
         if to - from < 1.0 {
-            // As a bucket of an HDR histogram: a part of a row, or on the border of two.
+            // The bucket is narrower than a row, as HDR buckets are. Use the row of its midpoint.
             *rows.entry(((from + to) / 2.0).floor() as i32).or_default() += bucket.count;
             continue;
         }
@@ -173,12 +178,12 @@ fn rows(column: &Distribution) -> (f64, i32, Vec<f64>) {
     (zero, first, (first..=last).map(count).collect())
 }
 
-pub(super) fn shown(columns: &Columns, quantiles: &[f64]) -> Written {
-    let columns = columns.iter().map(|(time, column)| shown_column(*time, column, quantiles));
-    written(object(|out| out.field("resolution", RESOLUTION).field("columns", list(columns))))
+pub(super) fn render(columns: &Columns, quantiles: &[f64]) -> JsonResult {
+    let columns = columns.iter().map(|(time, column)| column_json(*time, column, quantiles));
+    to_json(object(|out| out.field("resolution", RESOLUTION).field("columns", list(columns))))
 }
 
-fn shown_column(time_ms: i64, column: &Distribution, quantiles: &[f64]) -> impl Value {
+fn column_json(time_ms: i64, column: &Distribution, quantiles: &[f64]) -> impl Value {
     let count = |count| move |out: &mut Json| number(&mut out.text, rounded(count));
     let quantiles = quantiles.iter().map(|quantile| {
         let value = column.quantile(*quantile);
@@ -195,7 +200,7 @@ fn shown_column(time_ms: i64, column: &Distribution, quantiles: &[f64]) -> impl 
     })
 }
 
-/// To thousandths: counts are extrapolated to the window.
+/// Rounds to three decimal places. Extrapolation to the window makes counts fractional.
 fn rounded(count: f64) -> f64 {
     if count.is_finite() { (count * 1_000.0).round() / 1_000.0 } else { 0.0 }
 }
@@ -210,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn values_are_in_the_row_of_their_logarithm() {
+    fn rows_are_logarithmic() {
         let fine = vec![
             bucket(0.0, 0.0, 2.0),
             bucket(1.0, 1.01, 3.0),
@@ -223,7 +228,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wide_bucket_is_spread_and_nothing_is_lost() {
+    fn wide_bucket_is_spread_without_losing_counts() {
         let (zero, first, counts) =
             rows(&Distribution::new(8.0, 0.0, vec![bucket(0.25, 1.0, 8.0)]));
         assert_eq!((zero, first, &counts[..8]), (0.0, -8, &[1.0; 8][..]));
@@ -238,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn classic_histograms_are_understood_and_numbers_are_refused() {
+    fn accepts_classic_histograms_and_rejects_plain_floats() {
         let sample = |labels: &[(&str, &str)], value| InstantSample {
             labels: Labels::new(labels.iter().copied()),
             time_ms: 1_500,
@@ -249,20 +254,20 @@ mod tests {
         let columns = columns(&Answer::Vector(buckets.into())).unwrap();
         let (_, first, counts) = rows(&columns[&1_500]);
         assert_eq!((first, counts.iter().sum::<f64>()), (-8, 5.0));
-        let text = shown(&columns, &[0.4]).unwrap();
-        let wanted = r#"{"resolution":4,"columns":[{"time":1.500,"count":5,"zero":0,"quantiles":[0.5],"first":-8,"counts":["#;
-        assert!(text.starts_with(wanted), "{text}");
+        let text = render(&columns, &[0.4]).unwrap();
+        let expected = r#"{"resolution":4,"columns":[{"time":1.500,"count":5,"zero":0,"quantiles":[0.5],"first":-8,"counts":["#;
+        assert!(text.starts_with(expected), "{text}");
         let refused = super::columns(&Answer::Vector(vec![sample(&[("a", "b")], 1.0)]));
         assert!(refused.unwrap_err().to_string().contains("le"));
     }
 
     #[test]
     fn columns_of_several_series_are_added() {
-        let one = Arc::new(Distribution::new(1.0, 1.0, vec![bucket(1.0, 1.0, 1.0)]));
+        let histogram = Arc::new(Distribution::new(1.0, 1.0, vec![bucket(1.0, 1.0, 1.0)]));
         let sample = |name| InstantSample {
             labels: Labels::new([("a", name)]),
             time_ms: 0,
-            value: Sample::Histogram(one.clone()),
+            value: Sample::Histogram(histogram.clone()),
         };
         let columns = columns(&Answer::Vector(vec![sample("x"), sample("y")])).unwrap();
         assert_eq!(rows(&columns[&0]), (0.0, 0, vec![2.0]));

@@ -1,25 +1,30 @@
-//! `/api/v1/live`: all that the live page shows, once for each generation, in one answer.
+//! `/api/v1/live`: everything that the dashboard shows for one snapshot, in one response.
 //!
-//! Parameters: `query`, repeated: expressions whose values at the generation's time are wanted; `heatmap`, repeated: expressions
-//! of histograms, of which a column is wanted ([`heatmap`](super::heatmap)); `range` and `step`: how long before that time the page begins,
-//! and how far apart its values are, so that `$window` is what it is there; `limit` and `group`: which alerts are listed (see
-//! [`Listing`]). The answer, a *tick*:
+//! - `query` (repeated): expressions to evaluate at the snapshot's time.
+//! - `heatmap` (repeated): histogram expressions, each returned as one [`heatmap`](super::heatmap)
+//!   column.
+//! - `range` and `step`: the dashboard's time range and resolution, which determine `$window`.
+//! - `limit` and `group`: select the alerts to list (see [`Listing`]).
+//!
+//! The response is called a *tick*:
 //!
 //! ```json
 //! {"time":1700000000.5,"generation":7,"age":0.01,"interval":1,"gap":null,"spacing":null,"run":"18bcfe56800","whose":"orders",
 //!  "health":{…},"alerts":[…],"notes":[["SlowCommits","there is no metric …"]],"values":[{"resultType":"vector","result":[…]},{"error":"…"}],"heatmaps":[{"resolution":4,"columns":[…]}]}
 //! ```
 //!
-//! A listener makes a stream of server-sent events of it (`event: tick`), one for each generation; a [`Responder`](crate::Responder)
-//! gives one tick, and whoever asked asks again. Where a backend answers, it is asked for times that all viewers share; `gap` says how far ticks are
-//! apart, and `spacing` how far the samples are that it has, once that is known. Ticks of one generation share what they evaluate: two viewers of a page
-//! cost one evaluation.
+//! A listener streams one tick per snapshot as server-sent events (`event: tick`). A
+//! [`Responder`](crate::Responder) returns a single tick, so its clients poll.
+//!
+//! Viewers share the results for a snapshot, so two viewers of the same panels cost one evaluation.
+//! With a backend, evaluation times are aligned for the same purpose. `gap` is then the time
+//! between ticks, and `spacing` the time between the backend's samples, once it is known.
 
 use super::heatmap::{self, quantiles};
 use super::parameters::limit;
-use super::{Active, Api, Data, Failure, Form, Listing, answer, write};
+use super::{ActiveAlerts, Api, ApiError, Data, Form, Listing, answer, write};
 use crate::json::{Json, list, object, raw};
-use crate::site::NodeHealth;
+use crate::service::NodeHealth;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 use tachometer_engine::declare::Bundle;
@@ -28,91 +33,94 @@ use tachometer_limits::{HTTP_LIVE_BACKEND_GAP, MAX_HTTP_LIVE_QUERIES, MAX_HTTP_L
 use tachometer_query::{Context, Request};
 use tachometer_query::{Query, QueryError, Settings};
 
-/// What a tick has beside the results of queries.
-pub(super) struct Shown {
+/// The state and caches from which ticks are built.
+pub(super) struct Dashboard {
     pub(super) engine: EngineHandle,
-    /// Given by the host, in addition to the registered ones.
+    /// Bundles that the application supplied in addition to the registered ones.
     pub(super) bundles: Vec<Arc<Bundle>>,
     pub(super) health: Option<Arc<dyn NodeHealth>>,
-    /// When this began, which tells a client that the process was restarted.
+    /// The start time, from which clients detect a restart.
     pub(super) started_ms: i64,
-    pub(super) evaluated: Mutex<Evaluated>,
-    /// Parsed expressions: a page asks the same each time.
+    pub(super) results: Mutex<ResultCache>,
+    /// Parsed expressions. A dashboard sends the same ones for every tick.
     pub(super) queries: Mutex<HashMap<String, Arc<Query>>>,
 }
 
-/// Results of one moment, shared by all viewers.
+/// Results for one evaluation time, shared by all viewers.
 #[derive(Debug, Default)]
-pub(super) struct Evaluated {
+pub(super) struct ResultCache {
     time_ms: i64,
-    texts: HashMap<Key, Arc<str>>,
+    texts: HashMap<CacheKey, Arc<str>>,
 }
 
-/// An expression; of a heat map, with its quantiles.
-type Key = (Option<Vec<u64>>, String);
+/// The bits of the quantiles, if this is a heat map, and the expression.
+type CacheKey = (Option<Vec<u64>>, String);
 
-impl Shown {
-    /// All bundles, those of the engine's registry first; none twice.
+impl Dashboard {
+    /// Returns all bundles without duplicates, starting with those of the engine's registry.
     pub(super) fn bundles(&self) -> Vec<Arc<Bundle>> {
         let registered =
             self.engine.registry().map(|registry| registry.bundles()).unwrap_or_default();
         let mut seen = BTreeSet::new();
-        let all = registered.into_iter().chain(self.bundles.iter().cloned());
-        all.filter(|bundle| seen.insert((bundle.name(), bundle.prefix().to_owned()))).collect()
+        let bundles = registered.into_iter().chain(self.bundles.iter().cloned());
+        bundles.filter(|bundle| seen.insert((bundle.name(), bundle.prefix().to_owned()))).collect()
     }
 
-    /// Whose page it is, as the engine's labels say; empty if they do not.
-    fn whose(&self) -> String {
+    /// Returns the service and instance from the engine's labels, or an empty string.
+    fn instance_name(&self) -> String {
         let labels = self.engine.labels();
-        let named = |name: &str| labels.iter().find(|(label, _)| label == name);
-        let program = named("service").or_else(|| named("job"));
-        let parts = program.into_iter().chain(named("instance")).map(|(_, value)| &**value);
+        let label = |name: &str| labels.iter().find(|(label, _)| label == name);
+        let program = label("service").or_else(|| label("job"));
+        let parts = program.into_iter().chain(label("instance")).map(|(_, value)| &**value);
         parts.collect::<Vec<_>>().join(" ")
     }
 
     fn health(&self) -> String {
         if let Some(health) = &self.health {
-            return health.answer(true).2;
+            return health.report(true).json;
         }
         let vital = self.engine.vital();
-        let well = matches!(vital, Vital::Running | Vital::ByHand);
-        let why = vital.why(self.engine.interval());
+        let is_healthy = matches!(vital, Vital::Running | Vital::ByHand);
+        let reason = vital.why(self.engine.interval());
         let degraded = self.engine.degradations();
-        let status = match well {
-            true if degraded.is_empty() => "healthy",
-            true => "degraded",
-            false => "failing",
+        let status = if !is_healthy {
+            "failing"
+        } else if degraded.is_empty() {
+            "healthy"
+        } else {
+            "degraded"
         };
-        let degraded = degraded.iter().map(|one| object(|out| out.field("what", &*one.what)));
+        let degraded =
+            degraded.iter().map(|problem| object(|out| out.field("what", &*problem.what)));
         Json::of(object(|out| {
             out.field("status", status)
                 .field("degraded", list(degraded))
                 .field("state", vital.state())
-                .field("why", why.as_deref())
+                .field("why", reason.as_deref())
         }))
         .text
     }
 
-    fn known(&self, time_ms: i64, key: &Key) -> Option<Arc<str>> {
-        let evaluated = self.evaluated.lock().unwrap_or_else(PoisonError::into_inner);
-        (evaluated.time_ms == time_ms).then(|| evaluated.texts.get(key).cloned())?
+    fn cached(&self, time_ms: i64, key: &CacheKey) -> Option<Arc<str>> {
+        let results = self.results.lock().unwrap_or_else(PoisonError::into_inner);
+        (results.time_ms == time_ms).then(|| results.texts.get(key).cloned())?
     }
 
-    fn keep(&self, time_ms: i64, key: Key, text: Arc<str>) {
-        let mut evaluated = self.evaluated.lock().unwrap_or_else(PoisonError::into_inner);
-        if evaluated.time_ms != time_ms {
-            *evaluated = Evaluated { time_ms, texts: HashMap::new() };
+    fn cache(&self, time_ms: i64, key: CacheKey, text: Arc<str>) {
+        let mut results = self.results.lock().unwrap_or_else(PoisonError::into_inner);
+        if results.time_ms != time_ms {
+            *results = ResultCache { time_ms, texts: HashMap::new() };
         }
-        // More are evaluated for each who asks: what a single tick of somebody's wants must not fill the memory.
-        if evaluated.texts.len() < MAX_HTTP_LIVE_SHARED {
-            evaluated.texts.insert(key, text);
+        // Bound the cache. Further expressions are evaluated separately for each viewer.
+        if results.texts.len() < MAX_HTTP_LIVE_SHARED {
+            results.texts.insert(key, text);
         }
     }
 
     fn query(&self, text: &str) -> Result<Arc<Query>, QueryError> {
         let lock = || self.queries.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(known) = lock().get(text) {
-            return Ok(known.clone());
+        if let Some(cached) = lock().get(text) {
+            return Ok(cached.clone());
         }
         let query = Arc::new(Query::parse(text)?);
         let mut queries = lock();
@@ -126,46 +134,49 @@ impl Shown {
 
 impl Api {
     pub(super) fn tick(&self, request: &Request, context: &Context, form: &Form) -> Data {
-        let shown = &self.shown;
+        let dashboard = &self.dashboard;
         let queries: Vec<&str> = form.all("query").collect();
         let heatmaps: Vec<&str> = form.all("heatmap").collect();
         if queries.len() + heatmaps.len() > MAX_HTTP_LIVE_QUERIES {
-            let why =
+            let reason =
                 format!("more than {MAX_HTTP_LIVE_QUERIES} queries and heat maps in one dashboard");
-            return Err(Failure::bad_data(why));
+            return Err(ApiError::bad_data(reason));
         }
         let quantiles = quantiles(form)?;
-        let engine = shown.engine.there();
+        let engine = dashboard.engine.there();
         let latest = engine.map(EngineHandle::latest).filter(|latest| latest.generation() > 0);
-        let of_generation =
+        let snapshot_ms =
             latest.as_ref().and_then(|latest| i64::try_from(latest.unix_time().as_millis()).ok());
         let now = self.now();
-        let spacing = self.remote.as_ref().and_then(|remote| remote.spacing(&shown.engine, now));
+        let spacing =
+            self.remote.as_ref().and_then(|remote| remote.spacing(&dashboard.engine, now));
         let time_ms = if self.remote.is_some() {
-            // A time that all viewers share, often enough that a new sample is soon seen.
+            // Align the time so that viewers share results, but finely enough to show new samples
+            // soon.
             let gap = HTTP_LIVE_BACKEND_GAP.max(spacing.unwrap_or_default() / 3).as_millis() as i64;
             now.div_euclid(gap) * gap
         } else {
-            of_generation.unwrap_or(now)
+            snapshot_ms.unwrap_or(now)
         };
         let listing = Listing { per_rule: limit(form)?, group: form.first("group") };
-        let Active { alerts, causes } = match &self.rules {
+        let ActiveAlerts { alerts, causes } = match &self.rules {
             Some(rules) => rules.active(listing)?,
             None => self.remote_active(time_ms, listing)?,
         };
         let notes = self.rules.as_ref().map(|rules| rules.notes()).transpose()?;
-        let evaluated = |texts: Vec<_>, quantiles: Option<_>| {
+        let evaluate_all = |texts: Vec<_>, quantiles: Option<_>| {
             list(texts.into_iter().map(move |text| {
                 let before = request.bytes();
                 let settings =
                     Settings { time_limit: request.time_left(), ..context.settings().clone() };
-                let text = self.evaluated(
+                let text = self.evaluate_cached(
                     text,
                     quantiles,
                     time_ms,
-                    (request, &context.with_settings(settings)),
+                    request,
+                    &context.with_settings(settings),
                 );
-                // Of what was evaluated, or failed, only the text is left.
+                // Only the text remains allocated, whether or not the evaluation succeeded.
                 request.forgive(before, text.len());
                 raw(text)
             }))
@@ -174,72 +185,76 @@ impl Api {
             out.field("time", |out: &mut Json| write::seconds(&mut out.text, time_ms))
                 .field("now", self.now() as f64 / 1_000.0)
                 .field("generation", latest.as_ref().map(|latest| latest.generation()))
-                .field("age", latest.as_ref().map(|latest| shown.engine.age(latest)))
+                .field("age", latest.as_ref().map(|latest| dashboard.engine.age(latest)))
                 .field("interval", engine.map(EngineHandle::interval))
                 .field("gap", self.remote.as_ref().map(|_| HTTP_LIVE_BACKEND_GAP))
                 .field("spacing", spacing)
-                .field("run", &*format!("{:x}", shown.started_ms))
-                .field("whose", &*shown.whose())
-                .field("health", raw(shown.health()))
+                .field("run", &*format!("{:x}", dashboard.started_ms))
+                .field("whose", &*dashboard.instance_name())
+                .field("health", raw(dashboard.health()))
                 .field("alerts", raw(alerts))
                 .field("causes", raw(causes))
                 .field("notes", raw(notes.as_deref().unwrap_or("[]")))
-                .field("values", evaluated(queries, None))
-                .field("heatmaps", evaluated(heatmaps, Some(&quantiles)))
+                .field("values", evaluate_all(queries, None))
+                .field("heatmaps", evaluate_all(heatmaps, Some(&quantiles)))
         });
-        Ok(write::written(tick)?)
+        Ok(write::to_json(tick)?)
     }
 
     /// The backend's alerts, with their causes if this build can derive them.
     #[cfg_attr(not(all(feature = "history", feature = "rules")), allow(unused_variables))]
-    fn remote_active(&self, time_ms: i64, listing: Listing<'_>) -> Result<Active, Failure> {
+    fn remote_active(&self, time_ms: i64, listing: Listing<'_>) -> Result<ActiveAlerts, ApiError> {
         let alerts = self.remote_alerts(time_ms);
         #[cfg(all(feature = "history", feature = "rules"))]
         if let Some(active) = super::causes::summarize_json(&alerts, listing) {
             return active;
         }
-        Ok(Active { alerts: alerts.to_string(), causes: "null".to_owned() })
+        Ok(ActiveAlerts { alerts: alerts.to_string(), causes: "null".to_owned() })
     }
 
-    /// The alerts of a server that answers in the place of this process, as a list; `null` if it does not tell.
+    /// Returns the backend's alerts as a JSON array, or `null` if the request fails.
     fn remote_alerts(&self, time_ms: i64) -> Arc<str> {
         let Some(remote) = &self.remote else { return "[]".into() };
-        // No query reads so.
+        // This key is not valid PromQL, so it cannot collide with a query.
         let key = (None, "/api/v1/alerts".to_owned());
-        if let Some(known) = self.shown.known(time_ms, &key) {
-            return known;
+        if let Some(cached) = self.dashboard.cached(time_ms, &key) {
+            return cached;
         }
         let Some(alerts) = remote.alerts() else { return "null".into() };
         let alerts: Arc<str> = alerts.into();
-        self.shown.keep(time_ms, key, alerts.clone());
+        self.dashboard.cache(time_ms, key, alerts.clone());
         alerts
     }
 
-    fn evaluated(
+    fn evaluate_cached(
         &self,
         text: &str,
         heatmap: Option<&[f64]>,
         time_ms: i64,
-        (request, context): (&Request, &Context),
+        request: &Request,
+        context: &Context,
     ) -> Arc<str> {
-        let shown = &self.shown;
-        let key = (heatmap.map(|all| all.iter().map(|q| q.to_bits()).collect()), text.to_owned());
-        if let Some(known) = shown.known(time_ms, &key) {
-            return known;
+        let dashboard = &self.dashboard;
+        let key = (
+            heatmap.map(|quantiles| quantiles.iter().map(|q| q.to_bits()).collect()),
+            text.to_owned(),
+        );
+        if let Some(cached) = dashboard.cached(time_ms, &key) {
+            return cached;
         }
         let evaluate = || -> Result<String, QueryError> {
             request.check()?;
-            let answer = shown.query(text)?.instant_in(&*self.source, time_ms, context)?;
+            let answer = dashboard.query(text)?.instant_in(&*self.source, time_ms, context)?;
             match heatmap {
-                Some(quantiles) => heatmap::shown(&heatmap::columns(&answer)?, quantiles),
+                Some(quantiles) => heatmap::render(&heatmap::columns(&answer)?, quantiles),
                 None => answer::data(&answer),
             }
         };
         match evaluate() {
-            Ok(found) => {
-                let found: Arc<str> = found.into();
-                shown.keep(time_ms, key, found.clone());
-                found
+            Ok(json) => {
+                let json: Arc<str> = json.into();
+                dashboard.cache(time_ms, key, json.clone());
+                json
             }
             Err(error) => {
                 let error = error.to_string();

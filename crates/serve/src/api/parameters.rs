@@ -1,43 +1,43 @@
 //! Parameters of the query API.
 
-use super::{Failure, Form, times};
-use crate::query::shown;
+use super::{ApiError, Form, times};
+use crate::query::excerpt;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tachometer_limits::MAX_QUERY_STEPS;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{Context, Matcher, Query, QueryError, Settings};
 
-pub(super) fn time(form: &Form, name: &str) -> Result<Option<i64>, Failure> {
+pub(super) fn time(form: &Form, name: &str) -> Result<Option<i64>, ApiError> {
     let time = form.first(name).map(times::time).transpose();
-    time.map_err(|why| Failure::parameter(name, why))
+    time.map_err(|reason| ApiError::parameter(name, reason))
 }
 
-pub(super) fn query(form: &Form) -> Result<Query, Failure> {
+pub(super) fn query(form: &Form) -> Result<Query, ApiError> {
     let text = form.first("query").unwrap_or_default();
-    // Whatever is wrong with the text itself is the client's to mend.
-    Query::parse(text).map_err(|error| Failure::parameter("query", error))
+    // Any parse error is a client error.
+    Query::parse(text).map_err(|error| ApiError::parameter("query", error))
 }
 
-/// Beginning, end and step of a range, in milliseconds.
-pub(super) fn range_of(form: &Form) -> Result<((i64, i64), i64), Failure> {
-    let wanted = |name| {
-        time(form, name)?.ok_or_else(|| Failure::parameter(name, "the parameter is required"))
+/// Returns the start, end and step of a range query, in milliseconds.
+pub(super) fn parse_range(form: &Form) -> Result<((i64, i64), i64), ApiError> {
+    let required = |name| {
+        time(form, name)?.ok_or_else(|| ApiError::parameter(name, "the parameter is required"))
     };
-    let (start, end) = (wanted("start")?, wanted("end")?);
+    let (start, end) = (required("start")?, required("end")?);
     if end < start {
-        return Err(Failure::parameter("end", "end timestamp must not be before start time"));
+        return Err(ApiError::parameter("end", "end timestamp must not be before start time"));
     }
     let step = form.first("step").unwrap_or_default();
-    let step = times::duration(step).map_err(|why| Failure::parameter("step", why))?;
+    let step = times::duration(step).map_err(|reason| ApiError::parameter("step", reason))?;
     let step_ms = step / 1_000_000;
     if step_ms <= 0 {
-        let why = "zero or negative query resolution step widths are not accepted, nor those below a millisecond. \
+        let reason = "zero or negative query resolution step widths are not accepted, nor those below a millisecond. \
                    Try a positive integer";
-        return Err(Failure::parameter("step", why));
+        return Err(ApiError::parameter("step", reason));
     }
     if (end - start) / step_ms >= MAX_QUERY_STEPS as i64 {
-        return Err(Failure::bad_data(format!(
+        return Err(ApiError::bad_data(format!(
             "exceeded maximum resolution of {MAX_QUERY_STEPS} points per timeseries. Try decreasing the query \
              resolution (?step=XX)"
         )));
@@ -45,10 +45,10 @@ pub(super) fn range_of(form: &Form) -> Result<((i64, i64), i64), Failure> {
     Ok(((start, end), step_ms))
 }
 
-/// Applies the client's own limits: it can ask for less time, not for more.
-pub(super) fn bounds(settings: &mut Settings, form: &Form) -> Result<(), Failure> {
+/// Applies the client's `timeout` and `lookback_delta`. A client can only shorten the timeout.
+pub(super) fn apply_client_limits(settings: &mut Settings, form: &Form) -> Result<(), ApiError> {
     if let Some(text) = form.first("timeout") {
-        let ns = times::duration(text).map_err(|why| Failure::parameter("timeout", why))?;
+        let ns = times::duration(text).map_err(|reason| ApiError::parameter("timeout", reason))?;
         let limit = Duration::from_nanos(u64::try_from(ns).unwrap_or(0));
         if limit.is_zero() {
             return Err(QueryError::TimedOut { limit_ms: 0 }.into());
@@ -57,8 +57,8 @@ pub(super) fn bounds(settings: &mut Settings, form: &Form) -> Result<(), Failure
     }
     if let Some(text) = form.first("lookback_delta") {
         let ns = times::duration(text);
-        let ns = ns.map_err(|why| {
-            Failure::bad_data(format!("error parsing lookback delta duration: {why}"))
+        let ns = ns.map_err(|reason| {
+            ApiError::bad_data(format!("error parsing lookback delta duration: {reason}"))
         })?;
         if ns > 0 {
             settings.lookback = Duration::from_nanos(ns.unsigned_abs());
@@ -67,52 +67,55 @@ pub(super) fn bounds(settings: &mut Settings, form: &Form) -> Result<(), Failure
     Ok(())
 }
 
-/// The context with the client's own limits.
-pub(super) fn bounded(context: &Context, form: &Form) -> Result<Context, Failure> {
+/// Returns a copy of `context` with the client's limits applied.
+pub(super) fn with_client_limits(context: &Context, form: &Form) -> Result<Context, ApiError> {
     let mut settings = context.settings().clone();
-    bounds(&mut settings, form)?;
+    apply_client_limits(&mut settings, form)?;
     Ok(context.with_settings(settings))
 }
 
 /// Selectors, and the time range.
 pub(super) type Selection = (Vec<Vec<Matcher>>, (i64, i64));
 
-pub(super) fn selection(form: &Form) -> Result<Selection, Failure> {
+pub(super) fn selection(form: &Form) -> Result<Selection, ApiError> {
     let start = time(form, "start")?.unwrap_or(times::EARLIEST_MS);
     let end = time(form, "end")?.unwrap_or(times::LATEST_MS);
-    // The same selector twice selects nothing more.
+    // Duplicate selectors add no series.
     let texts: BTreeSet<&str> = form.all("match[]").collect();
     let matchers = texts.into_iter().map(|text| {
-        let refused = |why: String| Failure::parameter("match[]", why);
-        let query = Query::parse(text).map_err(|error| refused(error.to_string()))?;
+        let invalid = |reason: String| ApiError::parameter("match[]", reason);
+        let query = Query::parse(text).map_err(|error| invalid(error.to_string()))?;
         let parentheses = text.trim_start().starts_with('(');
         let matchers = query.matchers().filter(|_| !parentheses);
-        let matchers =
-            matchers.ok_or_else(|| refused(format!("{} is not a series selector", shown(text))))?;
+        let matchers = matchers
+            .ok_or_else(|| invalid(format!("{} is not a series selector", excerpt(text))))?;
         if matchers.iter().all(|matcher| matcher.matches_value("")) {
-            return Err(refused("match[] must contain at least one non-empty matcher".to_owned()));
+            return Err(invalid("match[] must contain at least one non-empty matcher".to_owned()));
         }
         Ok(matchers.to_vec())
     });
     Ok((matchers.collect::<Result<_, _>>()?, (start, end)))
 }
 
-pub(super) fn limit(form: &Form) -> Result<usize, Failure> {
+pub(super) fn limit(form: &Form) -> Result<usize, ApiError> {
     match form.first("limit").map(str::parse::<usize>) {
         None | Some(Ok(0)) => Ok(usize::MAX),
         Some(Ok(limit)) => Ok(limit),
-        Some(Err(_)) => Err(Failure::parameter("limit", "limit must be a non-negative number")),
+        Some(Err(_)) => Err(ApiError::parameter("limit", "limit must be a non-negative number")),
     }
 }
 
-/// How many metrics, and how much of each.
-pub(super) fn metadata_limits(form: &Form) -> Result<(usize, usize), Failure> {
-    let most = |name| {
+/// Returns the maximum number of metrics, and of entries per metric.
+pub(super) fn metadata_limits(form: &Form) -> Result<(usize, usize), ApiError> {
+    let parse_limit = |name| {
         let limit = form.first(name).map(str::parse::<i64>).transpose();
-        let limit = limit.map_err(|_| Failure::bad_data(format!("{name} must be a number")))?;
+        let limit = limit.map_err(|_| ApiError::bad_data(format!("{name} must be a number")))?;
         let limit = limit.and_then(|limit| usize::try_from(limit).ok());
-        Ok::<_, Failure>(limit.unwrap_or(usize::MAX))
+        Ok::<_, ApiError>(limit.unwrap_or(usize::MAX))
     };
-    // Of each metric, 0 means all.
-    Ok((most("limit")?, most("limit_per_metric")?.checked_sub(1).map_or(usize::MAX, |one| one + 1)))
+    // A `limit_per_metric` of 0 means no limit.
+    Ok((
+        parse_limit("limit")?,
+        parse_limit("limit_per_metric")?.checked_sub(1).map_or(usize::MAX, |n| n + 1),
+    ))
 }

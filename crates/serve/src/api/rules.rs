@@ -1,13 +1,13 @@
-//! The rules as Prometheus's API shows them, `/api/v1/rules` and `/api/v1/alerts`, and what alerts do as events. All is of the last
-//! evaluation; nothing waits for the next.
+//! `/api/v1/rules`, `/api/v1/alerts` and the serialization of alert events. Responses reflect the
+//! last evaluation and never wait for the next.
 
 use super::causes::{Entry, summarize};
 use super::parameters::selection;
-use super::write::{plain, quoted, written};
-use super::{Active, Data, Failure, Form, Listing, ShownRules};
-use crate::events::{Events, Written};
+use super::write::{plain, quoted, to_json};
+use super::{ActiveAlerts, ApiError, Data, Form, Listing, RulesProvider};
+use crate::events::{Events, LazyEvent};
 use crate::json::{Json, Value, list, object};
-use crate::query::shown;
+use crate::query::excerpt;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_query::calendar::rfc3339;
@@ -31,7 +31,7 @@ impl RulesApi {
     }
 }
 
-impl ShownRules for RulesApi {
+impl RulesProvider for RulesApi {
     fn events(&self) -> &Arc<Events> {
         &self.events
     }
@@ -41,13 +41,14 @@ impl ShownRules for RulesApi {
     }
 
     fn rules(&self, form: &Form) -> Data {
-        let wanted = Wanted::read(form)?;
+        let filter = RuleFilter::parse(form)?;
         let view = self.rules.view();
-        let mut groups: Vec<&GroupState> = view.iter().filter(|group| wanted.has(group)).collect();
+        let mut groups: Vec<&GroupState> =
+            view.iter().filter(|group| filter.matches_group(group)).collect();
         groups.sort_by(|a, b| (&a.file, a.group.name()).cmp(&(&b.file, b.group.name())));
-        let next = wanted.page(&mut groups)?;
-        let groups = list(groups.into_iter().map(|group| shown_group(group, &wanted)));
-        let text = written(object(|out| {
+        let next = filter.paginate(&mut groups)?;
+        let groups = list(groups.into_iter().map(|group| group_json(group, &filter)));
+        let text = to_json(object(|out| {
             let out = out.field("groups", groups);
             match &next {
                 Some(next) => out.field("groupNextToken", &**next),
@@ -57,23 +58,25 @@ impl ShownRules for RulesApi {
         Ok(text)
     }
 
-    fn notes(&self) -> Result<String, Failure> {
+    fn notes(&self) -> Result<String, ApiError> {
         let view = self.rules.view();
         let rules = view.iter().flat_map(|group| group.group.rules().iter().zip(&group.rules));
         let notes = rules.filter_map(|(rule, state)| Some([rule.name(), state.note()?]));
-        Ok(written(list(notes.map(list)))?)
+        Ok(to_json(list(notes.map(list)))?)
     }
 
     fn alerts(&self) -> Data {
         let view = self.rules.view();
         let rules = view.iter().flat_map(|group| &group.rules);
-        Ok(written(list(rules.flat_map(active).map(shown_alert)))?)
+        Ok(to_json(list(rules.flat_map(active).map(alert_json)))?)
     }
 
-    fn active(&self, listing: Listing<'_>) -> Result<Active, Failure> {
+    fn active(&self, listing: Listing<'_>) -> Result<ActiveAlerts, ApiError> {
         let view = self.rules.view();
         let (mut alerts, mut entries) = (Vec::new(), Vec::new());
-        for (rule, state) in view.iter().flat_map(|one| one.group.rules().iter().zip(&one.rules)) {
+        for (rule, state) in
+            view.iter().flat_map(|group| group.group.rules().iter().zip(&group.rules))
+        {
             let low_is_worse = matches!(rule.query().threshold(), Some(("<" | "<=", _)));
             for alert in active(state) {
                 alerts.push(alert);
@@ -85,30 +88,30 @@ impl ShownRules for RulesApi {
                 });
             }
         }
-        summarize(&entries, listing, |at| shown_alert(alerts[at]))
+        summarize(&entries, listing, |index| alert_json(alerts[index]))
     }
 }
 
 impl Follower for Events {
     fn followed(&self, round: &Round<'_>) {
-        let changes = round.evaluation.transitions.iter().map(change).collect();
+        let changes = round.evaluation.transitions.iter().map(alert_event).collect();
         let now_ms = round.now_ms;
-        let generation = round.generation.map(|number| -> Written {
+        let generation = round.generation.map(|number| -> LazyEvent {
             Box::new(move || {
-                let at = rfc3339(now_ms);
-                event("generation", |out| out.field("generation", number).field("at", &*at))
+                let time = rfc3339(now_ms);
+                event("generation", |out| out.field("generation", number).field("at", &*time))
             })
         });
         self.publish(changes, generation);
     }
 }
 
-/// An event without its id.
+/// Formats a server-sent event, without its ID.
 fn event(kind: &str, fields: impl FnOnce(&mut Json) -> &mut Json) -> String {
     format!("event: {kind}\ndata: {}\n\n", Json::of(object(fields)).text)
 }
 
-fn change(change: &Transition) -> String {
+fn alert_event(change: &Transition) -> String {
     event("alert", |out| {
         out.field("at", &*rfc3339(change.time_ms))
             .field("group", &*change.group)
@@ -120,30 +123,30 @@ fn change(change: &Transition) -> String {
     })
 }
 
-/// The rules that are asked for. An empty list takes all.
-struct Wanted<'a> {
-    /// Only alerting rules, or only recording ones.
+/// The filters of a rules request. An empty list matches everything.
+struct RuleFilter<'a> {
+    /// Selects only alerting rules (`true`) or only recording rules (`false`).
     alerts: Option<bool>,
     names: Vec<&'a str>,
     groups: Vec<&'a str>,
     files: Vec<&'a str>,
-    /// Of the labels of a rule, one of these selectors.
+    /// A rule's labels must match one of these selectors.
     labels: Vec<Vec<Matcher>>,
     without_alerts: bool,
-    /// How many groups, and from which on.
+    /// The page size, in groups. `first` is the token of the page's first group.
     limit: Option<usize>,
     first: Option<&'a str>,
 }
 
-impl<'a> Wanted<'a> {
-    fn read(form: &'a Form) -> Result<Wanted<'a>, Failure> {
+impl<'a> RuleFilter<'a> {
+    fn parse(form: &'a Form) -> Result<RuleFilter<'a>, ApiError> {
         let alerts = match form.first("type") {
             None => None,
             Some(kind) if kind.eq_ignore_ascii_case("alert") => Some(true),
             Some(kind) if kind.eq_ignore_ascii_case("record") => Some(false),
             Some(kind) => {
-                let why = format!("not supported value {}", shown(kind));
-                return Err(Failure::parameter("type", why));
+                let reason = format!("not supported value {}", excerpt(kind));
+                return Err(ApiError::parameter("type", reason));
             }
         };
         let all = |name| form.all(name).collect();
@@ -153,56 +156,58 @@ impl<'a> Wanted<'a> {
                 None | Some("false" | "f" | "0") => false,
                 Some("true" | "t" | "1") => true,
                 Some(other) => {
-                    let why = format!("{} must be true or false", shown(other));
-                    return Err(Failure::parameter("exclude_alerts", why));
+                    let reason = format!("{} must be true or false", excerpt(other));
+                    return Err(ApiError::parameter("exclude_alerts", reason));
                 }
             };
         let limit = form.first("group_limit").map(|text| {
             let limit = text.parse().ok().filter(|limit| *limit > 0);
             limit.ok_or_else(|| {
-                Failure::parameter("group_limit", "the value must be a number greater than 0")
+                ApiError::parameter("group_limit", "the value must be a number greater than 0")
             })
         });
         let (limit, first) = (limit.transpose()?, form.first("group_next_token"));
         if first.is_some() && limit.is_none() {
-            return Err(Failure::parameter(
+            return Err(ApiError::parameter(
                 "group_limit",
                 "the parameter is required with group_next_token",
             ));
         }
         let labels = selection(form)?.0;
-        Ok(Wanted { alerts, names, groups, files, labels, without_alerts, limit, first })
+        Ok(RuleFilter { alerts, names, groups, files, labels, without_alerts, limit, first })
     }
 
-    /// Leaves a page of the groups; what the next one begins with, if there is one.
-    fn page(&self, groups: &mut Vec<&GroupState>) -> Result<Option<String>, Failure> {
+    /// Reduces `groups` to the requested page, and returns the token of the next page, if any.
+    fn paginate(&self, groups: &mut Vec<&GroupState>) -> Result<Option<String>, ApiError> {
         let token = |group: &GroupState| format!("{};{}", group.file, group.group.name());
         if let Some(first) = self.first {
-            let at = groups.iter().position(|group| token(group) == first);
-            let gone = || Failure::parameter("group_next_token", "the group no longer exists");
-            groups.drain(..at.ok_or_else(gone)?);
+            let index = groups.iter().position(|group| token(group) == first);
+            let missing = || ApiError::parameter("group_next_token", "the group no longer exists");
+            groups.drain(..index.ok_or_else(missing)?);
         }
         let next = self.limit.and_then(|limit| groups.get(limit)).map(|next| token(next));
         groups.truncate(self.limit.unwrap_or(usize::MAX));
         Ok(next)
     }
 
-    fn has(&self, group: &GroupState) -> bool {
-        let among = |all: &[&str], one: &str| all.is_empty() || all.contains(&one);
-        among(&self.groups, group.group.name())
-            && among(&self.files, &group.file)
-            // As in Prometheus 3, a group without a rule of the name is left out; in one that is asked for by type alone, the
-            // list is empty.
+    fn matches_group(&self, group: &GroupState) -> bool {
+        let allows = |list: &[&str], name: &str| list.is_empty() || list.contains(&name);
+        allows(&self.groups, group.group.name())
+            && allows(&self.files, &group.file)
+            // As in Prometheus 3, name and label filters omit groups without a matching rule,
+            // whereas a type filter alone leaves such groups with an empty list.
             && (self.names.is_empty() && self.labels.is_empty()
-                || group.group.rules().iter().any(|rule| self.takes(rule)))
+                || group.group.rules().iter().any(|rule| self.matches_rule(rule)))
     }
 
-    fn takes(&self, rule: &Rule) -> bool {
+    fn matches_rule(&self, rule: &Rule) -> bool {
         self.alerts.is_none_or(|alerts| alerts == rule.is_alert())
             && (self.names.is_empty() || self.names.contains(&rule.name()))
             && (self.labels.is_empty() || {
                 let labels = Labels::new(rule.labels());
-                self.labels.iter().any(|all| all.iter().all(|one| one.matches(&labels)))
+                self.labels
+                    .iter()
+                    .any(|selector| selector.iter().all(|matcher| matcher.matches(&labels)))
             })
     }
 }
@@ -213,28 +218,28 @@ fn active(rule: &RuleState) -> impl Iterator<Item = &Alert> {
         .filter(|alert| matches!(alert.state, AlertState::Pending | AlertState::Firing))
 }
 
-fn write_evaluation(out: &mut Json, last_ms: Option<i64>, took: Duration) -> &mut Json {
+fn write_evaluation(out: &mut Json, last_ms: Option<i64>, elapsed: Duration) -> &mut Json {
     // Go's zero time.
     let last = last_ms.map_or("0001-01-01T00:00:00Z".to_owned(), rfc3339);
-    out.field("evaluationTime", took).field("lastEvaluation", &*last)
+    out.field("evaluationTime", elapsed).field("lastEvaluation", &*last)
 }
 
-fn shown_group(group: &GroupState, wanted: &Wanted<'_>) -> impl Value {
+fn group_json(group: &GroupState, filter: &RuleFilter<'_>) -> impl Value {
     object(|out| {
         let rules = group.group.rules().iter().zip(&group.rules);
-        let rules = rules.filter(|(rule, _)| wanted.takes(rule));
+        let rules = rules.filter(|(rule, _)| filter.matches_rule(rule));
         out.field("name", group.group.name())
             .field("file", &*group.file)
-            .field("rules", list(rules.map(|(rule, view)| shown_rule(rule, view, wanted))))
+            .field("rules", list(rules.map(|(rule, view)| rule_json(rule, view, filter))))
             .field("interval", group.interval)
             .field("limit", group.group.limit());
-        let (last, took) = group.last.unzip();
-        write_evaluation(out, last, took.unwrap_or_default())
+        let (last, elapsed) = group.last.unzip();
+        write_evaluation(out, last, elapsed.unwrap_or_default())
     })
 }
 
-fn shown_rule(rule: &Rule, view: &RuleState, wanted: &Wanted<'_>) -> impl Value {
-    let alerts = active(view).filter(|_| !wanted.without_alerts);
+fn rule_json(rule: &Rule, view: &RuleState, filter: &RuleFilter<'_>) -> impl Value {
+    let alerts = active(view).filter(|_| !filter.without_alerts);
     object(|out| {
         if rule.is_alert() {
             let states = active(view).map(|alert| alert.state);
@@ -250,14 +255,14 @@ fn shown_rule(rule: &Rule, view: &RuleState, wanted: &Wanted<'_>) -> impl Value 
         }
         if rule.is_alert() {
             out.field("annotations", &Labels::new(rule.annotations()))
-                .field("alerts", list(alerts.map(shown_alert)));
+                .field("alerts", list(alerts.map(alert_json)));
         }
         let status = &view.status;
         out.field(
             "health",
             match (status.last_ms, &status.last_error) {
                 (Some(_), Some(_)) => "err",
-                // A rule that reads what is not there may never fire.
+                // A rule that reads a missing metric may never fire, so it is not "ok".
                 (Some(_), None) if view.note().is_none() => "ok",
                 _ => "unknown",
             },
@@ -273,12 +278,12 @@ fn shown_rule(rule: &Rule, view: &RuleState, wanted: &Wanted<'_>) -> impl Value 
     })
 }
 
-/// An alert, as both endpoints list it.
-fn shown_alert(alert: &Alert) -> impl Value {
+/// Serializes an alert for both endpoints.
+fn alert_json(alert: &Alert) -> impl Value {
     object(|out| write_alert(out, alert).field("state", alert.state.as_str()))
 }
 
-/// The fields of an alert, without its state, which events write differently.
+/// Writes the fields of an alert except its state, which events write differently.
 fn write_alert<'a>(out: &'a mut Json, alert: &Alert) -> &'a mut Json {
     out.field("labels", &alert.labels)
         .field("annotations", &alert.annotations)

@@ -1,4 +1,4 @@
-//! What a query took, where somebody asks for `stats`: how long it was evaluated, and how many samples it read.
+//! The `stats` of a query: its evaluation time and the number of samples that it read.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -8,40 +8,40 @@ use tachometer_query::{
     Settings, Source, Times,
 };
 
-/// A source that counts what is read of it.
-pub(super) struct Counted {
+/// A source that counts the samples read from it.
+pub(super) struct CountingSource {
     source: Arc<dyn Source>,
     samples: Arc<AtomicU64>,
 }
 
-impl Counted {
-    pub(super) fn new(source: Arc<dyn Source>) -> Counted {
-        Counted { source, samples: Arc::default() }
+impl CountingSource {
+    pub(super) fn new(source: Arc<dyn Source>) -> CountingSource {
+        CountingSource { source, samples: Arc::default() }
     }
 
-    /// In Prometheus's JSON, as a further field of the `data`.
-    pub(super) fn stats(&self, took: Duration) -> String {
-        // Relaxed: one thread evaluates, and this one is it.
+    /// Returns the `stats` field for appending to a response's `data`.
+    pub(super) fn stats(&self, elapsed: Duration) -> String {
+        // Relaxed: only this thread evaluates the query.
         let samples = self.samples.load(Ordering::Relaxed);
-        let took = took.as_secs_f64();
+        let elapsed = elapsed.as_secs_f64();
         format!(
-            ",\"stats\":{{\"timings\":{{\"evalTotalTime\":{took},\"execTotalTime\":{took}}},\
+            ",\"stats\":{{\"timings\":{{\"evalTotalTime\":{elapsed},\"execTotalTime\":{elapsed}}},\
              \"samples\":{{\"totalQueryableSamples\":{samples}}}}}"
         )
     }
 }
 
-impl Source for Counted {
+impl Source for CountingSource {
     fn select(
         &self,
         matchers: &[Matcher],
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-        let counted = |series| {
-            Arc::new(CountedSeries { series, samples: self.samples.clone() }) as Arc<dyn Series>
+        let wrap = |series| {
+            Arc::new(CountingSeries { series, samples: self.samples.clone() }) as Arc<dyn Series>
         };
-        Ok(self.source.select(matchers, from_ms, to_ms)?.into_iter().map(counted).collect())
+        Ok(self.source.select(matchers, from_ms, to_ms)?.into_iter().map(wrap).collect())
     }
 
     fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {
@@ -62,19 +62,19 @@ impl Source for Counted {
     }
 }
 
-struct CountedSeries {
+struct CountingSeries {
     series: Arc<dyn Series>,
     samples: Arc<AtomicU64>,
 }
 
-impl CountedSeries {
-    fn read(&self, samples: usize) {
-        // Relaxed: as above.
+impl CountingSeries {
+    fn count(&self, samples: usize) {
+        // Relaxed: only one thread evaluates the query.
         self.samples.fetch_add(samples as u64, Ordering::Relaxed);
     }
 }
 
-impl Series for CountedSeries {
+impl Series for CountingSeries {
     fn labels(&self) -> &Labels {
         self.series.labels()
     }
@@ -86,22 +86,22 @@ impl Series for CountedSeries {
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
         let before = out.len();
         self.series.floats(from_ms, to_ms, out);
-        self.read(out.len() - before);
+        self.count(out.len() - before);
     }
 
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
         let before = out.len();
         self.series.histograms(from_ms, to_ms, out);
-        self.read(out.len() - before);
+        self.count(out.len() - before);
     }
 
     fn latest_histogram(&self, from_ms: i64, to_ms: i64) -> Option<(i64, Arc<Distribution>)> {
-        self.series.latest_histogram(from_ms, to_ms).inspect(|_| self.read(1))
+        self.series.latest_histogram(from_ms, to_ms).inspect(|_| self.count(1))
     }
 
     fn increase(&self, from_ms: i64, to_ms: i64) -> Option<Increase> {
         let increase = self.series.increase(from_ms, to_ms);
-        increase.inspect(|increase| self.read(increase.samples as usize))
+        increase.inspect(|increase| self.count(increase.samples as usize))
     }
 
     fn values_at(&self, time_ms: i64, enough: f64) -> f64 {

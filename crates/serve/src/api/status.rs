@@ -1,8 +1,9 @@
-//! `/api/v1/status/…`: what clients of a Prometheus ask about it. The names are Prometheus 3's; what only a program in Go has is empty or 0.
+//! `/api/v1/status/…`: information about the server. Field names follow Prometheus 3, and fields
+//! that are specific to Go are empty or 0.
 
 use super::parameters::limit;
-use super::write::written;
-use super::{Api, Data, ENTRY, Failure, Form, PROMETHEUS_VERSION};
+use super::write::to_json;
+use super::{Api, ApiError, Data, Form, PROMETHEUS_VERSION, SET_ENTRY_BYTES};
 use crate::json::raw;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
@@ -13,32 +14,33 @@ use tachometer_query::METRIC_NAME;
 use tachometer_query::calendar::rfc3339;
 use tachometer_query::{Request, duration};
 
-/// Entries of each list about series, unless a limit is given.
-const MOST: usize = 10;
+/// The default length of each cardinality list.
+const DEFAULT_LIMIT: usize = 10;
 
 impl Api {
-    pub(super) fn status(&self, of: &str, request: &Request, form: &Form) -> Data {
-        let status = match of {
+    pub(super) fn status(&self, page: &str, request: &Request, form: &Form) -> Data {
+        let status = match page {
             "config" => self.config(),
             "flags" => self.flags(),
             "runtimeinfo" => self.runtime(),
             "tsdb" => self.series_status(request, form)?,
-            _ => build(),
+            _ => build_info(),
         };
-        Ok(written(raw(status.to_string()))?)
+        Ok(to_json(raw(status.to_string()))?)
     }
 
-    /// What a Prometheus that did the same would be configured to: how often there are samples, and the labels that all of them have
-    /// elsewhere.
+    /// Returns an equivalent Prometheus configuration, with the sample interval and the external
+    /// labels.
     fn config(&self) -> Value {
-        let interval = self.shown.engine.there().map(EngineHandle::interval).unwrap_or_default();
+        let interval =
+            self.dashboard.engine.there().map(EngineHandle::interval).unwrap_or_default();
         let interval = duration::format(interval).unwrap_or_default();
         let mut yaml =
             format!("global:\n  scrape_interval: {interval}\n  evaluation_interval: {interval}\n");
-        let labels = self.shown.engine.labels();
-        for (nth, (name, value)) in labels.iter().enumerate() {
-            yaml += if nth == 0 { "  external_labels:\n" } else { "" };
-            // A text in JSON is one in YAML.
+        let labels = self.dashboard.engine.labels();
+        for (index, (name, value)) in labels.iter().enumerate() {
+            yaml += if index == 0 { "  external_labels:\n" } else { "" };
+            // A JSON string is also valid YAML.
             yaml += &format!("    {name}: {}\n", Value::from(&**value));
         }
         json!({ "yaml": yaml })
@@ -55,20 +57,20 @@ impl Api {
     }
 
     fn runtime(&self) -> Value {
-        let started = rfc3339(self.shown.started_ms);
-        let folder = std::env::current_dir().unwrap_or_default();
+        let started = rfc3339(self.dashboard.started_ms);
+        let directory = std::env::current_dir().unwrap_or_default();
         let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
         json!({
-            "startTime": started, "CWD": folder.to_string_lossy(), "hostname": host.trim(), "serverTime": rfc3339(self.now()),
+            "startTime": started, "CWD": directory.to_string_lossy(), "hostname": host.trim(), "serverTime": rfc3339(self.now()),
             "reloadConfigSuccess": true, "lastConfigTime": started, "corruptionCount": 0, "goroutineCount": 0,
             "GOMAXPROCS": std::thread::available_parallelism().map_or(1, usize::from), "GOMEMLIMIT": Memory::now().limit,
             "GOGC": "", "GODEBUG": "", "storageRetention": "",
         })
     }
 
-    /// Which metrics and labels have the most series, of those that there were within the look-back.
-    fn series_status(&self, request: &Request, form: &Form) -> Result<Value, Failure> {
-        let most = Some(limit(form)?).filter(|most| *most < usize::MAX).unwrap_or(MOST);
+    /// Returns the metrics and labels with the most series, among those within the lookback window.
+    fn series_status(&self, request: &Request, form: &Form) -> Result<Value, ApiError> {
+        let max = Some(limit(form)?).filter(|max| *max < usize::MAX).unwrap_or(DEFAULT_LIMIT);
         let (to, lookback) = (self.now(), self.settings.lookback.as_millis() as i64);
         let (from, before) = (to.saturating_sub(lookback), request.bytes());
         let series = self.source.select(&[], from, to)?;
@@ -76,36 +78,40 @@ impl Api {
         for pair in series.iter().flat_map(|series| series.labels().iter()) {
             *pairs.entry(pair).or_default() += 1;
         }
-        request.settle(before, pairs.len() * ENTRY)?;
+        request.settle(before, pairs.len() * SET_ENTRY_BYTES)?;
         let mut labels: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
         for (name, value) in pairs.keys() {
             let (values, bytes) = labels.entry(name).or_default();
             (*values, *bytes) = (*values + 1, *bytes + value.len());
         }
-        let top = |mut all: Vec<(String, usize)>| -> Value {
-            all.sort_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
-            let shown = all.iter().take(most);
-            shown.map(|(name, value)| json!({ "name": name, "value": value })).collect()
+        let top = |mut entries: Vec<(String, usize)>| -> Value {
+            entries.sort_by(|a, b| b.1.cmp(&a.1).then_with(|| a.0.cmp(&b.0)));
+            entries
+                .iter()
+                .take(max)
+                .map(|(name, value)| json!({ "name": name, "value": value }))
+                .collect()
         };
         let metrics = pairs.iter().filter(|((name, _), _)| *name == METRIC_NAME);
         let metrics = metrics.map(|((_, metric), count)| ((*metric).to_owned(), *count));
-        let all = pairs.iter().map(|((name, value), count)| (format!("{name}={value}"), *count));
-        let of_labels = |of: fn(&(usize, usize)) -> usize| {
-            top(labels.iter().map(|(name, known)| ((*name).to_owned(), of(known))).collect())
+        let entries =
+            pairs.iter().map(|((name, value), count)| (format!("{name}={value}"), *count));
+        let top_labels = |field: fn(&(usize, usize)) -> usize| {
+            top(labels.iter().map(|(name, totals)| ((*name).to_owned(), field(totals))).collect())
         };
         Ok(json!({
             "headStats": {
                 "numSeries": series.len(), "numLabelPairs": pairs.len(), "chunkCount": 0, "minTime": from, "maxTime": to,
             },
             "seriesCountByMetricName": top(metrics.collect()),
-            "labelValueCountByLabelName": of_labels(|known| known.0),
-            "memoryInBytesByLabelName": of_labels(|known| known.1),
-            "seriesCountByLabelValuePair": top(all.collect()),
+            "labelValueCountByLabelName": top_labels(|totals| totals.0),
+            "memoryInBytesByLabelName": top_labels(|totals| totals.1),
+            "seriesCountByLabelValuePair": top(entries.collect()),
         }))
     }
 }
 
-fn build() -> Value {
+fn build_info() -> Value {
     json!({
         "version": PROMETHEUS_VERSION, "revision": concat!("tachometer ", env!("CARGO_PKG_VERSION")),
         "branch": "", "buildUser": "", "buildDate": "", "goVersion": "",

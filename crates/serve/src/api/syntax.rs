@@ -1,7 +1,8 @@
-//! `/api/v1/format_query` and `/api/v1/parse_query`: an expression as people read it, and as a tree, both as Prometheus 3 has them.
+//! `/api/v1/format_query` and `/api/v1/parse_query`: an expression pretty-printed or as a syntax
+//! tree, both as in Prometheus 3.
 
 use super::parameters::query;
-use super::write::{plain, written};
+use super::write::{plain, to_json};
 use super::{Data, Form};
 use serde_json::{Value, json};
 use tachometer_query::Matcher;
@@ -9,12 +10,12 @@ use tachometer_query::syntax::Inspect;
 use tachometer_query::syntax::{At, Binary, Ends, Grouping, ManySide, Node, Selector, Shift, Type};
 
 pub(super) fn format(form: &Form) -> Data {
-    Ok(written(&*query(form)?.root().pretty())?)
+    Ok(to_json(&*query(form)?.root().pretty())?)
 }
 
 pub(super) fn parse(form: &Form) -> Data {
     let tree = tree(query(form)?.root()).to_string();
-    Ok(written(crate::json::raw(tree))?)
+    Ok(to_json(crate::json::raw(tree))?)
 }
 
 fn tree(node: &Node) -> Value {
@@ -25,38 +26,39 @@ fn tree(node: &Node) -> Value {
             json!({ "type": "numberLiteral", "val": text })
         }
         Node::Text(text) => json!({ "type": "stringLiteral", "val": text }),
-        Node::Selector(one) => selector(one, "vectorSelector"),
-        Node::Matrix(one, range_ms) => {
-            let mut tree = selector(one, "matrixSelector");
+        Node::Selector(expr) => selector(expr, "vectorSelector"),
+        Node::Matrix(expr, range_ms) => {
+            let mut tree = selector(expr, "matrixSelector");
             tree["range"] = json!(range_ms);
             tree
         }
-        Node::Subquery(one) => {
-            let (timestamp, edge) = moment(&one.shift);
+        Node::Subquery(expr) => {
+            let (timestamp, edge) = at_modifier(&expr.shift);
             json!({
-                "type": "subquery", "expr": tree(&one.inner), "range": one.range_ms, "offset": one.shift.offset_ms,
-                "step": one.step_ms.unwrap_or(0), "timestamp": timestamp, "startOrEnd": edge,
+                "type": "subquery", "expr": tree(&expr.inner), "range": expr.range_ms, "offset": expr.shift.offset_ms,
+                "step": expr.step_ms.unwrap_or(0), "timestamp": timestamp, "startOrEnd": edge,
             })
         }
         Node::Paren(inner) => json!({ "type": "parenExpr", "expr": tree(inner) }),
         Node::Negate(inner) => json!({ "type": "unaryExpr", "op": "-", "expr": tree(inner) }),
-        Node::Binary(one) => {
-            let is_vector = [&one.lhs, &one.rhs].iter().all(|side| side.returns() == Type::Vector);
+        Node::Binary(expr) => {
+            let is_vector =
+                [&expr.lhs, &expr.rhs].iter().all(|side| side.returns() == Type::Vector);
             json!({
-                "type": "binaryExpr", "op": one.op.name(), "lhs": tree(&one.lhs), "rhs": tree(&one.rhs),
-                "matching": is_vector.then(|| matching(one)), "bool": one.return_bool,
+                "type": "binaryExpr", "op": expr.op.name(), "lhs": tree(&expr.lhs), "rhs": tree(&expr.rhs),
+                "matching": is_vector.then(|| matching(expr)), "bool": expr.return_bool,
             })
         }
-        Node::Aggregate(one) => {
-            let (is_by, labels) = grouping(&one.grouping);
+        Node::Aggregate(expr) => {
+            let (is_by, labels) = grouping(&expr.grouping);
             json!({
-                "type": "aggregation", "op": one.op.name(), "expr": tree(&one.inner), "param": one.param.as_ref().map(tree),
+                "type": "aggregation", "op": expr.op.name(), "expr": tree(&expr.inner), "param": expr.param.as_ref().map(tree),
                 "without": !is_by, "grouping": labels,
             })
         }
         Node::Call(name, function, args) => {
             let (types, variadic) = function.parameters();
-            let types: Vec<_> = types.iter().map(|one| one.word()).collect();
+            let types: Vec<_> = types.iter().map(|kind| kind.word()).collect();
             json!({
                 "type": "call", "args": args.iter().map(tree).collect::<Vec<_>>(),
                 "func": { "name": name, "argTypes": types, "variadic": variadic, "returnType": node.returns().word() },
@@ -65,7 +67,7 @@ fn tree(node: &Node) -> Value {
     }
 }
 
-/// Whether these labels are the only ones, and which they are.
+/// Returns `true` for `by` or `on` and `false` for `without` or `ignoring`, and the labels.
 fn grouping(grouping: &Grouping) -> (bool, &[String]) {
     match grouping {
         Grouping::Only(labels) => (true, labels),
@@ -86,21 +88,22 @@ fn matching(Binary { op, matching, .. }: &Binary) -> Value {
     })
 }
 
-fn selector(one: &Selector, kind: &str) -> Value {
-    let matcher = |one: &Matcher| json!({ "name": one.name(), "value": one.value(), "type": one.op().as_str() });
-    // A name before the braces comes last.
-    let (name, others) = one.matchers.split_at(usize::from(one.is_named));
-    let (timestamp, edge) = moment(&one.shift);
+fn selector(expr: &Selector, kind: &str) -> Value {
+    let matcher =
+        |m: &Matcher| json!({ "name": m.name(), "value": m.value(), "type": m.op().as_str() });
+    // Prometheus lists the matcher for a name before the braces last.
+    let (name, others) = expr.matchers.split_at(usize::from(expr.is_named));
+    let (timestamp, edge) = at_modifier(&expr.shift);
     json!({
-        "type": kind, "name": name.first().map_or("", |name| name.value()), "offset": one.shift.offset_ms,
+        "type": kind, "name": name.first().map_or("", |name| name.value()), "offset": expr.shift.offset_ms,
         "matchers": others.iter().chain(name).map(matcher).collect::<Vec<_>>(),
-        "timestamp": timestamp, "startOrEnd": edge, "anchored": one.ends == Ends::Anchored,
-        "smoothed": one.ends == Ends::Smoothed,
+        "timestamp": timestamp, "startOrEnd": edge, "anchored": expr.ends == Ends::Anchored,
+        "smoothed": expr.ends == Ends::Smoothed,
     })
 }
 
-/// What stands behind `@`: a time in milliseconds, or `start` or `end`.
-fn moment(shift: &Shift) -> (Option<i64>, Option<&'static str>) {
+/// Returns the argument of the `@` modifier: a time in milliseconds, or `start` or `end`.
+fn at_modifier(shift: &Shift) -> (Option<i64>, Option<&'static str>) {
     match shift.at {
         Some(At::Start) => (None, Some("start")),
         Some(At::End) => (None, Some("end")),

@@ -1,33 +1,33 @@
-//! Times and durations as parameters have them: pure functions over text from outside, by the rules of Prometheus's API.
+//! Parses untrusted time and duration parameters, following the Prometheus API.
 
 use tachometer_query::{calendar, duration as units};
 
-/// The earliest and the latest time that is taken, in milliseconds since 1970: far enough that no clock shows it, and near
-/// enough that windows around it do not overflow.
+/// The range of accepted times, in milliseconds since the Unix epoch. It is wide enough for any
+/// clock, and narrow enough that adding a window cannot overflow.
 pub(super) const EARLIEST_MS: i64 = -(1 << 53);
 pub(super) const LATEST_MS: i64 = 1 << 53;
 
-/// What Prometheus's clients write for an open beginning and end.
-const NO_BEGINNING: &str = "-292273086-05-16T16:47:06Z";
-const NO_END: &str = "292277025-08-18T07:12:54.999999999Z";
+/// The values that Prometheus clients send for an unbounded start and end.
+const UNBOUNDED_START: &str = "-292273086-05-16T16:47:06Z";
+const UNBOUNDED_END: &str = "292277025-08-18T07:12:54.999999999Z";
 
-/// A moment in milliseconds since 1970, from seconds (`1700000000.5`) or RFC 3339 (`2023-11-14T22:13:20Z`);
-/// from [`EARLIEST_MS`] to [`LATEST_MS`].
+/// Parses seconds (`1700000000.5`) or RFC 3339 (`2023-11-14T22:13:20Z`) into milliseconds since the
+/// Unix epoch, between [`EARLIEST_MS`] and [`LATEST_MS`].
 pub(super) fn time(text: &str) -> Result<i64, String> {
     let ms = match text {
-        NO_BEGINNING => Some(EARLIEST_MS),
-        NO_END => Some(LATEST_MS),
+        UNBOUNDED_START => Some(EARLIEST_MS),
+        UNBOUNDED_END => Some(LATEST_MS),
         _ => match text.parse::<f64>() {
-            Ok(seconds) => of_seconds(seconds),
+            Ok(seconds) => seconds_to_ms(seconds),
             Err(_) => calendar::parse_rfc3339(text),
         },
     };
     let ms = ms.filter(|ms| (EARLIEST_MS..=LATEST_MS).contains(ms));
-    ms.ok_or_else(|| format!("cannot parse {} to a valid timestamp", super::shown(text)))
+    ms.ok_or_else(|| format!("cannot parse {} to a valid timestamp", super::excerpt(text)))
 }
 
-fn of_seconds(seconds: f64) -> Option<i64> {
-    // Infinity and NaN are no times, and larger ones are beyond the limits anyway.
+fn seconds_to_ms(seconds: f64) -> Option<i64> {
+    // Reject infinity and NaN. Values above 1e15 are out of range anyway.
     if !seconds.is_finite() || seconds.abs() > 1e15 {
         return None;
     }
@@ -35,7 +35,7 @@ fn of_seconds(seconds: f64) -> Option<i64> {
     Some(seconds.trunc() as i64 * 1000 + milliseconds)
 }
 
-/// A duration in nanoseconds, from seconds (`0.5`) or units (`1h30m`); up to 292 years.
+/// Parses seconds (`0.5`) or units (`1h30m`) into nanoseconds, up to 292 years.
 pub(super) fn duration(text: &str) -> Result<i64, String> {
     let ns = match text.parse::<f64>() {
         Ok(seconds) => {
@@ -46,5 +46,5 @@ pub(super) fn duration(text: &str) -> Result<i64, String> {
             span.and_then(|span| i64::try_from(span.as_nanos()).ok())
         }
     };
-    ns.ok_or_else(|| format!("cannot parse {} to a valid duration", super::shown(text)))
+    ns.ok_or_else(|| format!("cannot parse {} to a valid duration", super::excerpt(text)))
 }

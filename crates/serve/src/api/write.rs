@@ -1,4 +1,4 @@
-//! Values in Prometheus's JSON: numbers of samples as texts, times in seconds.
+//! Serializes values in Prometheus's JSON, with sample values as strings and times in seconds.
 
 use crate::json::{Json, Value, list, object};
 use tachometer_limits::MAX_HTTP_ANSWER_BYTES;
@@ -7,17 +7,19 @@ pub(super) use tachometer_query::number::write_number as plain;
 pub(super) use tachometer_query::number::{number, points, seconds};
 use tachometer_query::{Bucket, Distribution, Labels, Metadata, QueryError};
 
-pub(super) type Written = Result<String, QueryError>;
+pub(super) type JsonResult = Result<String, QueryError>;
 
-/// The text, unless it is too long, or too much for the request. It may take twice its length while it grows.
-pub(super) fn written(value: impl Value) -> Written {
-    let left = current::request().map_or(usize::MAX, |request| request.left());
-    let Json { text, is_cut, .. } = Json::within(MAX_HTTP_ANSWER_BYTES.min(left / 2), value);
-    take(if is_cut { 2 * text.len() } else { text.capacity() })?;
-    if is_cut { Err(too_long(MAX_HTTP_ANSWER_BYTES)) } else { Ok(text) }
+/// Serializes `value`, unless it exceeds the response limit or the request's memory limit. A
+/// growing buffer can use twice its length.
+pub(super) fn to_json(value: impl Value) -> JsonResult {
+    let available = current::request().map_or(usize::MAX, |request| request.left());
+    let Json { text, is_truncated, .. } =
+        Json::with_limit(MAX_HTTP_ANSWER_BYTES.min(available / 2), value);
+    take(if is_truncated { 2 * text.len() } else { text.capacity() })?;
+    if is_truncated { Err(response_too_large(MAX_HTTP_ANSWER_BYTES)) } else { Ok(text) }
 }
 
-pub(super) fn too_long(limit: usize) -> QueryError {
+pub(super) fn response_too_large(limit: usize) -> QueryError {
     QueryError::TooMany {
         what: "bytes in a response",
         limit: limit as u64,
@@ -25,9 +27,11 @@ pub(super) fn too_long(limit: usize) -> QueryError {
     }
 }
 
-/// What is known of metrics, by name.
-pub(super) fn metadata<'a>(metrics: impl Iterator<Item = &'a [Metadata]>) -> Written {
-    written(object(|out| metrics.fold(out, |out, all| out.field(&all[0].metric, list(all)))))
+/// Serializes metadata, grouped by metric name.
+pub(super) fn metadata<'a>(metrics: impl Iterator<Item = &'a [Metadata]>) -> JsonResult {
+    to_json(object(|out| {
+        metrics.fold(out, |out, entries| out.field(&entries[0].metric, list(entries)))
+    }))
 }
 
 impl Value for &Metadata {
@@ -38,15 +42,15 @@ impl Value for &Metadata {
     }
 }
 
-/// Series as `/api/v1/series` lists them.
+/// The representation of a series in `/api/v1/series`.
 impl Value for &Labels {
     fn write(self, out: &mut Json) {
         object(|out| self.iter().fold(out, |out, (name, value)| out.field(name, value))).write(out);
     }
 }
 
-/// A value and its time.
-pub(super) fn at(time_ms: i64, value: impl Value) -> impl Value {
+/// A `[time, value]` pair.
+pub(super) fn timestamped(time_ms: i64, value: impl Value) -> impl Value {
     move |out: &mut Json| {
         out.text.push('[');
         seconds(&mut out.text, time_ms);
@@ -56,7 +60,7 @@ pub(super) fn at(time_ms: i64, value: impl Value) -> impl Value {
     }
 }
 
-/// A number as a text.
+/// A number as a JSON string.
 pub(super) fn quoted(write: impl FnOnce(&mut String, f64), value: f64) -> impl Value {
     move |out: &mut Json| {
         out.text.push('"');
@@ -92,7 +96,8 @@ impl Value for &Bucket {
     }
 }
 
-/// Which bounds belong to the bucket: the upper one above zero (0), the lower one below (1), both around it (3).
+/// Returns Prometheus's code for the inclusive bounds: upper for positive buckets (0), lower for
+/// negative ones (1), and both for the bucket around zero (3).
 fn boundaries(bucket: &Bucket) -> u64 {
     match (bucket.lower, bucket.upper) {
         (lower, upper) if lower == upper => 3,
@@ -108,20 +113,21 @@ mod tests {
     use tachometer_query::number::scientific;
 
     #[test]
-    fn values_of_alerts_have_exponents() {
-        for (value, wanted) in [(0.0, "0e+00"), (-0.25, "-2.5e-01"), (1.5e300, "1.5e+300")] {
+    fn alert_values_use_scientific_notation() {
+        for (value, expected) in [(0.0, "0e+00"), (-0.25, "-2.5e-01"), (1.5e300, "1.5e+300")] {
             let mut out = String::new();
             scientific(&mut out, value);
-            assert_eq!(out, wanted);
+            assert_eq!(out, expected);
         }
     }
 
     #[test]
-    fn histograms_without_buckets_have_no_list() {
-        let text = |time_ms, histogram: &Distribution| Json::of(at(time_ms, histogram)).text;
+    fn empty_histogram_omits_the_bucket_list() {
+        let text =
+            |time_ms, histogram: &Distribution| Json::of(timestamped(time_ms, histogram)).text;
         assert_eq!(text(1_500, &Distribution::default()), r#"[1.500,{"count":"0","sum":"0"}]"#);
         let bucket = Bucket { lower: -1.0, upper: 1.0, count: 2.0 };
-        let one = text(-1_000, &Distribution::new(2.0, 0.5, vec![bucket]));
-        assert_eq!(one, r#"[-1,{"count":"2","sum":"0.5","buckets":[[3,"-1","1","2"]]}]"#);
+        let single_bucket = text(-1_000, &Distribution::new(2.0, 0.5, vec![bucket]));
+        assert_eq!(single_bucket, r#"[-1,{"count":"2","sum":"0.5","buckets":[[3,"-1","1","2"]]}]"#);
     }
 }

@@ -1,17 +1,17 @@
 use super::*;
 
-fn wanted(asset: Asset, coding: Coding) -> Wanted {
-    Wanted { asset, coding, known: None }
+fn request(asset: Asset, coding: Coding) -> AssetRequest {
+    AssetRequest { asset, coding, if_none_match: None }
 }
 
-/// Everything that a browser loads to show the page, heads included.
+/// Counts everything that a browser loads for the dashboard, including response headers.
 #[test]
-fn the_page_is_small_on_the_wire() {
+fn dashboard_download_stays_within_its_size_limit() {
     const LIMIT: usize = 150_000;
-    let all = (0..FILES.len()).map(Asset::File);
-    let all = all.chain([Asset::Index { root: "./".to_owned() }]);
+    let assets = (0..FILES.len()).map(Asset::File);
+    let assets = assets.chain([Asset::Index { root: "./".to_owned() }]);
     let size = |coding| -> usize {
-        let replies = all.clone().map(|asset| reply(&wanted(asset, coding)));
+        let replies = assets.clone().map(|asset| reply(&request(asset, coding)));
         let head = |reply: &Reply| {
             reply.headers.iter().map(|(name, value)| name.len() + value.len() + 4).sum::<usize>()
         };
@@ -22,31 +22,32 @@ fn the_page_is_small_on_the_wire() {
 }
 
 #[test]
-fn files_are_where_the_page_looks_for_them_and_nothing_is_elsewhere() {
+fn referenced_files_exist_and_none_are_external() {
     let names = |text: &str| {
-        let ways = text
+        let paths = text
             .split(['"', '\''])
             .filter_map(|part| part.strip_prefix(ROOT).or(part.strip_prefix("./")));
-        let names = ways
-            .filter(|way| way.contains('.'))
-            .map(|way| way.trim_start_matches("page/").to_owned());
+        let names = paths
+            .filter(|path| path.contains('.'))
+            .map(|path| path.trim_start_matches("page/").to_owned());
         names.collect::<Vec<String>>()
     };
-    let mut wanted = names(INDEX);
-    assert!(wanted.len() >= 4, "{wanted:?}");
+    let mut referenced = names(INDEX);
+    assert!(referenced.len() >= 4, "{referenced:?}");
     for (_, kind, content) in FILES {
         let text = std::str::from_utf8(content).unwrap();
         if *kind == SCRIPT && !text.contains("uPlot (v") {
-            wanted.extend(text.lines().filter(|line| line.contains(" from \"./")).flat_map(names));
+            referenced
+                .extend(text.lines().filter(|line| line.contains(" from \"./")).flat_map(names));
         }
-        // A namespace is an address that nobody asks for; licences and their comments say where things come from.
-        let outside = |line: &&str| {
+        // XML namespaces are never fetched, and licence texts cite their origins.
+        let is_external = |line: &&str| {
             line.contains("://") && !line.contains("www.w3.org") && !line.contains("uPlot")
         };
-        let found = text.lines().find(outside).filter(|_| *kind != TEXT);
-        assert_eq!(found, None, "an address of somebody else");
+        let found = text.lines().find(is_external).filter(|_| *kind != TEXT);
+        assert_eq!(found, None, "found an external URL");
     }
-    for name in wanted {
+    for name in referenced {
         assert!(FILES.iter().any(|file| file.0 == name), "{name}");
     }
     assert!(!INDEX.contains("://") && !INDEX.contains("style=") && !INDEX.contains("onclick"));
@@ -54,8 +55,8 @@ fn files_are_where_the_page_looks_for_them_and_nothing_is_elsewhere() {
 
 /// The relative luminance (WCAG 2.2) of a theme's colour.
 fn luminance(theme: &str, name: &str) -> f64 {
-    let (_, behind) = theme.split_once(&format!("--{name}: #")).unwrap_or_else(|| panic!("{name}"));
-    let part = |at: usize| f64::from(u8::from_str_radix(&behind[at..at + 2], 16).unwrap()) / 255.0;
+    let (_, rest) = theme.split_once(&format!("--{name}: #")).unwrap_or_else(|| panic!("{name}"));
+    let part = |at: usize| f64::from(u8::from_str_radix(&rest[at..at + 2], 16).unwrap()) / 255.0;
     let linear = |part: f64| {
         if part <= 0.04045 { part / 12.92 } else { ((part + 0.055) / 1.055).powf(2.4) }
     };
@@ -80,14 +81,16 @@ fn text_and_lines_have_contrast_in_both_themes() {
         (&["role-ink"], &["role-follower", "role-candidate", "role-learner", "role-none"]),
         (&["ink"], &["band-odd", "band-even"]),
     ];
-    let pairs = pairs.iter().flat_map(|(fronts, backs)| {
-        fronts.iter().flat_map(|front| backs.iter().map(move |back| (*front, *back)))
+    let pairs = pairs.iter().flat_map(|(foregrounds, backgrounds)| {
+        foregrounds.iter().flat_map(|foreground| {
+            backgrounds.iter().map(move |background| (*foreground, *background))
+        })
     });
     for theme in [block(":root {"), block(":root[data-theme=\"dark\"] {")] {
-        for (front, back) in pairs.clone() {
-            let (a, b) = (luminance(theme, front), luminance(theme, back));
+        for (foreground, background) in pairs.clone() {
+            let (a, b) = (luminance(theme, foreground), luminance(theme, background));
             let contrast = (a.max(b) + 0.05) / (a.min(b) + 0.05);
-            assert!(contrast >= 4.5, "{front} on {back}: {contrast:.2}");
+            assert!(contrast >= 4.5, "{foreground} on {background}: {contrast:.2}");
         }
     }
 }

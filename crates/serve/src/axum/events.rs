@@ -1,8 +1,8 @@
-//! Events as the body of an axum response, polled whenever the client has room for more.
+//! Streams events as the body of an axum response.
 
 use super::response;
 use crate::Responder;
-use crate::events::{EventStream, OPENING, Sleeper, Taken};
+use crate::events::{EventStream, PREAMBLE, ReadOutcome, Subscriber};
 use axum::body::{Body, Bytes};
 use axum::extract::{Request, State};
 use axum::response::Response;
@@ -12,50 +12,52 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::task::{Context, Poll, Waker};
 
-/// The task that waits for events, if it does.
+/// The waker of the task that is waiting for events, if any.
 #[derive(Default)]
 struct Task(Mutex<Option<Waker>>);
 
 impl Task {
-    fn waits(&self, waker: &Waker) {
+    fn register(&self, waker: &Waker) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(waker.clone());
     }
 }
 
-impl Sleeper for Task {
+impl Subscriber for Task {
     fn wake(&self) {
         let waker = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
-        waker.into_iter().for_each(Waker::wake);
+        if let Some(waker) = waker {
+            waker.wake();
+        }
     }
 }
 
-struct Events {
+struct EventBody {
     events: EventStream,
     task: Arc<Task>,
     responder: Responder,
-    begun: bool,
+    started: bool,
 }
 
-impl Stream for Events {
+impl Stream for EventBody {
     type Item = Result<Bytes, Infallible>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        // Before the look: what comes after it wakes the task.
-        self.task.waits(context.waker());
-        let begun = std::mem::replace(&mut self.begun, true);
-        let mut out = if begun { Vec::new() } else { OPENING.to_vec() };
+        // Register before reading, so that an event published after the read wakes the task.
+        self.task.register(context.waker());
+        let started = std::mem::replace(&mut self.started, true);
+        let mut out = if started { Vec::new() } else { PREAMBLE.to_vec() };
         match self.events.take(&mut out) {
-            Taken::Nothing if out.is_empty() => Poll::Pending,
-            Taken::Nothing | Taken::Events => Poll::Ready(Some(Ok(out.into()))),
-            Taken::Behind => {
-                self.responder.was_slow();
+            ReadOutcome::Empty if out.is_empty() => Poll::Pending,
+            ReadOutcome::Empty | ReadOutcome::Events => Poll::Ready(Some(Ok(out.into()))),
+            ReadOutcome::Lagged => {
+                self.responder.record_slow_client();
                 Poll::Ready(None)
             }
         }
     }
 }
 
-/// One request. It waits for nothing: the events are in memory.
+/// Handles a request for the event stream. This never blocks, because events are in memory.
 pub(super) async fn answer(State(responder): State<Responder>, request: Request) -> Response {
     let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
     let headers = request.headers().iter();
@@ -64,12 +66,12 @@ pub(super) async fn answer(State(responder): State<Responder>, request: Request)
         Err(answer) => response(answer),
         Ok((events, head)) => {
             let task = Arc::<Task>::default();
-            let sleeper: Arc<dyn Sleeper> = task.clone();
-            let weak: Weak<dyn Sleeper> = Arc::downgrade(&sleeper);
-            events.wake(weak);
+            let subscriber: Arc<dyn Subscriber> = task.clone();
+            let weak: Weak<dyn Subscriber> = Arc::downgrade(&subscriber);
+            events.subscribe(weak);
             let mut response = response(head);
             *response.body_mut() =
-                Body::from_stream(Events { events, task, responder, begun: false });
+                Body::from_stream(EventBody { events, task, responder, started: false });
             response
         }
     }

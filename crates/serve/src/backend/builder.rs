@@ -86,13 +86,13 @@ impl BackendBuilder {
         let (client, address) = self.client()?;
         let BackendBuilder { parameters, time_limit, max_bytes, .. } = self;
         let server = Server { client, address, parameters, time_limit, max_bytes };
-        Ok(Backend { server: Arc::new(server), own: None })
+        Ok(Backend { server: Arc::new(server), metrics: None })
     }
 
-    /// The client, and what messages call the backend.
+    /// Returns the client, and the backend's address for use in messages.
     fn client(&self) -> Result<(Client, String), Error> {
         let invalid = |reason: &str| {
-            // Nothing of the URL is shown: who gets it wrong may have written a password into it.
+            // Do not quote the URL: a malformed one may contain a password.
             Err(Error::InvalidSetting { setting: "url", reason: reason.to_owned() })
         };
         let text = self.url.reveal();
@@ -104,8 +104,8 @@ impl BackendBuilder {
         }
         let mut url = match Url::parse(text) {
             Ok(url) => url,
-            Err(why) => {
-                return invalid(&format!("{why}; for a Unix socket, write unix:PATH"));
+            Err(reason) => {
+                return invalid(&format!("{reason}; for a Unix socket, write unix:PATH"));
             }
         };
         if url.query.is_some() {

@@ -1,4 +1,4 @@
-//! Why a backend gave no answer.
+//! Errors from requests to a backend.
 
 use std::fmt;
 use std::time::Duration;
@@ -66,12 +66,12 @@ impl BackendError {
     pub fn kind(&self) -> &str {
         match self {
             BackendError::Answered { kind, .. } => kind,
-            _ => self.own_kind(),
+            _ => self.transport_kind(),
         }
     }
 
-    /// As `kind`, without a look at what the backend said.
-    pub(crate) fn own_kind(&self) -> &'static str {
+    /// Like `kind`, but ignores the error type that the backend reported.
+    pub(crate) fn transport_kind(&self) -> &'static str {
         match self {
             BackendError::TimedOut { .. } => "timeout",
             BackendError::TooLarge { .. } => "execution",

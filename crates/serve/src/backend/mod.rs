@@ -27,14 +27,14 @@
 //! # Implementation
 //!
 //! `client` sends requests and enforces limits, `read` parses the JSON responses, `source`
-//! evaluates queries and selects series, and `own` records the backend's metrics.
+//! evaluates queries and selects series, and `metrics` records the backend's metrics.
 
 #![forbid(unsafe_code)]
 
 mod builder;
 mod client;
 mod error;
-pub(crate) mod own;
+pub(crate) mod metrics;
 mod read;
 mod source;
 mod spacing;
@@ -44,7 +44,7 @@ pub use error::BackendError;
 pub(crate) use read::Shape;
 
 use client::Server;
-use own::Calls;
+use metrics::Calls;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -92,7 +92,7 @@ pub fn parse_answer(text: &str) -> Result<Answer, String> {
 #[derive(Clone)]
 pub struct Backend {
     server: Arc<Server>,
-    own: Option<Calls>,
+    metrics: Option<Calls>,
 }
 
 impl fmt::Debug for Backend {
@@ -138,7 +138,9 @@ impl Backend {
     /// use tachometer::query::Answer;
     /// let backend = Backend::new("http://127.0.0.1:9090")?;
     /// if let Answer::Vector(samples) = backend.instant("up == 0", None)? {
-    ///     samples.iter().for_each(|sample| println!("{} is down", sample.labels));
+    ///     for sample in &samples {
+    ///         println!("{} is down", sample.labels);
+    ///     }
     /// }
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
@@ -147,7 +149,7 @@ impl Backend {
     ///
     /// Returns an error if the backend is unreachable, times out or rejects the query.
     pub fn instant(&self, query: &str, time_ms: Option<i64>) -> Result<Answer, BackendError> {
-        Ok(self.ask(query, time_ms.map(Times::Instant), self.time_limit(), None)?.0)
+        Ok(self.run_query(query, time_ms.map(Times::Instant), self.time_limit(), None)?.0)
     }
 
     /// Runs a range query from `start_ms` to `end_ms` inclusive, in steps of `step_ms`, and returns
@@ -163,12 +165,12 @@ impl Backend {
         step_ms: i64,
     ) -> Result<Answer, BackendError> {
         let times = Times::Range { start_ms, end_ms, step_ms };
-        Ok(self.ask(query, Some(times), self.time_limit(), None)?.0)
+        Ok(self.run_query(query, Some(times), self.time_limit(), None)?.0)
     }
 
-    /// What the backend says to a query: now, if there are no `times`; with its own look-back, if there is none. And why
-    /// series may be missing in its answer.
-    fn ask(
+    /// Evaluates a query on the backend. `times` defaults to now, and `lookback` to the backend's
+    /// setting. Also returns the reason if the result is partial.
+    fn run_query(
         &self,
         query: &str,
         times: Option<Times>,
@@ -185,14 +187,15 @@ impl Backend {
             }
         };
         let limit = limit.min(self.time_limit());
-        // It gives up when we do.
+        // Make the backend time out when this request does.
         form.push(("timeout", format!("{}ms", limit.as_millis().max(1))));
         let lookback = lookback.map(|lookback| format!("{}ms", lookback.as_millis()));
         form.extend(lookback.map(|text| ("lookback_delta", text)));
         let form = form.iter().map(|(name, value)| (*name, &**value));
         let form: Vec<_> = [("query", query)].into_iter().chain(form).collect();
-        let body = self.call(path, &form, true, limit, |_| Ok(())).map_err(|said| said.error)?;
-        self.read(read::answer(&body))
+        let body =
+            self.call(path, &form, true, limit, |_| Ok(())).map_err(|failure| failure.error)?;
+        self.or_malformed(read::answer(&body))
     }
 
     /// Sends a GET request for any other path on the server, and returns the status code and the
@@ -214,20 +217,20 @@ impl Backend {
         path: &str,
         parameters: &[(&str, &str)],
     ) -> Result<(u16, String), BackendError> {
-        let (status, body) = self.server.ask(path, parameters, false, self.time_limit())?;
-        self.read(String::from_utf8(body).map_err(|_| format!("{path} is not UTF-8")))
+        let (status, body) = self.server.send(path, parameters, false, self.time_limit())?;
+        self.or_malformed(String::from_utf8(body).map_err(|_| format!("{path} is not UTF-8")))
             .map(|text| (status, text))
     }
 
-    /// As this one, counting its calls beside an engine's own metrics.
-    pub(crate) fn counted_by(&self, registry: &Registry) -> Result<Backend, Error> {
+    /// Returns a clone that records its calls in the self-monitoring metrics of `registry`.
+    pub(crate) fn with_metrics(&self, registry: &Registry) -> Result<Backend, Error> {
         Ok(Backend {
             server: self.server.clone(),
-            own: register_own_metrics(registry, Calls::register)?,
+            metrics: register_own_metrics(registry, Calls::register)?,
         })
     }
 
-    fn read<T>(&self, read: Result<T, String>) -> Result<T, BackendError> {
-        read.map_err(|reason| self.server.malformed(reason))
+    fn or_malformed<T>(&self, parsed: Result<T, String>) -> Result<T, BackendError> {
+        parsed.map_err(|reason| self.server.malformed(reason))
     }
 }

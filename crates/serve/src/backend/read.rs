@@ -1,5 +1,5 @@
-//! Reads responses of Prometheus's API. They are untrusted: anything unexpected is an error, and what is built from them is bounded
-//! by an [`Allowance`].
+//! Parses responses of the Prometheus API. They are untrusted: anything unexpected is an error, and
+//! the memory for parsed values is bounded by an [`Allowance`].
 
 use std::sync::Arc;
 use tachometer_input::Allowance;
@@ -9,7 +9,7 @@ use tachometer_query::{
     Answer, Bucket, Distribution, InstantSample, Labels, Metadata, Sample, SampleRange,
 };
 
-/// What the `data` of a forwarded response has to be.
+/// The expected shape of the `data` in a forwarded response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Shape {
     /// A `resultType` and a `result`.
@@ -24,7 +24,9 @@ impl Shape {
         let check = |data: Json<'_>, _: &Allowance| match self {
             Shape::Result => result(data).map(drop),
             Shape::List => list(data, "data").map(drop),
-            Shape::Object => data.as_object().map(drop).ok_or_else(|| wrong("data", "an object")),
+            Shape::Object => {
+                data.as_object().map(drop).ok_or_else(|| type_error("data", "an object"))
+            }
         };
         success(text, check).map(drop)
     }
@@ -52,16 +54,16 @@ fn success<T>(
     text: &str,
     read: impl FnOnce(Json<'_>, &Allowance) -> Result<T, String>,
 ) -> Result<(T, Option<String>), String> {
-    let document = Document::parse(text.as_bytes()).map_err(unreadable)?;
+    let document = Document::parse(text.as_bytes()).map_err(parse_error)?;
     let (root, allowance) = (document.root(), Allowance::for_input(text.len(), 0));
     let status = string(field(root, "status")?, "status")?;
-    let mut gap = None;
+    let mut partial = None;
     for warning in optional_list(root, "warnings")? {
         let warning = string(warning, "a warning")?;
         warn(|| warning.to_owned());
-        // The others are about storage, such as a store of Thanos that did not respond.
-        if gap.is_none() && !warning.starts_with("PromQL ") {
-            gap = Some(warning.to_owned());
+        // Warnings without this prefix concern storage, such as an unresponsive Thanos store.
+        if partial.is_none() && !warning.starts_with("PromQL ") {
+            partial = Some(warning.to_owned());
         }
     }
     for info in optional_list(root, "infos")? {
@@ -70,24 +72,24 @@ fn success<T>(
     }
     // VictoriaMetrics: a node did not respond.
     if root.get("isPartial").and_then(Json::as_bool) == Some(true) {
-        gap.get_or_insert_with(|| "isPartial is true".to_owned());
+        partial.get_or_insert_with(|| "isPartial is true".to_owned());
     }
     match optional(root, "data") {
-        Some(data) if status == "success" => Ok((read(data, &allowance)?, gap)),
+        Some(data) if status == "success" => Ok((read(data, &allowance)?, partial)),
         _ => Err(format!("the response has status {status:.30?} or no data")),
     }
 }
 
-fn unreadable(reason: impl std::fmt::Display) -> String {
+fn parse_error(reason: impl std::fmt::Display) -> String {
     format!("the response cannot be parsed ({reason})")
 }
 
-fn wrong(what: &str, expected: &str) -> String {
-    unreadable(format_args!("{what} is not {expected}"))
+fn type_error(what: &str, expected: &str) -> String {
+    parse_error(format_args!("{what} is not {expected}"))
 }
 
 fn field<'a>(object: Json<'a>, name: &str) -> Result<Json<'a>, String> {
-    object.get(name).ok_or_else(|| unreadable(format_args!("missing field `{name}`")))
+    object.get(name).ok_or_else(|| parse_error(format_args!("missing field `{name}`")))
 }
 
 fn optional<'a>(object: Json<'a>, name: &str) -> Option<Json<'a>> {
@@ -95,19 +97,19 @@ fn optional<'a>(object: Json<'a>, name: &str) -> Option<Json<'a>> {
 }
 
 fn string<'a>(value: Json<'a>, what: &str) -> Result<&'a str, String> {
-    value.as_str().ok_or_else(|| wrong(what, "a string"))
+    value.as_str().ok_or_else(|| type_error(what, "a string"))
 }
 
 fn list<'a>(value: Json<'a>, what: &str) -> Result<Items<'a>, String> {
-    value.as_array().ok_or_else(|| wrong(what, "a list"))
+    value.as_array().ok_or_else(|| type_error(what, "a list"))
 }
 
 fn optional_list<'a>(object: Json<'a>, name: &str) -> Result<Items<'a>, String> {
     optional(object, name).map_or(Ok(Items::default()), |value| list(value, name))
 }
 
-/// Reads all `items`, and counts the size of each.
-fn each<'a, T>(
+/// Reads all `items`, and charges their size to `allowance`.
+fn read_all<'a, T>(
     items: Items<'a>,
     allowance: &Allowance,
     read: impl Fn(Json<'a>) -> Result<T, String>,
@@ -139,8 +141,12 @@ pub(super) fn answer(text: &str) -> Result<(Answer, Option<String>), String> {
                 let (time_ms, value) = point(result)?;
                 Answer::Text { time_ms, value: string(value, "the result")?.to_owned() }
             }
-            "vector" => Answer::Vector(each(result, allowance, |one| instant(one, allowance))?),
-            "matrix" => Answer::Matrix(each(result, allowance, |one| range(one, allowance))?),
+            "vector" => {
+                Answer::Vector(read_all(result, allowance, |series| instant(series, allowance))?)
+            }
+            "matrix" => {
+                Answer::Matrix(read_all(result, allowance, |series| range(series, allowance))?)
+            }
             other => return Err(format!("{other:.30?} is not a result type")),
         })
     })
@@ -151,7 +157,7 @@ fn point(mut pair: Items<'_>) -> Result<(i64, Json<'_>), String> {
     let seconds = pair.next().and_then(|time| time.as_number()?.as_f64());
     match (seconds, pair.next(), pair.next()) {
         (Some(seconds), Some(value), None) => Ok(((seconds * 1000.0).round() as i64, value)),
-        _ => Err(wrong("a sample", "a time and a value")),
+        _ => Err(type_error("a sample", "a time and a value")),
     }
 }
 
@@ -172,18 +178,18 @@ fn histogram_point(
             [Some(_boundaries), Some(lower), Some(upper), Some(count), None] => {
                 Ok(Bucket { lower: number(lower)?, upper: number(upper)?, count: number(count)? })
             }
-            _ => Err(wrong("a bucket", "a list of four")),
+            _ => Err(type_error("a bucket", "a list of four")),
         }
     };
     allowance.take(size_of::<Distribution>())?;
-    let buckets = each(optional_list(native, "buckets")?, allowance, bucket)?;
+    let buckets = read_all(optional_list(native, "buckets")?, allowance, bucket)?;
     let (count, sum) = (number(field(native, "count")?)?, number(field(native, "sum")?)?);
     Ok((time_ms, Arc::new(Distribution::new(count, sum, buckets))))
 }
 
 fn labels(series: Json<'_>, allowance: &Allowance) -> Result<Labels, String> {
     let metric =
-        field(series, "metric")?.as_object().ok_or_else(|| wrong("metric", "an object"))?;
+        field(series, "metric")?.as_object().ok_or_else(|| type_error("metric", "an object"))?;
     let mut pairs = Vec::new();
     for (name, value) in metric.members() {
         let value = string(value, "a label's value")?;
@@ -208,9 +214,9 @@ fn instant(series: Json<'_>, allowance: &Allowance) -> Result<InstantSample, Str
 
 fn range(series: Json<'_>, allowance: &Allowance) -> Result<SampleRange, String> {
     let labels = labels(series, allowance)?;
-    let floats = each(optional_list(series, "values")?, allowance, float_point)?;
+    let floats = read_all(optional_list(series, "values")?, allowance, float_point)?;
     let histograms = optional_list(series, "histograms")?;
-    let histograms = each(histograms, allowance, |pair| histogram_point(pair, allowance))?;
+    let histograms = read_all(histograms, allowance, |pair| histogram_point(pair, allowance))?;
     // Evaluation relies on the order.
     if !floats.is_sorted_by(|a, b| a.0 < b.0) || !histograms.is_sorted_by(|a, b| a.0 < b.0) {
         return Err("the timestamps of a series do not increase".to_owned());
@@ -227,7 +233,7 @@ fn number(value: Json<'_>) -> Result<f64, String> {
 /// Label names or values, sorted.
 pub(super) fn names(text: &str) -> Result<Vec<String>, String> {
     let (mut names, _) = success(text, |data, allowance| {
-        each(list(data, "data")?, allowance, |name| string(name, "a name").map(str::to_owned))
+        read_all(list(data, "data")?, allowance, |name| string(name, "a name").map(str::to_owned))
     })?;
     names.sort();
     Ok(names)
@@ -239,9 +245,9 @@ pub(super) fn metadata(text: &str) -> Result<Vec<Metadata>, String> {
     let read = |data: Json<'_>, allowance: &Allowance| {
         let mut all = Vec::new();
         for (metric, entries) in
-            data.as_object().ok_or_else(|| wrong("data", "an object"))?.members()
+            data.as_object().ok_or_else(|| type_error("data", "an object"))?.members()
         {
-            all.extend(each(list(entries, "a metric's metadata")?, allowance, |entry| {
+            all.extend(read_all(list(entries, "a metric's metadata")?, allowance, |entry| {
                 allowance.take(metric.len())?;
                 let text = |name| optional(entry, name).map_or(Ok(""), |text| string(text, name));
                 let kind = string(field(entry, "type")?, "type")?;

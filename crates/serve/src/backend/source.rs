@@ -1,5 +1,5 @@
-//! A backend as a [`Source`]: it evaluates queries itself. What it cannot evaluate alone is evaluated here, over samples that are
-//! fetched with a selector over a range.
+//! Implements [`Source`] for a backend. The backend evaluates whole queries where it can. Otherwise
+//! they are evaluated locally, over samples fetched with range selectors.
 
 use super::{Backend, BackendError, client, read};
 use std::collections::HashSet;
@@ -21,23 +21,23 @@ impl Source for Backend {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
-        // Prometheus 3 and VictoriaMetrics leave the beginning of a window out.
+        // Prometheus 3 and VictoriaMetrics exclude the start of a range.
         let window = to_ms.saturating_sub(from_ms).clamp(0, MAX_BACKEND_WINDOW_MS) + 1;
         let selector = selector(matchers)?;
-        let all = match self.whole(&format!("{selector}[{window}ms]"), to_ms)? {
-            Answer::Matrix(all) if all.is_empty() => return Ok(Vec::new()),
-            Answer::Matrix(all) => all,
+        let ranges = match self.complete_instant(&format!("{selector}[{window}ms]"), to_ms)? {
+            Answer::Matrix(ranges) if ranges.is_empty() => return Ok(Vec::new()),
+            Answer::Matrix(ranges) => ranges,
             _ => return Err(self.unexpected("samples of a range")),
         };
-        let Answer::Vector(there) = self.whole(&selector, to_ms)? else {
+        let Answer::Vector(present) = self.complete_instant(&selector, to_ms)? else {
             return Err(self.unexpected("series at a moment"));
         };
-        let there: HashSet<Labels> = there.into_iter().map(|sample| sample.labels).collect();
-        let fetched = |one: SampleRange| {
-            let is_there = there.contains(&one.labels);
-            Arc::new(Fetched::new(one, is_there, to_ms)) as Arc<dyn Series>
+        let present: HashSet<Labels> = present.into_iter().map(|sample| sample.labels).collect();
+        let fetched = |range: SampleRange| {
+            let is_present = present.contains(&range.labels);
+            Arc::new(FetchedSeries::new(range, is_present, to_ms)) as Arc<dyn Series>
         };
-        Ok(all.into_iter().map(fetched).collect())
+        Ok(ranges.into_iter().map(fetched).collect())
     }
 
     fn label_names(
@@ -84,9 +84,9 @@ impl Source for Backend {
     ) -> Option<Result<Answer, QueryError>> {
         let lookback = Some(settings.lookback)
             .filter(|lookback| *lookback != tachometer_query::DEFAULT_LOOKBACK);
-        match self.ask(query.text(), Some(times), settings.time_limit, lookback) {
+        match self.run_query(query.text(), Some(times), settings.time_limit, lookback) {
             Err(BackendError::Answered { kind, .. }) if kind == "bad_data" => None,
-            answer => Some(self.without_gap(answer)),
+            answer => Some(self.reject_partial(answer)),
         }
     }
 
@@ -96,27 +96,27 @@ impl Source for Backend {
 }
 
 impl Backend {
-    /// The answer at one moment, if nothing is missing.
-    fn whole(&self, query: &str, time_ms: i64) -> Result<Answer, QueryError> {
+    /// Runs an instant query, and fails if the result is partial.
+    fn complete_instant(&self, query: &str, time_ms: i64) -> Result<Answer, QueryError> {
         let times = Some(Times::Instant(time_ms));
-        self.without_gap(self.ask(query, times, self.time_limit(), None))
+        self.reject_partial(self.run_query(query, times, self.time_limit(), None))
     }
 
-    fn without_gap(
+    fn reject_partial(
         &self,
         answer: Result<(Answer, Option<String>), BackendError>,
     ) -> Result<Answer, QueryError> {
         match answer? {
             (answer, None) => Ok(answer),
-            (_, Some(gap)) => {
-                let reason = format!("{} returned a partial result: {gap}", self.address());
+            (_, Some(warning)) => {
+                let reason = format!("{} returned a partial result: {warning}", self.address());
                 Err(QueryError::Unavailable { reason })
             }
         }
     }
 
-    fn unexpected(&self, wanted: &str) -> QueryError {
-        QueryError::Source { reason: format!("{} has no {wanted}", self.address()) }
+    fn unexpected(&self, expected: &str) -> QueryError {
+        QueryError::Source { reason: format!("{} has no {expected}", self.address()) }
     }
 
     fn names(
@@ -132,15 +132,15 @@ impl Backend {
         if !matchers.is_empty() {
             form.push(("match[]", &selector));
         }
-        let asked = self.call(path, &form, is_post, self.time_limit(), |_| Ok(()));
-        let body = asked.map_err(|said| said.error)?;
-        Ok(self.read(read::names(&body))?)
+        let response = self.call(path, &form, is_post, self.time_limit(), |_| Ok(()));
+        let body = response.map_err(|failure| failure.error)?;
+        Ok(self.or_malformed(read::names(&body))?)
     }
 }
 
-/// Matchers as PromQL. A selector must have one that takes not everything.
+/// Formats matchers as a PromQL selector, which needs at least one non-empty matcher.
 pub(super) fn selector(matchers: &[Matcher]) -> Result<String, QueryError> {
-    let mut all = Vec::with_capacity(matchers.len() + 1);
+    let mut parts = Vec::with_capacity(matchers.len() + 1);
     for matcher in matchers {
         let (name, op) = (matcher.name(), matcher.op().as_str());
         if !is_label_name(name) {
@@ -149,39 +149,42 @@ pub(super) fn selector(matchers: &[Matcher]) -> Result<String, QueryError> {
             });
         }
         let value = matcher.value().replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
-        all.push(format!("{name}{op}\"{value}\""));
+        parts.push(format!("{name}{op}\"{value}\""));
     }
     if matchers.iter().all(|matcher| matcher.matches_value("")) {
-        all.push("__name__!=\"\"".to_owned());
+        parts.push("__name__!=\"\"".to_owned());
     }
-    Ok(format!("{{{}}}", all.join(",")))
+    Ok(format!("{{{}}}", parts.join(",")))
 }
 
-/// A series that was fetched.
-struct Fetched(SampleRange);
+/// A series with the samples that were fetched from the backend.
+struct FetchedSeries(SampleRange);
 
-impl Fetched {
-    /// Of a window that ends at `to_ms`. One that is not there any more ended after its last sample: where before that it was
-    /// away for a while is not known.
-    fn new(mut range: SampleRange, is_there: bool, to_ms: i64) -> Fetched {
-        let last = [range.floats.last().map(|one| one.0), range.histograms.last().map(|one| one.0)];
+impl FetchedSeries {
+    /// Wraps the samples of a window that ends at `to_ms`. A series that is no longer present is
+    /// marked stale just after its last sample. Earlier periods of staleness are unknown.
+    fn new(mut range: SampleRange, is_present: bool, to_ms: i64) -> FetchedSeries {
+        let last = [
+            range.floats.last().map(|sample| sample.0),
+            range.histograms.last().map(|sample| sample.0),
+        ];
         if let Some(last) =
-            last.into_iter().flatten().max().filter(|last| !is_there && *last < to_ms)
+            last.into_iter().flatten().max().filter(|last| !is_present && *last < to_ms)
         {
             range.floats.push((last + 1, STALE));
         }
-        Fetched(range)
+        FetchedSeries(range)
     }
 }
 
-/// Those of a window.
+/// Returns the samples from `from_ms` to `to_ms` inclusive.
 fn within<T>(samples: &[(i64, T)], from_ms: i64, to_ms: i64) -> &[(i64, T)] {
     let from = samples.partition_point(|(time, _)| *time < from_ms);
     let to = samples.partition_point(|(time, _)| *time <= to_ms);
     &samples[from..to.max(from)]
 }
 
-impl Series for Fetched {
+impl Series for FetchedSeries {
     fn labels(&self) -> &Labels {
         &self.0.labels
     }
@@ -210,7 +213,7 @@ mod tests {
     use tachometer_query::{MatchOp, Query};
 
     #[test]
-    fn selectors_are_read_again_as_they_were() {
+    fn selectors_round_trip_through_the_parser() {
         for value in ["a", "", "a\\b\"c\nd`e", "ünï☃", "\\d+\\.", "{x=\"y\"}"] {
             for op in [MatchOp::Equal, MatchOp::NotEqual, MatchOp::Regex, MatchOp::NotRegex] {
                 let Ok(matcher) = Matcher::new("label", op, value) else { continue };
@@ -221,7 +224,7 @@ mod tests {
             }
         }
         assert_eq!(selector(&[]).unwrap(), "{__name__!=\"\"}");
-        let odd = Matcher::new("a b", MatchOp::Equal, "c").unwrap();
-        assert!(selector(&[odd]).is_err());
+        let invalid = Matcher::new("a b", MatchOp::Equal, "c").unwrap();
+        assert!(selector(&[invalid]).is_err());
     }
 }

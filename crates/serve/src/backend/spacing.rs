@@ -2,40 +2,41 @@
 
 use super::source::selector;
 use super::{Backend, BackendError};
-use crate::window::usual;
+use crate::window::typical_spacing;
 use std::time::Duration;
 use tachometer_query::{Answer, MatchOp, Matcher, Times};
 
-/// Over which samples are looked at.
+/// The range of samples to examine.
 const WINDOW: &str = "10m";
-/// Where a backend scrapes, this is known of each target.
+/// Every scraped target has this metric.
 const UP: &str = "up";
 
 impl Backend {
-    /// How far apart samples are of one of the metrics `names`, or where none is there, of any target; `None` where there are not yet
-    /// two samples.
+    /// Returns the sample spacing of one of the metrics `names`, or of any target if the backend
+    /// has none of them. Returns `None` if there are fewer than two samples.
     pub(crate) fn spacing(
         &self,
         names: &[&str],
         time_ms: i64,
         limit: Duration,
     ) -> Result<Option<Duration>, BackendError> {
-        let ask = |query: &str| self.ask(query, Some(Times::Instant(time_ms)), limit, None);
+        let run_query =
+            |query: &str| self.run_query(query, Some(Times::Instant(time_ms)), limit, None);
         let any = format!("topk(1, {{__name__=~\"{}\"}}) or topk(1, {UP})", names.join("|"));
-        let (Answer::Vector(mut found), _) = ask(&any)? else { return Ok(None) };
+        let (Answer::Vector(mut found), _) = run_query(&any)? else { return Ok(None) };
         found.sort_by_key(|sample| sample.labels.metric() == Some(UP));
-        let Some(one) = found.first() else { return Ok(None) };
-        let matchers: Result<Vec<_>, _> = one
+        let Some(sample) = found.first() else { return Ok(None) };
+        let matchers: Result<Vec<_>, _> = sample
             .labels
             .iter()
             .map(|(name, value)| Matcher::new(name, MatchOp::Equal, value))
             .collect();
-        let Some(series) = matchers.ok().and_then(|all| selector(&all).ok()) else {
+        let Some(series) = matchers.ok().and_then(|matchers| selector(&matchers).ok()) else {
             return Ok(None);
         };
-        let (Answer::Matrix(ranges), _) = ask(&format!("{series}[{WINDOW}]"))? else {
+        let (Answer::Matrix(ranges), _) = run_query(&format!("{series}[{WINDOW}]"))? else {
             return Ok(None);
         };
-        Ok(ranges.first().and_then(|range| usual(&range.floats)))
+        Ok(ranges.first().and_then(|range| typical_spacing(&range.floats)))
     }
 }

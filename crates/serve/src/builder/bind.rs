@@ -2,9 +2,9 @@
 
 use super::ListenerBuilder;
 use super::configure::check_settings;
-use crate::line::{Encryption, Socket};
-use crate::worker::{Door, Worker};
-use crate::{Address, Listener, Responder, refused, responder};
+use crate::transport::{Encryption, Socket};
+use crate::worker::{Acceptor, Worker};
+use crate::{Address, Listener, Responder, bind_error, responder};
 use std::fmt;
 use std::io;
 #[cfg(feature = "promql")]
@@ -28,12 +28,12 @@ impl ListenerBuilder {
         address: impl ToSocketAddrs + fmt::Debug,
     ) -> Result<Listener, Error> {
         self.check(engine)?;
-        let socket = TcpListener::bind(&address).map_err(|error| refused(&address, error))?;
-        let failed = |error| not_started(&format!("{address:?}"), error);
+        let socket = TcpListener::bind(&address).map_err(|error| bind_error(&address, error))?;
+        let failed = |error| start_error(&format!("{address:?}"), error);
         socket.set_nonblocking(true).map_err(failed)?;
-        let at = Address::Tcp(socket.local_addr().map_err(failed)?);
+        let bound = Address::Tcp(socket.local_addr().map_err(failed)?);
         let socket = Socket::Tcp(mio::net::TcpListener::from_std(socket));
-        self.start(engine, socket, at)
+        self.start(engine, socket, bound)
     }
 
     /// Binds to a Unix domain socket at `path`.
@@ -52,7 +52,7 @@ impl ListenerBuilder {
         #[cfg(unix)]
         {
             let (socket, file) = crate::unix::bind(path, self.socket_mode.unwrap_or(0o600))?;
-            let failed = |error| not_started(&path.display().to_string(), error);
+            let failed = |error| start_error(&path.display().to_string(), error);
             socket.set_nonblocking(true).map_err(failed)?;
             let socket = Socket::Unix(mio::net::UnixListener::from_std(socket), file);
             self.start(engine, socket, Address::Unix(path.to_owned()))
@@ -75,7 +75,7 @@ impl ListenerBuilder {
     /// Returns the same errors as [`Responder::new`]. Also fails if a setting is invalid.
     pub fn responder(self, engine: &Engine) -> Result<Responder, Error> {
         self.check(engine)?;
-        Ok(Responder::of(responder::site(engine, self)?))
+        Ok(Responder::from_service(responder::service(engine, self)?))
     }
 
     pub(super) fn encryption(&self) -> Result<Option<Encryption>, Error> {
@@ -93,7 +93,7 @@ impl ListenerBuilder {
                 "the listener has nothing to serve; start an engine before binding the listener",
             ));
         }
-        if self.health.as_ref().is_some_and(|health| !health.is_of(engine)) {
+        if self.health.as_ref().is_some_and(|health| !health.belongs_to(engine)) {
             let reason = "the health monitor and the listener belong to different engines; use the same engine for both".to_owned();
             return Err(Error::InvalidSetting { setting: "health", reason });
         }
@@ -108,31 +108,35 @@ impl ListenerBuilder {
     ) -> Result<Listener, Error> {
         let (encryption, allowed) = (self.encryption()?, std::mem::take(&mut self.allowed));
         #[cfg(feature = "promql")]
-        if let (Some((rules, _)), Address::Tcp(at)) = (&self.queries.rules, &address) {
+        if let (Some((rules, _)), Address::Tcp(local)) = (&self.queries.rules, &address) {
             let scheme = if encryption.is_some() { "https" } else { "http" };
-            rules.served_at(&format!("{scheme}://{}{}", reachable(*at), self.rules.prefix));
+            rules.served_at(&format!(
+                "{scheme}://{}{}",
+                advertised_address(*local),
+                self.config.prefix
+            ));
         }
-        let door = Door { socket, allowed, encryption };
-        let site = responder::site(engine, self)?;
-        let (worker, waker, stopping) =
-            Worker::new(door, site).map_err(|error| not_started(&address.to_string(), error))?;
+        let acceptor = Acceptor { socket, allowed, encryption };
+        let service = responder::service(engine, self)?;
+        let (worker, waker, stopping) = Worker::new(acceptor, service)
+            .map_err(|error| start_error(&address.to_string(), error))?;
         let attempt = format!("start the listener on {address}");
         let thread = OwnThread::spawn("tachometer-http", attempt, move || worker.run())?;
         Ok(Listener { address, waker, stopping, thread })
     }
 }
 
-/// An address that others may reach: of a socket that listens on all, this machine's name.
+/// Returns an address for links, using the host name if the socket listens on all interfaces.
 #[cfg(feature = "promql")]
-fn reachable(at: SocketAddr) -> String {
+fn advertised_address(local: SocketAddr) -> String {
     let name = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-    match (at.ip().is_unspecified(), name.trim()) {
-        (true, name) if !name.is_empty() => format!("{name}:{}", at.port()),
-        _ => at.to_string(),
+    match (local.ip().is_unspecified(), name.trim()) {
+        (true, name) if !name.is_empty() => format!("{name}:{}", local.port()),
+        _ => local.to_string(),
     }
 }
 
-fn not_started(address: &str, error: io::Error) -> Error {
+fn start_error(address: &str, error: io::Error) -> Error {
     Error::Io {
         attempt: format!("start the listener on {address}"),
         kind: error.kind(),

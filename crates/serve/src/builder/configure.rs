@@ -7,8 +7,8 @@ use tachometer_engine::columns::SumOver;
 
 /// Returns the first invalid setting of `builder`, without reading any file.
 pub fn check_settings(builder: &ListenerBuilder) -> Result<(), Error> {
-    match &builder.wrong {
-        Some(wrong) => Err(wrong.clone()),
+    match &builder.first_error {
+        Some(error) => Err(error.clone()),
         None => builder.limits.check(),
     }
 }
@@ -22,11 +22,11 @@ pub fn check_files(builder: &ListenerBuilder) -> Result<(), Error> {
 /// creates afterwards, unless one of its settings is invalid.
 pub fn sum_in_all_listeners(builder: ListenerBuilder) -> Result<(), Error> {
     check_settings(&builder)?;
-    *process_sums() = builder.rules.sum_over;
+    *process_sums() = builder.config.sum_over;
     Ok(())
 }
 
-/// What every listener that this process creates from now on sums, in addition to its own settings.
+/// The sums that apply to every listener created from now on, in addition to its own.
 pub(crate) fn process_sums() -> MutexGuard<'static, SumOver> {
     static SUMS: Mutex<SumOver> = Mutex::new(SumOver::new());
     SUMS.lock().unwrap_or_else(PoisonError::into_inner)

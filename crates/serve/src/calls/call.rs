@@ -1,4 +1,4 @@
-//! A call: its endpoint, query and form; and which threads answer it.
+//! A call to the query API or a custom endpoint, and the lane that handles it.
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Endpoint {
@@ -11,11 +11,11 @@ pub(crate) enum Endpoint {
     Exemplars,
     FormatQuery,
     ParseQuery,
-    /// What there is below `status/`.
+    /// One of the [`STATUS`] pages.
     Status(&'static str),
     Aggregated,
-    /// What the host answers itself, by its path.
-    Host(String),
+    /// A custom endpoint, identified by its path.
+    Custom(String),
     Rules,
     Alerts,
     Bundles,
@@ -23,11 +23,11 @@ pub(crate) enum Endpoint {
     Live,
 }
 
-/// What can be asked about the server itself.
+/// The pages below `/api/v1/status/`.
 const STATUS: [&str; 5] = ["buildinfo", "config", "flags", "runtimeinfo", "tsdb"];
 
 impl Endpoint {
-    pub(crate) fn of(path: &str) -> Option<Endpoint> {
+    pub(crate) fn from_path(path: &str) -> Option<Endpoint> {
         if path == "/metrics/aggregated" {
             return Some(Endpoint::Aggregated);
         }
@@ -46,7 +46,7 @@ impl Endpoint {
             "heatmap" => Endpoint::Heatmap,
             "live" => Endpoint::Live,
             rest => match rest.strip_prefix("status/") {
-                Some(status) => Endpoint::Status(STATUS.into_iter().find(|one| *one == status)?),
+                Some(status) => Endpoint::Status(STATUS.into_iter().find(|page| *page == status)?),
                 None => {
                     let name = rest.strip_prefix("label/")?.strip_suffix("/values")?;
                     Endpoint::LabelValues(name.to_owned())
@@ -55,36 +55,37 @@ impl Endpoint {
         })
     }
 
-    /// Whether it can be called with `POST`.
-    pub(crate) fn takes_forms(&self) -> bool {
+    /// Whether the endpoint accepts a form by `POST`.
+    pub(crate) fn accepts_post(&self) -> bool {
         use Endpoint::{
             Exemplars, FormatQuery, Heatmap, Labels, Live, ParseQuery, Query, QueryRange, Series,
         };
-        let of_queries = matches!(self, Query | QueryRange | Exemplars | FormatQuery | ParseQuery);
-        of_queries || matches!(self, Series | Labels | Heatmap | Live)
+        let takes_query = matches!(self, Query | QueryRange | Exemplars | FormatQuery | ParseQuery);
+        takes_query || matches!(self, Series | Labels | Heatmap | Live)
     }
 }
 
-/// Threads that answer calls. Those of one lane never wait for those of another.
+/// A group of threads that handles calls. Calls never wait for those of another lane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Lane {
-    /// What takes as long as whoever asks wants: queries, and endpoints of the host's own.
+    /// Calls whose cost the client controls: queries and custom endpoints.
     Queries,
-    /// What is known already: alerts, rules, what the process is.
-    Known,
-    /// Ticks of the live page.
+    /// Cheap reads of existing state: alerts, rules and process information.
+    Status,
+    /// Dashboard ticks.
     Live,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Call {
     pub(crate) endpoint: Endpoint,
-    /// What stands behind the `?`.
+    /// The query string.
     pub(crate) query: String,
-    /// Whether the body is a form; another one's content is left aside.
+    /// Whether the body is a form. Other bodies are ignored.
     pub(crate) has_form: bool,
     pub(crate) body: Vec<u8>,
-    /// A tick of the live page that takes long: it waits among queries, so that other pages do not wait for it.
+    /// Set for a slow dashboard tick, which moves to the query lane so that it does not delay other
+    /// viewers.
     pub(crate) is_slow: bool,
 }
 
@@ -92,16 +93,16 @@ impl Call {
     pub(crate) fn lane(&self) -> Lane {
         match self.endpoint {
             Endpoint::Live if !self.is_slow => Lane::Live,
-            // This one counts series.
+            // Counting series can be as expensive as a query.
             Endpoint::Status("tsdb") => Lane::Queries,
             Endpoint::Alerts | Endpoint::Rules | Endpoint::Status(_) | Endpoint::Bundles => {
-                Lane::Known
+                Lane::Status
             }
             _ => Lane::Queries,
         }
     }
 
-    /// Whether it is repeated for a stream.
+    /// Whether the call is repeated to feed a stream.
     pub(crate) fn is_repeated(&self) -> bool {
         self.endpoint == Endpoint::Live
     }

@@ -1,8 +1,8 @@
-//! Endpoints of the host's own: their paths, and the functions that answer.
+//! Custom endpoints: their paths and handlers.
 
-use super::{Endpoint, Failure, Form};
-use crate::own::Code;
-use crate::site::Reply;
+use super::{ApiError, Endpoint, Form};
+use crate::metrics::Code;
+use crate::service::Reply;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -77,14 +77,14 @@ impl EndpointError {
         self.parts().0
     }
 
-    /// The status code, Prometheus's name for it, and why.
+    /// Returns the status code, the Prometheus error type and the message.
     fn parts(&self) -> (u16, &'static str, &str) {
         match self {
-            EndpointError::BadRequest(why) => (400, "bad_data", why),
-            EndpointError::NotFound(why) => (404, "not_found", why),
-            EndpointError::Unprocessable(why) => (422, "execution", why),
-            EndpointError::Internal(why) => (500, "internal", why),
-            EndpointError::Unavailable(why) => (503, "unavailable", why),
+            EndpointError::BadRequest(reason) => (400, "bad_data", reason),
+            EndpointError::NotFound(reason) => (404, "not_found", reason),
+            EndpointError::Unprocessable(reason) => (422, "execution", reason),
+            EndpointError::Internal(reason) => (500, "internal", reason),
+            EndpointError::Unavailable(reason) => (503, "unavailable", reason),
         }
     }
 }
@@ -99,33 +99,33 @@ tachometer_engine::debug! { EndpointError as text }
 
 impl std::error::Error for EndpointError {}
 
-impl From<EndpointError> for Failure {
-    fn from(error: EndpointError) -> Failure {
-        Failure { kind: error.parts().1, why: error.to_string() }
+impl From<EndpointError> for ApiError {
+    fn from(error: EndpointError) -> ApiError {
+        ApiError { kind: error.parts().1, reason: error.to_string() }
     }
 }
 
-/// Paths of the listener's own that are no calls.
-const OWN: [&str; 6] =
+/// The built-in paths that [`Endpoint`] does not cover.
+const RESERVED_PATHS: [&str; 6] =
     ["/metrics", "/health", "/health/live", "/health/ready", "/stats", "/api/v1/events"];
 
 type Handler = dyn Fn(&EndpointRequest<'_>) -> Result<EndpointAnswer, EndpointError> + Send + Sync;
 
 #[derive(Clone, Default)]
-pub(crate) struct Endpoints(Arc<BTreeMap<String, Arc<Handler>>>);
+pub(crate) struct CustomEndpoints(Arc<BTreeMap<String, Arc<Handler>>>);
 
-impl Endpoints {
+impl CustomEndpoints {
     pub(crate) fn add(&mut self, path: String, answer: Arc<Handler>) -> Result<(), Error> {
         let invalid = |reason: String| Err(Error::InvalidSetting { setting: "endpoint", reason });
-        let fine = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte);
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte);
         let is_path = path.starts_with('/') && path.len() > 1 && !path.contains("//");
-        if !is_path || path.ends_with('/') || !path.bytes().all(fine) {
+        if !is_path || path.ends_with('/') || !path.bytes().all(is_allowed) {
             return invalid(format!(
                 "{path:?} is not a valid path; use letters, digits, '-', '.', '_' and '~', as in /api/v1/nodes"
             ));
         }
-        let is_own = OWN.contains(&&*path) || path.starts_with("/page/");
-        if is_own || Endpoint::of(&path).is_some() {
+        let is_reserved = RESERVED_PATHS.contains(&&*path) || path.starts_with("/page/");
+        if is_reserved || Endpoint::from_path(&path).is_some() {
             return invalid(format!("{path} is a built-in route of the listener"));
         }
         if self.has(&path) {
@@ -155,20 +155,20 @@ impl Endpoints {
         self.0.keys().map(String::as_str)
     }
 
-    pub(super) fn answer(&self, path: &str, form: &Form) -> Result<Reply, Failure> {
-        let missing = || Failure::from(EndpointError::NotFound(format!("no endpoint at {path}")));
+    pub(super) fn answer(&self, path: &str, form: &Form) -> Result<Reply, ApiError> {
+        let missing = || ApiError::from(EndpointError::NotFound(format!("no endpoint at {path}")));
         let handler = self.0.get(path).ok_or_else(missing)?;
         let answer = handler(&EndpointRequest { path, form })?;
         if answer.body.len() > MAX_HTTP_ANSWER_BYTES {
-            let why =
+            let reason =
                 format!("the response exceeds {MAX_HTTP_ANSWER_BYTES} bytes; request less data");
-            return Err(EndpointError::Unprocessable(why).into());
+            return Err(EndpointError::Unprocessable(reason).into());
         }
         Ok(Reply::text(Code::Ok, answer.content_type, answer.body))
     }
 }
 
-impl fmt::Debug for Endpoints {
+impl fmt::Debug for CustomEndpoints {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_set().entries(self.0.keys()).finish()
     }

@@ -1,60 +1,61 @@
-//! Errors of calls, as Prometheus writes them.
+//! Error responses in the format of the Prometheus API.
 
 use crate::json::{Json, object};
-use crate::own::Code;
-use crate::site::Reply;
+use crate::metrics::Code;
+use crate::service::Reply;
 use std::fmt;
 use tachometer_limits::{MAX_HTTP_LIVE_STREAMS, MAX_HTTP_QUERIES};
 
-/// An error of the API, with Prometheus's name for its kind.
+/// An API error. `kind` is the Prometheus error type.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Failure {
+pub(crate) struct ApiError {
     pub(crate) kind: &'static str,
-    pub(crate) why: String,
+    pub(crate) reason: String,
 }
 
-impl Failure {
-    pub(crate) fn bad_data(why: impl Into<String>) -> Failure {
-        Failure { kind: "bad_data", why: why.into() }
+impl ApiError {
+    pub(crate) fn bad_data(reason: impl Into<String>) -> ApiError {
+        ApiError { kind: "bad_data", reason: reason.into() }
     }
 
-    pub(crate) fn parameter(name: &str, why: impl fmt::Display) -> Failure {
-        Failure::bad_data(format!("invalid parameter \"{name}\": {why}"))
+    pub(crate) fn parameter(name: &str, reason: impl fmt::Display) -> ApiError {
+        ApiError::bad_data(format!("invalid parameter \"{name}\": {reason}"))
     }
 }
 
-/// The answer when too many calls are waiting.
-pub(crate) fn too_many() -> Reply {
-    let why = format!("{MAX_HTTP_QUERIES} requests are already in progress; try again later");
-    failed(&Failure { kind: "unavailable", why }).with("Retry-After", "1")
+/// The response when too many queries are in progress.
+pub(crate) fn too_many_queries() -> Reply {
+    let reason = format!("{MAX_HTTP_QUERIES} requests are already in progress; try again later");
+    error_reply(&ApiError { kind: "unavailable", reason }).with("Retry-After", "1")
 }
 
-/// The answer to one viewer of the live page too many.
+/// The response when too many dashboards are open.
 pub(crate) fn too_many_viewers() -> Reply {
-    let why = format!("{MAX_HTTP_LIVE_STREAMS} dashboards are already open; close one of them");
-    failed(&Failure { kind: "unavailable", why }).with("Retry-After", "5")
+    let reason = format!("{MAX_HTTP_LIVE_STREAMS} dashboards are already open; close one of them");
+    error_reply(&ApiError { kind: "unavailable", reason }).with("Retry-After", "5")
 }
 
-/// The answer when a query does not return.
-pub(crate) fn too_late() -> Reply {
-    let why = "reading the series timed out; request fewer series or a shorter range".to_owned();
-    failed(&Failure { kind: "timeout", why })
+/// The response when a query misses its deadline.
+pub(crate) fn timed_out() -> Reply {
+    let reason = "reading the series timed out; request fewer series or a shorter range".to_owned();
+    error_reply(&ApiError { kind: "timeout", reason })
 }
 
-/// The answer to who says that he sends nothing more while his query takes its time: most have left.
-pub(crate) fn left() -> Reply {
-    let why = "the query was cancelled because the client closed or half-closed the connection";
-    failed(&Failure { kind: "canceled", why: why.to_owned() })
+/// The response to a client that half-closed its connection during a slow query. Most such clients
+/// have disconnected.
+pub(crate) fn client_closed() -> Reply {
+    let reason = "the query was cancelled because the client closed or half-closed the connection";
+    error_reply(&ApiError { kind: "canceled", reason: reason.to_owned() })
 }
 
-/// The answer when a query panicked.
+/// The response when a query panicked.
 pub(super) fn panicked() -> Reply {
-    let why =
+    let reason =
         "the evaluation panicked; see the panic message on the server's standard error".to_owned();
-    failed(&Failure { kind: "internal", why })
+    error_reply(&ApiError { kind: "internal", reason })
 }
 
-pub(super) fn failed(failure: &Failure) -> Reply {
+pub(super) fn error_reply(failure: &ApiError) -> Reply {
     let code = match failure.kind {
         "bad_data" => Code::BadRequest,
         "not_found" => Code::NotFound,
@@ -63,7 +64,9 @@ pub(super) fn failed(failure: &Failure) -> Reply {
         _ => Code::Unavailable,
     };
     let error = Json::of(object(|out| {
-        out.field("status", "error").field("errorType", failure.kind).field("error", &*failure.why)
+        out.field("status", "error")
+            .field("errorType", failure.kind)
+            .field("error", &*failure.reason)
     }));
     Reply::text(code, "application/json", error.text)
 }

@@ -1,4 +1,5 @@
-//! Parameters of a call: from the body of a POST and from behind the `?`, the body's first, as Go's `http.Request` has them.
+//! The parameters of a call. Those in a POST body precede those in the query string, as in Go's
+//! `http.Request`.
 
 use crate::query::pairs;
 use tachometer_limits::MAX_HTTP_PARAMETERS;
@@ -8,7 +9,7 @@ use tachometer_limits::MAX_HTTP_PARAMETERS;
 pub(crate) struct Form(Vec<(String, String)>);
 
 impl Form {
-    /// Fails with what is wrong, for the client to read.
+    /// Parses a body and a query string. An error is a message for the client.
     pub(crate) fn read(body: &[u8], query: &str) -> Result<Form, String> {
         let body = std::str::from_utf8(body)
             .map_err(|_| "the request body is not valid UTF-8".to_owned())?;
@@ -22,17 +23,16 @@ impl Form {
         Ok(Form(all))
     }
 
-    /// The first value of a parameter; nothing if there is none, or an empty one.
+    /// Returns the first value of a parameter, or `None` if it is missing or empty.
     pub(crate) fn first(&self, name: &str) -> Option<&str> {
         self.all(name).next().filter(|value| !value.is_empty())
     }
 
-    /// Whether a value has this text in it.
-    pub(crate) fn mentions(&self, text: &str) -> bool {
+    pub(crate) fn any_value_contains(&self, text: &str) -> bool {
         self.0.iter().any(|pair| pair.1.contains(text))
     }
 
-    /// The same with other values.
+    /// Returns a copy with each value replaced by `value(name, old_value)`.
     pub(crate) fn map(&self, value: impl Fn(&str, &str) -> String) -> Form {
         Form(self.0.iter().map(|(name, old)| (name.clone(), value(name, old))).collect())
     }

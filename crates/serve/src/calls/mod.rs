@@ -1,5 +1,5 @@
-//! Calls: requests whose answers take their time, and are made on threads of their own (`pool`). They are those of the query API and
-//! endpoints of the host's own. What answers the API is [`Answers`], which only builds with feature `promql` have.
+//! Calls: potentially slow requests to the query API or to custom endpoints. A listener runs them
+//! on a thread [`Pool`]. The query API is a [`QueryHandler`], which requires the `promql` feature.
 
 mod call;
 mod endpoint;
@@ -8,14 +8,14 @@ mod form;
 mod pool;
 
 pub(crate) use call::{Call, Endpoint, Lane};
-pub(crate) use endpoint::Endpoints;
+pub(crate) use endpoint::CustomEndpoints;
 pub use endpoint::{EndpointAnswer, EndpointError, EndpointRequest};
-pub(crate) use failure::{Failure, left, too_late, too_many, too_many_viewers};
+pub(crate) use failure::{ApiError, client_closed, timed_out, too_many_queries, too_many_viewers};
 pub(crate) use form::Form;
 pub(crate) use pool::{Job, Pool};
 
-use crate::site::Reply;
-use failure::{failed, panicked};
+use crate::service::Reply;
+use failure::{error_reply, panicked};
 use std::sync::Weak;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -24,63 +24,63 @@ use tachometer_limits::{
     HTTP_QUERY_THREADS, MAX_HTTP_QUERIES,
 };
 
-/// Whoever asked, as long as he waits for the answer; none, if nobody can leave.
-pub(crate) type Asker = Option<Weak<()>>;
+/// Stays alive while the client waits for the response. `None` if the call cannot be cancelled.
+pub(crate) type Requester = Option<Weak<()>>;
 
-/// Answers the query API.
-pub(crate) trait Answers: Send + Sync {
-    /// The answer, within `patience`; soon a failure once `asker` is gone.
+/// Handles calls to the query API.
+pub(crate) trait QueryHandler: Send + Sync {
+    /// Handles a call within `timeout`. Fails soon after `requester` is dropped.
     fn answer(
         &self,
         call: &Call,
         form: &Form,
-        asker: Asker,
-        patience: Duration,
-    ) -> Result<Reply, Failure>;
+        requester: Requester,
+        timeout: Duration,
+    ) -> Result<Reply, ApiError>;
 
-    /// How long an evaluation may take.
+    /// The timeout for an evaluation.
     fn time_limit(&self) -> Duration;
 
-    /// Whether a server elsewhere answers, for which threads only wait.
-    fn is_elsewhere(&self) -> bool;
+    /// Whether calls are forwarded to a backend, in which case threads mostly wait.
+    fn uses_backend(&self) -> bool;
 }
 
 #[derive(Default)]
 pub(crate) struct Calls {
-    api: Option<Box<dyn Answers>>,
-    hosts: Endpoints,
-    /// Calls that are being answered on callers' threads.
-    direct: AtomicUsize,
+    api: Option<Box<dyn QueryHandler>>,
+    custom: CustomEndpoints,
+    /// The number of queries in progress on callers' threads.
+    inline_queries: AtomicUsize,
 }
 
 impl Calls {
-    pub(crate) fn new(api: Option<Box<dyn Answers>>, hosts: Endpoints) -> Calls {
-        Calls { api, hosts, direct: AtomicUsize::new(0) }
+    pub(crate) fn new(api: Option<Box<dyn QueryHandler>>, custom: CustomEndpoints) -> Calls {
+        Calls { api, custom, inline_queries: AtomicUsize::new(0) }
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.api.is_none() && self.hosts.is_empty()
+        self.api.is_none() && self.custom.is_empty()
     }
 
-    pub(crate) fn is_elsewhere(&self) -> bool {
-        self.api.as_ref().is_some_and(|api| api.is_elsewhere())
+    pub(crate) fn uses_backend(&self) -> bool {
+        self.api.as_ref().is_some_and(|api| api.uses_backend())
     }
 
-    /// How many threads a lane has.
+    /// Returns the number of threads for `lane`.
     fn threads(&self, lane: Lane) -> usize {
         match lane {
-            Lane::Queries if self.is_elsewhere() => HTTP_BACKEND_THREADS,
+            Lane::Queries if self.uses_backend() => HTTP_BACKEND_THREADS,
             Lane::Queries => HTTP_QUERY_THREADS,
-            // A backend's alerts are asked for there.
-            Lane::Known => 1 + usize::from(self.is_elsewhere()),
+            // This lane also waits for a backend's alerts.
+            Lane::Status => 1 + usize::from(self.uses_backend()),
             Lane::Live => 1,
         }
     }
 
-    /// How long a call may take in this lane, beside its own limits.
-    fn patience(&self, lane: Lane, call: &Call) -> Duration {
+    /// Returns the lane's timeout for `call`, which applies in addition to the call's own limits.
+    fn timeout(&self, lane: Lane, call: &Call) -> Duration {
         match lane {
-            Lane::Live if !self.is_elsewhere() => HTTP_LIVE_GAP,
+            Lane::Live if !self.uses_backend() => HTTP_LIVE_GAP,
             _ if call.is_repeated() => HTTP_LIVE_TIME_LIMIT,
             _ => Duration::MAX,
         }
@@ -90,32 +90,32 @@ impl Calls {
         self.api.as_ref().map_or(DEFAULT_QUERY_TIME_LIMIT, |api| api.time_limit())
     }
 
-    /// Answers on the caller's own thread; a query only, unless too many others do.
-    pub(crate) fn answer_here(&self, call: &Call, asker: Asker) -> Reply {
-        let answer = || self.answer(call, asker, self.patience(Lane::Queries, call));
+    /// Handles a call on the current thread. Rejects a query if too many are in progress.
+    pub(crate) fn handle_inline(&self, call: &Call, requester: Requester) -> Reply {
+        let answer = || self.answer(call, requester, self.timeout(Lane::Queries, call));
         if call.lane() != Lane::Queries {
             return answer();
         }
-        // Relaxed: a count of callers, which publishes nothing.
-        let others = self.direct.fetch_add(1, Ordering::Relaxed);
-        let reply = if others < MAX_HTTP_QUERIES { answer() } else { too_many() };
-        self.direct.fetch_sub(1, Ordering::Relaxed);
+        // Relaxed: the count publishes no other data.
+        let others = self.inline_queries.fetch_add(1, Ordering::Relaxed);
+        let reply = if others < MAX_HTTP_QUERIES { answer() } else { too_many_queries() };
+        self.inline_queries.fetch_sub(1, Ordering::Relaxed);
         reply
     }
 
-    /// Answers within `patience`; soon with an error once `asker` is gone.
-    fn answer(&self, call: &Call, asker: Asker, patience: Duration) -> Reply {
+    /// Handles a call within `timeout`. Fails soon after `requester` is dropped.
+    fn answer(&self, call: &Call, requester: Requester, timeout: Duration) -> Reply {
         let body = if call.has_form { &call.body[..] } else { &[] };
         let form = Form::read(body, &call.query)
-            .map_err(|why| Failure::bad_data(format!("error parsing form values: {why}")));
+            .map_err(|reason| ApiError::bad_data(format!("error parsing form values: {reason}")));
         let answer = form.and_then(|form| match (&call.endpoint, &self.api) {
-            (Endpoint::Host(path), _) => self.hosts.answer(path, &form),
-            (_, Some(api)) => api.answer(call, &form, asker, patience),
+            (Endpoint::Custom(path), _) => self.custom.answer(path, &form),
+            (_, Some(api)) => api.answer(call, &form, requester, timeout),
             (_, None) => {
                 Err(EndpointError::NotFound("this listener does not serve queries".to_owned())
                     .into())
             }
         });
-        answer.unwrap_or_else(|failure| failed(&failure))
+        answer.unwrap_or_else(|failure| error_reply(&failure))
     }
 }

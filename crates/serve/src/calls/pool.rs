@@ -1,12 +1,15 @@
-//! The threads that answer calls, so that the one that serves goes on meanwhile. Each [`Lane`] has its own: nobody's alerts or live page wait
-//! for others' queries.
+//! The threads that handle calls, so that the listener thread never blocks on one. Each [`Lane`]
+//! has its own threads, so queries cannot delay alerts or the dashboard.
 //!
-//! The worker sends jobs and takes what is done when it is woken; it bounds how many there are at once, so that channels need
-//! not. A job ends soon once its client has left, also by the listener's end. Then the threads end, too: each after the call that it is at.
-//! They are not joined: a source that does not return must not hold up whoever stops the listener.
+//! The worker submits jobs and collects the results when it is woken. It limits the number of jobs,
+//! so the channels can be unbounded. A job is cancelled soon after its client disconnects or the
+//! listener stops.
+//!
+//! Once the pool is dropped, each thread exits after its current call. The threads are not joined,
+//! because a source that hangs must not block stopping the listener.
 
 use super::{Call, Calls, Lane, panicked};
-use crate::site::Reply;
+use crate::service::Reply;
 use crossbeam_channel::{Receiver, Sender, unbounded};
 use mio::Waker;
 use std::io;
@@ -16,47 +19,51 @@ use std::time::Instant;
 use tachometer_engine::resources::{Work, Working};
 use tachometer_limits::HTTP_LIVE_GAP;
 
-/// A call, and whose it is: a connection, by its token, and what is gone once it does not wait any more.
+/// A call with the token of its connection. `requester` dies when the client stops waiting.
 pub(crate) struct Job {
     pub(crate) connection: usize,
     pub(crate) call: Call,
-    pub(crate) asker: Weak<()>,
+    pub(crate) requester: Weak<()>,
 }
 
 pub(crate) struct Pool {
     queries: Sender<Job>,
-    known: Sender<Job>,
+    status: Sender<Job>,
     live: Sender<Job>,
     done: Receiver<(Job, Option<Reply>)>,
 }
 
-/// What all threads of a pool have.
-struct Answering {
+/// The state that all threads of a pool share.
+struct Shared {
     calls: Arc<Calls>,
-    /// Answers; none to a tick that turned out to be slow.
+    /// Finished jobs. The reply is `None` for a tick that must be retried in the query lane.
     done: Sender<(Job, Option<Reply>)>,
     waker: Arc<Waker>,
 }
 
 impl Pool {
-    /// Starts the threads; those for ticks only if there is a live page.
-    pub(crate) fn start(calls: Arc<Calls>, has_page: bool, waker: Arc<Waker>) -> io::Result<Pool> {
-        let (answers, done) = unbounded();
-        let shared = Arc::new(Answering { calls, done: answers, waker });
-        // If the system gives no thread, dropping the senders ends those before.
-        let start = |name: &str, lane, wanted: bool| {
-            let (jobs, waiting) = unbounded();
-            for _ in 0..if wanted { shared.calls.threads(lane) } else { 0 } {
-                let (shared, waiting) = (shared.clone(), waiting.clone());
+    /// Starts the threads. The live lane has threads only if the dashboard is enabled.
+    pub(crate) fn start(
+        calls: Arc<Calls>,
+        has_dashboard: bool,
+        waker: Arc<Waker>,
+    ) -> io::Result<Pool> {
+        let (results, done) = unbounded();
+        let shared = Arc::new(Shared { calls, done: results, waker });
+        // If spawning fails, dropping the senders stops the threads that already started.
+        let start = |name: &str, lane, enabled: bool| {
+            let (jobs, receiver) = unbounded();
+            for _ in 0..if enabled { shared.calls.threads(lane) } else { 0 } {
+                let (shared, receiver) = (shared.clone(), receiver.clone());
                 let thread = std::thread::Builder::new().name(name.to_owned());
-                thread.spawn(move || shared.run(lane, &waiting))?;
+                thread.spawn(move || shared.run(lane, &receiver))?;
             }
             io::Result::Ok(jobs)
         };
         Ok(Pool {
             queries: start("tachometer-query", Lane::Queries, true)?,
-            known: start("tachometer-known", Lane::Known, true)?,
-            live: start("tachometer-live", Lane::Live, has_page)?,
+            status: start("tachometer-known", Lane::Status, true)?,
+            live: start("tachometer-live", Lane::Live, has_dashboard)?,
             done,
         })
     }
@@ -64,49 +71,50 @@ impl Pool {
     pub(crate) fn submit(&self, job: Job) {
         let jobs = match job.call.lane() {
             Lane::Queries => &self.queries,
-            Lane::Known => &self.known,
+            Lane::Status => &self.status,
             Lane::Live => &self.live,
         };
-        // The receivers live as long as their threads, which end after the pool.
+        // This cannot fail: the threads hold the receivers and outlive the pool.
         let _ = jobs.send(job);
     }
 
-    /// What was answered since the last time. Ticks that turned out to be slow go on among queries.
-    pub(crate) fn done(&self) -> Vec<(Job, Reply)> {
-        let answered = self.done.try_iter().filter_map(|(job, reply)| match reply {
-            Some(reply) => Some((job, reply)),
-            None => {
-                self.submit(job);
-                None
+    /// Returns the jobs that finished since the last call, and resubmits slow ticks to the query
+    /// lane.
+    pub(crate) fn take_finished(&self) -> Vec<(Job, Reply)> {
+        let mut finished = Vec::new();
+        for (job, reply) in self.done.try_iter() {
+            match reply {
+                Some(reply) => finished.push((job, reply)),
+                None => self.submit(job),
             }
-        });
-        answered.collect()
+        }
+        finished
     }
 }
 
-impl Answering {
+impl Shared {
     /// Runs one thread of a lane, until the pool is dropped.
     fn run(&self, lane: Lane, jobs: &Receiver<Job>) {
         for mut job in jobs {
-            if job.asker.strong_count() == 0 {
+            if job.requester.strong_count() == 0 {
                 continue;
             }
             let _working = Working::begin(match lane {
                 Lane::Queries => Work::Queries,
-                Lane::Known | Lane::Live => Work::Pages,
+                Lane::Status | Lane::Live => Work::Pages,
             });
-            let (began, patience) = (Instant::now(), self.calls.patience(lane, &job.call));
-            // A source is the host's own code. The panic hook has shown the panic.
+            let (started, timeout) = (Instant::now(), self.calls.timeout(lane, &job.call));
+            // Sources are application code and may panic. The panic hook reports it.
             let answer = AssertUnwindSafe(|| {
-                self.calls.answer(&job.call, Some(job.asker.clone()), patience)
+                self.calls.answer(&job.call, Some(job.requester.clone()), timeout)
             });
             let reply = catch_unwind(answer).unwrap_or_else(|_| panicked());
             let was_slow = job.call.is_slow;
             job.call.is_slow = job.call.is_repeated()
-                && !self.calls.is_elsewhere()
-                && began.elapsed() >= HTTP_LIVE_GAP;
+                && !self.calls.uses_backend()
+                && started.elapsed() >= HTTP_LIVE_GAP;
             let reply = (was_slow || !job.call.is_slow).then_some(reply);
-            // Both fail only if the listener is gone.
+            // Both fail only if the listener has stopped.
             let _ = self.done.send((job, reply));
             let _ = self.waker.wake();
         }

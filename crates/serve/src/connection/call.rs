@@ -1,35 +1,35 @@
-//! A call on a connection: reads its form, waits for the pool, and delivers the answer.
+//! Calls on a connection: reading the form, waiting for the pool and delivering the response.
 
 use super::{Connection, Progress, State, Stream};
 use crate::calls::{Call, Lane};
-use crate::events::OPENING;
+use crate::events::PREAMBLE;
 use crate::live::LiveStream;
-use crate::own::Code;
-use crate::request::Asks;
+use crate::metrics::Code;
+use crate::request::Route;
 use crate::response::Outbox;
-use crate::site::{Reply, Site, open_events};
+use crate::service::{Reply, Service, event_stream_head};
 use std::io::ErrorKind;
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 use tachometer_limits::{HTTP_LEAVE_PATIENCE, HTTP_WRITE_TIMEOUT};
 
 impl<S: Stream> Connection<S> {
-    pub(super) fn read_form(&mut self, now: Instant, site: &Site) -> Progress {
+    pub(super) fn read_form(&mut self, now: Instant, service: &Service) -> Progress {
         loop {
             let State::Form { request, missing } = &mut self.state else {
                 return Progress::Waiting;
             };
             if *missing == 0 {
-                self.state = State::Asked { request: request.clone(), since: now };
-                return Progress::Asked;
+                self.state = State::RequestReady { request: request.clone(), since: now };
+                return Progress::RequestReady;
             }
-            // While some is missing, the buffer is empty: all that had come belongs to the form.
-            let most = self.buffer.len().min(*missing);
-            let Asks::Api(call) = &mut request.asks else { return Progress::Ended };
-            match self.stream.read(&mut self.buffer[..most]) {
+            // The buffer is free: all buffered bytes belonged to the form.
+            let max = self.buffer.len().min(*missing);
+            let Route::Api(call) = &mut request.route else { return Progress::Ended };
+            match self.stream.read(&mut self.buffer[..max]) {
                 Ok(0) => {
-                    let why = "the request body is shorter than its Content-Length";
-                    return self.refuse(Code::BadRequest, why, now, site);
+                    let reason = "the request body is shorter than its Content-Length";
+                    return self.reject_invalid(Code::BadRequest, reason, now, service);
                 }
                 Ok(len) => {
                     call.body.extend_from_slice(&self.buffer[..len]);
@@ -42,29 +42,31 @@ impl<S: Stream> Connection<S> {
         }
     }
 
-    /// Takes the waiting call, for the pool to answer by `deadline`, and what is gone once nobody waits for the answer.
-    pub(crate) fn call(&mut self, deadline: Instant) -> Option<(Call, Weak<()>)> {
-        let State::Asked { request, .. } = &mut self.state else { return None };
-        let Asks::Api(call) = &mut request.asks else { return None };
+    /// Takes the waiting call for the pool to handle by `deadline`. The returned reference dies
+    /// when the client stops waiting.
+    pub(crate) fn take_call(&mut self, deadline: Instant) -> Option<(Call, Weak<()>)> {
+        let State::RequestReady { request, .. } = &mut self.state else { return None };
+        let Route::Api(call) = &mut request.route else { return None };
         let taken = call.clone();
-        // A stream makes the same call again.
+        // A stream needs the body to repeat the call.
         if !taken.is_repeated() {
             call.body = Vec::new();
         }
-        let asker = Arc::new(());
-        let waits = Arc::downgrade(&asker);
-        self.state = State::Evaluating { request: request.clone(), asker };
+        let requester = Arc::new(());
+        let weak = Arc::downgrade(&requester);
+        self.state = State::Evaluating { request: request.clone(), requester };
         self.deadline = deadline;
-        Some((taken, waits))
+        Some((taken, weak))
     }
 
-    /// Sees whether the client leaves while its call is answered. What it says meanwhile is kept for later.
-    pub(super) fn watch(&mut self, now: Instant) -> Progress {
-        while !self.all_read && self.filled < self.buffer.len() {
+    /// Detects a disconnect during a call. Any input is buffered for the next request.
+    pub(super) fn poll_disconnect(&mut self, now: Instant) -> Progress {
+        while !self.read_closed && self.filled < self.buffer.len() {
             match self.stream.read(&mut self.buffer[self.filled..]) {
                 Ok(0) => {
-                    // One that closes its half alone still reads: it gets its answer, if that does not take long.
-                    self.all_read = true;
+                    // A client that only half-closed can still read, so allow a quick call to
+                    // finish.
+                    self.read_closed = true;
                     self.deadline = self.deadline.min(now + HTTP_LEAVE_PATIENCE);
                 }
                 Ok(len) => self.filled += len,
@@ -76,48 +78,49 @@ impl<S: Stream> Connection<S> {
         Progress::Waiting
     }
 
-    /// Whether a query of this connection waits, is evaluated or is being answered.
+    /// Whether this connection has a query that is queued, running or being sent.
     pub(crate) fn has_query(&self) -> bool {
         match &self.state {
-            State::Live(live) => live.asked.is_some() && live.call.lane() == Lane::Queries,
-            State::Evaluating { request, .. } => request.asks_query(),
-            State::Sending { query, .. } => *query,
+            State::Live(live) => live.in_flight.is_some() && live.call.lane() == Lane::Queries,
+            State::Evaluating { request, .. } => request.is_query(),
+            State::Sending { is_query, .. } => *is_query,
             _ => false,
         }
     }
 
-    /// Sends the answer of a call; of a tick, `is_slow` says whether the next one will take long.
+    /// Sends the response to a call. For a tick, `is_slow` selects the lane of the next one.
     pub(crate) fn deliver(
         &mut self,
-        (reply, is_slow): (Reply, bool),
+        reply: Reply,
+        is_slow: bool,
         now: Instant,
-        site: &Site,
+        service: &Service,
     ) -> Progress {
         if let State::Live(live) = &mut self.state {
             live.call.is_slow = is_slow;
             live.push(&reply);
             self.deadline = now + HTTP_WRITE_TIMEOUT;
-            return self.live_on();
+            return self.send_live();
         }
         let State::Evaluating { request, .. } = &self.state else { return Progress::Waiting };
         let request = request.clone();
-        site.own.answered(request.path, reply.code);
-        if let Asks::Api(call) = &request.asks
-            && request.asks_live()
+        service.metrics.record_response(request.path, reply.code);
+        if let Route::Api(call) = &request.route
+            && request.wants_live_stream()
             && reply.code == Code::Ok
         {
-            // It begins with the first tick.
+            // The first tick starts the stream.
             let mut live = LiveStream {
                 call: Call { is_slow, ..call.clone() },
-                out: Outbox::stream(&open_events(), OPENING),
-                asked: None,
-                last: (now, site.generation()),
+                out: Outbox::stream(&event_stream_head(), PREAMBLE),
+                in_flight: None,
+                last_tick: (now, service.generation()),
             };
             live.push(&reply);
             self.state = State::Live(live);
             self.deadline = now + HTTP_WRITE_TIMEOUT;
-            return self.live_on();
+            return self.send_live();
         }
-        self.respond(request, reply, now, now, site)
+        self.respond(request, reply, now, now, service)
     }
 }

@@ -1,14 +1,16 @@
-//! Connections beyond the limit. Each may send one request, so that a full listener still answers health probes.
+//! Connections beyond the limit. Each may send one request, so that a full listener still answers
+//! health probes.
 
 use super::{Connection, Progress, State, Stream};
-use crate::own::Code;
-use crate::request::Asks;
+use crate::metrics::Code;
+use crate::request::Route;
+use crate::service::{Reply, Service};
 use crate::settings::Limits;
-use crate::site::{Reply, Site};
 use std::time::Instant;
 
 impl<S: Stream> Connection<S> {
-    /// Creates a connection that does not count towards the limit unless it is [admitted](Self::admit).
+    /// Creates a connection that does not count towards the limit unless it is
+    /// [admitted](Self::admit).
     pub(crate) fn extra(stream: S, limits: Limits, now: Instant) -> Self {
         Connection { is_extra: true, ..Connection::new(stream, limits, now) }
     }
@@ -26,27 +28,30 @@ impl<S: Stream> Connection<S> {
         matches!(self.state, State::Reading | State::Form { .. })
     }
 
-    /// Returns the time since which the connection has been unused, if it may be closed to admit another.
+    /// Returns the time since which the connection has been unused, if it may be closed to admit
+    /// another.
     ///
-    /// That takes as long as a request may, because a client that has just used its connection is likely to use it again.
+    /// That takes as long as a request may, because a client that has just used its connection is
+    /// likely to use it again.
     pub(crate) fn replaceable_since(&self, now: Instant) -> Option<Instant> {
         let is_idle = !self.is_extra && self.filled == 0 && matches!(self.state, State::Reading);
         (is_idle && self.idle_since + self.limits.request_time <= now).then_some(self.idle_since)
     }
 
-    /// Returns `true` if the waiting request is a health probe, and then closes the connection after the response.
+    /// Returns `true` if the waiting request is a health probe, and then closes the connection
+    /// after the response.
     pub(crate) fn allow_probe(&mut self) -> bool {
-        let State::Asked { request, .. } = &mut self.state else { return false };
-        let is_probe = matches!(request.asks, Asks::Health(_));
+        let State::RequestReady { request, .. } = &mut self.state else { return false };
+        let is_probe = matches!(request.route, Route::Health(_));
         request.keep_alive &= !is_probe;
         is_probe
     }
 
     /// Responds with status 503 and closes the connection.
-    pub(crate) fn turn_away(&mut self, now: Instant, site: &Site) -> Progress {
-        site.own.refused();
+    pub(crate) fn reject_over_limit(&mut self, now: Instant, service: &Service) -> Progress {
+        service.metrics.record_refused();
         let reply = Reply::error(Code::Unavailable, "too many open connections");
-        self.begin(reply.with("Retry-After", "1"), None, now);
-        self.send(now, &site.own)
+        self.start_response(reply.with("Retry-After", "1"), None, now);
+        self.send(now, &service.metrics)
     }
 }

@@ -1,28 +1,29 @@
 //! A TLS session over a non-blocking socket.
 
-use crate::line::{Line, Wire};
+use crate::transport::{SocketStream, Transport};
 use mio::event::Source;
 use rustls::ServerConnection;
 use std::io::{self, ErrorKind, Read, Write};
 
 /// The maximum number of bytes that a session buffers for a peer that does not read.
-const BUFFERED: usize = 64 << 10;
+const MAX_BUFFERED_BYTES: usize = 64 << 10;
 
-/// The session of one connection. It returns `WouldBlock` only after the socket did, so an event will come.
+/// The session of one connection. It returns `WouldBlock` only if the socket did, so a readiness
+/// event always follows.
 pub(super) struct Session {
-    line: Line,
+    inner: Transport,
     tls: ServerConnection,
 }
 
 impl Session {
-    pub(super) fn new(line: Line, mut tls: ServerConnection) -> Session {
-        tls.set_buffer_limit(Some(BUFFERED));
-        Session { line, tls }
+    pub(super) fn new(inner: Transport, mut tls: ServerConnection) -> Session {
+        tls.set_buffer_limit(Some(MAX_BUFFERED_BYTES));
+        Session { inner, tls }
     }
 
     fn process(&mut self) -> io::Result<()> {
         let Err(error) = self.tls.process_new_packets() else { return Ok(()) };
-        // Sends the alert that says what was wrong.
+        // Send the TLS alert that describes the error.
         let _ = self.flush();
         Err(io::Error::new(ErrorKind::InvalidData, error))
     }
@@ -31,7 +32,7 @@ impl Session {
 impl Read for Session {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         loop {
-            // The next write reports what cannot be sent.
+            // The next write reports any error.
             let _ = self.flush();
             match self.tls.reader().read(buffer) {
                 // Closed without `close_notify`.
@@ -39,44 +40,44 @@ impl Read for Session {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
                 read => return read,
             }
-            if self.tls.read_tls(&mut self.line)? == 0 {
+            if self.tls.read_tls(&mut self.inner)? == 0 {
                 break;
             }
             self.process()?;
         }
-        // The end of the stream, unless the session broke before.
+        // Report end of file, unless the session has already failed.
         self.process().map(|()| 0)
     }
 }
 
 impl Write for Session {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        // What is buffered goes first.
+        // Send buffered data first.
         self.flush()?;
-        let taken = self.tls.writer().write(bytes)?;
+        let written = self.tls.writer().write(bytes)?;
         match self.flush() {
             Err(error) if error.kind() != ErrorKind::WouldBlock => Err(error),
-            _ => Ok(taken),
+            _ => Ok(written),
         }
     }
 
     fn flush(&mut self) -> io::Result<()> {
         while self.tls.wants_write() {
-            self.tls.write_tls(&mut self.line)?;
+            self.tls.write_tls(&mut self.inner)?;
         }
         Ok(())
     }
 }
 
-impl Wire for Session {
+impl SocketStream for Session {
     fn socket(&mut self) -> &mut dyn Source {
-        self.line.socket()
+        self.inner.socket()
     }
 
-    fn end(&mut self) {
+    fn shutdown_write(&mut self) {
         self.tls.send_close_notify();
-        // If it cannot be sent, the peer finds the connection closed.
+        // If this fails, the peer still sees the connection close.
         let _ = self.flush();
-        self.line.end();
+        self.inner.shutdown_write();
     }
 }

@@ -5,7 +5,7 @@ fn success(data: &str) -> String {
 }
 
 #[test]
-fn all_types_of_results_are_read() {
+fn parses_every_result_type() {
     let read = |kind: &str, result: &str| {
         answer(&success(&format!(r#"{{"resultType":"{kind}","result":{result}}}"#)))
             .map(|(answer, _)| answer)
@@ -15,9 +15,9 @@ fn all_types_of_results_are_read() {
     let text = Answer::Text { time_ms: -1_000, value: "x\n".to_owned() };
     assert_eq!(read("string", r#"[-1,"x\n"]"#), Ok(text));
     let labels = Labels::new([("__name__", "a"), ("b", "c")]);
-    let one = InstantSample { labels, time_ms: 1, value: Sample::Float(2.0) };
+    let sample = InstantSample { labels, time_ms: 1, value: Sample::Float(2.0) };
     let vector = r#"[{"metric":{"__name__":"a","b":"c"},"value":[0.001,"2"]}]"#;
-    assert_eq!(read("vector", vector), Ok(Answer::Vector(vec![one])));
+    assert_eq!(read("vector", vector), Ok(Answer::Vector(vec![sample])));
     let matrix = r#"[{"metric":{},"values":[[1,"NaN"],[2,"1e+300"]],
         "histograms":[[3,{"count":"3","sum":"4.5","buckets":[[0,"1","2","1"],[0,"2","4","2"]]}]]}]"#;
     let Ok(Answer::Matrix(series)) = read("matrix", matrix) else { panic!("no matrix") };
@@ -40,7 +40,7 @@ fn all_types_of_results_are_read() {
 }
 
 #[test]
-fn shapes_are_told_apart() {
+fn shape_check_rejects_other_shapes() {
     let result = success(r#"{"resultType":"vector","result":[{"anything":[1]}]}"#);
     let (list, object) = (success(r#"["a"]"#), success(r#"{"a":{}}"#));
     assert!(Shape::Result.check(&result).is_ok() && Shape::List.check(&list).is_ok());
@@ -59,13 +59,13 @@ fn shapes_are_told_apart() {
         assert!(Shape::List.check(text).is_err(), "{text}");
     }
     assert!(answer(&success(r#"["scalar",[1,"2"]]"#)).is_err());
-    let said = error(r#"{"status":"error","errorType":"bad_data","error":"x"}"#);
-    assert_eq!(said, Some(("bad_data".to_owned(), "x".to_owned())));
+    let parsed = error(r#"{"status":"error","errorType":"bad_data","error":"x"}"#);
+    assert_eq!(parsed, Some(("bad_data".to_owned(), "x".to_owned())));
     assert_eq!(error(r#"{"error":"x"}"#), None);
 }
 
 #[test]
-fn a_response_that_expands_is_refused() {
+fn rejects_a_response_that_expands_too_much() {
     let entries = r#"{"type":"gauge"},"#.repeat(1_000);
     let text = success(&format!(r#"{{"{}":[{entries}{{"type":"gauge"}}]}}"#, "x".repeat(100_000)));
     let error = metadata(&text).map(drop).unwrap_err();

@@ -1,4 +1,4 @@
-//! Sockets (TCP and Unix) and connections, encrypted or not. Nothing blocks.
+//! Non-blocking TCP and Unix sockets, and their plain or encrypted connections.
 
 use super::connection::Stream;
 use mio::event::Source;
@@ -12,10 +12,10 @@ use {
     mio::net::{UnixListener, UnixStream},
 };
 
-/// A socket that listens.
+/// A listening socket.
 pub(super) enum Socket {
     Tcp(TcpListener),
-    /// With its file, which goes when the socket does.
+    /// The socket file is removed when the socket is dropped.
     #[cfg(unix)]
     Unix(UnixListener, #[allow(dead_code, reason = "dropped with the socket")] SocketFile),
 }
@@ -29,13 +29,13 @@ impl Socket {
         }
     }
 
-    /// The next client, and its address if it has one.
-    pub(super) fn accept(&self) -> io::Result<(Line, Option<IpAddr>)> {
+    /// Accepts a connection, and returns the peer's IP address if it has one.
+    pub(super) fn accept(&self) -> io::Result<(Transport, Option<IpAddr>)> {
         match self {
             Socket::Tcp(socket) => {
                 let (stream, address) = socket.accept()?;
-                // Head and page go out as they are written; waiting to fill a packet would cost a scrape a delayed
-                // acknowledgement. If the option is refused, that is what it costs.
+                // The head and body are separate writes, so Nagle's algorithm would make each
+                // scrape wait for a delayed ACK. Failing to disable it only costs that latency.
                 let _ = stream.set_nodelay(true);
                 Ok((Box::new(stream), Some(address.ip())))
             }
@@ -45,41 +45,41 @@ impl Socket {
     }
 }
 
-/// A connection, encrypted or not.
-pub(super) type Line = Box<dyn Wire>;
+/// A plain or encrypted connection.
+pub(super) type Transport = Box<dyn SocketStream>;
 
-/// Encrypts a connection; fails without memory for it.
-pub(super) type Encryption = Box<dyn Fn(Line) -> io::Result<Line> + Send>;
+/// Wraps a connection in TLS. Fails if the session cannot be allocated.
+pub(super) type Encryption = Box<dyn Fn(Transport) -> io::Result<Transport> + Send>;
 
-pub(super) trait Wire: Read + Write + Send {
-    /// The socket, whose events tell when to go on.
+pub(super) trait SocketStream: Read + Write + Send {
+    /// Returns the underlying socket, for registering readiness events.
     fn socket(&mut self) -> &mut dyn Source;
 
-    /// Tells the client that nothing more will be sent.
-    fn end(&mut self);
+    /// Shuts down the write half.
+    fn shutdown_write(&mut self);
 }
 
-macro_rules! wires {
+macro_rules! impl_socket_stream {
     ($($socket:ty),+) => {
-        $(impl Wire for $socket {
+        $(impl SocketStream for $socket {
             fn socket(&mut self) -> &mut dyn Source {
                 self
             }
 
-            fn end(&mut self) {
-                // Fails only if the connection is gone, which the next read will tell.
+            fn shutdown_write(&mut self) {
+                // This fails only if the connection is broken, which the next read reports.
                 let _ = self.shutdown(Shutdown::Write);
             }
         })+
     };
 }
 
-wires!(TcpStream);
+impl_socket_stream!(TcpStream);
 #[cfg(unix)]
-wires!(UnixStream);
+impl_socket_stream!(UnixStream);
 
-impl Stream for Line {
-    fn end(&mut self) {
-        (**self).end();
+impl Stream for Transport {
+    fn shutdown_write(&mut self) {
+        (**self).shutdown_write();
     }
 }

@@ -1,4 +1,5 @@
-//! Settings of what a listener answers beside metrics: queries, rules, health, the live page, endpoints of the host's own.
+//! Settings for the endpoints other than `/metrics`: queries, rules, health, the dashboard and
+//! custom endpoints.
 
 use super::ListenerBuilder;
 #[cfg(doc)]
@@ -55,7 +56,7 @@ impl ListenerBuilder {
         {
             self.queries.backend = None;
         }
-        (self.rules.api, self.rules.elsewhere) = (true, false);
+        (self.config.api, self.config.has_backend) = (true, false);
         self
     }
 
@@ -115,8 +116,8 @@ impl ListenerBuilder {
         + Sync
         + 'static,
     ) -> Self {
-        if let Err(error) = self.rules.hosts.add(path.into(), Arc::new(answer)) {
-            self.wrong.get_or_insert(error);
+        if let Err(error) = self.config.custom.add(path.into(), Arc::new(answer)) {
+            self.first_error.get_or_insert(error);
         }
         self
     }
@@ -165,7 +166,7 @@ impl ListenerBuilder {
     /// let mut client = std::net::TcpStream::connect(listener.local_addr())?;
     /// client.write_all(b"GET /api/v1/events HTTP/1.0\r\n\r\n")?;
     /// let mut lines = BufReader::new(client).lines();
-    /// while !lines.next().unwrap()?.starts_with("retry: ") {} // it listens now
+    /// while !lines.next().unwrap()?.starts_with("retry: ") {} // the stream is open
     /// engine.refresh();
     /// let data = lines.find(|line| line.as_ref().is_ok_and(|line| line.starts_with("data: "))).unwrap()?;
     /// assert!(data.contains(r#""from":"inactive","to":"pending""#), "{data}");
@@ -175,7 +176,7 @@ impl ListenerBuilder {
     pub fn rules(mut self, manager: &RuleManager) -> Self {
         let rules = Arc::new(RulesApi::new(tachometer_rules::status::evaluator(manager).clone()));
         self.queries.rules = Some((rules, manager.source()));
-        self.rules.alerts = true;
+        self.config.alerts = true;
         self
     }
 
@@ -222,7 +223,7 @@ impl ListenerBuilder {
     #[cfg(feature = "backend")]
     pub fn query_backend(mut self, backend: crate::backend::Backend) -> Self {
         self.queries.backend = Some(backend);
-        (self.rules.api, self.rules.elsewhere) = (true, true);
+        (self.config.api, self.config.has_backend) = (true, true);
         self
     }
 
@@ -271,7 +272,7 @@ impl ListenerBuilder {
     /// ```
     #[cfg(feature = "page")]
     pub fn page(mut self, wanted: bool) -> Self {
-        self.rules.no_page = !wanted;
+        self.config.dashboard_disabled = !wanted;
         self
     }
 

@@ -1,15 +1,15 @@
-//! What is counted of calls to a backend: in the registry of an engine that records its own metrics.
+//! Self-monitoring metrics for calls to a backend.
 
 use super::BackendError;
 use std::time::Duration;
 use tachometer_engine::{Counter, EnumFamily, Histogram, Unit};
 
 tachometer_engine::labels! {
-    /// How a call went.
+    /// The outcome of a call.
     enum Outcome("outcome") {
-        /// An answer.
+        /// A successful response.
         Answered = "answered",
-        /// An error of the API: what was asked is wrong, or cannot be evaluated.
+        /// An API error: the query is invalid or cannot be evaluated.
         Error = "error",
         Unreachable = "unreachable",
         TimedOut = "timeout",
@@ -20,18 +20,18 @@ tachometer_engine::labels! {
 }
 
 tachometer_engine::bundle! {
-    /// What is recorded of calls to the query backend.
+    /// Metrics of calls to the query backend.
     pub(crate) struct Calls("tachometer_backend_") {
         "Query backend":
         /// Calls to the query backend by outcome.
         calls: EnumFamily<Counter, Outcome> = "calls_total";
-        /// From a call to the query backend to the end of its answer.
+        /// Time from a call to the query backend to the end of its response.
         duration: Histogram = "call_duration_seconds", unit(Unit::Nanoseconds);
     }
 }
 
 impl Calls {
-    pub(super) fn called(&self, error: Option<&BackendError>, took: Duration) {
+    pub(super) fn record(&self, error: Option<&BackendError>, elapsed: Duration) {
         let outcome = match error {
             None => Outcome::Answered,
             Some(BackendError::Answered { .. }) => Outcome::Error,
@@ -42,6 +42,6 @@ impl Calls {
             Some(BackendError::Denied { .. }) => Outcome::Denied,
         };
         self.calls.at(outcome).inc();
-        self.duration.record_duration(took);
+        self.duration.record_duration(elapsed);
     }
 }

@@ -1,5 +1,4 @@
-//! What the listener counts about itself: in the engine's registry, if the engine records its own
-//! metrics.
+//! The listener's self-monitoring metrics.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -10,30 +9,30 @@ use tachometer_engine::runtime::register_own_metrics;
 use tachometer_engine::{Counter, Engine, EnumFamily, Error, Histogram, Unit};
 
 tachometer_engine::labels! {
-    /// The endpoint. A closed set: clients cannot add series.
+    /// The endpoint of a request. The set is fixed, so clients cannot create series.
     pub(super) enum Path("path") {
         Root = "/",
         Metrics = "/metrics",
-        /// And what is below it.
+        /// Includes the paths below it.
         Health = "/health",
         Stats = "/stats",
-        /// A file of the live page.
-        Page = "/page",
-        /// And what is below it.
+        /// A dashboard file.
+        Dashboard = "/page",
+        /// Includes the paths below it.
         Api = "/api/v1",
-        /// A stream that began, or could not.
+        /// A request for the event stream, whether or not it was accepted.
         Events = "/api/v1/events",
         Aggregated = "/metrics/aggregated",
-        /// Any endpoint of the host's own.
-        Host = "host",
-        /// Another path, or a request that could not be read.
+        /// Any custom endpoint.
+        Custom = "host",
+        /// An unknown path or an invalid request.
         Other = "other",
     }
 
-    /// How it was answered.
+    /// The status code of a response.
     pub(super) enum Code("code") {
         Ok = "200",
-        /// A file that the client has already.
+        /// The client's cached copy is current.
         NotModified = "304",
         BadRequest = "400",
         Unauthorized = "401",
@@ -54,32 +53,33 @@ tachometer_engine::labels! {
     pub(super) enum Limit("limit") {
         Idle = "idle",
         Write = "write",
-        Pages = "pages",
+        Scrapes = "pages",
         Requests = "requests",
-        /// Its address is not on the list of those that are let in.
+        /// The client's address is not in the allow list.
         Network = "network",
-        /// It did not take the events that it asked for.
+        /// The client read its event stream too slowly.
         Slow = "slow",
     }
 }
 
-/// The listener's own metrics. Registered ones record nothing if they are off; the tally is always kept, for `/stats`.
+/// The listener's metrics. `handles` is `None` if self-monitoring is off, but `totals` is always
+/// updated for `/stats`.
 #[derive(Debug, Default)]
-pub(super) struct OwnMetrics {
+pub(super) struct ListenerMetrics {
     handles: Option<Handles>,
-    pub(super) tally: Tally,
-    scrapes: Option<Condition>,
+    pub(super) totals: Totals,
+    scrape_failures: Option<Condition>,
 }
 
-/// Counts since the listener began. All relaxed: they publish nothing else.
+/// Totals since the listener started. All accesses are relaxed, because they publish no other data.
 #[derive(Debug, Default)]
-pub(super) struct Tally {
+pub(super) struct Totals {
     pub(super) requests: AtomicU64,
     pub(super) errors: AtomicU64,
-    pub(super) pages: AtomicU64,
+    pub(super) scrapes: AtomicU64,
     pub(super) refused: AtomicU64,
     pub(super) closed: AtomicU64,
-    /// Connections that are open now.
+    /// The number of open connections.
     pub(super) open: AtomicU64,
 }
 
@@ -103,52 +103,52 @@ pub fn own_declarations() -> Vec<Bundle> {
     vec![
         Handles::declaration(),
         #[cfg(feature = "backend")]
-        crate::backend::own::Calls::declaration(),
+        crate::backend::metrics::Calls::declaration(),
     ]
 }
 
-impl OwnMetrics {
-    pub(super) fn register(engine: &Engine) -> Result<OwnMetrics, Error> {
+impl ListenerMetrics {
+    pub(super) fn register(engine: &Engine) -> Result<ListenerMetrics, Error> {
         let handles = register_own_metrics(engine.registry(), Handles::register)?;
-        let scrapes = engine.handle().condition(Part::Http, "scrapes no longer fail");
-        Ok(OwnMetrics { handles, tally: Tally::default(), scrapes: Some(scrapes) })
+        let failures = engine.handle().condition(Part::Http, "scrapes no longer fail");
+        Ok(ListenerMetrics { handles, totals: Totals::default(), scrape_failures: Some(failures) })
     }
 
     /// Reports that a limit keeps a scraper from getting its data.
-    pub(super) fn scrape_failed(&self, why: &str) {
-        if let Some(scrapes) = &self.scrapes {
-            scrapes.occurred(Level::Warn, format_args!("scrapes fail: {why}"));
+    pub(super) fn scrape_failed(&self, reason: &str) {
+        if let Some(failures) = &self.scrape_failures {
+            failures.occurred(Level::Warn, format_args!("scrapes fail: {reason}"));
         }
     }
 
-    pub(super) fn answered(&self, path: Path, code: Code) {
-        self.tally.requests.fetch_add(1, Ordering::Relaxed);
-        self.tally
+    pub(super) fn record_response(&self, path: Path, code: Code) {
+        self.totals.requests.fetch_add(1, Ordering::Relaxed);
+        self.totals
             .errors
             .fetch_add(u64::from(!matches!(code, Code::Ok | Code::NotModified)), Ordering::Relaxed);
-        if let Some(own) = &self.handles {
-            own.requests.at((path, code)).inc();
+        if let Some(handles) = &self.handles {
+            handles.requests.at((path, code)).inc();
         }
     }
 
-    pub(super) fn scraped(&self, took: Duration) {
-        if let Some(own) = &self.handles {
-            own.scrape.record_duration(took);
+    pub(super) fn record_scrape(&self, elapsed: Duration) {
+        if let Some(handles) = &self.handles {
+            handles.scrape.record_duration(elapsed);
         }
     }
 
-    pub(super) fn refused(&self) {
+    pub(super) fn record_refused(&self) {
         self.scrape_failed("the listener has reached its connection limit; raise `connections`");
-        self.tally.refused.fetch_add(1, Ordering::Relaxed);
-        if let Some(own) = &self.handles {
-            own.refused.inc();
+        self.totals.refused.fetch_add(1, Ordering::Relaxed);
+        if let Some(handles) = &self.handles {
+            handles.refused.inc();
         }
     }
 
-    pub(super) fn closed(&self, limit: Limit) {
-        self.tally.closed.fetch_add(1, Ordering::Relaxed);
-        if let Some(own) = &self.handles {
-            own.closed.at(limit).inc();
+    pub(super) fn record_closed(&self, limit: Limit) {
+        self.totals.closed.fetch_add(1, Ordering::Relaxed);
+        if let Some(handles) = &self.handles {
+            handles.closed.at(limit).inc();
         }
     }
 }

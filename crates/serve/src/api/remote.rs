@@ -1,0 +1,64 @@
+//! Connects the query API and the dashboard to a remote backend.
+//!
+//! A rate over a window shorter than the backend's sample spacing is empty, so the spacing is
+//! probed periodically and reported to the dashboard.
+
+use super::{Call, Form, Remote, RemoteResult, forward};
+use crate::backend::Backend;
+use std::sync::{Mutex, PoisonError};
+use std::time::{Duration, Instant};
+use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
+use tachometer_engine::runtime::EngineHandle;
+use tachometer_limits::HTTP_LIVE_TIME_LIMIT;
+use tachometer_query::Settings;
+
+/// The number of local metrics that a probe looks for.
+const PROBED_METRICS: usize = 10;
+/// The time between probes once the spacing is known, and while it is not.
+const PROBE_INTERVAL: Duration = Duration::from_secs(60);
+const PROBE_RETRY_INTERVAL: Duration = Duration::from_secs(5);
+
+pub(super) struct RemoteBackend {
+    backend: Backend,
+    /// The time of the last probe, and its result.
+    spacing: Mutex<(Option<Instant>, Option<Duration>)>,
+}
+
+impl RemoteBackend {
+    pub(super) fn new(backend: Backend) -> RemoteBackend {
+        RemoteBackend { backend, spacing: Mutex::default() }
+    }
+}
+
+impl Remote for RemoteBackend {
+    fn answer(&self, call: &Call, settings: &Settings, form: &Form) -> RemoteResult {
+        forward::answer(&self.backend, call, settings.clone(), form)
+    }
+
+    fn spacing(&self, engine: &EngineHandle, now_ms: i64) -> Option<Duration> {
+        let spacing = || self.spacing.lock().unwrap_or_else(PoisonError::into_inner);
+        {
+            let (probed_at, found) = &mut *spacing();
+            let interval = if found.is_some() { PROBE_INTERVAL } else { PROBE_RETRY_INTERVAL };
+            if probed_at.is_some_and(|probed_at| probed_at.elapsed() < interval) {
+                return *found;
+            }
+            // Other threads use the cached value while this one probes.
+            *probed_at = Some(Instant::now());
+        }
+        let latest = engine.latest();
+        let scalars = latest.columns().layout.families.iter().map(|family| &family.definition);
+        let scalars = scalars.filter(|metric| !is_histogram(metric.kind));
+        let names: Vec<&str> =
+            scalars.map(|metric| metric.name.as_str()).take(PROBED_METRICS).collect();
+        let answer = self.backend.spacing(&names, now_ms, HTTP_LIVE_TIME_LIMIT);
+        let found = &mut spacing().1;
+        // Keep the previous value if the backend does not respond.
+        *found = answer.unwrap_or(*found);
+        *found
+    }
+
+    fn alerts(&self) -> Option<String> {
+        self.backend.alerts(HTTP_LIVE_TIME_LIMIT)
+    }
+}

@@ -1,0 +1,215 @@
+//! Scrape responses. A snapshot is encoded once per format and coding, and shared by all scrapers.
+
+use super::coding::Coding;
+use super::formats::Formats;
+use super::query::Query;
+use super::service::Service;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+use tachometer_engine::Snapshot;
+use tachometer_engine::columns::{Gone, LabelSums, Outgoing};
+use tachometer_engine::resources::{Cache, Room, register_cache};
+use tachometer_export::Encoder;
+
+/// A snapshot, and the time at which it was taken.
+pub(super) type TimedSnapshot = (Arc<Snapshot>, Instant);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct ScrapeKey {
+    /// Index into the table of formats.
+    pub(super) format: usize,
+    pub(super) coding: Coding,
+    pub(super) query: Query,
+}
+
+impl ScrapeKey {
+    /// Whether both keys produce the same response from a given snapshot.
+    pub(super) fn is_same_response(&self, other: &ScrapeKey) -> bool {
+        (self.format, self.coding) == (other.format, other.coding)
+            && self.query.filter == other.query.filter
+    }
+}
+
+/// An encoded snapshot. Clones share the bytes.
+#[derive(Clone, Debug)]
+pub(super) struct Scrape {
+    /// Unique within a listener.
+    pub(super) id: u64,
+    pub(super) bytes: Arc<Vec<u8>>,
+    pub(super) content_type: Arc<str>,
+    pub(super) coding: Coding,
+    pub(super) generation: u64,
+    pub(super) complete: bool,
+    /// When the snapshot was taken.
+    pub(super) taken_at: Instant,
+    /// The share of the request memory budget that `bytes` holds. If the budget was exhausted, this
+    /// is `None` and `bytes` is empty.
+    pub(super) reservation: Option<Arc<Room>>,
+}
+
+/// Encodes snapshots and caches the last response for each format and coding. Scrapes of the same
+/// snapshot share its bytes, and the buffer is reused once no connection is sending it.
+///
+/// Filtered responses are not cached. They use a temporary encoder, because the shared one would
+/// lose its cached state for the other series.
+pub(super) struct ScrapeRenderer {
+    formats: Formats,
+    outgoing: Outgoing,
+    /// Indexed by format, and created on first use.
+    encoders: Vec<Option<Box<dyn Encoder>>>,
+    sums: Option<LabelSums>,
+    cache: Arc<ScrapeCache>,
+    rendered: u64,
+}
+
+/// The last response for each format and coding. Cleared when another request needs the memory.
+#[derive(Default)]
+struct ScrapeCache(Mutex<Vec<(usize, Scrape)>>);
+
+impl ScrapeCache {
+    fn lock(&self) -> MutexGuard<'_, Vec<(usize, Scrape)>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn get(&self, format: usize, coding: Coding) -> Option<Scrape> {
+        let entries = self.lock();
+        entries
+            .iter()
+            .find(|(f, scrape)| (*f, scrape.coding) == (format, coding))
+            .map(|entry| entry.1.clone())
+    }
+
+    fn remove(&self, format: usize, coding: Coding) -> Option<Scrape> {
+        let mut entries = self.lock();
+        let index =
+            entries.iter().position(|(f, scrape)| (*f, scrape.coding) == (format, coding))?;
+        Some(entries.swap_remove(index).1)
+    }
+}
+
+impl Cache for ScrapeCache {
+    fn release(&self) {
+        self.lock().clear();
+    }
+}
+
+impl ScrapeRenderer {
+    pub(super) fn new(service: &Service) -> ScrapeRenderer {
+        let formats = service.config.formats.clone();
+        let encoders = (0..formats.len()).map(|_| None).collect();
+        let (sums, cache) = (
+            LabelSums::new(&service.engine, &service.config.sum_over),
+            Arc::<ScrapeCache>::default(),
+        );
+        let weak = Arc::downgrade(&cache);
+        register_cache(weak);
+        ScrapeRenderer {
+            formats,
+            outgoing: Outgoing::default(),
+            encoders,
+            sums,
+            cache,
+            rendered: 0,
+        }
+    }
+
+    #[cfg(test)]
+    pub(super) fn rendered(&self) -> u64 {
+        self.rendered
+    }
+
+    pub(super) fn render(&mut self, snapshot: &TimedSnapshot, key: &ScrapeKey) -> Scrape {
+        let summed = self.sums.as_mut().map(|sums| (sums.of(&snapshot.0), snapshot.1));
+        let (snapshot, filter) = (summed.as_ref().unwrap_or(snapshot), &key.query.filter);
+        if filter.is_empty() {
+            return self.render_unfiltered(snapshot, key.format, key.coding);
+        }
+        let filtered = snapshot.0.filtered(|name, labels| filter.matches(name, labels));
+        let mut encoder = self.formats.encoder(key.format);
+        let bytes = encoder.to_vec(&filtered);
+        let plain = self.new_scrape(bytes, encoder.content_type().into(), snapshot);
+        self.compress(&plain, key.coding).unwrap_or(plain)
+    }
+
+    fn render_unfiltered(
+        &mut self,
+        snapshot: &TimedSnapshot,
+        format: usize,
+        coding: Coding,
+    ) -> Scrape {
+        let is_current = |scrape: &Scrape| scrape.generation == snapshot.0.generation();
+        if let Some(scrape) = self.cache.get(format, coding).filter(is_current) {
+            return Scrape { taken_at: snapshot.1, ..scrape };
+        }
+        let scrape = if coding == Coding::Identity {
+            self.encode(snapshot, format)
+        } else {
+            let plain = self.render_unfiltered(snapshot, format, Coding::Identity);
+            match self.compress(&plain, coding) {
+                Some(scrape) => scrape,
+                None => return plain,
+            }
+        };
+        self.cache.remove(format, coding);
+        self.cache.lock().push((format, scrape.clone()));
+        scrape
+    }
+
+    fn encode(&mut self, snapshot: &TimedSnapshot, format: usize) -> Scrape {
+        let mut bytes = match self.cache.remove(format, Coding::Identity) {
+            Some(scrape) => match Arc::try_unwrap(scrape.bytes) {
+                Ok(bytes) => bytes,
+                // A connection is still sending the old response.
+                Err(shared) => Vec::with_capacity(shared.len()),
+            },
+            None => Vec::new(),
+        };
+        bytes.clear();
+        let encoder = self.encoders[format].get_or_insert_with(|| self.formats.encoder(format));
+        let (outgoing, _) = self.outgoing.of(&snapshot.0, &Gone::default(), false);
+        encoder.encode(&outgoing, &mut bytes);
+        let content_type = encoder.content_type().into();
+        self.new_scrape(bytes, content_type, snapshot)
+    }
+
+    fn compress(&mut self, plain: &Scrape, coding: Coding) -> Option<Scrape> {
+        // A response without a reservation has no bytes, and must not become an empty success.
+        if coding == plain.coding || plain.reservation.is_none() {
+            return None;
+        }
+        let (bytes, reservation) = reserve(coding.compress(&plain.bytes)?);
+        self.rendered += 1;
+        Some(Scrape { id: self.rendered, bytes, coding, reservation, ..plain.clone() })
+    }
+
+    fn new_scrape(
+        &mut self,
+        bytes: Vec<u8>,
+        content_type: Arc<str>,
+        snapshot: &TimedSnapshot,
+    ) -> Scrape {
+        self.rendered += 1;
+        let (bytes, reservation) = reserve(bytes);
+        Scrape {
+            id: self.rendered,
+            bytes,
+            content_type,
+            coding: Coding::Identity,
+            generation: snapshot.0.generation(),
+            complete: snapshot.0.is_complete(),
+            taken_at: snapshot.1,
+            reservation,
+        }
+    }
+}
+
+/// Reserves request memory for `bytes`, or discards them if the budget is exhausted.
+fn reserve(mut bytes: Vec<u8>) -> (Arc<Vec<u8>>, Option<Arc<Room>>) {
+    // Buffers grow by doubling, but the next response is rarely much longer.
+    bytes.shrink_to(bytes.len() + bytes.len() / 16 + 4096);
+    let mut reservation = Room::default();
+    match reservation.hold(bytes.capacity(), 4) {
+        Ok(()) => (Arc::new(bytes), Some(Arc::new(reservation))),
+        Err(_) => Default::default(),
+    }
+}
