@@ -1,6 +1,6 @@
-//! What hostile clients may do to the listener, and what they may not: memory stays bounded, and an honest scraper gets its
-//! page. In a process of its own, since it measures that process. What they cost threads that record:
-//! `benches/abuse.rs`.
+//! Under abusive clients, the listener's memory stays bounded and a well-behaved scraper is still
+//! served. Each test runs in its own process, because it measures that process's memory.
+//! `benches/abuse.rs` measures the cost to recording threads.
 #![cfg(target_os = "linux")]
 
 use std::io::Write as _;
@@ -10,7 +10,7 @@ use tachometer::{Counter, Engine, Listener, ManualClock, Registry, limits};
 use test_support::http::client::{Client, get};
 use test_support::process;
 
-fn stand() -> (Counter, Engine, Listener) {
+fn fixture() -> (Counter, Engine, Listener) {
     let registry = Registry::new();
     let events = registry.counter("events_total", "Events.").unwrap();
     for index in 0..20 {
@@ -24,58 +24,60 @@ fn stand() -> (Counter, Engine, Listener) {
     (events, engine, listener)
 }
 
-/// Resident memory may grow by so much whatever clients do: buffers of heads for all connections, pages, and what the
-/// allocator keeps.
-const GROWTH: u64 = 48 << 20;
+/// The allowed growth of resident memory. It covers the header buffers of all connections, scrape
+/// responses, and memory that the allocator retains.
+const MAX_GROWTH: u64 = 48 << 20;
 
-/// Sends a byte, if it goes at once.
-fn drip(client: &mut TcpStream, byte: u8) {
+/// Sends one byte, unless that would block.
+fn send_byte(client: &mut TcpStream, byte: u8) {
     let _ = client.write(&[byte]);
 }
 
-fn dripping(address: SocketAddr) -> Option<TcpStream> {
+fn connect_nonblocking(address: SocketAddr) -> Option<TcpStream> {
     let client = TcpStream::connect(address).ok()?;
     client.set_nonblocking(true).ok()?;
     Some(client)
 }
 
 #[test]
-fn a_thousand_clients_that_send_a_byte_a_second_are_borne() {
+fn withstands_a_thousand_slow_clients() {
     process::own_process(|| {
-        let (_events, _engine, listener) = stand();
+        let (_events, _engine, listener) = fixture();
         let address = listener.local_addr();
-        let mut honest = Client::connect(address);
-        assert_eq!(honest.get("/metrics").status, 200);
+        let mut scraper = Client::connect(address);
+        assert_eq!(scraper.get("/metrics").status, 200);
         let memory = process::resident_bytes();
         let request = b"GET /metrics HTTP/1.1\r\nHost: slow\r\n\r\n";
-        let mut slow: Vec<_> = (0..1_000).filter_map(|_| dripping(address)).collect();
+        let mut slow: Vec<_> = (0..1_000).filter_map(|_| connect_nonblocking(address)).collect();
         assert!(slow.len() > 900, "{}", slow.len());
-        // Past the time limit of a request: by then the first have been told to go, and come again.
+        // Run past the request timeout, so that the first clients are disconnected and replaced.
         let pause = limits::HTTP_HEADER_TIMEOUT / 7;
         for byte in request.iter().cycle().take(8) {
-            slow.iter_mut().for_each(|client| drip(client, *byte));
-            assert_eq!(honest.get("/metrics").status, 200);
+            for client in &mut slow {
+                send_byte(client, *byte);
+            }
+            assert_eq!(scraper.get("/metrics").status, 200);
             for client in slow.iter_mut().step_by(10) {
-                if let Some(again) = dripping(address) {
-                    *client = again;
+                if let Some(replacement) = connect_nonblocking(address) {
+                    *client = replacement;
                 }
             }
             std::thread::sleep(pause);
         }
         let grown = process::resident_bytes().saturating_sub(memory);
-        assert!(grown < GROWTH, "{grown} bytes");
-        let page = honest.get("/metrics");
+        assert!(grown < MAX_GROWTH, "{grown} bytes");
+        let scrape = scraper.get("/metrics");
         let refused: u64 =
-            page.value("tachometer_http_connections_refused_total").unwrap().parse().unwrap();
-        // On a machine that does much else, some of the first are told to go while the last come, and make room for them.
+            scrape.value("tachometer_http_connections_refused_total").unwrap().parse().unwrap();
+        // On a loaded machine, early clients may time out and free their slots for later ones.
         assert!(refused >= 1_000 - 2 * limits::MAX_HTTP_CONNECTIONS as u64, "{refused}");
     });
 }
 
 #[test]
-fn ten_thousand_scrapes_in_a_row_leave_nothing_behind() {
+fn ten_thousand_scrapes_do_not_leak_memory() {
     process::own_process(|| {
-        let (events, _engine, listener) = stand();
+        let (events, _engine, listener) = fixture();
         let address = listener.local_addr();
         let mut client = Client::connect(address);
         let mut memory = 0;
@@ -90,14 +92,14 @@ fn ten_thousand_scrapes_in_a_row_leave_nothing_behind() {
                 "GET /metrics{query} HTTP/1.1\r\nHost: t\r\nAccept-Encoding: {}\r\n\r\n",
                 if round % 3 == 0 { "gzip" } else { "identity" }
             ));
-            let (answer, body) = client.answer_bytes();
-            assert_eq!(answer.status, 200);
+            let (response, body) = client.answer_bytes();
+            assert_eq!(response.status, 200);
             if query.ends_with("events_total") && round % 3 != 0 {
                 let text = String::from_utf8(body).unwrap();
                 assert!(text.ends_with(&format!("\nevents_total {round}\n")), "{text}");
             }
-            // The listener ends a connection after so many, and says so.
-            if answer.header("Connection") == Some("close") {
+            // The listener announces that it closes a connection at the request limit.
+            if response.header("Connection") == Some("close") {
                 client = Client::connect(address);
             }
             if round == 1_000 {
@@ -110,12 +112,12 @@ fn ten_thousand_scrapes_in_a_row_leave_nothing_behind() {
 }
 
 #[test]
-fn garbage_huge_heads_and_requests_cut_off_are_borne() {
+fn withstands_garbage_oversized_headers_and_truncated_requests() {
     process::own_process(|| {
-        let (_events, _engine, listener) = stand();
+        let (_events, _engine, listener) = fixture();
         let address = listener.local_addr();
-        let mut honest = Client::connect(address);
-        assert_eq!(honest.get("/metrics").status, 200);
+        let mut scraper = Client::connect(address);
+        assert_eq!(scraper.get("/metrics").status, 200);
         let memory = process::resident_bytes();
         let noise: Vec<u8> =
             (0..100_000_u32).map(|i| (i.wrapping_mul(2_654_435_761) >> 24) as u8).collect();
@@ -126,7 +128,7 @@ fn garbage_huge_heads_and_requests_cut_off_are_borne() {
         );
         let names =
             format!("GET /metrics?{} HTTP/1.1\r\nHost: t\r\n\r\n", "name[]=%61&".repeat(700));
-        let all: [&[u8]; 7] = [
+        let requests: [&[u8]; 7] = [
             &noise,
             huge.as_bytes(),
             accept.as_bytes(),
@@ -135,20 +137,20 @@ fn garbage_huge_heads_and_requests_cut_off_are_borne() {
             b"GET /metrics HTTP/1.1\r\nHost: t\r\n\r\n",
             b"\r\n\r\n\r\n",
         ];
-        for (round, bytes) in all.iter().cycle().take(1_400).enumerate() {
+        for (round, bytes) in requests.iter().cycle().take(1_400).enumerate() {
             let mut client = Client::connect(address);
             client.send(bytes);
-            // Some leave at once, some after the answer has begun.
+            // Some clients disconnect immediately, and others after the response has started.
             if round % 3 == 0 && round % 7 < 4 {
                 client.read_a_little();
             }
             drop(client);
             if round % 50 == 0 {
-                assert_eq!(honest.get("/metrics").status, 200);
+                assert_eq!(scraper.get("/metrics").status, 200);
             }
         }
         let grown = process::resident_bytes().saturating_sub(memory);
-        assert!(grown < GROWTH, "{grown} bytes");
+        assert!(grown < MAX_GROWTH, "{grown} bytes");
         assert_eq!(get(address, "/health").status, 200);
     });
 }

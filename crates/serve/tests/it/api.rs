@@ -1,4 +1,5 @@
-//! The query API over HTTP: the answers of the listener and those of a real Prometheus, given the same samples; and `promtool`.
+//! Compares the query API with a real Prometheus that has the same samples, directly and through
+//! `promtool`.
 
 use serde_json::Value;
 use std::net::SocketAddr;
@@ -15,85 +16,86 @@ use test_support::servers::{ask, encoded};
 
 const FEATURES: &str =
     "--enable-feature=native-histograms,promql-at-modifier,promql-negative-offset";
-/// Where the listener's clock stands.
+/// The time of the listener's manual clock.
 const NOW: i64 = START + 3_600_000;
 const FORM: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
 
 /// A listener and a Prometheus with the same samples.
-struct Both {
+struct ServerPair {
     _engine: Engine,
     listener: Listener,
     prometheus: Prometheus,
 }
 
-impl Both {
-    fn new() -> Both {
+impl ServerPair {
+    fn new() -> ServerPair {
         let sent = data::series();
         let prometheus = Prometheus::with(None, &["--web.enable-remote-write-receiver", FEATURES]);
         remote::Connection::new(prometheus.address()).write(&sent);
         let clock = ManualClock::at(Duration::from_millis(NOW as u64));
         let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
-        // As the answers of this Prometheus, which is one of version 2.
+        // Match the range semantics of the installed Prometheus, which is version 2.
         let settings = Settings { clock: Arc::new(clock), left_open: false, ..Settings::default() };
         let source = Arc::new(data::memory(&sent));
         let listener =
             Listener::builder().query(source, settings).bind(&engine, "127.0.0.1:0").unwrap();
-        Both { _engine: engine, listener, prometheus }
+        ServerPair { _engine: engine, listener, prometheus }
     }
 
     fn addresses(&self) -> [SocketAddr; 2] {
         [self.listener.local_addr(), self.prometheus.address()]
     }
 
-    /// Asks both for the same, by GET and, where they take one, with a form; fails where they differ.
-    fn agree(&self, path: &str, form: &str) -> (u16, Value) {
+    /// Asserts that both servers respond alike to a GET request, and that the listener gives the
+    /// same response to a POST where it is supported.
+    fn assert_same(&self, path: &str, form: &str) -> (u16, Value) {
         let target = format!("{path}?{form}");
-        let [own, theirs] =
+        let [ours, theirs] =
             self.addresses().map(|address| ask(address, "GET", &target, "", b"").unwrap());
-        let answer = same(&target, &own, &theirs);
+        let response = assert_equivalent(&target, &ours, &theirs);
         let posted =
             ["query", "query_range", "query_exemplars", "format_query", "series", "labels"];
         if posted.iter().any(|end| path.ends_with(end)) {
             let posted = ask(self.addresses()[0], "POST", path, FORM, form.as_bytes()).unwrap();
-            assert_eq!(posted, own, "POST {target}");
+            assert_eq!(posted, ours, "POST {target}");
         }
-        (own.0, answer)
+        (ours.0, response)
     }
 }
 
-/// The listener's answer, if Prometheus's is the same.
-fn same(target: &str, own: &(u16, String), theirs: &(u16, String)) -> Value {
-    assert_eq!(own.0, theirs.0, "{target}\n{}\n{}", own.1, theirs.1);
-    let [mut own, mut theirs]: [Value; 2] =
-        [&own.1, &theirs.1].map(|body| serde_json::from_str(body).unwrap());
-    for answer in [&mut own, &mut theirs] {
-        // Version 2 has no notes.
-        if let Some(answer) = answer.as_object_mut() {
-            answer.remove("warnings");
-            answer.remove("infos");
+/// Asserts that two responses are equivalent, and returns the listener's.
+fn assert_equivalent(target: &str, ours: &(u16, String), theirs: &(u16, String)) -> Value {
+    assert_eq!(ours.0, theirs.0, "{target}\n{}\n{}", ours.1, theirs.1);
+    let [mut ours, mut theirs]: [Value; 2] =
+        [&ours.1, &theirs.1].map(|body| serde_json::from_str(body).unwrap());
+    for response in [&mut ours, &mut theirs] {
+        // Prometheus 2 has no annotations.
+        if let Some(response) = response.as_object_mut() {
+            response.remove("warnings");
+            response.remove("infos");
         }
-        // Both have one, in words of their own.
-        if answer["status"] == "error" {
-            assert!(answer["error"].as_str().unwrap().len() > 10, "{answer}");
-            answer["error"] = Value::Null;
+        // Error messages are worded differently, but must be present.
+        if response["status"] == "error" {
+            assert!(response["error"].as_str().unwrap().len() > 10, "{response}");
+            response["error"] = Value::Null;
         }
-        // Of an instant query the order is any.
-        if answer["data"]["resultType"] == "vector" {
-            let all = answer["data"]["result"].as_array_mut().unwrap();
+        // The order of an instant vector is unspecified.
+        if response["data"]["resultType"] == "vector" {
+            let all = response["data"]["result"].as_array_mut().unwrap();
             all.sort_by_key(|series| series["metric"].to_string());
         }
     }
-    if let Some(difference) = difference(&own, &theirs, "") {
+    if let Some(difference) = difference(&ours, &theirs, "") {
         panic!("{target}: {difference}");
     }
-    own
+    ours
 }
 
-/// Where two answers differ by more than rounding.
-fn difference(own: &Value, theirs: &Value, at: &str) -> Option<String> {
-    let differ = || Some(format!("{at}: {own:.300}, not {theirs:.300}"));
+/// Describes the first difference between two responses that is not a rounding error.
+fn difference(ours: &Value, theirs: &Value, at: &str) -> Option<String> {
+    let differ = || Some(format!("{at}: {ours:.300}, not {theirs:.300}"));
     let near = |a: f64, b: f64| (a - b).abs() <= 1e-9 * a.abs().max(b.abs());
-    match (own, theirs) {
+    match (ours, theirs) {
         (Value::Array(a), Value::Array(b)) if a.len() == b.len() => {
             let mut pairs = a.iter().zip(b).enumerate();
             pairs.find_map(|(index, (a, b))| difference(a, b, &format!("{at}/{index}")))
@@ -104,7 +106,7 @@ fn difference(own: &Value, theirs: &Value, at: &str) -> Option<String> {
         (Value::Number(a), Value::Number(b)) if a.as_f64() == b.as_f64() => None,
         (Value::String(a), Value::String(b)) if a != b => {
             match (a.parse::<f64>(), b.parse::<f64>()) {
-                // The same number is to be written the same way.
+                // Equal numbers must also be formatted identically.
                 (Ok(a), Ok(b)) if a != b && near(a, b) => None,
                 _ => differ(),
             }
@@ -121,8 +123,8 @@ fn form(parameters: &[(&str, &str)]) -> String {
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn answers_are_those_of_prometheus() {
-    let both = Both::new();
+fn query_results_match_prometheus() {
+    let servers = ServerPair::new();
     let seconds = |ms: i64| (ms as f64 / 1000.0).to_string();
     let (start, end, now) = (seconds(START), seconds(START + SPAN), seconds(NOW));
     let mut points = 0;
@@ -152,28 +154,28 @@ fn answers_are_those_of_prometheus() {
         "http_requests_total and on (job) build_info",
     ] {
         let at = form(&[("query", query), ("time", &now)]);
-        let (status, answer) = both.agree("/api/v1/query", &at);
+        let (status, response) = servers.assert_same("/api/v1/query", &at);
         assert_eq!(status, 200, "{query}");
-        points += answer["data"]["result"].as_array().unwrap().len();
+        points += response["data"]["result"].as_array().unwrap().len();
         let range = [("query", query), ("start", &start), ("end", &end), ("step", "1m30s")];
-        let (_, answer) = both.agree("/api/v1/query_range", &form(&range));
-        points += answer["data"]["result"].as_array().map_or(0, Vec::len);
+        let (_, response) = servers.assert_same("/api/v1/query_range", &form(&range));
+        points += response["data"]["result"].as_array().map_or(0, Vec::len);
     }
     assert!(points > 100, "too little to compare: {points}");
     for time in ["2023-11-14T23:40:00Z", "2023-11-15T01:40:00.5+02:00", &now] {
         let at = [("query", "rare"), ("time", time), ("timeout", "5s")];
-        assert_eq!(both.agree("/api/v1/query", &form(&at)).0, 200);
+        assert_eq!(servers.assert_same("/api/v1/query", &form(&at)).0, 200);
     }
     for step in ["1", "0.5", "1m", "1h1m1s1ms", "2d"] {
         let range = [("query", "temperature"), ("start", &now), ("end", &end), ("step", step)];
-        assert_eq!(both.agree("/api/v1/query_range", &form(&range)).0, 200);
+        assert_eq!(servers.assert_same("/api/v1/query_range", &form(&range)).0, 200);
     }
 }
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn series_and_labels_are_those_of_prometheus() {
-    let both = Both::new();
+fn series_and_labels_match_prometheus() {
+    let servers = ServerPair::new();
     for matchers in [
         &["temperature"][..],
         &["{job=\"api\"}"],
@@ -191,33 +193,34 @@ fn series_and_labels_are_those_of_prometheus() {
                 "label/job/values",
                 "label/none/values",
             ] {
-                assert_eq!(both.agree(&format!("/api/v1/{path}"), &form).0, 200);
+                assert_eq!(servers.assert_same(&format!("/api/v1/{path}"), &form).0, 200);
             }
         }
     }
-    let (_, answer) = both.agree("/api/v1/label/__name__/values", "");
-    assert!(answer["data"].as_array().unwrap().len() > 10, "{answer}");
-    both.agree("/api/v1/labels", "");
-    // Neither knows types of what was written to it.
+    let (_, response) = servers.assert_same("/api/v1/label/__name__/values", "");
+    assert!(response["data"].as_array().unwrap().len() > 10, "{response}");
+    servers.assert_same("/api/v1/labels", "");
+    // Neither server has metadata for these series.
     for form in ["", "limit=3", "metric=temperature", "metric=temperature&limit=0"] {
-        assert_eq!(both.agree("/api/v1/metadata", form).0, 200);
+        assert_eq!(servers.assert_same("/api/v1/metadata", form).0, 200);
     }
-    let [own, theirs] = both.addresses().map(|address| {
+    let [ours, theirs] = servers.addresses().map(|address| {
         let (status, body) = ask(address, "GET", "/api/v1/status/buildinfo", "", b"").unwrap();
         assert_eq!(status, 200, "{body}");
         serde_json::from_str::<Value>(&body).unwrap()
     });
-    let keys =
-        |answer: &Value| answer["data"].as_object().unwrap().keys().cloned().collect::<Vec<_>>();
-    assert_eq!(keys(&own), keys(&theirs));
+    let keys = |response: &Value| {
+        response["data"].as_object().unwrap().keys().cloned().collect::<Vec<_>>()
+    };
+    assert_eq!(keys(&ours), keys(&theirs));
     assert!(theirs["data"]["version"].as_str().unwrap().starts_with("2."), "{theirs}");
-    assert_eq!(own["data"]["version"], "3.14.0");
+    assert_eq!(ours["data"]["version"], "3.14.0");
 }
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn expressions_are_formatted_as_by_prometheus() {
-    let both = Both::new();
+fn formatted_expressions_match_prometheus() {
+    let servers = ServerPair::new();
     let long =
         "some_metric_with_a_long_name_total{job=\"a job that has a long name\",code=~\"5..\"}";
     for query in [
@@ -230,15 +233,19 @@ fn expressions_are_formatted_as_by_prometheus() {
         format!("max_over_time((rate({long}[5m]))[1h:1m] offset 5m)"),
         format!("label_replace({long}, \"a\", \"$1\", \"b\", \"(.*)\") or {long} @ end()"),
     ] {
-        let (_, answer) = both.agree("/api/v1/format_query", &form(&[("query", &query)]));
-        assert!(answer["data"].as_str().is_some_and(|text| text.len() >= query.len()), "{answer}");
+        let (_, response) =
+            servers.assert_same("/api/v1/format_query", &form(&[("query", &query)]));
+        assert!(
+            response["data"].as_str().is_some_and(|text| text.len() >= query.len()),
+            "{response}"
+        );
     }
 }
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn what_is_wrong_is_refused_as_by_prometheus() {
-    let both = Both::new();
+fn errors_match_prometheus() {
+    let servers = ServerPair::new();
     let labels = "label_replace(temperature, \"room\", \"x\", \"\", \"\")";
     type Case<'a> = (&'a str, &'a [(&'a str, &'a str)], u16);
     let cases: [Case; 38] = [
@@ -281,14 +288,14 @@ fn what_is_wrong_is_refused_as_by_prometheus() {
         ("query_exemplars", &[("query", "a"), ("start", "2"), ("end", "1")], 400),
         ("metadata", &[("limit", "x")], 400),
     ];
-    for (path, parameters, wanted) in cases {
-        let (status, answer) = both.agree(&format!("/api/v1/{path}"), &form(parameters));
-        assert_eq!(status, wanted, "{path} {parameters:?}: {answer}");
-        assert_eq!(answer["status"], "error");
+    for (path, parameters, expected) in cases {
+        let (status, response) = servers.assert_same(&format!("/api/v1/{path}"), &form(parameters));
+        assert_eq!(status, expected, "{path} {parameters:?}: {response}");
+        assert_eq!(response["status"], "error");
     }
 }
 
-/// Runs promtool's `query` against a server: whether it succeeds, and its lines in order.
+/// Runs `promtool query` against a server, and returns its success and its sorted output lines.
 fn promtool(address: SocketAddr, arguments: &[&str], rest: &[&str]) -> (bool, Vec<String>) {
     let mut command = Command::new("promtool");
     command.arg("query").args(arguments).arg(format!("http://{address}")).args(rest);
@@ -301,8 +308,8 @@ fn promtool(address: SocketAddr, arguments: &[&str], rest: &[&str]) -> (bool, Ve
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn promtool_reads_both_alike() {
-    let both = Both::new();
+fn promtool_output_matches_prometheus() {
+    let servers = ServerPair::new();
     let (now, start, end) =
         ((NOW / 1000).to_string(), (START / 1000).to_string(), (START / 1000 + 600).to_string());
     let (time, from, to) =
@@ -316,39 +323,40 @@ fn promtool_reads_both_alike() {
         (&["labels", &from, &to], &["__name__"], true),
         (&["labels", &from, &to], &["room"], true),
     ];
-    for (arguments, rest, wanted) in cases {
-        let [own, theirs] = both.addresses().map(|address| promtool(address, arguments, rest));
-        assert_eq!(own, theirs, "{arguments:?} {rest:?}");
-        assert_eq!(own.0, wanted, "{arguments:?} {rest:?}");
-        assert_eq!(!own.1.is_empty(), wanted, "{arguments:?} {rest:?}");
+    for (arguments, rest, expected) in cases {
+        let [ours, theirs] = servers.addresses().map(|address| promtool(address, arguments, rest));
+        assert_eq!(ours, theirs, "{arguments:?} {rest:?}");
+        assert_eq!(ours.0, expected, "{arguments:?} {rest:?}");
+        assert_eq!(!ours.1.is_empty(), expected, "{arguments:?} {rest:?}");
     }
 }
 
-/// The value of a line of a page.
-fn on_page(page: &str, series: &str) -> f64 {
-    let line = page.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
-    line.unwrap_or_else(|| panic!("no {series} in {page}")).parse().unwrap()
+/// Returns the value of `series` in a text exposition.
+fn sample_value(exposition: &str, series: &str) -> f64 {
+    let line = exposition.lines().find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
+    line.unwrap_or_else(|| panic!("no {series} in {exposition}")).parse().unwrap()
 }
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn the_aggregated_page_has_what_prometheus_says_of_each_series() {
-    let both = Both::new();
-    let page = |parameters: &str| {
+fn aggregated_statistics_match_prometheus() {
+    let servers = ServerPair::new();
+    let exposition = |parameters: &str| {
         let path = format!("/metrics/aggregated?{parameters}");
-        let (status, page) = ask(both.addresses()[0], "GET", &path, "", b"").unwrap();
-        assert_eq!(status, 200, "{page}");
-        page
+        let (status, exposition) = ask(servers.addresses()[0], "GET", &path, "", b"").unwrap();
+        assert_eq!(status, 200, "{exposition}");
+        exposition
     };
-    // `$` in a query is the window at the listener's time.
-    let check = |page: &str, window: &str, series: &str, query: &str| {
+    // In `query`, `$` stands for the window that ends at the listener's current time.
+    let check = |exposition: &str, window: &str, series: &str, query: &str| {
         let query = query.replace('$', &format!("[{window}] @ {}", NOW / 1000));
-        let (own, theirs) = (on_page(page, series), both.prometheus.query(&query).unwrap());
-        let near = own == theirs || (own - theirs).abs() <= 1e-9 * own.abs();
-        assert!(near || (own.is_nan() && theirs.is_nan()), "{series}: {own}; {query}: {theirs}");
+        let (ours, theirs) =
+            (sample_value(exposition, series), servers.prometheus.query(&query).unwrap());
+        let near = ours == theirs || (ours - theirs).abs() <= 1e-9 * ours.abs();
+        assert!(near || (ours.is_nan() && theirs.is_nan()), "{series}: {ours}; {query}: {theirs}");
     };
     for (parameters, window) in [("", "5m"), ("window=1h", "1h"), ("window=90", "90s")] {
-        let page = page(parameters);
+        let exposition = exposition(parameters);
         for room in ["kitchen", "hall", "attic"] {
             for (name, function) in [
                 ("avg", "avg_over_time("),
@@ -361,24 +369,24 @@ fn the_aggregated_page_has_what_prometheus_says_of_each_series() {
             ] {
                 let series = format!("temperature_{name}{{room=\"{room}\"}}");
                 check(
-                    &page,
+                    &exposition,
                     window,
                     &series,
                     &format!("{function}temperature{{room=\"{room}\"}}$)"),
                 );
             }
         }
-        // Values that were recorded in the window: extrapolation changes neither their mean nor their quantiles.
+        // Extrapolation changes neither the mean nor the quantiles of the values in the window.
         let native = "native_seconds{job=\"web\"}";
-        let rise = format!("increase({native}$)");
-        let mean = format!("histogram_sum({rise}) / histogram_count({rise})");
-        check(&page, window, "native_seconds_avg{job=\"web\"}", &mean);
+        let increase = format!("increase({native}$)");
+        let mean = format!("histogram_sum({increase}) / histogram_count({increase})");
+        check(&exposition, window, "native_seconds_avg{job=\"web\"}", &mean);
         for (name, q) in [("p50", 0.5), ("p95", 0.95), ("p99", 0.99)] {
-            let quantile = format!("histogram_quantile({q}, {rise})");
-            check(&page, window, &format!("native_seconds_{name}{{job=\"web\"}}"), &quantile);
+            let quantile = format!("histogram_quantile({q}, {increase})");
+            check(&exposition, window, &format!("native_seconds_{name}{{job=\"web\"}}"), &quantile);
         }
     }
-    let by_job = page("by=job");
+    let by_job = exposition("by=job");
     check(
         &by_job,
         "5m",
@@ -393,24 +401,24 @@ fn the_aggregated_page_has_what_prometheus_says_of_each_series() {
     );
     check(&by_job, "5m", "temperature_min", "min(min_over_time(temperature$))");
     let counter = "http_requests_total{job=\"db\",instance=\"a\",code=\"500\"}";
-    let rise = format!(
+    let increase = format!(
         "(max_over_time({counter}$) - min_over_time({counter}$)) / (resets({counter}$) == bool 0)"
     );
     check(
-        &page("window=2m"),
+        &exposition("window=2m"),
         "2m",
         "http_requests_total_sum{code=\"500\",instance=\"a\",job=\"db\"}",
-        &rise,
+        &increase,
     );
     for bad in ["window=0", "window=x", "by=a-b", "time=x", "window=%zz"] {
         let path = format!("/metrics/aggregated?{bad}");
-        let (status, body) = ask(both.addresses()[0], "GET", &path, "", b"").unwrap();
+        let (status, body) = ask(servers.addresses()[0], "GET", &path, "", b"").unwrap();
         assert!(status == 400 && body.contains("bad_data"), "{bad}: {status} {body}");
     }
-    // Prometheus reads the page: 3 is what promtool says of names that it would not have chosen.
+    // promtool must be able to parse the output. Exit code 3 only reports naming lints.
     let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR"));
     let file = folder.join(format!("aggregated-{}", std::process::id()));
-    std::fs::write(&file, page("")).unwrap();
+    std::fs::write(&file, exposition("")).unwrap();
     let mut command = Command::new("promtool");
     let input = std::fs::File::open(&file).unwrap();
     let output = command.args(["check", "metrics"]).stdin(input).output().unwrap();

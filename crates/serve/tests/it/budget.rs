@@ -1,4 +1,4 @@
-//! What the engine may take of its host, while everything runs at once.
+//! The engine's memory and CPU budgets, with all components running at once.
 
 use serde_json::Value;
 use std::net::SocketAddr;
@@ -14,37 +14,38 @@ use test_support::http::client::get;
 use test_support::loopback::wait_for;
 use test_support::own_process;
 
-/// Enough for what is recorded here, and not for all who ask; and a sixth of it, for which the history has to shrink.
+/// `MEMORY` is enough for the recorded data but not for a large query. `SMALL_MEMORY` forces the
+/// history to shrink.
 const MEMORY: usize = 6 << 20;
-const LITTLE: usize = 1 << 20;
+const SMALL_MEMORY: usize = 1 << 20;
 
 /// A query with 99,000 points, which need more memory than `MEMORY` leaves for HTTP queries. It
 /// reads no series, because a history that reaches its limit may drop all of its rows.
 const LARGE_QUERY: &str = "/api/v1/query?query=vector(time())[99s:1ms]";
 
-fn stats(of: SocketAddr) -> Value {
-    serde_json::from_str(&get(of, "/stats").body).unwrap()
+fn stats(address: SocketAddr) -> Value {
+    serde_json::from_str(&get(address, "/stats").body).unwrap()
 }
 
-/// What `/stats` says once it meets a condition.
-fn wait(of: SocketAddr, what: &str, condition: impl Fn(&Value) -> bool) -> Value {
-    wait_for(what, || Some(stats(of)).filter(&condition))
+/// Waits until `/stats` meets `condition`, and returns it.
+fn wait(address: SocketAddr, what: &str, condition: impl Fn(&Value) -> bool) -> Value {
+    wait_for(what, || Some(stats(address)).filter(&condition))
 }
 
-/// No part has more than it may, and all together have no more than the budget.
+/// Asserts that each part is within its limit, and that their total is within `budget`.
 fn assert_within(stats: &Value, budget: usize) {
     let memory = &stats["memory"];
     assert_eq!(memory["limit_bytes"], budget);
     let parts = ["history", "queues", "requests"].map(|part| {
-        let of = |key: &str| memory[part][key].as_u64().unwrap();
-        assert!(of("bytes") <= of("limit_bytes"), "{part}: {memory}");
-        of("bytes")
+        let field = |key: &str| memory[part][key].as_u64().unwrap();
+        assert!(field("bytes") <= field("limit_bytes"), "{part}: {memory}");
+        field("bytes")
     });
     assert!(parts.iter().sum::<u64>() <= budget as u64, "{memory}");
 }
 
 #[test]
-fn the_engine_keeps_within_its_budgets_and_comes_back() {
+fn engine_stays_within_its_budgets_and_recovers() {
     own_process(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).interval(Duration::from_millis(50));
@@ -55,22 +56,24 @@ fn the_engine_keeps_within_its_budgets_and_comes_back() {
         let sizes: Family<Histogram, 1> =
             registry.metric("sizes", "Sizes.").family(["key"]).unwrap();
         let rules =
-            (0..40).map(|at| format!("{{record: r{at}, expr: 'sum(rate(sizes[5s])) + {at}'}}"));
+            (0..40).map(|n| format!("{{record: r{n}, expr: 'sum(rate(sizes[5s])) + {n}'}}"));
         let rules = rules.collect::<Vec<_>>().join(", ");
         let file = RuleFile::parse("r.yml", &format!("groups: [{{name: g, rules: [{rules}]}}]"));
         let rules = RuleManager::builder().file(file.unwrap()).start(&engine, &history).unwrap();
         let listener = Listener::builder().query(Arc::new(history.clone()), Settings::default());
         let listener = listener.rules(&rules).bind(&engine, "127.0.0.1:0").unwrap();
-        let at = listener.local_addr();
+        let address = listener.local_addr();
         let done = Arc::new(AtomicBool::new(false));
-        let host = thread::spawn({
+        let recorder = thread::spawn({
             let done = done.clone();
             move || {
                 for turn in 1u64.. {
                     for key in 0..100 {
                         events.at([&*key.to_string()]).inc();
                         let size = sizes.handle([&*key.to_string()]);
-                        (1..=5).for_each(|n| size.record(turn * turn * n * (n + key) % 1_000_003));
+                        for n in 1..=5 {
+                            size.record(turn * turn * n * (n + key) % 1_000_003);
+                        }
                     }
                     if done.load(Ordering::Relaxed) {
                         return turn;
@@ -84,53 +87,61 @@ fn the_engine_keeps_within_its_budgets_and_comes_back() {
         Budget::new().memory(MEMORY).apply().unwrap();
         let bytes = |stats: &Value| stats["memory"]["history"]["bytes"].as_u64();
         assert_within(
-            &wait(at, "a history", |stats| bytes(stats) > Some(LITTLE as u64 / 2)),
+            &wait(address, "a history", |stats| bytes(stats) > Some(SMALL_MEMORY as u64 / 2)),
             MEMORY,
         );
         for _ in 0..20 {
-            let answer = get(at, LARGE_QUERY);
-            assert_eq!(answer.status, 503, "{} bytes", answer.body.len());
-            assert!(answer.body.contains("memory budget is exhausted"), "{}", answer.body);
-            assert_eq!(get(at, "/metrics?refresh=0").status, 200, "a part is left for pages");
-            assert_within(&stats(at), MEMORY);
+            let response = get(address, LARGE_QUERY);
+            assert_eq!(response.status, 503, "{} bytes", response.body.len());
+            assert!(response.body.contains("memory budget is exhausted"), "{}", response.body);
+            assert_eq!(
+                get(address, "/metrics?refresh=0").status,
+                200,
+                "memory is reserved for scrapes"
+            );
+            assert_within(&stats(address), MEMORY);
         }
 
-        Budget::new().memory(LITTLE).apply().unwrap();
-        let is_less = |stats: &Value| bytes(stats) <= Some(LITTLE as u64 / 2);
-        assert!(bytes(&wait(at, "a shorter history", is_less)) > Some(0));
+        Budget::new().memory(SMALL_MEMORY).apply().unwrap();
+        let has_shrunk = |stats: &Value| bytes(stats) <= Some(SMALL_MEMORY as u64 / 2);
+        assert!(bytes(&wait(address, "a shorter history", has_shrunk)) > Some(0));
 
         // Rules are not throttled until their cost is known.
-        wait(at, "the cost of rules", |stats| {
+        wait(address, "the cost of rules", |stats| {
             stats["processor"]["rules"]["now"].as_f64() > Some(0.0)
         });
         // Snapshots alone exceed the smallest budget, even on a fast machine.
         Budget::new().processor(MIN_BUDGET_PROCESSOR).apply().unwrap();
-        let less = |stats: &Value| stats["processor"]["rows_every_seconds"].as_f64() > Some(1.0);
-        let now = wait(at, "fewer rows", less);
-        assert_eq!(now["processor"]["rules_every_seconds"], 15.0, "rules give way before: {now}");
+        let is_throttled =
+            |stats: &Value| stats["processor"]["rows_every_seconds"].as_f64() > Some(1.0);
+        let now = wait(address, "fewer rows", is_throttled);
+        assert_eq!(
+            now["processor"]["rules_every_seconds"], 15.0,
+            "rules are throttled first: {now}"
+        );
         wait_for("a query that waits", || {
-            let answer = get(at, &format!("{LARGE_QUERY}&timeout=2s"));
-            let waited = answer.status == 503 && answer.body.contains("the budget's processor");
-            assert!(waited || answer.status == 200, "{}", answer.body);
+            let response = get(address, &format!("{LARGE_QUERY}&timeout=2s"));
+            let waited = response.status == 503 && response.body.contains("the budget's processor");
+            assert!(waited || response.status == 200, "{}", response.body);
             waited.then_some(())
         });
         let before = engine.snapshot().generation();
-        assert_eq!(get(at, "/api/v1/alerts").status, 200, "who is on call does not wait");
+        assert_eq!(get(address, "/api/v1/alerts").status, 200, "alerts are never throttled");
         wait_for("snapshots", || (engine.snapshot().generation() > before + 5).then_some(()));
 
         Budget::new().apply().unwrap();
-        let is_all = |stats: &Value| {
+        let is_unthrottled = |stats: &Value| {
             ["rules_every_seconds", "rows_every_seconds"]
                 .iter()
                 .all(|key| stats["processor"][key] == 0.0)
         };
-        wait(at, "everything again", is_all);
-        assert_eq!(get(at, "/api/v1/query?query=count(rate(sizes[10s]))").status, 200);
+        wait(address, "throttling ends", is_unthrottled);
+        assert_eq!(get(address, "/api/v1/query?query=count(rate(sizes[10s]))").status, 200);
         done.store(true, Ordering::Relaxed);
-        let recorded = host.join().unwrap();
+        let recorded = recorder.join().unwrap();
         let last = engine.stop();
         let counted = last.counter_with("events_total", &[("key", "7")]).unwrap();
-        assert_eq!(counted, recorded, "recording is not touched");
+        assert_eq!(counted, recorded, "budgets must not affect recording");
         let (_, until) = history.kept().unwrap();
         assert_eq!(until.as_millis(), last.unix_time().as_millis(), "the last snapshot is kept");
         drop(rules);

@@ -11,9 +11,9 @@ use tachometer_engine::runtime::EngineExt as _;
 use test_support::{by_hand, by_hand_with, own_process};
 
 fn json(responder: &Responder, path: &str) -> Value {
-    let answer = responder.respond("GET", path, []);
-    assert_eq!(answer.status(), 200, "{path}: {}", String::from_utf8_lossy(answer.body()));
-    serde_json::from_slice(answer.body()).unwrap()
+    let response = responder.respond("GET", path, []);
+    assert_eq!(response.status(), 200, "{path}: {}", String::from_utf8_lossy(response.body()));
+    serde_json::from_slice(response.body()).unwrap()
 }
 
 /// A registry whose scrape response has about `kib` KiB.
@@ -56,11 +56,12 @@ fn cached_scrapes_yield_to_rules_queries_and_other_scrapes() {
         let builder = Listener::builder().query(rules.source(), Default::default()).rules(&rules);
         let responder = builder.responder(&engine).unwrap();
         let scrape = |format: &str| {
-            let answer = responder.respond("GET", "/metrics", [("Accept", format.as_bytes())]);
-            assert_eq!(answer.status(), 200, "{format}");
+            let response = responder.respond("GET", "/metrics", [("Accept", format.as_bytes())]);
+            assert_eq!(response.status(), 200, "{format}");
         };
         let fill = || {
-            ["text/plain", "application/openmetrics-text"].into_iter().for_each(scrape);
+            scrape("text/plain");
+            scrape("application/openmetrics-text");
             assert_eq!(json(&responder, "/stats")["memory"]["requests"]["bytes"], 4 << 20);
         };
         fill();
@@ -77,7 +78,7 @@ fn cached_scrapes_yield_to_rules_queries_and_other_scrapes() {
 }
 
 #[test]
-fn scrapes_that_are_being_sent_leave_the_rest_to_rules() {
+fn scrapes_in_flight_leave_memory_for_rules() {
     own_process(|| {
         Budget::new().memory(4 << 20).apply().unwrap();
         let mut scrape = Room::default();
@@ -86,7 +87,11 @@ fn scrapes_that_are_being_sent_leave_the_rest_to_rules() {
         assert_eq!(Room::default().hold(1 << 20, 3), Ok(()));
         assert_eq!(Room::default().hold((1 << 20) + 1, 3), Err(3 << 20));
         drop(scrape);
-        assert_eq!(Room::default().hold(2 << 20, 2), Ok(()), "refusals keep nothing");
+        assert_eq!(
+            Room::default().hold(2 << 20, 2),
+            Ok(()),
+            "a failed reservation must hold no memory"
+        );
     });
 }
 

@@ -1,4 +1,4 @@
-//! What probes and operators ask: `/health`, `/stats`, `/`. Against the real listener.
+//! `/health`, `/stats` and `/`, against a real listener.
 
 use std::net::SocketAddr;
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -35,16 +35,16 @@ impl Stall {
 }
 
 fn probe(address: SocketAddr, path: &str, state: &str) -> u16 {
-    let answer = get(address, path);
-    assert_eq!(answer.header("Content-Type"), Some("application/json"));
-    let status = if answer.status == 200 { "ok" } else { "failing" };
-    let wanted = format!("{{\"status\":\"{status}\",\"state\":\"{state}\"");
-    assert!(answer.body.starts_with(&wanted), "{}", answer.body);
-    answer.status
+    let response = get(address, path);
+    assert_eq!(response.header("Content-Type"), Some("application/json"));
+    let status = if response.status == 200 { "ok" } else { "failing" };
+    let expected = format!("{{\"status\":\"{status}\",\"state\":\"{state}\"");
+    assert!(response.body.starts_with(&expected), "{}", response.body);
+    response.status
 }
 
 #[test]
-fn an_engine_that_is_driven_by_hand_is_well_and_one_that_was_stopped_is_not_ready() {
+fn manual_engine_is_healthy_and_stopped_engine_is_not_ready() {
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
     let listener = Listener::bind(&engine, "127.0.0.1:0").unwrap();
@@ -65,35 +65,35 @@ fn an_engine_that_is_driven_by_hand_is_well_and_one_that_was_stopped_is_not_read
 }
 
 #[test]
-fn an_aggregator_that_is_late_is_not_healthy_until_it_is_back() {
+fn late_aggregator_is_unhealthy_until_it_recovers() {
     let interval = Duration::from_millis(200);
     let registry = Registry::new();
     let engine = Engine::builder().registry(&registry).interval(interval).start().unwrap();
     let listener = Listener::bind(&engine, "127.0.0.1:0").unwrap();
     let address = listener.local_addr();
-    let wait_for = |wanted: &dyn Fn(&Answer) -> bool| {
+    let wait_for = |condition: &dyn Fn(&Answer) -> bool| {
         wait(|| match get(address, "/health/ready") {
-            answer if wanted(&answer) => Ok(answer),
-            answer => Err(format!("{answer:?}")),
+            response if condition(&response) => Ok(response),
+            response => Err(format!("{response:?}")),
         })
     };
-    wait_for(&|answer| answer.status == 200);
+    wait_for(&|response| response.status == 200);
     assert_eq!(probe(address, "/health/live", "running"), 200);
     let stall = Stall::of(&engine);
-    let answer = wait_for(&|answer| answer.status == 503);
-    let (_, why) = answer.body.split_once("\"why\":\"the aggregator is ").expect("a reason");
-    let seconds: f64 = why.split(' ').next().unwrap().parse().expect(why);
-    assert!(seconds >= (3 * interval).as_secs_f64(), "not before three intervals: {why}");
+    let response = wait_for(&|response| response.status == 503);
+    let (_, reason) = response.body.split_once("\"why\":\"the aggregator is ").expect("a reason");
+    let seconds: f64 = reason.split(' ').next().unwrap().parse().expect(reason);
+    assert!(seconds >= (3 * interval).as_secs_f64(), "not before three intervals: {reason}");
     assert_eq!(probe(address, "/health", "late"), 503);
     assert_eq!(probe(address, "/health/live", "late"), 503);
-    // It answers without waiting for the engine, and so does this.
+    // Like the probes, `/stats` responds without waiting for the engine.
     assert!(get(address, "/stats").body.contains("\"state\":\"late\""));
     drop(stall);
-    wait_for(&|answer| answer.status == 200);
+    wait_for(&|response| response.status == 200);
 }
 
 #[test]
-fn an_aggregator_that_is_held_up_fails_the_node_until_it_is_back() {
+fn stalled_aggregator_fails_the_node_until_it_recovers() {
     let registry = Registry::new();
     let interval = Duration::from_millis(200);
     let engine = Engine::builder().registry(&registry).interval(interval).start().unwrap();
@@ -103,20 +103,20 @@ fn an_aggregator_that_is_held_up_fails_the_node_until_it_is_back() {
     wait_until("the node is ready", || get(address, "/health/ready").status == 200);
     let stall = Stall::of(&engine);
     let report = wait(|| {
-        let answer = get(address, "/health");
-        let report = serde_json::from_str::<serde_json::Value>(&answer.body).unwrap();
-        let is_late = answer.status == 503 && report["state"] == "late";
-        if is_late { Ok(report) } else { Err(answer.body) }
+        let response = get(address, "/health");
+        let report = serde_json::from_str::<serde_json::Value>(&response.body).unwrap();
+        let is_late = response.status == 503 && report["state"] == "late";
+        if is_late { Ok(report) } else { Err(response.body) }
     });
     assert_eq!(report["status"], "failing");
     let metrics = &report["components"][0];
     assert_eq!((&metrics["name"], &metrics["state"]), (&"metrics".into(), &"failing".into()));
     drop(stall);
-    wait_until("it is back", || get(address, "/health").status == 200);
+    wait_until("the node recovers", || get(address, "/health").status == 200);
 }
 
 #[test]
-fn a_young_engine_lives_and_is_not_ready_yet() {
+fn engine_is_live_but_not_ready_before_its_first_snapshot() {
     let hour = Duration::from_secs(3_600);
     let engine = Engine::builder().registry(&Registry::new()).interval(hour).start().unwrap();
     let listener = Listener::bind(&engine, "127.0.0.1:0").unwrap();
@@ -128,7 +128,7 @@ fn a_young_engine_lives_and_is_not_ready_yet() {
 }
 
 #[test]
-fn stats_say_what_the_engine_costs_and_holds() {
+fn stats_report_resource_usage() {
     let registry = Registry::new();
     registry.counter("events_total", "Events.").unwrap().inc();
     let engine = Engine::builder().registry(&registry).start().unwrap();
@@ -136,10 +136,10 @@ fn stats_say_what_the_engine_costs_and_holds() {
     let address = listener.local_addr();
     get(address, "/metrics");
     get(address, "/metrics");
-    let answer = get(address, "/stats");
-    assert_eq!((answer.status, answer.header("Content-Type")), (200, Some("application/json")));
+    let response = get(address, "/stats");
+    assert_eq!((response.status, response.header("Content-Type")), (200, Some("application/json")));
     let version = concat!("{\"version\":\"", env!("CARGO_PKG_VERSION"), "\",");
-    assert!(answer.body.starts_with(version), "{}", answer.body);
+    assert!(response.body.starts_with(version), "{}", response.body);
     for part in [
         "\"engine\":{\"state\":\"running\",\"generation\":",
         "\"interval_seconds\":1,\"series\":",
@@ -152,9 +152,9 @@ fn stats_say_what_the_engine_costs_and_holds() {
         "\"formats\":[\"text/plain; version=0.0.4\"",
         "\"header_bytes\":8192,\"request_seconds\":5",
     ] {
-        assert!(answer.body.contains(part), "no {part} in {}", answer.body);
+        assert!(response.body.contains(part), "no {part} in {}", response.body);
     }
-    assert_eq!(answer.body.matches('{').count(), answer.body.matches('}').count());
+    assert_eq!(response.body.matches('{').count(), response.body.matches('}').count());
     engine.stop();
     assert!(get(address, "/stats").body.contains("\"state\":\"stopped\""));
     drop(engine);
@@ -162,7 +162,7 @@ fn stats_say_what_the_engine_costs_and_holds() {
 }
 
 #[test]
-fn the_index_links_to_what_there_is() {
+fn index_links_resolve() {
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
     let listener = Listener::bind(&engine, "127.0.0.1:0").unwrap();

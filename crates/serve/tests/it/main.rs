@@ -8,12 +8,13 @@ mod axum;
 mod backend;
 mod budget;
 mod content;
+mod dashboard;
 mod degraded;
 mod grafana;
 mod health;
 mod http;
 mod memory;
-mod page;
+
 mod process;
 mod rules;
 mod sums;

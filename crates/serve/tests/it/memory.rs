@@ -1,4 +1,4 @@
-//! What calls of the query API take of memory, and that it is freed, measured by a counting allocator.
+//! Measures with a counting allocator how much memory API calls use, and that they free it.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::io::{Read as _, Write as _};
@@ -11,33 +11,33 @@ use test_support::http::client::get;
 use test_support::loopback::NEVER;
 use test_support::own_process;
 
-/// Bytes that the process holds, and the most that it held.
-static HELD: AtomicUsize = AtomicUsize::new(0);
-static MOST: AtomicUsize = AtomicUsize::new(0);
+/// The bytes that are currently allocated, and their peak.
+static ALLOCATED: AtomicUsize = AtomicUsize::new(0);
+static PEAK: AtomicUsize = AtomicUsize::new(0);
 
 struct Counting;
 
-fn took(bytes: usize) {
-    MOST.fetch_max(HELD.fetch_add(bytes, Relaxed) + bytes, Relaxed);
+fn record_allocation(bytes: usize) {
+    PEAK.fetch_max(ALLOCATED.fetch_add(bytes, Relaxed) + bytes, Relaxed);
 }
 
-// SAFETY: hands everything to the system's allocator, as it came.
+// SAFETY: every call is forwarded unchanged to the system allocator.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        took(layout.size());
-        // SAFETY: the caller's promises are passed on.
+        record_allocation(layout.size());
+        // SAFETY: the caller upholds the same contract.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, size: usize) -> *mut u8 {
-        HELD.fetch_sub(layout.size(), Relaxed);
-        took(size);
+        ALLOCATED.fetch_sub(layout.size(), Relaxed);
+        record_allocation(size);
         // SAFETY: as above.
         unsafe { System.realloc(pointer, layout, size) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
-        HELD.fetch_sub(layout.size(), Relaxed);
+        ALLOCATED.fetch_sub(layout.size(), Relaxed);
         // SAFETY: as above.
         unsafe { System.dealloc(pointer, layout) }
     }
@@ -47,10 +47,10 @@ unsafe impl GlobalAlloc for Counting {
 static ALLOCATOR: Counting = Counting;
 
 const START: u64 = 1_700_000_000;
-/// What each call may take.
-const BOUND: usize = 32 << 20;
-/// What beside it is in memory for a moment: heads, what the client reads, the engine itself.
-const BESIDE: usize = 2 << 20;
+/// The memory limit of each call.
+const QUERY_LIMIT: usize = 32 << 20;
+/// The allowance for other allocations: headers, the client's buffers and the engine.
+const SLACK: usize = 2 << 20;
 
 fn no_timeout() -> Settings {
     Settings { time_limit: NEVER, ..Settings::default() }
@@ -70,7 +70,9 @@ fn history() -> (Engine, History) {
             work.at([key]).add(second * at as u64 % 97);
         }
         for key in &keys[..10] {
-            (0..20).for_each(|power| wait.at([key]).record((second + 3) << power));
+            for power in 0..20 {
+                wait.at([key]).record((second + 3) << power);
+            }
         }
         clock.advance(Duration::from_secs(1));
         engine.refresh();
@@ -79,27 +81,27 @@ fn history() -> (Engine, History) {
 }
 
 #[test]
-fn a_call_stays_within_its_bytes_and_gives_them_back() {
+fn calls_stay_within_their_memory_limit_and_free_it() {
     own_process(|| {
         let (engine, history) = history();
         let history = Arc::new(history);
         let builder = Listener::builder().query(history.clone(), no_timeout());
-        let listener = builder.query_bytes(BOUND).bind(&engine, "127.0.0.1:0").unwrap();
+        let listener = builder.query_bytes(QUERY_LIMIT).bind(&engine, "127.0.0.1:0").unwrap();
         let ask = |target: &str| {
-            let before = HELD.load(Relaxed);
-            MOST.store(before, Relaxed);
-            let answer = get(listener.local_addr(), target);
-            let most = MOST.load(Relaxed) - before;
-            assert!(most < BOUND + BESIDE, "{target}: {most} bytes");
-            answer
+            let before = ALLOCATED.load(Relaxed);
+            PEAK.store(before, Relaxed);
+            let response = get(listener.local_addr(), target);
+            let peak = PEAK.load(Relaxed) - before;
+            assert!(peak < QUERY_LIMIT + SLACK, "{target}: {peak} bytes");
+            response
         };
         let end = START + 600;
         let encode =
             |text: &str| text.bytes().map(|byte| format!("%{byte:02x}")).collect::<String>();
-        // The first answers fill caches.
+        // The first queries fill caches.
         assert_eq!(ask(&format!("/api/v1/query?query=work_total&time={end}")).status, 200);
         assert_eq!(ask(&format!("/api/v1/query?query=wait&time={end}")).status, 200);
-        let held = HELD.load(Relaxed);
+        let held = ALLOCATED.load(Relaxed);
         for query in [
             "work_total",
             "wait",
@@ -118,38 +120,42 @@ fn a_call_stays_within_its_bytes_and_gives_them_back() {
             "max_over_time(work_total[10m:100ms])",
         ] {
             let range = format!("start={START}&end={end}&step=0.1");
-            let answer = ask(&format!("/api/v1/query_range?query={}&{range}", encode(query)));
-            let error = format!("the limit is {BOUND}");
-            assert!(answer.status == 422 && answer.body.contains(&error), "{query}: {answer:?}");
-            assert!(answer.body.contains("query_bytes"), "{answer:?}");
+            let response = ask(&format!("/api/v1/query_range?query={}&{range}", encode(query)));
+            let error = format!("the limit is {QUERY_LIMIT}");
+            assert!(
+                response.status == 422 && response.body.contains(&error),
+                "{query}: {response:?}"
+            );
+            assert!(response.body.contains("query_bytes"), "{response:?}");
         }
         let selectors = "match[]=%7Bkey!=%22%22%7D&match[]=work_total&".repeat(127);
         assert_eq!(ask(&format!("/api/v1/series?{selectors}")).status, 200);
-        let left = HELD.load(Relaxed).saturating_sub(held);
-        assert!(left < BESIDE, "{left} bytes are left");
+        let leaked = ALLOCATED.load(Relaxed).saturating_sub(held);
+        assert!(leaked < SLACK, "{leaked} bytes are left");
         drop(listener);
-        a_million_points_are_in_memory_once(&engine, &history);
+        assert_large_result_is_held_once(&engine, &history);
     });
 }
 
-/// An answer is kept as points, and written while it is sent. (In the same test: others would count, too.)
-fn a_million_points_are_in_memory_once(engine: &Engine, history: &Arc<History>) {
+/// A result is held as points and serialized while it is sent. This is not a separate test, because
+/// concurrent tests would distort the count.
+fn assert_large_result_is_held_once(engine: &Engine, history: &Arc<History>) {
     let builder = Listener::builder().query(history.clone(), no_timeout());
     let listener = builder.bind(engine, "127.0.0.1:0").unwrap();
     let mut client = std::net::TcpStream::connect(listener.local_addr()).unwrap();
     let range = format!("start={START}&end={}&step=0.5", START + 600);
     let target = format!("/api/v1/query_range?query=work_total&{range}");
-    let before = HELD.load(Relaxed);
+    let before = ALLOCATED.load(Relaxed);
     write!(client, "GET {target} HTTP/1.0\r\n\r\n").unwrap();
-    // What the client reads is not kept, so that all that is held is the listener's.
-    let (mut piece, mut sent) = (vec![0; 1 << 16], client.read(&mut [0; 1]).unwrap());
-    let held = HELD.load(Relaxed) - before;
-    while let count @ 1.. = client.read(&mut piece).unwrap() {
+    // The client discards what it reads, so the measured memory is the listener's.
+    let (mut chunk, mut sent) = (vec![0; 1 << 16], client.read(&mut [0; 1]).unwrap());
+    let held = ALLOCATED.load(Relaxed) - before;
+    while let count @ 1.. = client.read(&mut chunk).unwrap() {
         sent += count;
     }
     let points = 900 * 1_200;
     assert!(sent > points * 20, "{sent} bytes were sent");
     println!("{sent} bytes were sent, {held} held for them");
-    // Less than the text has.
-    assert!(held < points * size_of::<(i64, f64)>() + BESIDE, "{held} bytes for {points} points");
+    // This is less than the size of the text.
+    assert!(held < points * size_of::<(i64, f64)>() + SLACK, "{held} bytes for {points} points");
 }

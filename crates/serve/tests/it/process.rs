@@ -1,4 +1,4 @@
-//! The listener and the process it lives in: forks, and descriptors that run out.
+//! The listener's behaviour after a fork, without free file descriptors, and when idle.
 #![cfg(unix)]
 
 use std::fs::File;
@@ -8,12 +8,12 @@ use test_support::http::client::{Client, get};
 use test_support::own_process;
 use test_support::process::cpu_time;
 
-/// Sets how many descriptors the process may have, and returns how many it might before.
-fn limit_descriptors(most: libc::rlim_t) -> libc::rlim_t {
+/// Sets the file descriptor limit, and returns the previous one.
+fn limit_descriptors(max: libc::rlim_t) -> libc::rlim_t {
     let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-    // SAFETY: both only read or write the struct.
+    // SAFETY: the call only accesses `limit`, which is valid.
     assert_eq!(unsafe { libc::getrlimit(libc::RLIMIT_NOFILE, &mut limit) }, 0);
-    let before = std::mem::replace(&mut limit.rlim_cur, most);
+    let before = std::mem::replace(&mut limit.rlim_cur, max);
     // SAFETY: as above.
     assert_eq!(unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &limit) }, 0);
     before
@@ -27,21 +27,21 @@ fn serve() -> (Engine, Listener) {
 }
 
 #[test]
-fn a_forked_child_leaves_its_parents_listener_alone() {
+fn dropping_in_a_forked_child_does_not_stop_the_listener() {
     own_process(|| {
         let (_engine, listener) = serve();
         let mut client = Client::connect(listener.local_addr());
         assert_eq!(client.get("/metrics").status, 200);
-        // SAFETY: the child only drops the listener, which waits for no lock and allocates nothing, and
-        // then ends without running anything else of the parent's.
+        // SAFETY: the child only drops the listener, which neither locks nor allocates, and then
+        // exits without running any other code.
         let child = unsafe { libc::fork() };
         if child == 0 {
             drop(listener);
-            // SAFETY: ends the child.
+            // SAFETY: `_exit` has no preconditions.
             unsafe { libc::_exit(0) };
         }
         let mut status = -1;
-        // SAFETY: waits for the child made above.
+        // SAFETY: `status` is valid for writes.
         assert_eq!(unsafe { libc::waitpid(child, &mut status, 0) }, child);
         assert_eq!(status, 0);
         assert_eq!(client.get("/metrics").status, 200);
@@ -49,7 +49,7 @@ fn a_forked_child_leaves_its_parents_listener_alone() {
     });
 }
 
-/// Processor time that the process takes while this thread sleeps.
+/// Returns the CPU time that the process uses while this thread sleeps.
 fn busy_during(sleep: Duration) -> Duration {
     let before = cpu_time();
     std::thread::sleep(sleep);
@@ -57,19 +57,19 @@ fn busy_during(sleep: Duration) -> Duration {
 }
 
 #[test]
-fn without_descriptors_new_connections_wait_and_open_ones_go_on() {
+fn descriptor_exhaustion_delays_only_new_connections() {
     own_process(|| {
         let (_engine, listener) = serve();
         let mut open = Client::connect(listener.local_addr());
         assert_eq!(open.get("/metrics").status, 200);
 
-        let most = limit_descriptors(256);
-        let mut all = Vec::new();
+        let max = limit_descriptors(256);
+        let mut files = Vec::new();
         while let Ok(file) = File::open("/dev/null") {
-            all.push(file);
+            files.push(file);
         }
-        drop(all.pop());
-        // Takes the last descriptor; there is none for the listener's end.
+        drop(files.pop());
+        // This client takes the last descriptor, so the listener cannot accept it.
         let mut waiting = Client::connect(listener.local_addr());
         waiting.send("GET /metrics HTTP/1.1\r\nHost: test\r\n\r\n");
         for _ in 0..10 {
@@ -77,9 +77,9 @@ fn without_descriptors_new_connections_wait_and_open_ones_go_on() {
             std::thread::sleep(Duration::from_millis(20));
         }
         let busy = busy_during(Duration::from_secs(1));
-        assert!(busy < Duration::from_millis(300), "it tries again and again: {busy:?}");
-        drop(all);
-        limit_descriptors(most);
+        assert!(busy < Duration::from_millis(300), "the listener is spinning: {busy:?}");
+        drop(files);
+        limit_descriptors(max);
         assert_eq!(waiting.answer().status, 200);
     });
 }
@@ -89,10 +89,16 @@ fn an_idle_listener_sleeps() {
     own_process(|| {
         let (_engine, listener) = serve();
         let mut clients: Vec<_> = (0..50).map(|_| Client::connect(listener.local_addr())).collect();
-        clients[..20].iter_mut().for_each(|client| client.send("GET / HT"));
-        clients[20..40].iter_mut().for_each(|client| drop(client.get("/metrics")));
-        // Told to go, and not gone yet.
-        clients[40..].iter_mut().for_each(|client| client.send("?\r\n\r\n"));
+        for client in &mut clients[..20] {
+            client.send("GET / HT");
+        }
+        for client in &mut clients[20..40] {
+            drop(client.get("/metrics"));
+        }
+        // These connections linger after their error response.
+        for client in &mut clients[40..] {
+            client.send("?\r\n\r\n");
+        }
         let busy = busy_during(Duration::from_millis(500));
         assert!(busy < Duration::from_millis(150), "{busy:?}");
     });

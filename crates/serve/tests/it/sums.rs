@@ -15,9 +15,9 @@ fn summing(engine: &Engine) -> Responder {
 
 /// The samples whose names start with `prefix`.
 fn samples(responder: &Responder, prefix: &str) -> Vec<String> {
-    let answer = responder.respond("GET", "/metrics", []);
-    let page = std::str::from_utf8(answer.body()).unwrap();
-    page.lines().filter(|line| line.starts_with(prefix)).map(Into::into).collect()
+    let response = responder.respond("GET", "/metrics", []);
+    let exposition = std::str::from_utf8(response.body()).unwrap();
+    exposition.lines().filter(|line| line.starts_with(prefix)).map(Into::into).collect()
 }
 
 #[test]
@@ -48,8 +48,8 @@ fn counters_and_histograms_are_summed_and_gauges_keep_the_label() {
 
     let builder = Listener::builder().sum_over("group", ["*"]).sum_over("node", ["other_total"]);
     let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
-    let page = get(listener.local_addr(), "/metrics?name[]=other_total");
-    assert_eq!(page.value("other_total"), Some("321"));
+    let exposition = get(listener.local_addr(), "/metrics?name[]=other_total");
+    assert_eq!(exposition.value("other_total"), Some("321"));
 }
 
 #[test]
@@ -117,7 +117,9 @@ fn a_sum_is_exact_while_groups_are_unregistered_and_registered_again() {
             let early: u64 = early.rsplit(' ').next().unwrap().parse().unwrap();
             let at_last_check = (round - 10) * (round - 9) / 2;
             assert!((at_last_check..=total).contains(&early), "{early} in round {round}");
-            (0..2).for_each(|_| drop(engine.refresh()));
+            for _ in 0..2 {
+                drop(engine.refresh());
+            }
             assert_eq!(
                 samples(&responder, "raft_commits"),
                 [format!("raft_commits_total {total}")]
@@ -137,7 +139,9 @@ fn sums_without_a_live_series_are_forgotten_at_the_limit() {
     let responder = summing(&engine);
     let live = calls.handle(["b", "0"]);
     live.add(10);
-    (0..=MAX_ENDED_SUMS).for_each(|peer| calls.at(["a", &peer.to_string()]).inc());
+    for peer in 0..=MAX_ENDED_SUMS {
+        calls.at(["a", &peer.to_string()]).inc();
+    }
     while engine.refresh().len() > 1 {
         clock.advance(Duration::from_secs(2));
     }
@@ -169,8 +173,8 @@ fn a_thousand_raft_groups_take_less_than_five_megabytes() {
     let engine =
         Engine::builder().registry(&registry).label("service", "broker").label("node", "1");
     let engine = engine.manual(&ManualClock::at(Duration::ZERO)).start().unwrap();
-    let answer = summing(&engine).respond("GET", "/metrics", []);
-    let page = std::str::from_utf8(answer.body()).unwrap();
-    assert_eq!(page.lines().filter(|line| line.starts_with("raft_running{")).count(), 1_000);
-    assert!(page.len() < 5_000_000, "{} bytes", page.len());
+    let response = summing(&engine).respond("GET", "/metrics", []);
+    let exposition = std::str::from_utf8(response.body()).unwrap();
+    assert_eq!(exposition.lines().filter(|line| line.starts_with("raft_running{")).count(), 1_000);
+    assert!(exposition.len() < 5_000_000, "{} bytes", exposition.len());
 }

@@ -1,4 +1,4 @@
-//! The listener, encrypted: curl, a client that misbehaves in TLS's own ways, and errors of set-up.
+//! The listener with TLS: curl, misbehaving clients and configuration errors.
 
 use rustls::pki_types::{CertificateDer, ServerName, pem::PemObject as _};
 use std::io::{Read as _, Write as _};
@@ -13,7 +13,7 @@ use test_support::http::tools;
 fn engine() -> Engine {
     let registry = Registry::new();
     registry.counter("events_total", "Events.").unwrap().add(7);
-    // A page of a megabyte, so that neither the session's buffer nor the socket's takes it at once.
+    // A 1 MB scrape exceeds both the session's buffer and the socket's.
     let text = "x".repeat(4_000);
     for index in 0..256 {
         registry.metric("large", "L.").label("text", format!("{text}{index}")).gauge().unwrap();
@@ -22,7 +22,7 @@ fn engine() -> Engine {
     Engine::builder().registry(&registry).manual(&clock).start().unwrap()
 }
 
-struct Stand {
+struct Fixture {
     engine: Engine,
     address: SocketAddr,
     certificate: PathBuf,
@@ -30,19 +30,19 @@ struct Stand {
     _listener: Listener,
 }
 
-fn stand(name: &str) -> Stand {
+fn fixture(name: &str) -> Fixture {
     let (certificate, key) = tools::certificate(&tools::folder(name), "server");
     let engine = engine();
     let builder = Listener::builder().tls_pem_files(&certificate, &key);
     let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
-    Stand { engine, address: listener.local_addr(), certificate, key, _listener: listener }
+    Fixture { engine, address: listener.local_addr(), certificate, key, _listener: listener }
 }
 
 type TlsClient = rustls::StreamOwned<rustls::ClientConnection, TcpStream>;
 
-fn connect(stand: &Stand) -> TlsClient {
+fn connect(fixture: &Fixture) -> TlsClient {
     let mut roots = rustls::RootCertStore::empty();
-    roots.add(CertificateDer::from_pem_file(&stand.certificate).unwrap()).unwrap();
+    roots.add(CertificateDer::from_pem_file(&fixture.certificate).unwrap()).unwrap();
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = rustls::ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
@@ -51,52 +51,59 @@ fn connect(stand: &Stand) -> TlsClient {
         .with_no_client_auth();
     let name = ServerName::IpAddress(std::net::IpAddr::from([127, 0, 0, 1]).into());
     let session = rustls::ClientConnection::new(Arc::new(config), name).unwrap();
-    let stream = TcpStream::connect(stand.address).unwrap();
+    let stream = TcpStream::connect(fixture.address).unwrap();
     stream.set_read_timeout(Some(Duration::from_secs(20))).unwrap();
     rustls::StreamOwned::new(session, stream)
 }
 
 #[test]
 #[ignore = "needs openssl and curl"]
-fn curl_reads_the_page() {
-    let stand = stand("tls-curl");
-    let url = format!("https://{}/metrics", stand.address);
-    let trusted = stand.certificate.to_str().unwrap();
+fn curl_scrapes_over_tls() {
+    let fixture = fixture("tls-curl");
+    let url = format!("https://{}/metrics", fixture.address);
+    let trusted = fixture.certificate.to_str().unwrap();
     for version in ["--tlsv1.3", "--tls-max"] {
         let mut arguments = vec!["--fail", "--cacert", trusted, version];
         if version == "--tls-max" {
             arguments.push("1.2");
         }
-        let page = tools::curl_text(&[&arguments[..], &[&url]].concat());
-        assert!(page.len() > 1_000_000 && page.contains("\nevents_total 7\n"), "{}", page.len());
-        let packed = tools::curl_text(&[&arguments[..], &["--compressed", &url]].concat());
-        assert_eq!(packed, page);
+        let scrape = tools::curl_text(&[&arguments[..], &[&url]].concat());
+        assert!(
+            scrape.len() > 1_000_000 && scrape.contains("\nevents_total 7\n"),
+            "{}",
+            scrape.len()
+        );
+        let compressed = tools::curl_text(&[&arguments[..], &["--compressed", &url]].concat());
+        assert_eq!(compressed, scrape);
     }
-    assert!(!tools::curl(&[&url]).status.success(), "nobody vouches for it");
-    // Many over one connection.
+    assert!(
+        !tools::curl(&[&url]).status.success(),
+        "the certificate must not be trusted by default"
+    );
+    // Several requests share one connection.
     let many = [&["--fail", "--cacert", trusted][..], &[&*url; 5]].concat();
     assert_eq!(tools::curl_text(&many).matches("\nevents_total 7\n").count(), 5);
 }
 
 #[test]
 #[ignore = "needs openssl"]
-fn a_client_may_read_slowly_and_ask_again() {
-    let stand = stand("tls-slow");
-    let mut client = connect(&stand);
+fn slow_client_receives_all_pipelined_responses() {
+    let fixture = fixture("tls-slow");
+    let mut client = connect(&fixture);
     let request = "GET /metrics HTTP/1.1\r\nHost: t\r\n\r\n";
     let last = "GET /metrics HTTP/1.1\r\nHost: t\r\nConnection: close\r\n\r\n";
     client.write_all([request, request, last].concat().as_bytes()).unwrap();
     std::thread::sleep(Duration::from_millis(300));
     let mut all = Vec::new();
-    let mut piece = [0; 100_000];
+    let mut chunk = [0; 100_000];
     loop {
-        match client.read(&mut piece).unwrap() {
+        match client.read(&mut chunk).unwrap() {
             0 => break,
-            len => all.extend_from_slice(&piece[..len]),
+            len => all.extend_from_slice(&chunk[..len]),
         }
         std::thread::sleep(Duration::from_millis(2));
     }
-    // The end was told, not only cut: `read` would have said so.
+    // The server sent `close_notify`, because `read` would have failed otherwise.
     let all = String::from_utf8(all).unwrap();
     assert_eq!(all.matches("HTTP/1.1 200 OK\r\n").count(), 3);
     assert_eq!(all.matches("\nevents_total 7\n").count(), 3);
@@ -104,42 +111,42 @@ fn a_client_may_read_slowly_and_ask_again() {
 
 #[test]
 #[ignore = "needs openssl"]
-fn whoever_does_not_speak_tls_harms_nobody() {
-    let stand = stand("tls-abuse");
-    let mut honest = connect(&stand);
+fn non_tls_clients_do_not_affect_others() {
+    let fixture = fixture("tls-abuse");
+    let mut scraper = connect(&fixture);
     let ask = |client: &mut TlsClient| {
         client.write_all(b"GET /health/live HTTP/1.1\r\nHost: t\r\n\r\n").unwrap();
-        let mut answer = [0; 4096];
-        let len = client.read(&mut answer).unwrap();
-        assert!(answer[..len].starts_with(b"HTTP/1.1 200 OK"));
+        let mut response = [0; 4096];
+        let len = client.read(&mut response).unwrap();
+        assert!(response[..len].starts_with(b"HTTP/1.1 200 OK"));
     };
-    ask(&mut honest);
+    ask(&mut scraper);
     let mut open = Vec::new();
     let hello = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03";
     let garbage = vec![0xA5; 100_000];
     let all: [&[u8]; 5] =
         [b"GET /metrics HTTP/1.1\r\nHost: t\r\n\r\n", hello, &garbage, b"", b"\x16"];
     for bytes in all.repeat(10) {
-        let mut client = Client::connect(stand.address);
+        let mut client = Client::connect(fixture.address);
         client.send(bytes);
         open.push(client);
-        ask(&mut honest);
+        ask(&mut scraper);
     }
-    // Plain HTTP is hung up on, after at most an alert.
+    // A plain HTTP client is disconnected after at most a TLS alert.
     assert!(open[0].drained().len() < 64);
-    // One who leaves in the middle of a page.
-    let mut leaving = connect(&stand);
+    // A client disconnects in the middle of a response.
+    let mut leaving = connect(&fixture);
     leaving.write_all(b"GET /metrics HTTP/1.1\r\nHost: t\r\n\r\n").unwrap();
     leaving.read_exact(&mut [0; 1000]).unwrap();
     drop(leaving);
-    ask(&mut honest);
+    ask(&mut scraper);
 }
 
 #[test]
 #[ignore = "needs openssl"]
-fn files_that_cannot_be_used_are_errors_that_say_which_and_why() {
-    let stand = stand("tls-errors");
-    let folder = stand.certificate.parent().unwrap();
+fn unusable_file_errors_name_the_file_and_the_reason() {
+    let fixture = fixture("tls-errors");
+    let folder = fixture.certificate.parent().unwrap();
     let (_, other_key) = tools::certificate(folder, "other");
     let text = folder.join("text");
     std::fs::write(&text, "nothing of the kind").unwrap();
@@ -149,9 +156,9 @@ fn files_that_cannot_be_used_are_errors_that_say_which_and_why() {
     let missing = folder.join("missing.pem");
     let error = |certificate: &Path, key: &Path| {
         let builder = Listener::builder().tls_pem_files(certificate, key);
-        builder.bind(&stand.engine, "127.0.0.1:0").unwrap_err().to_string()
+        builder.bind(&fixture.engine, "127.0.0.1:0").unwrap_err().to_string()
     };
-    let (certificate, key) = (&*stand.certificate, &*stand.key);
+    let (certificate, key) = (&*fixture.certificate, &*fixture.key);
     for (text, parts) in [
         (error(&missing, key), ["read the TLS certificate", "missing.pem", "PEM file"]),
         (error(certificate, &missing), ["read the TLS key", "missing.pem", "PEM file"]),

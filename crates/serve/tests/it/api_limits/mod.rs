@@ -37,9 +37,9 @@ fn serve(source: impl Source + 'static, settings: Settings) -> (Engine, Listener
     (engine, listener, address)
 }
 
-fn kind(answer: &Answer) -> (u16, String) {
-    let body: Value = serde_json::from_str(&answer.body).unwrap();
-    (answer.status, body["errorType"].as_str().unwrap_or_default().to_owned())
+fn error_kind(response: &Answer) -> (u16, String) {
+    let body: Value = serde_json::from_str(&response.body).unwrap();
+    (response.status, body["errorType"].as_str().unwrap_or_default().to_owned())
 }
 
 fn post(head: &str, body: &str) -> String {
@@ -50,6 +50,6 @@ fn post(head: &str, body: &str) -> String {
     )
 }
 
-fn patient() -> Settings {
+fn long_timeout() -> Settings {
     Settings { time_limit: Duration::from_secs(36_000), ..Settings::default() }
 }

@@ -1,6 +1,6 @@
 //! Forms, parameters and credentials, through a listener, a responder and a router.
 
-use super::{engine, kind, memory, post, serve};
+use super::{engine, error_kind, memory, post, serve};
 use serde_json::Value;
 use std::sync::Arc;
 use tachometer::limits::MAX_HTTP_FORM_BYTES;
@@ -10,10 +10,10 @@ use tachometer::{Listener, ListenerBuilder};
 use test_support::http::client::{Answer, Client, get};
 
 #[test]
-fn forms_come_in_pieces_and_one_after_the_other() {
+fn forms_can_be_fragmented_and_pipelined() {
     let (_engine, _listener, address) = serve(memory(), Settings::default());
-    let value = |answer: &Answer| {
-        let body: Value = serde_json::from_str(&answer.body).unwrap();
+    let value = |response: &Answer| {
+        let body: Value = serde_json::from_str(&response.body).unwrap();
         body["data"]["result"][1].as_str().map(str::to_owned)
     };
     let mut client = Client::connect(address);
@@ -24,7 +24,7 @@ fn forms_come_in_pieces_and_one_after_the_other() {
     assert_eq!(value(&client.answer()).as_deref(), Some("2"));
     assert_eq!(value(&client.answer()).as_deref(), Some("3"));
     assert_eq!(client.answer().status, 200);
-    // What the body says comes before what the target does, and both are decoded.
+    // Body parameters take precedence over the query string, and both are decoded.
     client.send(post("", "query=2%2B4+&x=").replace("/query ", "/query?query=9&time= "));
     assert_eq!(value(&client.answer()).as_deref(), Some("6"));
     for (body, target) in [("query=%zz", "?"), ("query=1", "?x=%ff")] {
@@ -33,18 +33,18 @@ fn forms_come_in_pieces_and_one_after_the_other() {
     }
     for piece in post("", "query=1%2B4").as_bytes().chunks(7) {
         client.send(piece);
-        // A segment each; whether the listener sees them so does not matter to the answer.
+        // Encourage separate TCP segments. The response is the same if they are coalesced.
         std::thread::yield_now();
     }
     assert_eq!(value(&client.answer()).as_deref(), Some("5"));
-    // Longer than the buffer for heads.
+    // A form may be larger than the header buffer.
     let long = format!("query=7&x={}", "y".repeat(MAX_HTTP_FORM_BYTES - 10));
     client.send(post("", &long));
     assert_eq!(value(&client.answer()).as_deref(), Some("7"));
     client.send(post("", &(long + "y")));
     assert_eq!(client.answer().status, 413);
     assert!(client.has_ended());
-    for (request, wanted) in [
+    for (request, expected) in [
         (post("Transfer-Encoding: chunked\r\n", ""), 411),
         (post("Content-Length: 3\r\n", "query=1"), 400),
         (post("", "query=1").replace("-urlencoded", "-other"), 400),
@@ -54,7 +54,7 @@ fn forms_come_in_pieces_and_one_after_the_other() {
     ] {
         let mut client = Client::connect(address);
         client.send(&request);
-        assert_eq!(client.answer().status, wanted, "{request}");
+        assert_eq!(client.answer().status, expected, "{request}");
     }
     let mut client = Client::connect(address);
     client.send(post("", "query=1").replace("Content-Length: 7", "Content-Length: 8"));
@@ -63,11 +63,11 @@ fn forms_come_in_pieces_and_one_after_the_other() {
 }
 
 #[test]
-fn queries_are_for_those_who_may_scrape() {
+fn queries_require_the_same_credentials_as_scrapes() {
     let (_registry, engine) = engine();
     let builder = || ListenerBuilder::default().bearer_token("secret").prefix("/in");
-    let closed = builder().query(Arc::new(memory()), Settings::default());
-    let listener = closed.bind(&engine, "127.0.0.1:0").unwrap();
+    let protected = builder().query(Arc::new(memory()), Settings::default());
+    let listener = protected.bind(&engine, "127.0.0.1:0").unwrap();
     for path in ["/api/v1/query?query=1", "/api/v1/labels", "/metrics/aggregated"] {
         let mut client = Client::connect(listener.local_addr());
         assert_eq!(client.get(&format!("/in{path}")).status, 401);
@@ -78,13 +78,13 @@ fn queries_are_for_those_who_may_scrape() {
     let mut client = Client::connect(listener.local_addr());
     client.send(post("", "query=1").replace("/api", "/in/api"));
     assert_eq!(client.answer().status, 401);
-    // Without a source there is nothing to ask.
+    // Without a source, the query API is not served.
     let open = Listener::bind(&engine, "127.0.0.1:0").unwrap();
     assert_eq!(get(open.local_addr(), "/api/v1/query?query=1").status, 404);
 }
 
 #[test]
-fn a_hosts_own_server_answers_the_same() {
+fn responder_matches_the_listener() {
     let (_registry, engine) = engine();
     let builder = ListenerBuilder::default().query(Arc::new(memory()), Settings::default());
     let listener = builder.clone().bind(&engine, "127.0.0.1:0").unwrap();
@@ -95,9 +95,9 @@ fn a_hosts_own_server_answers_the_same() {
         "/api/v1/labels",
         "/metrics/aggregated?time=1700000600",
     ] {
-        let own = responder.respond("GET", target, []);
+        let direct = responder.respond("GET", target, []);
         let served = get(listener.local_addr(), target);
-        assert_eq!((own.status(), own.body()), (served.status, served.body.as_bytes()));
+        assert_eq!((direct.status(), direct.body()), (served.status, served.body.as_bytes()));
     }
     let headers = [("Content-Type", &b"application/x-www-form-urlencoded; charset=utf-8"[..])];
     let posted = |body: Vec<u8>| responder.respond_with("POST", "/api/v1/query", headers, body);
@@ -105,7 +105,6 @@ fn a_hosts_own_server_answers_the_same() {
     assert_eq!(posted(vec![b'a'; MAX_HTTP_FORM_BYTES + 1]).status(), 413);
 }
 
-/// As an axum router, below a prefix.
 #[test]
 fn a_router_answers_queries_and_reads_forms() {
     let (_registry, engine) = engine();
@@ -121,10 +120,10 @@ fn a_router_answers_queries_and_reads_forms() {
         client.send(post("", body).replace("/api", "/in/api"));
         client.answer()
     };
-    let answer = form("query=2*3&time=1");
-    assert!(answer.status == 200 && answer.body.ends_with("[1,\"6\"]}}"), "{answer:?}");
+    let response = form("query=2*3&time=1");
+    assert!(response.status == 200 && response.body.ends_with("[1,\"6\"]}}"), "{response:?}");
     assert_eq!(form(&"y".repeat(MAX_HTTP_FORM_BYTES + 1)).status, 413);
-    assert_eq!(kind(&get(address, "/in/api/v1/query")), (400, "bad_data".to_owned()));
+    assert_eq!(error_kind(&get(address, "/in/api/v1/query")), (400, "bad_data".to_owned()));
     let values = get(address, "/in/api/v1/label/x/values");
     assert!(values.body.contains("[\"1\"]"), "{values:?}");
     assert_eq!(get(address, "/in/metrics/aggregated").status, 200);
@@ -132,15 +131,15 @@ fn a_router_answers_queries_and_reads_forms() {
 }
 
 #[test]
-fn times_are_seconds_or_rfc3339_and_durations_seconds_or_units() {
+fn parses_times_and_durations_and_formats_numbers() {
     let (_registry, engine) = engine();
     let builder = ListenerBuilder::default().query(Arc::new(memory()), Settings::default());
     let responder = builder.responder(&engine).unwrap();
     let ask = |parameter: &str, text: &str| {
         let text: String = text.bytes().map(|byte| format!("%{byte:02x}")).collect();
         let target = format!("/api/v1/query?query=1&{parameter}={text}");
-        let answer = responder.respond("GET", &target, []);
-        (answer.status(), String::from_utf8_lossy(answer.body()).into_owned())
+        let response = responder.respond("GET", &target, []);
+        (response.status(), String::from_utf8_lossy(response.body()).into_owned())
     };
     for (text, seconds) in [
         ("0", "0"),
@@ -153,14 +152,14 @@ fn times_are_seconds_or_rfc3339_and_durations_seconds_or_units() {
         ("2023-11-15T00:13:20.5+02:00", "1700000000.500"),
         ("2023-11-14T16:43:20-05:30", "1700000000"),
         ("0001-01-01T00:00:00Z", "-62135596800"),
-        // What Prometheus's clients write for an open beginning and end.
+        // The values that Prometheus clients send for an unbounded start and end.
         ("-292273086-05-16T16:47:06Z", "-9007199254740.992"),
         ("292277025-08-18T07:12:54.999999999Z", "9007199254740.992"),
     ] {
         let (status, body) = ask("time", text);
         assert!(status == 200 && body.contains(&format!("[{seconds},")), "{text}: {body}");
     }
-    for (number, wanted) in [
+    for (number, expected) in [
         ("0", "0"),
         ("-0", "-0"),
         ("0.1", "0.1"),
@@ -173,9 +172,10 @@ fn times_are_seconds_or_rfc3339_and_durations_seconds_or_units() {
         ("1.25e-7", "1.25e-07"),
         ("5e-324", "5e-324"),
     ] {
-        let answer = responder.respond("GET", &format!("/api/v1/query?query=vector({number})"), []);
-        let body = String::from_utf8_lossy(answer.body()).into_owned();
-        assert!(body.contains(&format!(",\"{wanted}\"]")), "{number}: {body}");
+        let response =
+            responder.respond("GET", &format!("/api/v1/query?query=vector({number})"), []);
+        let body = String::from_utf8_lossy(response.body()).into_owned();
+        assert!(body.contains(&format!(",\"{expected}\"]")), "{number}: {body}");
     }
     for text in [
         "now",

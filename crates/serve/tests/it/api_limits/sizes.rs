@@ -1,6 +1,6 @@
 //! Limits on samples, points, lists and the size of responses.
 
-use super::{END, engine, kind, memory, patient, serve};
+use super::{END, engine, error_kind, long_timeout, memory, serve};
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ use test_support::promql::memory::Memory;
 fn time_samples_and_points_are_bounded() {
     let settings = Settings { max_samples: 100, max_points: 50, ..Settings::default() };
     let (_engine, _listener, address) = serve(memory(), settings);
-    let ask = |target: &str| kind(&get(address, target));
+    let ask = |target: &str| error_kind(&get(address, target));
     assert_eq!(ask("/api/v1/query?query=a&time=1700000600"), (422, "execution".to_owned()));
     assert_eq!(
         ask("/metrics/aggregated?window=10m&time=1700000600"),
@@ -34,29 +34,32 @@ fn time_samples_and_points_are_bounded() {
     assert_eq!(ask("/api/v1/query?query=a&timeout=0"), (503, "timeout".to_owned()));
     assert_eq!(ask("/api/v1/query?query=a&timeout=-1"), (503, "timeout".to_owned()));
     let (_engine, _listener, address) = serve(memory(), Settings::default());
-    assert_eq!(kind(&get(address, &range(MAX_QUERY_STEPS))).0, 200);
-    let beyond = kind(&get(address, &range(MAX_QUERY_STEPS + 1)));
+    assert_eq!(error_kind(&get(address, &range(MAX_QUERY_STEPS))).0, 200);
+    let beyond = error_kind(&get(address, &range(MAX_QUERY_STEPS + 1)));
     assert_eq!(beyond, (400, "bad_data".to_owned()));
     let many = "x=1&".repeat(MAX_HTTP_PARAMETERS) + "query=1";
-    assert_eq!(kind(&get(address, &format!("/api/v1/query?{many}"))), (400, "bad_data".to_owned()));
+    assert_eq!(
+        error_kind(&get(address, &format!("/api/v1/query?{many}"))),
+        (400, "bad_data".to_owned())
+    );
 }
 
 #[test]
-fn answers_are_bounded() {
+fn response_size_is_bounded() {
     let mut memory = Memory::default();
     for x in 0..300 {
         memory = memory.with(&[("__name__", "a"), ("x", &x.to_string())], &[(0, 0.123456789)]);
     }
-    let settings = Settings { lookback: Duration::from_secs(20_000), ..patient() };
+    let settings = Settings { lookback: Duration::from_secs(20_000), ..long_timeout() };
     let (_registry, engine) = engine();
     let builder = Listener::builder().query(Arc::new(memory), settings);
     let target =
         |query: &str| format!("/api/v1/query_range?query={query}&start=0&end=10999&step=1");
-    // A responder has no socket, so that no timeout limits the large responses.
+    // Use a responder, so that no write timeout can interrupt the large responses.
     let responder = builder.clone().responder(&engine).unwrap();
     let ask = |query: &str| {
-        let answer = responder.respond("GET", &target(query), []);
-        (answer.status(), String::from_utf8_lossy(answer.body()).into_owned())
+        let response = responder.respond("GET", &target(query), []);
+        (response.status(), String::from_utf8_lossy(response.body()).into_owned())
     };
     let (status, body) = ask("a");
     assert_eq!(status, 422);
@@ -69,38 +72,40 @@ fn answers_are_bounded() {
     let (status, body) = ask("topk(100,a)");
     assert_complete(status, &body, 100);
 
-    // A listener writes a response of more than 1 MiB in pieces while it sends them.
+    // A listener streams a response of more than 1 MiB in chunks.
     let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
     let mut client = Client::connect(listener.local_addr());
-    let answer = client.get(&target("a%7Bx=~%22%5B0-9%5D%22%7D"));
-    assert_complete(answer.status, &answer.body, 10);
-    assert!(answer.body.len() > 2 << 20);
-    let length = answer.header("Content-Length").and_then(|length| length.parse().ok());
-    assert_eq!(length, Some(answer.body.len()));
+    let response = client.get(&target("a%7Bx=~%22%5B0-9%5D%22%7D"));
+    assert_complete(response.status, &response.body, 10);
+    assert!(response.body.len() > 2 << 20);
+    let length = response.header("Content-Length").and_then(|length| length.parse().ok());
+    assert_eq!(length, Some(response.body.len()));
     assert_eq!(client.get("/health").status, 200);
 }
 
 #[test]
-fn a_limit_cuts_lists_and_says_so() {
+fn limit_truncates_lists_with_a_warning() {
     let memory = memory().with(&[("__name__", "b"), ("y", "2")], &[(END * 1_000, 1.0)]);
     let (_engine, _listener, address) = serve(memory, Settings::default());
     let all = "match[]=%7B__name__!=%22%22%7D";
     for path in ["series", "labels", "label/__name__/values"] {
         let ask = |limit: &str| -> Value {
-            let answer = get(address, &format!("/api/v1/{path}?{all}&limit={limit}"));
-            serde_json::from_str(&answer.body).unwrap()
+            let response = get(address, &format!("/api/v1/{path}?{all}&limit={limit}"));
+            serde_json::from_str(&response.body).unwrap()
         };
-        let cut = ask("1");
-        assert_eq!(cut["data"].as_array().unwrap().len(), 1, "{cut}");
-        assert_eq!(cut["warnings"][0], "results truncated due to limit");
-        let whole = ask("0");
-        assert!(whole["data"].as_array().unwrap().len() >= 2 && whole.get("warnings").is_none());
+        let truncated = ask("1");
+        assert_eq!(truncated["data"].as_array().unwrap().len(), 1, "{truncated}");
+        assert_eq!(truncated["warnings"][0], "results truncated due to limit");
+        let complete = ask("0");
+        assert!(
+            complete["data"].as_array().unwrap().len() >= 2 && complete.get("warnings").is_none()
+        );
         assert_eq!(ask("-1")["errorType"], "bad_data");
     }
 }
 
 #[test]
-fn endpoints_of_the_hosts_own_have_free_paths_and_bounded_answers() {
+fn custom_endpoints_need_unreserved_paths_and_bounded_responses() {
     let (_registry, engine) = engine();
     let with = |paths: &[String]| {
         let add = |builder: ListenerBuilder, path: &String| {
@@ -135,13 +140,13 @@ fn endpoints_of_the_hosts_own_have_free_paths_and_bounded_answers() {
     let builder = Listener::builder().endpoint("/huge", huge).endpoint("/echo", echo);
     let responder = builder.responder(&engine).unwrap();
     let ask = |target: &str| {
-        let answer = responder.respond("GET", target, []);
-        (answer.status(), String::from_utf8_lossy(answer.body()).into_owned())
+        let response = responder.respond("GET", target, []);
+        (response.status(), String::from_utf8_lossy(response.body()).into_owned())
     };
     assert_eq!(ask("/echo?text=a%20b"), (200, "a b".to_owned()));
     for (target, status, kind) in [("/echo", 400, "bad_data"), ("/huge", 422, "execution")] {
-        let answer = ask(target);
-        assert!(answer.0 == status && answer.1.contains(kind), "{answer:?}");
+        let response = ask(target);
+        assert!(response.0 == status && response.1.contains(kind), "{response:?}");
     }
     assert_eq!(ask("/nothing").0, 404);
 }

@@ -1,6 +1,7 @@
-//! Servers that are down, slow, or answer something else: a clear error of the API, counted, and nothing else is held up.
+//! A backend that is down, slow or not a Prometheus API produces a clear, counted API error and
+//! blocks nothing else.
 
-use crate::backend::Front;
+use crate::backend::Proxy;
 use serde_json::Value;
 use std::io::Write as _;
 use std::time::Duration;
@@ -10,16 +11,16 @@ use test_support::http::client::{Client, get};
 use test_support::loopback::{free_address, nobody, wait_until};
 use test_support::push::fake::{Fake, say};
 
-const FINE: &str = r#"{"status":"success","data":{"resultType":"scalar","result":[1,"2"]}}"#;
+const SUCCESS: &str = r#"{"status":"success","data":{"resultType":"scalar","result":[1,"2"]}}"#;
 
 fn answer(status: &str, body: &str) -> String {
     let length = body.len();
     format!("HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{body}")
 }
 
-/// Status, kind and text of what the listener says to a query.
-fn asked(front: &Front) -> (u16, String, String) {
-    let (status, body) = front.get("/api/v1/query?query=1&time=1");
+/// Sends a query to the listener, and returns the status, error type and error message.
+fn run_query(proxy: &Proxy) -> (u16, String, String) {
+    let (status, body) = proxy.get("/api/v1/query?query=1&time=1");
     let read: Value = serde_json::from_str(&body).unwrap_or_else(|error| panic!("{error}: {body}"));
     let text = |name: &str| read[name].as_str().unwrap_or_default().to_owned();
     assert_eq!(text("status"), if status == 200 { "success" } else { "error" });
@@ -27,35 +28,35 @@ fn asked(front: &Front) -> (u16, String, String) {
 }
 
 #[test]
-fn whatever_else_is_answered_is_an_error_of_the_api() {
+fn unexpected_responses_become_api_errors() {
     let html = "<html><body>Bad gateway, says the proxy</body></html>";
     let error = |kind: &str| {
-        format!(r#"{{"status":"error","errorType":"{kind}","error":"words of its own"}}"#)
+        format!(r#"{{"status":"error","errorType":"{kind}","error":"the backend's message"}}"#)
     };
     let list = r#"{"status":"success","data":[]}"#;
     let long = format!(
         "{{\"status\":\"success\",\"data\":{{\"resultType\":\"vector\",\"result\":[{}1]}}}}",
         "1,".repeat(5_000)
     );
-    // What it answers, and then: status, kind, a word, how it is counted.
+    // The backend's response, then the expected status, error type, message part and outcome.
     let cases = [
-        (answer("200 OK", FINE), 200, "", "", "answered"),
+        (answer("200 OK", SUCCESS), 200, "", "", "answered"),
         (answer("200 OK", html), 500, "internal", "Bad gateway, says", "malformed"),
         (answer("200 OK", ""), 500, "internal", "with an empty body", "malformed"),
         (answer("200 OK", list), 500, "internal", "API", "malformed"),
         (answer("200 OK", &error("bad_data")), 500, "internal", "API", "malformed"),
-        (answer("200 OK", &FINE[..60]), 500, "internal", "API", "malformed"),
+        (answer("200 OK", &SUCCESS[..60]), 500, "internal", "API", "malformed"),
         (answer("500 Oops", "out of memory"), 500, "internal", "out of memory", "malformed"),
-        (answer("500 Oops", &error("internal")), 500, "internal", "words of its own", "error"),
-        (answer("422 No", &error("execution")), 422, "execution", "words of its own", "error"),
+        (answer("500 Oops", &error("internal")), 500, "internal", "the backend's message", "error"),
+        (answer("422 No", &error("execution")), 422, "execution", "the backend's message", "error"),
         (
             answer("429 No", &error("too_many_requests")),
             503,
             "too_many_requests",
-            "words of its own",
+            "the backend's message",
             "error",
         ),
-        (answer("418 No", &error("teapot")), 422, "teapot", "words of its own", "error"),
+        (answer("418 No", &error("teapot")), 422, "teapot", "the backend's message", "error"),
         (answer("429 No", "slower"), 503, "unavailable", "limiting the rate", "denied"),
         (answer("502 Bad", html), 503, "unavailable", "proxy", "denied"),
         (answer("404 No", html), 503, "unavailable", "URL", "denied"),
@@ -70,7 +71,7 @@ fn whatever_else_is_answered_is_an_error_of_the_api() {
         (answer("200 OK", &long), 422, "execution", "10000 bytes", "too_large"),
         ("no HTTP at all\r\n\r\n".to_owned(), 500, "internal", "API", "malformed"),
         (
-            answer("200 OK", FINE).replace(": 6", ": 9"),
+            answer("200 OK", SUCCESS).replace(": 6", ": 9"),
             503,
             "unavailable",
             "127.0.0.1",
@@ -78,86 +79,90 @@ fn whatever_else_is_answered_is_an_error_of_the_api() {
         ),
         (String::new(), 503, "unavailable", "127.0.0.1", "unreachable"),
     ];
-    for (text, status, kind, word, outcome) in cases {
-        let said = text.clone();
-        let fake = Fake::answering("127.0.0.1:0", move |_, stream| say(stream, &said));
+    for (text, status, kind, message_part, outcome) in cases {
+        let raw = text.clone();
+        let fake = Fake::answering("127.0.0.1:0", move |_, stream| say(stream, &raw));
         let backend = Backend::builder(format!("http://{}", fake.address)).max_bytes(10_000);
-        let front = Front::new(backend);
-        let (own, own_kind, why) = asked(&front);
-        assert_eq!((own, &*own_kind), (status, kind), "{text}: {why}");
-        assert!(why.contains(word), "{text}: {why}");
-        assert_eq!(front.counted(outcome), 1, "{text}: {outcome}");
+        let proxy = Proxy::new(backend);
+        let (actual_status, actual_kind, reason) = run_query(&proxy);
+        assert_eq!((actual_status, &*actual_kind), (status, kind), "{text}: {reason}");
+        assert!(reason.contains(message_part), "{text}: {reason}");
+        assert_eq!(proxy.call_count(outcome), 1, "{text}: {outcome}");
     }
     let bytes = Fake::answering("127.0.0.1:0", |_, stream| {
         let _ = stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n\xff\xfe");
     });
-    assert_eq!(asked(&Front::of(bytes.address)).1, "internal");
+    assert_eq!(run_query(&Proxy::of(bytes.address)).1, "internal");
     let endless = Fake::answering("127.0.0.1:0", |_, stream| {
         say(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n");
         while stream.write_all(&[b' '; 1 << 16]).is_ok() {}
     });
-    let front = Front::of(endless.address);
-    assert_eq!(asked(&front).1, "execution");
-    assert_eq!(front.counted("too_large"), 1);
-    let nobody = Front::of(nobody());
-    let (status, kind, why) = asked(&nobody);
-    assert_eq!((status, &*kind), (503, "unavailable"), "{why}");
-    assert!(why.contains("cannot be reached") && why.contains("refused"), "{why}");
-    assert_eq!(nobody.get("/metrics/aggregated").0, 503);
-    assert_eq!(nobody.counted("unreachable"), 3, "the page asks for metadata, then for samples");
+    let proxy = Proxy::of(endless.address);
+    assert_eq!(run_query(&proxy).1, "execution");
+    assert_eq!(proxy.call_count("too_large"), 1);
+    let unreachable = Proxy::of(nobody());
+    let (status, kind, reason) = run_query(&unreachable);
+    assert_eq!((status, &*kind), (503, "unavailable"), "{reason}");
+    assert!(reason.contains("cannot be reached") && reason.contains("refused"), "{reason}");
+    assert_eq!(unreachable.get("/metrics/aggregated").0, 503);
+    assert_eq!(
+        unreachable.call_count("unreachable"),
+        3,
+        "aggregation requests metadata and then samples"
+    );
 }
 
 #[test]
-fn a_slow_backend_costs_its_time_limit_and_holds_up_nobody() {
-    // It takes the question, and says the beginning of an answer.
+fn slow_backend_times_out_without_blocking_other_requests() {
+    // This backend sends only the start of its response.
     let fake = Fake::answering("127.0.0.1:0", |_, stream| {
-        say(stream, &answer("200 OK", FINE)[..50]);
+        say(stream, &answer("200 OK", SUCCESS)[..50]);
         let mut rest = Vec::new();
-        // Until the other side gives up.
+        // Block until the listener closes the connection.
         let _ = std::io::Read::read_to_end(stream, &mut rest);
     });
     let limit = Duration::from_millis(1_500);
     let backend = || Backend::builder(format!("http://{}", fake.address)).time_limit(limit);
-    let front = Front::new(backend());
+    let proxy = Proxy::new(backend());
     let mut clients: Vec<_> =
-        (0..2 * HTTP_BACKEND_THREADS).map(|_| Client::connect(front.address())).collect();
+        (0..2 * HTTP_BACKEND_THREADS).map(|_| Client::connect(proxy.address())).collect();
     for client in &mut clients {
         client.send("GET /api/v1/query?query=1 HTTP/1.1\r\nHost: test\r\n\r\n");
     }
     fake.wait_for(HTTP_BACKEND_THREADS);
-    // Meanwhile scrapes and probes go on.
+    // Scrapes and probes are still served.
     for path in ["/metrics", "/health/live", "/stats"] {
-        assert_eq!(get(front.address(), path).status, 200, "{path}");
+        assert_eq!(get(proxy.address(), path).status, 200, "{path}");
     }
-    assert!(get(front.address(), "/metrics").body.contains("events_total 7"));
+    assert!(get(proxy.address(), "/metrics").body.contains("events_total 7"));
     for client in &mut clients {
-        let answer = client.answer();
-        assert!(answer.status == 503 && answer.body.contains("\"timeout\""), "{answer:?}");
+        let response = client.answer();
+        assert!(response.status == 503 && response.body.contains("\"timeout\""), "{response:?}");
     }
-    assert_eq!(front.counted("timeout"), 2 * HTTP_BACKEND_THREADS as u64);
-    // A client can ask for less time, and the listener stops without waiting.
-    let front = Front::new(backend().time_limit(Duration::from_secs(600)));
-    let (status, body) = front.get("/api/v1/query?query=1&timeout=50ms");
+    assert_eq!(proxy.call_count("timeout"), 2 * HTTP_BACKEND_THREADS as u64);
+    // A client can shorten the timeout, and stopping the listener does not wait for the backend.
+    let proxy = Proxy::new(backend().time_limit(Duration::from_secs(600)));
+    let (status, body) = proxy.get("/api/v1/query?query=1&timeout=50ms");
     assert!(status == 503 && body.contains("50ms"), "{body}");
-    let mut client = Client::connect(front.address());
+    let mut client = Client::connect(proxy.address());
     let before = fake.requests().len();
     client.send("GET /api/v1/query?query=1 HTTP/1.1\r\nHost: test\r\n\r\n");
     fake.wait_for(before + 1);
-    front.listener.stop();
+    proxy.listener.stop();
     assert!(client.has_ended());
 }
 
 #[test]
-fn a_backend_is_asked_what_the_operator_and_the_api_say_and_nothing_else() {
-    let fake = Fake::answering("127.0.0.1:0", |_, stream| say(stream, &answer("200 OK", FINE)));
+fn forwards_only_standard_and_configured_parameters() {
+    let fake = Fake::answering("127.0.0.1:0", |_, stream| say(stream, &answer("200 OK", SUCCESS)));
     let backend = Backend::builder(format!("http://{}/prometheus", fake.address))
         .header("X-Scope-OrgID", "first")
         .header("x-scope-orgid", "orders")
         .bearer_token("secret")
         .parameter("extra_label", "tenant=a b");
-    let front = Front::new(backend);
+    let proxy = Proxy::new(backend);
     let target = "/api/v1/query?query=1%2B1&time=5&extra_label=other&query=2&nocache=1&timeout=2s&lookback_delta=10s";
-    assert_eq!(front.get(target).0, 200);
+    assert_eq!(proxy.get(target).0, 200);
     let request = fake.requests().pop().unwrap();
     assert!(
         request.head.starts_with("POST /prometheus/api/v1/query HTTP/1.1\r\n"),
@@ -175,14 +180,14 @@ fn a_backend_is_asked_what_the_operator_and_the_api_say_and_nothing_else() {
         "{form:?}"
     );
     assert_eq!(form[1..], ["lookback_delta=10s", "query=1%2B1", "time=5", "timeout=2000ms"]);
-    // What is refused here is not asked there.
+    // Invalid requests are not forwarded.
     let long = "1".repeat(MAX_QUERY_BYTES + 1);
     let head = "Content-Type: application/x-www-form-urlencoded\r\n";
     let body = format!("query={long}");
-    let (status, said) =
-        crate::backend::ask(front.address(), "POST", "/api/v1/query", head, body.as_bytes())
+    let (status, raw) =
+        crate::backend::ask(proxy.address(), "POST", "/api/v1/query", head, body.as_bytes())
             .unwrap();
-    assert!(status == 400 && said.contains("bytes in a query"), "{said}");
+    assert!(status == 400 && raw.contains("bytes in a query"), "{raw}");
     for target in [
         "query?query=1&time=x",
         "query?query=1&timeout=x",
@@ -193,11 +198,11 @@ fn a_backend_is_asked_what_the_operator_and_the_api_say_and_nothing_else() {
         "label/..%2F..%2Fx/values",
         "metadata?limit=x",
     ] {
-        assert_eq!(front.get(&format!("/api/v1/{target}")).0, 400, "{target}");
+        assert_eq!(proxy.get(&format!("/api/v1/{target}")).0, 400, "{target}");
     }
     assert_eq!(fake.requests().len(), 1);
     {
-        front.get("/api/v1/rules?type=alert&rule_name[]=A&x=1&rule_name[]=B&file[]=f.yml");
+        proxy.get("/api/v1/rules?type=alert&rule_name[]=A&x=1&rule_name[]=B&file[]=f.yml");
         let head = fake.requests().pop().unwrap().head;
         let target = head.split(' ').nth(1).unwrap_or_default().to_owned();
         let (path, parameters) = target.split_once('?').unwrap();
@@ -210,19 +215,20 @@ fn a_backend_is_asked_what_the_operator_and_the_api_say_and_nothing_else() {
 }
 
 #[test]
-fn a_backend_that_comes_back_is_asked_again() {
+fn recovers_when_the_backend_returns() {
     let address = free_address();
-    let front = Front::of(address);
-    assert_eq!(asked(&front).1, "unavailable");
+    let proxy = Proxy::of(address);
+    assert_eq!(run_query(&proxy).1, "unavailable");
     let fake =
-        Fake::answering(&address.to_string(), |_, stream| say(stream, &answer("200 OK", FINE)));
-    wait_until("an answer", || asked(&front).0 == 200);
-    // A connection that ends without an answer is tried once more: the backend may have closed it while it was idle.
-    let fake_two = Fake::answering("127.0.0.1:0", |number, stream| match number {
+        Fake::answering(&address.to_string(), |_, stream| say(stream, &answer("200 OK", SUCCESS)));
+    wait_until("an answer", || run_query(&proxy).0 == 200);
+    // A request is retried once if the connection closes without a response, because the backend
+    // may have closed it while it was idle.
+    let flaky = Fake::answering("127.0.0.1:0", |number, stream| match number {
         0 => {}
-        _ => say(stream, &answer("200 OK", FINE)),
+        _ => say(stream, &answer("200 OK", SUCCESS)),
     });
-    assert_eq!(asked(&Front::of(fake_two.address)).0, 200);
-    assert_eq!(fake_two.requests().len(), 2);
+    assert_eq!(run_query(&Proxy::of(flaky.address)).0, 200);
+    assert_eq!(flaky.requests().len(), 2);
     drop(fake);
 }

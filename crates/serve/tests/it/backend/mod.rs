@@ -1,5 +1,5 @@
-//! A listener whose queries a server elsewhere answers: real Prometheus and VictoriaMetrics, fed by remote write; another
-//! listener, over TLS and over a socket in the file system; and servers that mean no good.
+//! A listener that forwards queries to a backend: real Prometheus and VictoriaMetrics servers fed
+//! by remote write, another listener over TLS or a Unix socket, and misbehaving servers.
 
 mod hostile;
 mod other;
@@ -15,14 +15,14 @@ use test_support::servers::{ask, encoded};
 const FORM: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
 
 /// A listener in front of a backend.
-struct Front {
+struct Proxy {
     _registry: Registry,
     _engine: Engine,
     listener: Listener,
 }
 
-impl Front {
-    fn new(backend: BackendBuilder) -> Front {
+impl Proxy {
+    fn new(backend: BackendBuilder) -> Proxy {
         let registry = Registry::new();
         registry.counter("events_total", "Events.").unwrap().add(7);
         let clock = ManualClock::at(std::time::Duration::from_secs(1_700_000_000));
@@ -30,12 +30,12 @@ impl Front {
         let engine = engine.start().unwrap();
         let builder = Listener::builder().query_backend(backend.build().unwrap());
         let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
-        Front { _registry: registry, _engine: engine, listener }
+        Proxy { _registry: registry, _engine: engine, listener }
     }
 
-    /// Before a server at this address.
-    fn of(address: SocketAddr) -> Front {
-        Front::new(Backend::builder(format!("http://{address}")))
+    /// Creates a proxy for the backend at `address`.
+    fn of(address: SocketAddr) -> Proxy {
+        Proxy::new(Backend::builder(format!("http://{address}")))
     }
 
     fn address(&self) -> SocketAddr {
@@ -46,11 +46,11 @@ impl Front {
         ask(self.address(), "GET", target, "", b"").unwrap()
     }
 
-    /// How many calls to the backend went so.
-    fn counted(&self, outcome: &str) -> u64 {
-        let page = self.get("/metrics?name[]=tachometer_backend_calls_total").1;
+    /// Returns the number of backend calls with this outcome.
+    fn call_count(&self, outcome: &str) -> u64 {
+        let scrape = self.get("/metrics?name[]=tachometer_backend_calls_total").1;
         let series = format!("tachometer_backend_calls_total{{outcome=\"{outcome}\"}} ");
-        let value = page.lines().find_map(|line| line.strip_prefix(&series)).unwrap_or("0");
+        let value = scrape.lines().find_map(|line| line.strip_prefix(&series)).unwrap_or("0");
         value.parse().unwrap()
     }
 }
@@ -60,36 +60,36 @@ fn form(parameters: &[(&str, &str)]) -> String {
     parameters.iter().map(pair).collect::<Vec<_>>().join("&")
 }
 
-/// Asks the listener and the server behind it the same: the answers are equal, but for the order of an instant query's
-/// series.
-fn agree(
-    front: &Front,
-    behind: SocketAddr,
+/// Asserts that the listener and its backend respond alike, ignoring the order of an instant
+/// vector.
+fn assert_same(
+    proxy: &Proxy,
+    backend: SocketAddr,
     path: &str,
     parameters: &[(&str, &str)],
 ) -> (u16, Value) {
     let parameters = form(parameters);
     let target = format!("/api/v1/{path}?{parameters}");
     let read = |(status, body): (u16, String)| -> (u16, Value) {
-        let mut answer: Value =
+        let mut response: Value =
             serde_json::from_str(&body).unwrap_or_else(|error| panic!("{target}: {error}: {body}"));
-        if answer["status"] == "error" {
-            assert!(answer["error"].as_str().unwrap().len() > 10, "{answer}");
+        if response["status"] == "error" {
+            assert!(response["error"].as_str().unwrap().len() > 10, "{response}");
         }
-        if answer["data"]["resultType"] == "vector" {
-            let all = answer["data"]["result"].as_array_mut().unwrap();
+        if response["data"]["resultType"] == "vector" {
+            let all = response["data"]["result"].as_array_mut().unwrap();
             all.sort_by_key(|series| series["metric"].to_string());
         }
-        (status, answer)
+        (status, response)
     };
-    let own = read(front.get(&target));
-    let theirs = read(ask(behind, "GET", &target, "", b"").unwrap());
-    assert_eq!(own, theirs, "{target}");
+    let ours = read(proxy.get(&target));
+    let theirs = read(ask(backend, "GET", &target, "", b"").unwrap());
+    assert_eq!(ours, theirs, "{target}");
     if ["query", "query_range", "series", "labels"].contains(&path) {
         let path = format!("/api/v1/{path}");
         let posted =
-            read(ask(front.address(), "POST", &path, FORM, parameters.as_bytes()).unwrap());
-        assert_eq!(posted, own, "POST {target}");
+            read(ask(proxy.address(), "POST", &path, FORM, parameters.as_bytes()).unwrap());
+        assert_eq!(posted, ours, "POST {target}");
     }
-    own
+    ours
 }

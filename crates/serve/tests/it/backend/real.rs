@@ -1,6 +1,6 @@
 //! Real Prometheus and VictoriaMetrics behind the listener.
 
-use crate::backend::{Front, agree};
+use crate::backend::{Proxy, assert_same};
 use serde_json::Value;
 use std::net::SocketAddr;
 use std::process::Command;
@@ -19,13 +19,15 @@ use test_support::servers::{self, ask};
 pub const RECEIVER: [&str; 2] =
     ["--web.enable-remote-write-receiver", "--enable-feature=native-histograms"];
 
-/// What a process has sent by remote write: forty generations, a second each.
-pub fn fed(address: SocketAddr, classic: bool) -> Steps {
+/// Sends forty snapshots, one second apart, to `address` by remote write.
+pub fn feed(address: SocketAddr, classic: bool) -> Steps {
     let steps = Steps::new();
     let target = Target::remote_write(format!("http://{address}/api/v1/write"));
     let target = target.grouping("instance", "");
     let pusher = steps.push(eager(target).classic_histograms(classic).end_series(false));
-    (1..=40).for_each(|_| steps.step(&pusher));
+    for _ in 1..=40 {
+        steps.step(&pusher);
+    }
     delivered(&pusher);
     assert!(pusher.stop().is_complete());
     steps
@@ -37,11 +39,12 @@ fn seconds(at: Duration) -> String {
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn prometheus_answers_behind_the_listener_as_by_itself() {
+fn prometheus_responses_pass_through_unchanged() {
     let prometheus = Prometheus::with(None, &RECEIVER);
-    let steps = fed(prometheus.address(), false);
-    let front = Front::of(prometheus.address());
-    let agree = |path: &str, form: &[(&str, &str)]| agree(&front, prometheus.address(), path, form);
+    let steps = feed(prometheus.address(), false);
+    let proxy = Proxy::of(prometheus.address());
+    let assert_same =
+        |path: &str, form: &[(&str, &str)]| assert_same(&proxy, prometheus.address(), path, form);
     let (start, now) = (seconds(steps.began), seconds(steps.began + Duration::from_secs(40)));
     let mut found = 0;
     for query in [
@@ -57,26 +60,29 @@ fn prometheus_answers_behind_the_listener_as_by_itself() {
         "absent(nothing{a=\"b\"})",
         "0/0",
     ] {
-        let (status, answer) = agree("query", &[("query", query), ("time", &now)]);
-        assert_eq!(status, 200, "{query}: {answer}");
-        found += answer["data"]["result"].as_array().unwrap().len();
-        agree("query_range", &[("query", query), ("start", &start), ("end", &now), ("step", "7")]);
+        let (status, response) = assert_same("query", &[("query", query), ("time", &now)]);
+        assert_eq!(status, 200, "{query}: {response}");
+        found += response["data"]["result"].as_array().unwrap().len();
+        assert_same(
+            "query_range",
+            &[("query", query), ("start", &start), ("end", &now), ("step", "7")],
+        );
     }
     assert!(found >= 12, "{found} series and points");
-    let (_, all) = agree("query", &[("query", "raft_commits_total[1m]"), ("time", &now)]);
+    let (_, all) = assert_same("query", &[("query", "raft_commits_total[1m]"), ("time", &now)]);
     assert_eq!(all["data"]["result"][0]["values"].as_array().unwrap().len(), 40);
     let selector = ("match[]", "{__name__=~\"raft_.*\"}");
     for form in [&[selector][..], &[selector, ("start", &start), ("end", &now)]] {
-        let (_, series) = agree("series", form);
+        let (_, series) = assert_same("series", form);
         assert_eq!(series["data"].as_array().unwrap().len(), 2, "{series}");
-        agree("labels", form);
-        agree("label/__name__/values", form);
+        assert_same("labels", form);
+        assert_same("label/__name__/values", form);
     }
-    agree("labels", &[]);
-    agree("metadata", &[]);
-    agree("status/buildinfo", &[]);
-    // What it refuses, the listener refuses.
-    for (path, form, wanted) in [
+    assert_same("labels", &[]);
+    assert_same("metadata", &[]);
+    assert_same("status/buildinfo", &[]);
+    // The listener rejects the same requests as Prometheus.
+    for (path, form, expected) in [
         ("query", &[("query", "sum(")][..], 400),
         ("query", &[], 400),
         ("query", &[("query", "1"), ("time", "x")], 400),
@@ -92,26 +98,26 @@ fn prometheus_answers_behind_the_listener_as_by_itself() {
         ("metadata", &[("limit", "x")], 400),
     ] {
         let (path, form): (&str, &[(&str, &str)]) = (path, form);
-        // What the listener refuses by itself, it refuses in words of its own.
+        // The listener has its own error messages, so compare only the status and error type.
         let target = format!("/api/v1/{path}?{}", crate::backend::form(form));
-        let (status, body) = front.get(&target);
-        let (theirs, said) = ask(prometheus.address(), "GET", &target, "", b"").unwrap();
-        let [own_answer, their_answer]: [Value; 2] =
-            [&body, &said].map(|text| serde_json::from_str(text).unwrap());
-        assert_eq!((status, theirs), (wanted, wanted), "{target}: {body} {said}");
-        assert_eq!(own_answer["errorType"], their_answer["errorType"], "{target}");
+        let (status, body) = proxy.get(&target);
+        let (theirs, their_body) = ask(prometheus.address(), "GET", &target, "", b"").unwrap();
+        let [our_json, their_json]: [Value; 2] =
+            [&body, &their_body].map(|text| serde_json::from_str(text).unwrap());
+        assert_eq!((status, theirs), (expected, expected), "{target}: {body} {their_body}");
+        assert_eq!(our_json["errorType"], their_json["errorType"], "{target}");
     }
-    assert!(front.counted("answered") > 40);
-    assert!(front.counted("error") > 3);
-    assert_eq!(front.counted("unreachable") + front.counted("malformed"), 0);
+    assert!(proxy.call_count("answered") > 40);
+    assert!(proxy.call_count("error") > 3);
+    assert_eq!(proxy.call_count("unreachable") + proxy.call_count("malformed"), 0);
 }
 
 #[test]
 #[ignore = "needs VictoriaMetrics"]
-fn victoria_metrics_answers_behind_the_listener_as_by_itself() {
+fn victoria_metrics_responses_pass_through_unchanged() {
     let victoria = servers::victoria_metrics();
-    let steps = fed(victoria.address, true);
-    let front = Front::of(victoria.address);
+    let steps = feed(victoria.address, true);
+    let proxy = Proxy::of(victoria.address);
     let now = seconds(steps.began + Duration::from_secs(40));
     let count = |address| {
         let form = crate::backend::form(&[
@@ -119,15 +125,16 @@ fn victoria_metrics_answers_behind_the_listener_as_by_itself() {
             ("time", &now),
         ]);
         let (_, body) = ask(address, "GET", &format!("/api/v1/query?{form}"), "", b"").unwrap();
-        let answer: Value = serde_json::from_str(&body).unwrap();
-        answer["data"]["result"][0]["value"][1].as_str().map(str::to_owned)
+        let response: Value = serde_json::from_str(&body).unwrap();
+        response["data"]["result"][0]["value"][1].as_str().map(str::to_owned)
     };
-    // Samples can be asked for a moment after they were taken.
+    // Samples become queryable shortly after they are ingested.
     servers::wait_for("the samples", || {
         victoria.ask("GET", "/internal/force_flush", "", b"");
         (count(victoria.address).as_deref() == Some("40")).then_some(())
     });
-    let agree = |path: &str, form: &[(&str, &str)]| agree(&front, victoria.address, path, form);
+    let assert_same =
+        |path: &str, form: &[(&str, &str)]| assert_same(&proxy, victoria.address, path, form);
     for query in [
         "raft_commits_total",
         "rate(raft_commits_total[30s])",
@@ -135,33 +142,33 @@ fn victoria_metrics_answers_behind_the_listener_as_by_itself() {
         "raft_commits_total[5s]",
         "scalar(raft_commits_total)",
         "nothing",
-        // Of its own language alone.
+        // This function exists only in MetricsQL.
         "median_over_time(raft_commits_total[30s])",
     ] {
-        let (status, answer) = agree("query", &[("query", query), ("time", &now)]);
-        assert_eq!(status, 200, "{answer}");
+        let (status, response) = assert_same("query", &[("query", query), ("time", &now)]);
+        assert_eq!(status, 200, "{response}");
     }
     let selector = ("match[]", "{__name__=~\"raft_commits.*\"}");
     let start = seconds(steps.began);
     let between = [selector, ("start", &*start), ("end", &*now)];
-    assert_eq!(agree("series", &between).1["data"].as_array().unwrap().len(), 1);
-    agree("labels", &between);
-    agree("label/__name__/values", &between);
-    agree("status/buildinfo", &[]);
-    assert_eq!(agree("query", &[("query", "sum("), ("time", &now)]).0, 422);
-    let (status, page) = front.get(&format!("/metrics/aggregated?time={now}&window=30s"));
-    assert!(status == 200, "{page}");
-    // From second 11 to second 40, by one in each.
-    assert!(page.contains("raft_commits_total_sum 29\n"), "{page}");
-    assert!(page.contains("raft_commits_total_avg 1\n"), "{page}");
+    assert_eq!(assert_same("series", &between).1["data"].as_array().unwrap().len(), 1);
+    assert_same("labels", &between);
+    assert_same("label/__name__/values", &between);
+    assert_same("status/buildinfo", &[]);
+    assert_eq!(assert_same("query", &[("query", "sum("), ("time", &now)]).0, 422);
+    let (status, exposition) = proxy.get(&format!("/metrics/aggregated?time={now}&window=30s"));
+    assert!(status == 200, "{exposition}");
+    // The counter increases by one per second from second 11 to second 40.
+    assert!(exposition.contains("raft_commits_total_sum 29\n"), "{exposition}");
+    assert!(exposition.contains("raft_commits_total_avg 1\n"), "{exposition}");
 }
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn promtool_asks_the_listener_as_it_asks_prometheus() {
+fn promtool_output_is_the_same_through_the_listener() {
     let prometheus = Prometheus::with(None, &RECEIVER);
-    let steps = fed(prometheus.address(), false);
-    let front = Front::of(prometheus.address());
+    let steps = feed(prometheus.address(), false);
+    let proxy = Proxy::of(prometheus.address());
     let (start, end) = (seconds(steps.began), seconds(steps.began + Duration::from_secs(40)));
     let (time, from, to) =
         (format!("--time={end}"), format!("--start={start}"), format!("--end={end}"));
@@ -172,38 +179,38 @@ fn promtool_asks_the_listener_as_it_asks_prometheus() {
         (&["series", "--match=raft_commits_total", &from, &to], &[], true),
         (&["labels", &from, &to], &["__name__"], true),
     ];
-    for (arguments, rest, wanted) in cases {
-        let [own, theirs] = [front.address(), prometheus.address()].map(|address| {
+    for (arguments, rest, expected) in cases {
+        let [ours, theirs] = [proxy.address(), prometheus.address()].map(|address| {
             let mut command = Command::new("promtool");
             command.arg("query").args(arguments).arg(format!("http://{address}")).args(rest);
             let output = command.output().unwrap();
             (output.status.success(), String::from_utf8(output.stdout).unwrap())
         });
-        assert_eq!(own, theirs, "{arguments:?} {rest:?}");
-        assert_eq!((own.0, !own.1.is_empty()), (wanted, wanted), "{arguments:?}: {}", own.1);
+        assert_eq!(ours, theirs, "{arguments:?} {rest:?}");
+        assert_eq!((ours.0, !ours.1.is_empty()), (expected, expected), "{arguments:?}: {}", ours.1);
     }
 }
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn samples_that_are_fetched_are_those_that_were_kept() {
+fn fetched_samples_match_a_local_source() {
     let sent = data::series();
     let prometheus = Prometheus::with(None, &RECEIVER);
     remote::Connection::new(prometheus.address()).write(&sent);
-    let kept = Arc::new(data::memory(&sent));
+    let memory = Arc::new(data::memory(&sent));
     let backend = Backend::new(format!("http://{}", prometheus.address())).unwrap();
-    // The page of aggregates is that of a source in this process.
+    // `/metrics/aggregated` matches that of a local source with the same samples.
     let clock = ManualClock::at(Duration::from_millis(data::START as u64));
     let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
-    let own = Listener::builder().query(kept.clone(), Settings::default());
-    let own = own.bind(&engine, "127.0.0.1:0").unwrap();
-    let front = Front::of(prometheus.address());
+    let builder = Listener::builder().query(memory.clone(), Settings::default());
+    let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
+    let proxy = Proxy::of(prometheus.address());
     let at = data::START + 3_600_000;
     for parameters in ["", "&window=1h", "&by=job"] {
         let target = format!("/metrics/aggregated?time={}{parameters}", at / 1000);
-        let (status, theirs) = front.get(&target);
+        let (status, theirs) = proxy.get(&target);
         assert_eq!(status, 200, "{theirs}");
-        let (_, ours) = ask(own.local_addr(), "GET", &target, "", b"").unwrap();
+        let (_, ours) = ask(listener.local_addr(), "GET", &target, "", b"").unwrap();
         let (ours, theirs): (Vec<_>, Vec<_>) = (ours.lines().collect(), theirs.lines().collect());
         assert!(ours.len() > 100 && ours.len() == theirs.len(), "{} {}", ours.len(), theirs.len());
         for (ours, theirs) in ours.into_iter().zip(theirs) {
@@ -216,7 +223,7 @@ fn samples_that_are_fetched_are_those_that_were_kept() {
             assert!(a == b && near(x, y), "{ours}, not {theirs}");
         }
     }
-    // Evaluated here over what is fetched, and there, by a Prometheus of version 2.
+    // Local evaluation over fetched samples matches evaluation by Prometheus 2.
     let settings = Settings { left_open: false, ..Settings::default() };
     for text in [
         "sum by (job) (rate(http_requests_total[5m]))",
@@ -225,11 +232,11 @@ fn samples_that_are_fetched_are_those_that_were_kept() {
         "build_info{job=~\"api|db\"}",
     ] {
         let query = Query::parse(text).unwrap();
-        let here = sorted(query.instant(&Samples(&backend), at, &settings).unwrap());
-        let there = sorted(backend.instant(text, Some(at)).unwrap());
-        assert!(!here.is_empty() && here.len() == there.len(), "{text}: {here:?} {there:?}");
-        for (here, there) in here.into_iter().zip(there) {
-            assert!(here.0 == there.0 && near(here.1, there.1), "{text}: {here:?} {there:?}");
+        let local = sorted(query.instant(&SamplesOnly(&backend), at, &settings).unwrap());
+        let remote = sorted(backend.instant(text, Some(at)).unwrap());
+        assert!(!local.is_empty() && local.len() == remote.len(), "{text}: {local:?} {remote:?}");
+        for (local, remote) in local.into_iter().zip(remote) {
+            assert!(local.0 == remote.0 && near(local.1, remote.1), "{text}: {local:?} {remote:?}");
         }
     }
     let step = 60_000;
@@ -237,7 +244,7 @@ fn samples_that_are_fetched_are_those_that_were_kept() {
     else {
         panic!("no matrix")
     };
-    assert!(range.len() == 5 && range.iter().all(|one| one.floats.len() == 11));
+    assert!(range.len() == 5 && range.iter().all(|series| series.floats.len() == 11));
     let rooms = Matcher::new("room", MatchOp::Regex, "h.*|kitchen").unwrap();
     let values = backend.label_values("room", &[rooms], at - 600_000, at).unwrap();
     assert_eq!(values, ["hall", "kitchen"]);
@@ -248,43 +255,44 @@ fn samples_that_are_fetched_are_those_that_were_kept() {
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn rules_of_the_backend_are_shown_where_there_are_no_others() {
+fn serves_the_backends_rules_if_there_are_no_local_ones() {
     let rules = "groups:\n- name: g\n  rules:\n  - {record: one, expr: vector(1)}\n  \
                  - {alert: Always, expr: vector(1), labels: {severity: page}}\n  \
                  - {alert: Never, expr: vector(1) > 2}\n";
-    let nobody = SocketAddr::from(([127, 0, 0, 1], 9));
-    let prometheus = Prometheus::with_rules(nobody, "", rules);
-    let front = Front::of(prometheus.address());
-    let all = |path: &str| -> Value { serde_json::from_str(&front.get(path).1).unwrap() };
+    let unused_address = SocketAddr::from(([127, 0, 0, 1], 9));
+    let prometheus = Prometheus::with_rules(unused_address, "", rules);
+    let proxy = Proxy::of(prometheus.address());
+    let all = |path: &str| -> Value { serde_json::from_str(&proxy.get(path).1).unwrap() };
     test_support::loopback::wait_until("an alert", || {
         all("/api/v1/alerts")["data"]["alerts"].as_array().is_some_and(|alerts| !alerts.is_empty())
     });
-    agree(&front, prometheus.address(), "alerts", &[]);
+    assert_same(&proxy, prometheus.address(), "alerts", &[]);
     let names = |parameters: &str| -> Vec<String> {
-        let answer = all(&format!("/api/v1/rules?{parameters}"));
-        let groups = answer["data"]["groups"].as_array().unwrap_or_else(|| panic!("{answer}"));
+        let response = all(&format!("/api/v1/rules?{parameters}"));
+        let groups = response["data"]["groups"].as_array().unwrap_or_else(|| panic!("{response}"));
         let rules = groups.iter().flat_map(|group| group["rules"].as_array().unwrap());
         rules.map(|rule| rule["name"].as_str().unwrap().to_owned()).collect()
     };
     assert_eq!(names(""), ["one", "Always", "Never"]);
     assert_eq!(names("type=record"), ["one"]);
-    assert_eq!(front.get("/api/v1/rules?type=x").0, 400);
-    assert_eq!(front.get("/api/v1/events").0, 404, "a stream is of rules that are evaluated here");
+    assert_eq!(proxy.get("/api/v1/rules?type=x").0, 400);
+    assert_eq!(proxy.get("/api/v1/events").0, 404, "only local rules have an event stream");
     {
-        let tick = first_tick(front.address());
+        let tick = first_tick(proxy.address());
         assert_eq!(tick["data"]["alerts"][0]["labels"]["alertname"], "Always", "{tick}");
         drop(prometheus);
-        // Who does not answer may have alerts. What was asked for lasts some seconds.
-        servers::wait_for("a tick without a list", || {
-            first_tick(front.address())["data"]["alerts"].is_null().then_some(())
+        // An unreachable backend's alerts are unknown, not empty. The cached list lasts a few
+        // seconds.
+        servers::wait_for("a tick whose alerts are null", || {
+            first_tick(proxy.address())["data"]["alerts"].is_null().then_some(())
         });
     }
 }
 
-/// A backend that evaluates nothing itself.
-struct Samples<'a>(&'a Backend);
+/// Exposes only a backend's samples, which forces local evaluation.
+struct SamplesOnly<'a>(&'a Backend);
 
-impl Source for Samples<'_> {
+impl Source for SamplesOnly<'_> {
     fn select(
         &self,
         matchers: &[Matcher],
@@ -295,18 +303,18 @@ impl Source for Samples<'_> {
     }
 }
 
-/// What the live page is sent first.
+/// Returns the first tick of a dashboard stream.
 fn first_tick(address: SocketAddr) -> Value {
     serde_json::from_str(&servers::first_event(address, "/api/v1/live?query=1")).unwrap()
 }
 
-/// Within rounding: sums are made in another order.
+/// Compares with a tolerance, because sums are computed in a different order.
 fn near(a: f64, b: f64) -> bool {
     a == b || (a - b).abs() <= 1e-9 * a.abs().max(b.abs()) || (a.is_nan() && b.is_nan())
 }
 
-fn sorted(answer: Answer) -> Vec<(String, f64)> {
-    let Answer::Vector(samples) = answer else { panic!("{answer:?}") };
+fn sorted(response: Answer) -> Vec<(String, f64)> {
+    let Answer::Vector(samples) = response else { panic!("{response:?}") };
     let pair = |sample: tachometer::query::InstantSample| {
         let Sample::Float(value) = sample.value else { panic!("{sample:?}") };
         (sample.labels.to_string(), value)

@@ -1,6 +1,6 @@
-//! Rules that are evaluated here, over series that a real Prometheus has.
+//! Rules that are evaluated locally over series in a real Prometheus.
 
-use crate::backend::real::{RECEIVER, fed};
+use crate::backend::real::{RECEIVER, feed};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -14,8 +14,8 @@ use test_support::promql::remote::Connection;
 use test_support::push::fake::{Fake, say};
 use test_support::servers;
 
-/// Of a series `thing` that ends: whether it is there, whether it is gone, the same beside what a rule records, and by a
-/// template. `Always` tells when Prometheus evaluated.
+/// Rules over a series `thing` that ends. They test its presence, its absence, a join with a
+/// recording rule, and a template query. `Always` records when Prometheus evaluated them.
 const ENDING: &str = r#"
 groups:
 - name: ending
@@ -37,14 +37,14 @@ groups:
 "#;
 
 fn failures(rules: &Rules) -> u64 {
-    rules.status().flat_map(|(_, _, all)| all).map(|one| one.failures).sum()
+    rules.status().flat_map(|(_, _, statuses)| statuses).map(|status| status.failures).sum()
 }
 
 #[test]
 #[ignore = "needs Prometheus"]
 fn rules_fire_over_series_of_the_backend() {
     let prometheus = Prometheus::with(None, &RECEIVER);
-    let steps = fed(prometheus.address(), false);
+    let steps = feed(prometheus.address(), false);
     let backend = Backend::new(format!("http://{}", prometheus.address())).unwrap();
     let text = "groups:\n- name: g\n  rules:\n  - alert: Busy\n    expr: rate(raft_commits_total[20s]) > 0.5\n";
     let file = RuleFile::parse("rules.yml", text).unwrap();
@@ -55,12 +55,13 @@ fn rules_fire_over_series_of_the_backend() {
     assert_eq!(failures(&rules), 0);
     drop(prometheus);
     rules.evaluate(now.as_millis() as i64 + 60_000, &backend);
-    assert_eq!(failures(&rules), 1, "a backend that is gone is a rule that fails");
+    assert_eq!(failures(&rules), 1, "an unreachable backend must fail the rule");
 }
 
-/// As Thanos, VictoriaMetrics and Prometheus say that something is missing, and what Prometheus says of a query.
+/// Covers how Thanos and VictoriaMetrics mark a partial result, and a PromQL warning, which does
+/// not.
 #[test]
-fn what_a_partial_answer_lacks_goes_on_firing() {
+fn alerts_keep_firing_on_a_partial_result() {
     let result = |series: &str| format!(r#""data":{{"resultType":"vector","result":[{series}]}}"#);
     let down = result(r#"{"metric":{"job":"a"},"value":[1,"0"]}"#);
     let none = result("");
@@ -72,24 +73,24 @@ fn what_a_partial_answer_lacks_goes_on_firing() {
         (format!(r#"{none},"warnings":["PromQL warning: a label is missing"]"#), 2, 0),
     ];
     let now = Arc::new(Mutex::new(String::new()));
-    let said = now.clone();
+    let served = now.clone();
     let fake = Fake::answering("127.0.0.1:0", move |_, stream| {
-        let body = format!(r#"{{"status":"success",{}}}"#, said.lock().unwrap());
+        let body = format!(r#"{{"status":"success",{}}}"#, served.lock().unwrap());
         let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n", body.len());
         say(stream, &format!("{head}Connection: close\r\n\r\n{body}"));
     });
     let backend = Backend::new(format!("http://{}", fake.address)).unwrap();
     let text = "groups: [{name: g, rules: [{alert: Down, expr: up == 0}]}]";
     let mut rules = Rules::new([RuleFile::parse("a.yml", text).unwrap()], RuleSettings::default());
-    for (second, (answer, failed, firing)) in (1..).zip(answers) {
-        now.lock().unwrap().clone_from(&answer);
+    for (second, (response, failed, firing)) in (1..).zip(answers) {
+        now.lock().unwrap().clone_from(&response);
         rules.evaluate(second * 1_000, &backend);
         assert_eq!(
             (failures(&rules), rules.count(AlertState::Firing)),
             (failed, firing),
-            "{answer}"
+            "{response}"
         );
-        // Whoever asks himself gets what there is.
+        // A direct query returns the partial result.
         assert!(backend.instant("up == 0", None).is_ok());
     }
 }
@@ -98,27 +99,27 @@ fn now_ms() -> i64 {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() as i64
 }
 
-/// When Prometheus had an alert firing, in milliseconds.
+/// Returns the times, in milliseconds, at which `alert` was firing in Prometheus.
 fn fired(prometheus: &Prometheus, alert: &str) -> BTreeSet<i64> {
     let query = format!("ALERTS{{alertname=\"{alert}\",alertstate=\"firing\"}}[5m]");
     let path = format!("/api/v1/query?query={}", servers::encoded(&query));
     let (_, body) = servers::ask(prometheus.address(), "GET", &path, "", b"").unwrap();
-    let answer: Value = serde_json::from_str(&body).unwrap();
-    let series = answer["data"]["result"].as_array().unwrap_or_else(|| panic!("{body}"));
-    let samples = series.iter().flat_map(|one| one["values"].as_array().unwrap());
+    let response: Value = serde_json::from_str(&body).unwrap();
+    let series = response["data"]["result"].as_array().unwrap_or_else(|| panic!("{body}"));
+    let samples = series.iter().flat_map(|series| series["values"].as_array().unwrap());
     samples.map(|sample| (sample[0].as_f64().unwrap() * 1_000.0).round() as i64).collect()
 }
 
-/// Has `thing` rise for some seconds and end; `None` if Prometheus evaluated between the time of a sample and its arrival, so that
-/// nobody can say what it saw.
+/// Makes `thing` increase for a few seconds and then end. Returns `None` if Prometheus evaluated
+/// between a sample's timestamp and its arrival, because it may or may not have seen that sample.
 fn rise_and_end(prometheus: &Prometheus, name: &str) -> Option<(i64, i64)> {
     let mut connection = Connection::new(prometheus.address());
-    let mut unsure = Vec::new();
+    let mut in_flight = Vec::new();
     let mut write = |value: f64| {
         let labels = Labels::new([("__name__", "thing"), ("name", name)]);
         let time = now_ms();
         connection.write(&[Sent { labels, floats: vec![(time, value)], natives: Vec::new() }]);
-        unsure.push((time, now_ms()));
+        in_flight.push((time, now_ms()));
         time
     };
     let began = write(1.0);
@@ -126,18 +127,19 @@ fn rise_and_end(prometheus: &Prometheus, name: &str) -> Option<(i64, i64)> {
         std::thread::sleep(Duration::from_millis(500));
         write(value);
     }
-    // Until it was evaluated some more times.
+    // Wait for a few more evaluations.
     let evaluations = || fired(prometheus, "Always");
     let enough = evaluations().len() + 4;
     servers::wait_for("evaluations", || (evaluations().len() >= enough).then_some(()));
     let ended = now_ms();
-    let is_sure = |time: &i64| !unsure.iter().any(|(from, to)| (*from..=*to).contains(time));
-    evaluations().iter().all(is_sure).then_some((began, ended))
+    let is_unambiguous =
+        |time: &i64| !in_flight.iter().any(|(from, to)| (*from..=*to).contains(time));
+    evaluations().iter().all(is_unambiguous).then_some((began, ended))
 }
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn a_series_that_ends_resolves_and_fires_when_it_does_in_prometheus() {
+fn alerts_on_an_ending_series_match_prometheus() {
     let prometheus = Prometheus::receiving(ENDING);
     servers::wait_for("evaluations", || (!fired(&prometheus, "Always").is_empty()).then_some(()));
     let mut names = ["a", "b", "c", "d", "e"].into_iter();
@@ -145,7 +147,7 @@ fn a_series_that_ends_resolves_and_fires_when_it_does_in_prometheus() {
     let times: Vec<i64> = fired(&prometheus, "Always").range(began..=ended).copied().collect();
     assert!(times.len() >= 6, "{times:?}");
 
-    // The same rules at the same times, here.
+    // Evaluate the same rules locally at the same times.
     let backend = Backend::new(format!("http://{}", prometheus.address())).unwrap();
     let file = RuleFile::parse("rules.yml", ENDING).unwrap();
     let mut rules = Rules::new([file], RuleSettings::default());

@@ -1,4 +1,5 @@
-//! What Grafana 12 asks of a Prometheus, as it asks it, and the answers against the types of its data source, by the TypeScript compiler.
+//! Sends the requests that Grafana 12 sends to Prometheus, and checks the responses against the
+//! TypeScript types of its data source.
 
 use serde_json::Value;
 use std::fmt::Write as _;
@@ -15,32 +16,32 @@ const START: u64 = 1_700_000_000;
 const RULES: &str = "groups: [{name: g, rules: [{record: 'a:b', expr: level, labels: {x: y}}, {alert: High, expr: level > 1}]}]";
 
 /// The directory with the types and their compiler.
-fn place() -> std::path::PathBuf {
+fn types_directory() -> std::path::PathBuf {
     test_support::folders::tool("grafana-prometheus")
 }
 
-/// What the compiler has to say about answers, each a constant of its type.
-fn complaints(place: &Path, name: &str, answers: &[(&str, String)]) -> String {
+/// Declares each response as a constant of its type, and returns the compiler's errors.
+fn type_errors(types_dir: &Path, name: &str, responses: &[(&str, String)]) -> String {
     let mut program = include_str!("types.ts").to_owned();
-    for (nth, (of, answer)) in answers.iter().enumerate() {
-        writeln!(program, "export const answer{nth}: {of} = {answer};").unwrap();
+    for (index, (type_name, response)) in responses.iter().enumerate() {
+        writeln!(program, "export const answer{index}: {type_name} = {response};").unwrap();
     }
-    let file = place.join(format!("{name}.ts"));
+    let file = types_dir.join(format!("{name}.ts"));
     std::fs::write(&file, program).unwrap();
     let options = "--noEmit --strict --skipLibCheck --module esnext --moduleResolution bundler";
-    let said = Command::new("node")
-        .arg(place.join("node_modules/typescript/lib/tsc.js"))
+    let output = Command::new("node")
+        .arg(types_dir.join("node_modules/typescript/lib/tsc.js"))
         .args(options.split(' '))
         .arg(&file)
-        .current_dir(place)
+        .current_dir(types_dir)
         .output()
         .unwrap();
-    let text = String::from_utf8_lossy(&said.stdout).into_owned();
-    assert!(said.status.success() || text.contains("error TS"), "{said:?}");
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
+    assert!(output.status.success() || text.contains("error TS"), "{output:?}");
     text
 }
 
-/// A process with a history, rules and exemplars.
+/// Starts a listener with a history, rules and exemplars.
 fn listener() -> (Engine, Listener) {
     let registry = Registry::new();
     let level = registry.gauge("level", "A level.").unwrap();
@@ -72,22 +73,22 @@ fn post(address: SocketAddr, path: &str, form: &str) -> String {
     client.send(format!(
         "POST {path} HTTP/1.1\r\nHost: t\r\n{kind}\r\nContent-Length: {length}\r\n\r\n{form}"
     ));
-    let answer = client.answer();
-    assert_eq!(answer.status, 200, "{path} {answer:?}");
-    answer.body
+    let response = client.answer();
+    assert_eq!(response.status, 200, "{path} {response:?}");
+    response.body
 }
 
 #[test]
 #[ignore = "needs TypeScript and Grafana's types"]
-fn answers_are_what_the_data_source_reads() {
-    let place = &place();
+fn responses_match_the_data_source_types() {
+    let types_dir = &types_directory();
     let (_engine, listener) = listener();
     let address = listener.local_addr();
     let (from, now) = (START, START + 60);
     let between = format!("start={from}&end={now}");
     let range = format!("{between}&step=15");
-    // By GET and by POST, as far as Grafana does.
-    let both = [
+    // Grafana sends these by both GET and POST.
+    let requests = [
         ("Query", "query", format!("query=done_total&time={now}")),
         ("Query", "query", format!("query=wait_seconds&time={now}&stats=all")),
         ("Query", "query", format!("query=1%2B1&time={now}.5&timeout=5s")),
@@ -96,7 +97,8 @@ fn answers_are_what_the_data_source_reads() {
         ("Query", "query_range", format!("query=rate(done_total%5B30s%5D)&{range}&stats=all")),
         ("Query", "query_range", format!("query=increase(wait_seconds%5B30s%5D)&{range}")),
         ("Query", "query_range", format!("query=%7B__name__!=%22%22%7D&{range}&limit=1")),
-        // Whether there are exemplars is asked with milliseconds, which are years from now in seconds.
+        // Grafana probes for exemplars with times in milliseconds, which as seconds are far in the
+        // future.
         ("Exemplars", "query_exemplars", format!("query=test&start={from}000&end={now}000")),
         (
             "Exemplars",
@@ -107,19 +109,19 @@ fn answers_are_what_the_data_source_reads() {
         ("Labels", "labels", format!("{between}&limit=40000&match%5B%5D=done_total")),
         ("Labels", "labels", format!("{between}&limit=1")),
     ];
-    let mut answers = Vec::new();
-    for (of, path, form) in &both {
+    let mut responses = Vec::new();
+    for (type_name, path, form) in &requests {
         let path = format!("/api/v1/{path}");
         let posted = post(address, &path, form);
-        let answer = get(address, &format!("{path}?{form}"));
-        // How long it took differs.
-        assert!(form.contains("stats") || answer.body == posted, "{path} {answer:?} {posted}");
-        // None is empty, but that of a metric that there is not.
+        let response = get(address, &format!("{path}?{form}"));
+        // The timings in `stats` vary.
+        assert!(form.contains("stats") || response.body == posted, "{path} {response:?} {posted}");
+        // Only the query for an unknown metric has an empty result.
         let is_empty = posted.contains("\"data\":[]") || posted.contains("\"result\":[]");
         assert_eq!(is_empty, form.contains("query=test"), "{path} {form} {posted}");
-        answers.push((*of, posted));
+        responses.push((*type_name, posted));
     }
-    for (of, path) in [
+    for (type_name, path) in [
         ("Labels", format!("label/__name__/values?{between}&limit=40000")),
         ("Labels", format!("label/U____name__/values?{between}")),
         ("Metadata", "metadata".to_owned()),
@@ -128,27 +130,27 @@ fn answers_are_what_the_data_source_reads() {
         ("Rules", "rules?type=alert&exclude_alerts=true&group_limit=1".to_owned()),
         ("BuildInfo", "status/buildinfo".to_owned()),
     ] {
-        let answer = get(address, &format!("/api/v1/{path}"));
-        assert_eq!(answer.status, 200, "{path} {answer:?}");
-        answers.push((of, answer.body));
+        let response = get(address, &format!("/api/v1/{path}"));
+        assert_eq!(response.status, 200, "{path} {response:?}");
+        responses.push((type_name, response.body));
     }
     let refused = get(address, "/api/v1/query?query=sum(");
     assert_eq!(refused.status, 400);
-    answers.push(("Failure", refused.body));
-    assert_eq!(complaints(place, "answers", &answers), "");
+    responses.push(("Failure", refused.body));
+    assert_eq!(type_errors(types_dir, "answers", &responses), "");
 
-    let exemplars: Value = serde_json::from_str(&answers[9].1).unwrap();
+    let exemplars: Value = serde_json::from_str(&responses[9].1).unwrap();
     let labels = &exemplars["data"][0]["seriesLabels"];
     assert_eq!(labels["__name__"], "wait_seconds_bucket", "{exemplars}");
-    let one = &exemplars["data"][0]["exemplars"][0];
-    assert_eq!(one["labels"]["trace_id"], "07".repeat(16), "{exemplars}");
+    let exemplar = &exemplars["data"][0]["exemplars"][0];
+    assert_eq!(exemplar["labels"]["trace_id"], "07".repeat(16), "{exemplars}");
 }
 
-/// The types would notice.
+/// Shows that the type check can fail.
 #[test]
 #[ignore = "needs TypeScript and Grafana's types"]
-fn a_wrong_answer_is_found_out() {
-    let place = &place();
+fn type_check_rejects_wrong_responses() {
+    let types_dir = &types_directory();
     let cases = [
         (
             "Query",
@@ -159,12 +161,16 @@ fn a_wrong_answer_is_found_out() {
         ("BuildInfo", r#"{"status":"success","data":{"version":"3.14.0"}}"#),
         ("Rules", r#"{"status":"success","data":{"groups":[{"name":"g"}]}}"#),
     ];
-    let said = complaints(place, "wrong", &cases.map(|(of, answer)| (of, answer.to_owned())));
-    for nth in 0..cases.len() {
+    let output = type_errors(
+        types_dir,
+        "wrong",
+        &cases.map(|(type_name, response)| (type_name, response.to_owned())),
+    );
+    for index in 0..cases.len() {
         assert!(
-            said.contains(&format!("answer{nth}"))
-                || said.matches("error TS").count() >= cases.len(),
-            "{said}"
+            output.contains(&format!("answer{index}"))
+                || output.matches("error TS").count() >= cases.len(),
+            "{output}"
         );
     }
 }

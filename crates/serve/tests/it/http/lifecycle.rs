@@ -1,6 +1,6 @@
-//! Where the listener begins and ends: the port, the engine, and stopping.
+//! Binding and stopping a listener, and stopping its engine.
 
-use crate::http::stand::Stand;
+use crate::http::fixture::Fixture;
 use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Barrier};
 use std::thread;
@@ -9,10 +9,10 @@ use test_support::http::client::{Client, get};
 use test_support::own_process;
 
 #[test]
-fn a_busy_port_is_an_error_that_says_what_to_do() {
-    let stand = Stand::new();
-    let address = stand.address();
-    let error = Listener::bind(&stand.engine, address).unwrap_err();
+fn port_in_use_error_gives_advice() {
+    let fixture = Fixture::new();
+    let address = fixture.address();
+    let error = Listener::bind(&fixture.engine, address).unwrap_err();
     assert!(matches!(error, Error::Io { kind: std::io::ErrorKind::AddrInUse, .. }));
     let text = error.to_string();
     for part in [
@@ -23,16 +23,16 @@ fn a_busy_port_is_an_error_that_says_what_to_do() {
     ] {
         assert!(text.contains(part), "no {part:?} in {text:?}");
     }
-    assert_eq!(stand.scrape().status, 200, "the first listener goes on");
+    assert_eq!(fixture.scrape().status, 200, "the first listener must keep serving");
 }
 
 #[test]
-fn an_address_that_cannot_be_is_an_error_that_says_what_could() {
-    let stand = Stand::new();
+fn invalid_address_error_suggests_a_valid_one() {
+    let fixture = Fixture::new();
     // 192.0.2.0/24 is for documentation; no machine has it.
-    let text = Listener::bind(&stand.engine, "192.0.2.1:0").unwrap_err().to_string();
+    let text = Listener::bind(&fixture.engine, "192.0.2.1:0").unwrap_err().to_string();
     assert!(text.contains("192.0.2.1:0") && text.contains("127.0.0.1"), "{text}");
-    let text = Listener::bind(&stand.engine, "9464").unwrap_err().to_string();
+    let text = Listener::bind(&fixture.engine, "9464").unwrap_err().to_string();
     assert!(text.contains("\"9464\"") && text.contains("127.0.0.1:9464"), "{text}");
 }
 
@@ -40,20 +40,20 @@ fn an_address_that_cannot_be_is_an_error_that_says_what_could() {
 fn stopping_closes_everything_at_once_and_frees_the_port() {
     // A process that another test spawns keeps a closed socket open until it calls `exec`.
     own_process(|| {
-        let stand = Stand::with_long_timeout();
-        let address = stand.address();
-        let mut idle = stand.connect();
+        let fixture = Fixture::with_long_timeout();
+        let address = fixture.address();
+        let mut idle = fixture.connect();
         idle.get("/");
-        let mut half = stand.connect();
+        let mut half = fixture.connect();
         half.send("GET /metrics HT");
-        let mut silent = stand.connect();
-        stand.listener.stop();
-        stand.listener.stop();
+        let mut silent = fixture.connect();
+        fixture.listener.stop();
+        fixture.listener.stop();
         assert!(idle.has_ended() && half.has_ended() && silent.has_ended());
         assert!(TcpStream::connect(address).is_err());
-        // Neither does the engine care, nor the next listener.
-        assert!(stand.engine.is_running());
-        let again = Listener::bind(&stand.engine, address).unwrap();
+        // The engine keeps running, and the port can be bound again.
+        assert!(fixture.engine.is_running());
+        let again = Listener::bind(&fixture.engine, address).unwrap();
         assert_eq!(get(again.local_addr(), "/metrics").status, 200);
         drop(again);
         assert!(TcpListener::bind(address).is_ok());
@@ -61,25 +61,25 @@ fn stopping_closes_everything_at_once_and_frees_the_port() {
 }
 
 #[test]
-fn stopping_from_many_threads_and_from_a_callback_is_stopping_once() {
+fn stop_is_safe_from_many_threads_and_from_a_callback() {
     // A process that another test spawns keeps a closed socket open until it calls `exec`.
     own_process(|| {
-        let stand = Stand::new();
-        let address = stand.address();
+        let fixture = Fixture::new();
+        let address = fixture.address();
         thread::scope(|scope| {
             for _ in 0..8 {
                 scope.spawn(|| {
-                    stand.listener.stop();
+                    fixture.listener.stop();
                     assert!(TcpStream::connect(address).is_err(), "stopped when `stop` returns");
                 });
             }
         });
 
-        let listener = std::sync::Arc::new(Listener::bind(&stand.engine, "127.0.0.1:0").unwrap());
+        let listener = std::sync::Arc::new(Listener::bind(&fixture.engine, "127.0.0.1:0").unwrap());
         let address = listener.local_addr();
         let weak = std::sync::Arc::downgrade(&listener);
         let stop = move || weak.upgrade().map_or(0.0, |listener| (listener.stop(), 1.0).1);
-        stand.registry.metric("stops", "Stops the listener.").gauge_from(stop).unwrap();
+        fixture.registry.metric("stops", "Stops the listener.").gauge_from(stop).unwrap();
         let mut client = Client::connect(address);
         assert_eq!(client.get("/metrics").value("stops"), Some("1"));
         assert!(client.has_ended());
@@ -87,26 +87,29 @@ fn stopping_from_many_threads_and_from_a_callback_is_stopping_once() {
 }
 
 #[test]
-fn an_engine_that_ended_is_said_to_have_ended() {
-    let Stand { registry, engine, listener, .. } = Stand::new();
+fn scrapes_fail_after_the_engine_stops() {
+    let Fixture { registry, engine, listener, .. } = Fixture::new();
     let mut client = Client::connect(listener.local_addr());
     assert_eq!(client.get("/metrics").status, 200);
     let stopped = |client: &mut Client| {
-        // Nor is an old page shown as if it were new.
+        // A cached response must not be served either.
         for path in ["/metrics", "/metrics?refresh=0"] {
-            let answer = client.get(path);
-            assert_eq!(answer.status, 503);
-            assert!(answer.body.contains("engine of this process was stopped"), "{}", answer.body);
+            let response = client.get(path);
+            assert_eq!(response.status, 503);
+            assert!(
+                response.body.contains("engine of this process was stopped"),
+                "{}",
+                response.body
+            );
         }
     };
     engine.stop();
     stopped(&mut client);
     drop(engine);
     stopped(&mut client);
-    assert_eq!(client.get("/").status, 200, "the listener itself lives");
+    assert_eq!(client.get("/").status, 200, "the listener must keep running");
 
-    // The listener does not hold the registry's one engine, and does not take the next one for its
-    // own.
+    // The listener does not prevent a new engine on the same registry, and does not serve it.
     let next = Engine::builder().registry(&registry).start().unwrap();
     stopped(&mut client);
     let listener = Listener::bind(&next, "127.0.0.1:0").unwrap();
@@ -116,9 +119,9 @@ fn an_engine_that_ended_is_said_to_have_ended() {
 }
 
 #[test]
-fn dropping_the_engine_while_clients_scrape_harms_nobody() {
+fn dropping_the_engine_during_scrapes_returns_503() {
     for _ in 0..20 {
-        let Stand { engine, listener, .. } = Stand::new();
+        let Fixture { engine, listener, .. } = Fixture::new();
         let address = listener.local_addr();
         let scraping = Arc::new(Barrier::new(5));
         let scrapers: Vec<_> = (0..4)
@@ -135,6 +138,8 @@ fn dropping_the_engine_while_clients_scrape_harms_nobody() {
             .collect();
         scraping.wait();
         drop(engine);
-        scrapers.into_iter().for_each(|scraper| scraper.join().unwrap());
+        for scraper in scrapers {
+            scraper.join().unwrap();
+        }
     }
 }

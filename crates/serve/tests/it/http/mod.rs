@@ -1,10 +1,10 @@
-//! The listener as its clients see it: raw sockets against the real thread, on loopback.
+//! Tests of a real listener through raw loopback sockets.
 //!
-//! Time limits that are longer than a test should wait, and the limit on requests, are tested on
-//! connections without sockets, in `src/serve/tests.rs`.
+//! Long timeouts and the request limit are tested without sockets, in `src/tests.rs`.
 
 mod crowds;
+mod fixture;
 mod lifecycle;
-mod pages;
+
 mod requests;
-mod stand;
+mod scrapes;

@@ -1,6 +1,6 @@
-//! What is asked, well or badly, and what is answered.
+//! Valid and invalid HTTP requests, and their responses.
 
-use crate::http::stand::{SCRAPE, Stand};
+use crate::http::fixture::{Fixture, SCRAPE};
 use std::thread;
 use std::time::{Duration, Instant};
 use tachometer::limits;
@@ -8,8 +8,8 @@ use test_support::http::client::get;
 
 #[test]
 fn a_connection_serves_many_requests_and_closes_when_asked() {
-    let stand = Stand::new();
-    let mut client = stand.connect();
+    let fixture = Fixture::new();
+    let mut client = fixture.connect();
     for path in ["/", "/metrics", "/nothing", "/metrics?format=text"] {
         assert_eq!(client.get(path).header("Connection"), Some("keep-alive"));
     }
@@ -17,20 +17,20 @@ fn a_connection_serves_many_requests_and_closes_when_asked() {
     assert_eq!(client.answer().header("Connection"), Some("close"));
     assert!(client.has_ended());
 
-    // HTTP/1.0 the other way round.
-    let mut old = stand.connect();
+    // HTTP/1.0 closes by default.
+    let mut old = fixture.connect();
     old.send("GET /metrics HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
     assert_eq!(old.answer().header("Connection"), Some("keep-alive"));
     old.send("GET /metrics HTTP/1.0\r\n\r\n");
     assert_eq!(old.answer().header("Connection"), Some("close"));
     assert!(old.has_ended());
-    // Of several words the one to close counts; nor is the end of a body looked for.
+    // `close` overrides other tokens, and an unread body also closes the connection.
     for rest in [
         "Connection: TE, Close\r\n\r\n",
         "Connection: close\r\nConnection: keep-alive, close\r\n\r\n",
         "Transfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
     ] {
-        let mut client = stand.connect();
+        let mut client = fixture.connect();
         client.send(format!("GET / HTTP/1.1\r\nHost: test\r\n{rest}"));
         assert_eq!(client.answer().header("Connection"), Some("close"), "{rest}");
         assert!(client.has_ended());
@@ -39,14 +39,14 @@ fn a_connection_serves_many_requests_and_closes_when_asked() {
 
 #[test]
 fn pipelined_requests_are_answered_in_order() {
-    let stand = Stand::new();
-    let mut client = stand.connect();
+    let fixture = Fixture::new();
+    let mut client = fixture.connect();
     let request = |path| format!("GET {path} HTTP/1.1\r\nHost: test\r\n\r\n");
     let head = "HEAD /metrics HTTP/1.1\r\nHost: test\r\n\r\n".to_owned();
     client.send(
         [request("/metrics"), request("/no"), head, request("/"), request("/metrics")].concat(),
     );
-    // Closing the sending half does not take back what was sent.
+    // Requests that were sent before a half-close are still served.
     client.hang_up_half();
     let first = client.answer();
     assert_eq!(first.status, 200);
@@ -55,42 +55,42 @@ fn pipelined_requests_are_answered_in_order() {
     assert!(client.answer().body.contains("href=\"/metrics\""));
     assert!(client.answer().generation() > first.generation());
     assert!(client.has_ended());
-    let mut cut = stand.connect();
-    cut.send("GET /metr");
-    cut.hang_up_half();
-    assert!(cut.has_ended(), "without a word");
+    let mut truncated = fixture.connect();
+    truncated.send("GET /metr");
+    truncated.hang_up_half();
+    assert!(truncated.has_ended(), "expected a close without a response");
 }
 
 #[test]
 fn head_is_get_without_the_body() {
-    let stand = Stand::new();
+    let fixture = Fixture::new();
     for path in ["/metrics", "/", "/nothing"] {
-        let mut client = stand.connect();
-        let whole = client.get(path);
+        let mut client = fixture.connect();
+        let full = client.get(path);
         client.send(format!("HEAD {path} HTTP/1.1\r\nHost: test\r\n\r\n"));
-        let bare = client.bare_answer();
+        let head_only = client.bare_answer();
         assert_eq!(
-            (bare.status, bare.header("Content-Type")),
-            (whole.status, whole.header("Content-Type"))
+            (head_only.status, head_only.header("Content-Type")),
+            (full.status, full.header("Content-Type"))
         );
-        assert_eq!(bare.header("Content-Length"), Some(&*whole.body.len().to_string()));
-        // Nothing follows the head but the next answer.
-        assert_eq!(client.get(path).status, whole.status);
+        assert_eq!(head_only.header("Content-Length"), Some(&*full.body.len().to_string()));
+        // The next response directly follows the head.
+        assert_eq!(client.get(path).status, full.status);
     }
 }
 
 #[test]
-fn other_paths_and_methods_are_told_what_there_is() {
-    let stand = Stand::new();
-    let index = get(stand.address(), "/");
+fn unknown_paths_and_methods_get_helpful_errors() {
+    let fixture = Fixture::new();
+    let index = get(fixture.address(), "/");
     assert_eq!((index.status, index.header("Content-Type")), (200, Some("text/html")));
     assert!(index.body.contains("/metrics"));
 
-    let missing = get(stand.address(), "/metric");
+    let missing = get(fixture.address(), "/metric");
     assert_eq!(missing.status, 404);
     assert!(missing.body.contains("/metrics"), "{}", missing.body);
 
-    // A query is no part of a path, nor is the host that a proxy leaves in it.
+    // Neither the query string nor the host of an absolute target is part of the path.
     let targets = [
         ("/?q=/metrics", 200),
         ("http://h", 200),
@@ -103,18 +103,18 @@ fn other_paths_and_methods_are_told_what_there_is() {
         ("h:443", 404),
     ];
     for (target, status) in targets {
-        assert_eq!(get(stand.address(), target).status, status, "{target}");
+        assert_eq!(get(fixture.address(), target).status, status, "{target}");
     }
 
     for method in ["POST", "PUT", "DELETE", "OPTIONS", "BREW"] {
-        let mut client = stand.connect();
+        let mut client = fixture.connect();
         client.send(format!("{method} /metrics HTTP/1.1\r\nHost: test\r\n\r\n"));
-        let answer = client.answer();
-        assert_eq!((answer.status, answer.header("Allow")), (405, Some("GET, HEAD")));
-        assert_eq!(client.get("/metrics").status, 200, "the connection goes on");
+        let response = client.answer();
+        assert_eq!((response.status, response.header("Allow")), (405, Some("GET, HEAD")));
+        assert_eq!(client.get("/metrics").status, 200, "the connection must stay open");
     }
-    // After a body, which is not read as a request, it does not.
-    let mut client = stand.connect();
+    // An unread body closes the connection, and is not parsed as a request.
+    let mut client = fixture.connect();
     let body = "GET /metrics HTTP/1.0\r\n\r\n";
     let len = body.len();
     client.send(format!("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: {len}\r\n\r\n{body}"));
@@ -123,9 +123,9 @@ fn other_paths_and_methods_are_told_what_there_is() {
 }
 
 #[test]
-fn what_is_not_a_request_gets_400_and_the_end() {
-    let stand = Stand::new();
-    let not_requests: [&[u8]; 6] = [
+fn malformed_request_gets_400_and_closes() {
+    let fixture = Fixture::new();
+    let malformed: [&[u8]; 6] = [
         b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03",
         b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n",
         b"GET /metrics\r\n\r\n",
@@ -133,68 +133,72 @@ fn what_is_not_a_request_gets_400_and_the_end() {
         b"GET /metrics HTTP/1.1\r\nHost: a\r\nHost: b\r\n\r\n",
         b"GET /metrics HTTP/1.1\r\nHost : a\r\n\r\n",
     ];
-    for bytes in not_requests {
-        let mut client = stand.connect();
+    for bytes in malformed {
+        let mut client = fixture.connect();
         client.send(bytes);
-        let answer = client.answer();
-        let shown = String::from_utf8_lossy(bytes);
-        assert_eq!((answer.status, answer.header("Connection")), (400, Some("close")), "{shown}");
-        assert!(client.has_ended(), "{shown}");
+        let response = client.answer();
+        let text = String::from_utf8_lossy(bytes);
+        assert_eq!(
+            (response.status, response.header("Connection")),
+            (400, Some("close")),
+            "{text}"
+        );
+        assert!(client.has_ended(), "{text}");
     }
 }
 
 #[test]
 fn a_head_that_is_too_large_gets_431() {
-    let stand = Stand::new();
+    let fixture = Fixture::new();
     let bytes = "x".repeat(limits::MAX_HTTP_HEADER_BYTES);
     let many = "A: b\r\n".repeat(limits::MAX_HTTP_HEADERS + 1);
     let long = [
         format!("GET /{bytes} HTTP/1.1\r\n"),
         format!("GET / HTTP/1.1\r\nHost: a\r\nCookie: {bytes}\r\n\r\n"),
         format!("GET / HTTP/1.1\r\nHost: a\r\n{many}\r\n"),
-        // Much more than is read: the answer must survive what is still on its way.
+        // The response must arrive even though most of this request is never parsed.
         format!("GET /{}", bytes.repeat(100)),
     ];
     for request in long {
-        let mut client = stand.connect();
+        let mut client = fixture.connect();
         client.send(&request);
         assert_eq!(client.answer().status, 431);
         assert!(client.has_ended());
     }
-    // A head may fill the buffer, and have not a byte more.
+    // A head may fill the buffer exactly, but not exceed it.
     for (length, status) in [(bytes.len(), 200), (bytes.len() + 1, 431)] {
-        let mut client = stand.connect();
+        let mut client = fixture.connect();
         client.send(format!("GET / HTTP/1.0\r\nX: {}\r\n\r\n", &bytes[..length - 23]));
         assert_eq!(client.answer().status, status);
     }
-    let most = "A: b\r\n".repeat(limits::MAX_HTTP_HEADERS - 1);
-    let mut client = stand.connect();
-    client.send(format!("GET / HTTP/1.1\r\nHost: a\r\n{most}\r\n"));
+    let max = "A: b\r\n".repeat(limits::MAX_HTTP_HEADERS - 1);
+    let mut client = fixture.connect();
+    client.send(format!("GET / HTTP/1.1\r\nHost: a\r\n{max}\r\n"));
     assert_eq!(client.answer().status, 200);
 }
 
 #[test]
-fn a_request_that_does_not_end_gets_408() {
-    let stand = Stand::with(true);
+fn incomplete_request_gets_408() {
+    let fixture = Fixture::with(true);
     let began = Instant::now();
-    let mut slow = stand.connect();
+    let mut slow = fixture.connect();
     slow.send("GET /metrics HTTP/1.1\r\nHo");
-    let mut silent = stand.connect();
-    let answer = slow.answer();
+    let mut silent = fixture.connect();
+    let response = slow.answer();
     assert!(began.elapsed() >= limits::HTTP_HEADER_TIMEOUT);
-    assert_eq!(answer.status, 408);
+    assert_eq!(response.status, 408);
     assert!(slow.has_ended());
-    assert!(silent.has_ended(), "who asks nothing is answered nothing");
-    let page = stand.scrape();
+    assert!(silent.has_ended(), "an idle connection must close without a response");
+    let scrape = fixture.scrape();
     let requests = "tachometer_http_requests_total{code=\"408\",path=\"other\"}";
-    assert_eq!(page.value(requests), Some("1"), "{}", page.body);
-    assert_eq!(page.value("tachometer_http_connections_closed_total{limit=\"idle\"}"), Some("1"));
+    assert_eq!(scrape.value(requests), Some("1"), "{}", scrape.body);
+    assert_eq!(scrape.value("tachometer_http_connections_closed_total{limit=\"idle\"}"), Some("1"));
 }
 
 #[test]
 fn a_request_may_come_byte_by_byte() {
-    let stand = Stand::new();
-    let mut client = stand.connect();
+    let fixture = Fixture::new();
+    let mut client = fixture.connect();
     for byte in SCRAPE.as_bytes() {
         client.send([*byte]);
         thread::sleep(Duration::from_millis(1));

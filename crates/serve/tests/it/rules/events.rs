@@ -1,4 +1,4 @@
-//! The stream of events, byte by byte: what it says, when it says it again, and who is sent away.
+//! The event stream: its content, replay after reconnecting, and disconnection of slow clients.
 
 use serde_json::Value;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -12,8 +12,8 @@ use test_support::by_hand_with_own_metrics;
 use test_support::http::client::{Client, get};
 use test_support::loopback::wait_until;
 
-/// An engine that the test drives, and rules over a gauge.
-pub struct Stand {
+/// An engine with a manual clock, and rules over a gauge.
+pub struct Fixture {
     pub engine: Engine,
     pub level: Gauge,
     pub manager: RuleManager,
@@ -21,15 +21,15 @@ pub struct Stand {
 
 pub const RULES: &str = "groups: [{name: g, rules: [{alert: High, expr: level > 5, annotations: {a: 'at {{ $value }}: \"x\"\n\r'}}]}]";
 
-impl Stand {
-    pub fn new(rules: &str) -> Stand {
+impl Fixture {
+    pub fn new(rules: &str) -> Fixture {
         let registry = Registry::new();
         let level = registry.gauge("level", "A level.").unwrap();
         let engine = by_hand_with_own_metrics(&registry);
         let history = History::builder().start(&engine).unwrap();
         let file = RuleFile::parse("rules.yml", rules).unwrap();
         let manager = RuleManager::builder().file(file).start(&engine, &history).unwrap();
-        Stand { engine, level, manager }
+        Fixture { engine, level, manager }
     }
 
     pub fn builder(&self) -> ListenerBuilder {
@@ -46,7 +46,7 @@ impl Stand {
     }
 }
 
-/// One event: its id, its type, and what it says.
+/// A server-sent event.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Event {
     pub id: Option<String>,
@@ -58,7 +58,7 @@ pub struct Event {
 pub struct Events<R>(BufReader<R>);
 
 impl<R: Read> Events<R> {
-    /// Reads the head, and the line that says how soon to come back.
+    /// Reads and checks the response head.
     pub fn of(stream: R) -> Events<R> {
         let mut events = Events(BufReader::new(stream));
         let mut head = String::new();
@@ -82,14 +82,14 @@ impl<R: Read> Events<R> {
                 Some(("id", id)) => event.id = Some(id.to_owned()),
                 Some(("event", kind)) => event.kind = kind.to_owned(),
                 Some(("data", data)) => event.data = serde_json::from_str(data).unwrap(),
-                // Pieces of a chunked body, and comments, say nothing.
+                // Chunk framing and comments are ignored.
                 _ if line.is_empty() && !event.kind.is_empty() => return event,
                 _ => {}
             }
         }
     }
 
-    /// The next of a type.
+    /// Returns the next event of type `kind`.
     pub fn next_of(&mut self, kind: &str) -> Event {
         loop {
             let event = self.next();
@@ -113,24 +113,24 @@ fn open(listener: &Listener, headers: &str) -> Events<TcpStream> {
 }
 
 #[test]
-fn changes_and_generations_are_told_and_told_again_to_who_comes_back() {
-    let stand = Stand::new(RULES);
-    let listener = stand.listener();
+fn events_are_streamed_and_replayed_after_reconnecting() {
+    let fixture = Fixture::new(RULES);
+    let listener = fixture.listener();
     let mut events = open(&listener, "");
-    stand.step(1.0);
+    fixture.step(1.0);
     let generation = events.next();
     assert_eq!((generation.kind.as_str(), generation.id), ("generation", None));
-    let number = stand.engine.snapshot().generation();
+    let number = fixture.engine.snapshot().generation();
     assert_eq!(generation.data["generation"], number);
     assert_eq!(generation.data["at"], "1970-01-01T00:00:00Z");
-    stand.step(6.0);
+    fixture.step(6.0);
     let (pending, firing) = (events.next(), events.next());
     assert_eq!([&pending.kind, &firing.kind], ["alert"; 2]);
     assert_eq!(
         (&pending.data["from"], &pending.data["to"]),
         (&"inactive".into(), &"pending".into())
     );
-    for (field, wanted) in [
+    for (field, expected) in [
         ("from", "pending"),
         ("to", "firing"),
         ("group", "g"),
@@ -139,25 +139,29 @@ fn changes_and_generations_are_told_and_told_again_to_who_comes_back() {
         ("at", "1970-01-01T00:00:00.001Z"),
         ("activeAt", "1970-01-01T00:00:00.001Z"),
     ] {
-        assert_eq!(firing.data[field], wanted, "{field}");
+        assert_eq!(firing.data[field], expected, "{field}");
     }
     assert_eq!(firing.data["silenced"], false);
     assert_eq!(firing.data["labels"]["alertname"], "High");
     assert_eq!(firing.data["annotations"]["a"].as_str().unwrap().trim_end(), "at 6: \"x\"");
     assert_eq!(events.next().data["generation"], number + 1);
-    // Gone for a while; what it missed is there when it comes back.
+    // A client that reconnects receives the changes that it missed.
     drop(events);
-    stand.step(1.0);
-    stand.step(1.0);
+    fixture.step(1.0);
+    fixture.step(1.0);
     let id = pending.id.unwrap();
     let mut events = open(&listener, &format!("Last-Event-ID: {id}\r\n"));
     assert_eq!(events.next(), firing);
     let resolved = events.next();
     assert_eq!(resolved.data["to"], "resolved");
-    assert_eq!(events.next().data["generation"], number + 3, "of generations the last");
+    assert_eq!(
+        events.next().data["generation"],
+        number + 3,
+        "only the latest generation is replayed"
+    );
     let mut late = open(&listener, &format!("Last-Event-ID: {}\r\n", resolved.id.unwrap()));
     assert_eq!(late.next().kind, "generation");
-    // An id of another run: all that there is, and a word that there may have been more.
+    // An unknown ID replays all retained changes, after a `missed` event without a count.
     for id in ["0-0", "x", "18446744073709551615", &format!("{id}9")] {
         let mut events = open(&listener, &format!("Last-Event-ID: {id}\r\n"));
         let missed = events.next();
@@ -171,24 +175,24 @@ fn changes_and_generations_are_told_and_told_again_to_who_comes_back() {
 }
 
 #[test]
-fn one_who_was_away_for_too_long_is_told_how_much_he_missed() {
-    let stand = Stand::new(RULES);
-    let listener = stand.listener();
+fn late_reconnect_reports_the_number_of_missed_events() {
+    let fixture = Fixture::new(RULES);
+    let listener = fixture.listener();
     let mut events = open(&listener, "");
-    stand.step(6.0);
+    fixture.step(6.0);
     let first = events.next();
     drop(events);
-    // Two changes each time, or three with the one that resolves.
+    // The first firing makes two changes. Each later one makes three, including the resolution.
     let mut changes = 2;
     while changes < MAX_RULE_EVENTS + 100 {
-        stand.step(1.0);
-        stand.step(6.0);
+        fixture.step(1.0);
+        fixture.step(6.0);
         changes += 3;
     }
     let mut events = open(&listener, &format!("Last-Event-ID: {}\r\n", first.id.unwrap()));
     let missed = events.next();
     assert_eq!(missed.kind, "missed");
-    // All after the first, but for those that are kept.
+    // The client missed every change after the first, except the retained ones.
     assert_eq!(missed.data["missed"], changes - 1 - MAX_RULE_EVENTS);
     let kept = (0..MAX_RULE_EVENTS).filter(|_| events.next().kind == "alert").count();
     assert_eq!(kept, MAX_RULE_EVENTS);
@@ -196,18 +200,18 @@ fn one_who_was_away_for_too_long_is_told_how_much_he_missed() {
 }
 
 #[test]
-fn an_evaluation_with_more_changes_than_are_kept_sends_nobody_away() {
+fn evaluation_that_overflows_the_ring_does_not_disconnect_clients() {
     let rules = "groups: [{name: g, rules: [{alert: A, expr: 'label_replace(vector(1), \"n\", \"1\", \"\", \"\") and on () level > 5'}]}]";
-    // As many rules as it takes.
-    let one = rules.split('{').nth(2).unwrap().trim_end_matches("}]}]");
-    let many = vec![format!("{{{one}}}"); MAX_RULE_EVENTS].join(",");
+    // Repeat the rule until one evaluation overflows the ring.
+    let rule = rules.split('{').nth(2).unwrap().trim_end_matches("}]}]");
+    let many = vec![format!("{{{rule}}}"); MAX_RULE_EVENTS].join(",");
     let rules = format!("groups: [{{name: g, rules: [{many}]}}]");
-    let stand = Stand::new(&rules);
-    let listener = stand.listener();
+    let fixture = Fixture::new(&rules);
+    let listener = fixture.listener();
     let mut events = open(&listener, "");
-    stand.step(1.0);
+    fixture.step(1.0);
     assert_eq!(events.next().kind, "generation");
-    stand.step(6.0);
+    fixture.step(6.0);
     let missed = events.next();
     assert_eq!((missed.kind.as_str(), &missed.data["missed"]), ("missed", &MAX_RULE_EVENTS.into()));
     for _ in 0..MAX_RULE_EVENTS {
@@ -217,44 +221,44 @@ fn an_evaluation_with_more_changes_than_are_kept_sends_nobody_away() {
 }
 
 #[test]
-fn who_does_not_read_is_sent_away_and_holds_up_nobody() {
-    // Each change is a quarter of what is kept, so that few of them fill what the system holds for the client.
+fn stalled_client_is_disconnected_without_blocking_others() {
+    // Each change is a quarter of the retained bytes, so a few of them fill the socket buffers.
     let text = "x".repeat(60_000);
     let annotations: Vec<_> = (0..16).map(|index| format!("a{index}: {text}")).collect();
     let annotations = annotations.join(", ");
     let rules = format!(
         "groups: [{{name: g, rules: [{{alert: High, expr: level > 5, annotations: {{{annotations}}}}}]}}]"
     );
-    let stand = Stand::new(&rules);
-    let listener = stand.listener();
+    let fixture = Fixture::new(&rules);
+    let listener = fixture.listener();
     let _slow = connect(listener.local_addr(), "");
     let mut quick = open(&listener, "");
     let mut level = 1.0;
-    wait_until("the slow client to be sent away", || {
+    wait_until("the slow client is disconnected", || {
         level = 7.0 - level;
-        stand.step(level);
+        fixture.step(level);
         quick.next_of("generation");
-        // Scrapes go on.
-        let page = get(listener.local_addr(), "/metrics?refresh=0").body;
-        page.contains("tachometer_http_connections_closed_total{limit=\"slow\"} 1\n")
+        // Scrapes are still served.
+        let scrape = get(listener.local_addr(), "/metrics?refresh=0").body;
+        scrape.contains("tachometer_http_connections_closed_total{limit=\"slow\"} 1\n")
     });
-    stand.step(7.0 - level);
+    fixture.step(7.0 - level);
     assert_eq!(quick.next_of("alert").kind, "alert");
 }
 
 #[test]
 fn streams_are_bounded() {
-    let stand = Stand::new(RULES);
-    let listener = stand.listener();
+    let fixture = Fixture::new(RULES);
+    let listener = fixture.listener();
     let all: Vec<_> = (0..MAX_HTTP_EVENT_STREAMS).map(|_| open(&listener, "")).collect();
     let refused = get(listener.local_addr(), "/api/v1/events");
     assert_eq!((refused.status, refused.header("Retry-After")), (503, Some("1")));
     drop(all);
-    // Who is gone is found out when something is sent.
+    // A disconnect is detected by the next write.
     let mut level = 1.0;
-    wait_until("the places to be free", || {
+    wait_until("a free slot", || {
         level = 7.0 - level;
-        stand.step(level);
+        fixture.step(level);
         let mut client = Client::connect(listener.local_addr());
         client.send("GET /api/v1/events HTTP/1.0\r\n\r\n");
         client.bare_answer().status == 200
@@ -262,26 +266,30 @@ fn streams_are_bounded() {
 }
 
 #[test]
-fn the_path_takes_get_and_head_where_there_are_rules() {
-    let stand = Stand::new(RULES);
-    let listener = stand.listener();
+fn events_endpoint_requires_rules_and_accepts_get_and_head() {
+    let fixture = Fixture::new(RULES);
+    let listener = fixture.listener();
     let mut client = Client::connect(listener.local_addr());
     client.send("HEAD /api/v1/events HTTP/1.1\r\nHost: test\r\n\r\n");
-    let answer = client.bare_answer();
-    assert_eq!((answer.status, answer.header("Content-Type")), (200, Some("text/event-stream")));
+    let response = client.bare_answer();
+    assert_eq!(
+        (response.status, response.header("Content-Type")),
+        (200, Some("text/event-stream"))
+    );
     client.send("POST /api/v1/events HTTP/1.1\r\nHost: test\r\n\r\n");
     assert_eq!(client.answer().status, 405);
-    let none = Listener::bind(&stand.engine, "127.0.0.1:0").unwrap();
+    let without_rules = Listener::bind(&fixture.engine, "127.0.0.1:0").unwrap();
     for path in ["events", "rules", "alerts"] {
-        assert_eq!(get(none.local_addr(), &format!("/api/v1/{path}")).status, 404);
+        assert_eq!(get(without_rules.local_addr(), &format!("/api/v1/{path}")).status, 404);
     }
-    let closed = stand.builder().bearer_token("t0ken").bind(&stand.engine, "127.0.0.1:0").unwrap();
-    assert_eq!(get(closed.local_addr(), "/api/v1/events").status, 401);
-    let mut events = open(&closed, "Authorization: Bearer t0ken\r\n");
-    stand.step(1.0);
+    let protected =
+        fixture.builder().bearer_token("t0ken").bind(&fixture.engine, "127.0.0.1:0").unwrap();
+    assert_eq!(get(protected.local_addr(), "/api/v1/events").status, 401);
+    let mut events = open(&protected, "Authorization: Bearer t0ken\r\n");
+    fixture.step(1.0);
     assert_eq!(events.next().kind, "generation");
-    // Whoever only answers has no stream.
-    let responder = stand.builder().responder(&stand.engine).unwrap();
+    // A responder cannot stream.
+    let responder = fixture.builder().responder(&fixture.engine).unwrap();
     assert_eq!(responder.respond("GET", "/api/v1/events", []).status(), 501);
     assert_eq!(responder.respond("GET", "/api/v1/alerts", []).status(), 200);
     drop(listener);

@@ -1,6 +1,6 @@
-//! Rules and alerts over HTTP: as a real Prometheus shows them that runs the same file on the same data; and the stream of
-//! events, over whatever carries it.
+//! Rules and alerts over HTTP: a comparison with a real Prometheus, and the event stream over each
+//! transport.
 
 mod compare;
 mod events;
-mod ways;
+mod transports;

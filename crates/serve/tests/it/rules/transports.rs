@@ -1,13 +1,13 @@
-//! The stream of events over TLS, a Unix socket, and in a host's own server.
+//! The event stream over TLS, a Unix socket and an axum router.
 
-use crate::rules::events::{Event, Events, RULES, Stand};
+use crate::rules::events::{Event, Events, Fixture, RULES};
 use std::io::{Read, Write as _};
 
-/// The events of a client that has connected: the changes when the level rises.
-fn sees_the_alert(stand: &Stand, mut events: Events<impl Read>) {
-    stand.step(1.0);
+/// Raises the level, and asserts that the client receives the alert's state changes.
+fn assert_receives_alert(fixture: &Fixture, mut events: Events<impl Read>) {
+    fixture.step(1.0);
     assert_eq!(events.next().kind, "generation");
-    stand.step(6.0);
+    fixture.step(6.0);
     let states = |event: Event| event.data["to"].as_str().map(str::to_owned);
     assert_eq!(
         [states(events.next()), states(events.next())].map(Option::unwrap),
@@ -18,27 +18,27 @@ fn sees_the_alert(stand: &Stand, mut events: Events<impl Read>) {
 
 #[test]
 #[cfg(unix)]
-fn a_unix_socket_carries_events() {
-    let stand = Stand::new(RULES);
+fn streams_events_over_a_unix_socket() {
+    let fixture = Fixture::new(RULES);
     let path = test_support::http::tools::folder("events-socket").join("events.sock");
-    let _listener = stand.builder().bind_unix(&stand.engine, &path).unwrap();
+    let _listener = fixture.builder().bind_unix(&fixture.engine, &path).unwrap();
     let mut client = std::os::unix::net::UnixStream::connect(&path).unwrap();
     client.set_read_timeout(Some(std::time::Duration::from_secs(60))).unwrap();
     client.write_all(b"GET /api/v1/events HTTP/1.1\r\nHost: test\r\n\r\n").unwrap();
-    sees_the_alert(&stand, Events::of(client));
+    assert_receives_alert(&fixture, Events::of(client));
 }
 
 #[test]
 #[ignore = "needs openssl and curl"]
-fn tls_carries_events() {
+fn streams_events_over_tls() {
     use std::process::{Command, Stdio};
-    let stand = Stand::new(RULES);
+    let fixture = Fixture::new(RULES);
     let (certificate, key) = test_support::http::tools::certificate(
         &test_support::http::tools::folder("events-tls"),
         "server",
     );
-    let builder = stand.builder().tls_pem_files(&certificate, &key);
-    let listener = builder.bind(&stand.engine, "127.0.0.1:0").unwrap();
+    let builder = fixture.builder().tls_pem_files(&certificate, &key);
+    let listener = builder.bind(&fixture.engine, "127.0.0.1:0").unwrap();
     let mut curl = Command::new("curl")
         .args(["--silent", "--no-buffer", "--include", "--max-time", "120", "--noproxy", "*"])
         .arg("--cacert")
@@ -47,17 +47,17 @@ fn tls_carries_events() {
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    sees_the_alert(&stand, Events::of(curl.stdout.take().unwrap()));
-    // It ends with the listener.
+    assert_receives_alert(&fixture, Events::of(curl.stdout.take().unwrap()));
+    // The stream ends when the listener stops.
     drop(listener);
     assert!(curl.wait().is_ok());
 }
 
 #[test]
-fn a_router_has_events() {
+fn router_streams_events() {
     use std::net::TcpStream;
-    let stand = Stand::new(RULES);
-    let router = stand.builder().prefix("/in").router(&stand.engine).unwrap();
+    let fixture = Fixture::new(RULES);
+    let router = fixture.builder().prefix("/in").router(&fixture.engine).unwrap();
     let mut builder = tokio::runtime::Builder::new_multi_thread();
     let runtime = builder.worker_threads(2).enable_io().build().unwrap();
     let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
@@ -70,7 +70,7 @@ fn a_router_has_events() {
         client.write_all(request.as_bytes()).unwrap();
         Events::of(client)
     };
-    sees_the_alert(&stand, open(""));
+    assert_receives_alert(&fixture, open(""));
     let mut again = open("Last-Event-ID: x\r\n");
     assert_eq!(again.next().kind, "missed");
     assert_eq!(again.next().data["to"], "pending");

@@ -1,5 +1,5 @@
-//! What the live page is made of, over HTTP: its files, what bundles declare, heat maps, and the stream of ticks. The page itself is
-//! looked at in a real browser: `tacho/tests/browser`.
+//! The dashboard's HTTP endpoints: its files, bundle declarations, heat maps and the stream of
+//! ticks. `tacho/tests/browser` tests the dashboard itself in a real browser.
 
 use serde_json::{Value, json};
 use std::io::{BufRead, BufReader, Write};
@@ -21,8 +21,8 @@ const START: u64 = 1_700_000_000;
 const RULES: &str = "groups: [{name: g, rules: [{alert: High, expr: level > 5}]}]";
 const FORM: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
 
-/// An engine that the test drives, with a history, and rules over a gauge.
-struct Stand {
+/// An engine with a manual clock, a history, and rules over a gauge.
+struct Fixture {
     clock: ManualClock,
     engine: Engine,
     level: Gauge,
@@ -30,8 +30,8 @@ struct Stand {
     manager: RuleManager,
 }
 
-impl Stand {
-    fn new() -> Stand {
+impl Fixture {
+    fn new() -> Fixture {
         let registry = Registry::new();
         let level = registry.gauge("level", "A level.").unwrap();
         let wait =
@@ -43,7 +43,7 @@ impl Stand {
         let history = History::builder().start(&engine).unwrap();
         let file = RuleFile::parse("rules.yml", RULES).unwrap();
         let manager = RuleManager::builder().file(file).start(&engine, &history).unwrap();
-        Stand { clock, engine, level, wait, manager }
+        Fixture { clock, engine, level, wait, manager }
     }
 
     fn builder(&self) -> ListenerBuilder {
@@ -56,7 +56,7 @@ impl Stand {
         self.builder().bind(&self.engine, "127.0.0.1:0").unwrap()
     }
 
-    /// A second passes, and there is a generation.
+    /// Sets the gauge, advances the clock by a second and takes a snapshot.
     fn step(&self, level: f64) {
         self.level.set(level);
         self.clock.advance(Duration::from_secs(1));
@@ -64,18 +64,18 @@ impl Stand {
     }
 }
 
-fn json(answer: &Answer) -> Value {
-    serde_json::from_str(&answer.body).unwrap_or_else(|_| panic!("{answer:?}"))
+fn json(response: &Answer) -> Value {
+    serde_json::from_str(&response.body).unwrap_or_else(|_| panic!("{response:?}"))
 }
 
-/// The `data` of a call.
+/// Returns the `data` of a successful call.
 fn data(address: SocketAddr, path: &str) -> Value {
-    let answer = get(address, path);
-    assert_eq!(answer.status, 200, "{answer:?}");
-    json(&answer)["data"].take()
+    let response = get(address, path);
+    assert_eq!(response.status, 200, "{response:?}");
+    json(&response)["data"].take()
 }
 
-/// A viewer: a stream that was asked for with a form.
+/// A client of the dashboard's stream.
 struct Viewer(BufReader<TcpStream>);
 
 impl Viewer {
@@ -107,7 +107,7 @@ impl Viewer {
         line.trim_end().to_owned()
     }
 
-    /// The next tick.
+    /// Reads the next tick.
     fn tick(&mut self) -> Value {
         loop {
             if let Some(text) = self.line().strip_prefix("data: ") {
@@ -118,11 +118,11 @@ impl Viewer {
         }
     }
 
-    /// The first tick of which something holds.
-    fn until(&mut self, holds: impl Fn(&Value) -> bool) -> Value {
+    /// Reads ticks until one meets `condition`.
+    fn until(&mut self, condition: impl Fn(&Value) -> bool) -> Value {
         loop {
             let tick = self.tick();
-            if holds(&tick) {
+            if condition(&tick) {
                 return tick;
             }
         }
@@ -130,9 +130,9 @@ impl Viewer {
 }
 
 #[test]
-fn the_page_is_at_the_root_where_something_can_be_asked_for() {
-    let stand = Stand::new();
-    let listener = stand.listener();
+fn dashboard_is_served_at_the_root_if_queries_are_enabled() {
+    let fixture = Fixture::new();
+    let listener = fixture.listener();
     let mut client = Client::connect(listener.local_addr());
     let page = client.get("/");
     assert!(
@@ -150,35 +150,41 @@ fn the_page_is_at_the_root_where_something_can_be_asked_for() {
         (script.status, script.header("Content-Type")),
         (200, Some("text/javascript; charset=utf-8"))
     );
-    // The browser has it: nothing is sent, and the connection goes on.
+    // A cached file gets no body, and the connection stays open.
     let tag = script.header("ETag").unwrap();
-    for known in [tag, &format!("\"other\", W/{tag}"), "*"] {
+    for if_none_match in [tag, &format!("\"other\", W/{tag}"), "*"] {
         client.send(format!(
-            "GET /page/app.js HTTP/1.1\r\nHost: a\r\nIf-None-Match: {known}\r\n\r\n"
+            "GET /page/app.js HTTP/1.1\r\nHost: a\r\nIf-None-Match: {if_none_match}\r\n\r\n"
         ));
-        let same = client.bare_answer();
+        let cached = client.bare_answer();
         assert_eq!(
-            (same.status, same.header("Content-Length"), same.header("ETag")),
+            (cached.status, cached.header("Content-Length"), cached.header("ETag")),
             (304, None, Some(tag))
         );
     }
-    // Packed it is another file.
-    let packed = format!("Accept-Encoding: gzip\r\nIf-None-Match: {tag}\r\n");
-    client.send(format!("GET /page/app.js HTTP/1.1\r\nHost: a\r\n{packed}\r\n"));
+    // The compressed file has a different ETag.
+    let compressed = format!("Accept-Encoding: gzip\r\nIf-None-Match: {tag}\r\n");
+    client.send(format!("GET /page/app.js HTTP/1.1\r\nHost: a\r\n{compressed}\r\n"));
     assert_eq!(client.answer_bytes().0.status, 200);
     client.send("GET /page/uplot.js HTTP/1.1\r\nHost: a\r\nAccept-Encoding: gzip\r\n\r\n");
-    let (packed, bytes) = client.answer_bytes();
-    assert_eq!((packed.header("Content-Encoding"), &bytes[..2]), (Some("gzip"), &[0x1f, 0x8b][..]));
+    let (compressed, bytes) = client.answer_bytes();
+    assert_eq!(
+        (compressed.header("Content-Encoding"), &bytes[..2]),
+        (Some("gzip"), &[0x1f, 0x8b][..])
+    );
     client.send("HEAD /page/page.css HTTP/1.1\r\nHost: a\r\n\r\n");
     assert_eq!(client.bare_answer().status, 200);
     assert_eq!((client.get("/page/none.js").status, client.get("/page/").status), (404, 404));
-    let lost = client.get("/nothing");
-    assert!(lost.status == 404 && lost.body.contains("/ (the dashboard)"), "{lost:?}");
+    let not_found = client.get("/nothing");
+    assert!(
+        not_found.status == 404 && not_found.body.contains("/ (the dashboard)"),
+        "{not_found:?}"
+    );
     client.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n");
     assert_eq!(client.answer().status, 405);
 
-    let without = stand.builder().page(false).bind(&stand.engine, "127.0.0.1:0").unwrap();
-    let plain = Listener::bind(&stand.engine, "127.0.0.1:0").unwrap();
+    let without = fixture.builder().page(false).bind(&fixture.engine, "127.0.0.1:0").unwrap();
+    let plain = Listener::bind(&fixture.engine, "127.0.0.1:0").unwrap();
     for listener in [without, plain] {
         let index = get(listener.local_addr(), "/");
         assert!(
@@ -192,38 +198,38 @@ fn the_page_is_at_the_root_where_something_can_be_asked_for() {
 }
 
 #[test]
-fn prefix_and_credentials_hold_for_the_page() {
-    let stand = Stand::new();
-    let builder = stand.builder().prefix("/deep/internal").basic_auth("anna", "secret");
-    let listener = builder.bind(&stand.engine, "127.0.0.1:0").unwrap();
+fn prefix_and_credentials_apply_to_the_dashboard() {
+    let fixture = Fixture::new();
+    let builder = fixture.builder().prefix("/deep/internal").basic_auth("anna", "secret");
+    let listener = builder.bind(&fixture.engine, "127.0.0.1:0").unwrap();
     let address = listener.local_addr();
     for path in ["", "/", "/page/app.js", "/api/v1/bundles", "/api/v1/live"] {
-        let answer = get(address, &format!("/deep/internal{path}"));
-        let challenge = answer.header("WWW-Authenticate");
+        let response = get(address, &format!("/deep/internal{path}"));
+        let challenge = response.header("WWW-Authenticate");
         assert!(
-            answer.status == 401 && challenge.is_some_and(|one| one.starts_with("Basic")),
-            "{path}: {answer:?}"
+            response.status == 401 && challenge.is_some_and(|value| value.starts_with("Basic")),
+            "{path}: {response:?}"
         );
     }
-    let known = |path: &str| {
+    let authorized = |path: &str| {
         let mut client = Client::connect(address);
         client.send(format!(
             "GET {path} HTTP/1.1\r\nHost: a\r\nAuthorization: Basic YW5uYTpzZWNyZXQ=\r\n\r\n"
         ));
         client.answer()
     };
-    // Where the address has no slash at its end, the way to the files begins one directory above.
-    assert!(known("/deep/internal").body.contains("src=\"internal/page/app.js\""));
-    assert!(known("/deep/internal/").body.contains("src=\"./page/app.js\""));
-    assert_eq!(known("/deep/internal/page/app.js").status, 200);
-    assert_eq!((known("/page/app.js").status, known("/").status), (404, 404));
+    // Without a trailing slash, relative URLs resolve against the parent directory.
+    assert!(authorized("/deep/internal").body.contains("src=\"internal/page/app.js\""));
+    assert!(authorized("/deep/internal/").body.contains("src=\"./page/app.js\""));
+    assert_eq!(authorized("/deep/internal/page/app.js").status, 200);
+    assert_eq!((authorized("/page/app.js").status, authorized("/").status), (404, 404));
 }
 
 #[test]
-fn bundles_are_those_of_the_registry_and_of_the_host() {
-    let stand = Stand::new();
+fn lists_registered_and_configured_bundles() {
+    let fixture = Fixture::new();
     let bundles = [RaftMetrics::declaration(), RaftMetrics::declaration_as("other_")];
-    let listener = stand.builder().bundles(bundles).bind(&stand.engine, "127.0.0.1:0").unwrap();
+    let listener = fixture.builder().bundles(bundles).bind(&fixture.engine, "127.0.0.1:0").unwrap();
     let all = data(listener.local_addr(), "/api/v1/bundles");
     let prefixes: Vec<&Value> =
         all.as_array().unwrap().iter().map(|bundle| &bundle["prefix"]).collect();
@@ -232,27 +238,33 @@ fn bundles_are_those_of_the_registry_and_of_the_host() {
     let panels: Vec<&Value> =
         sections.iter().flat_map(|section| section["panels"].as_array().unwrap()).collect();
     let declared = RaftMetrics::declaration();
-    let wanted: usize = declared.series().iter().map(|series| series.panels().len()).sum();
-    assert!(panels.len() == wanted && wanted > declared.series().len());
+    let expected: usize = declared.series().iter().map(|series| series.panels().len()).sum();
+    assert!(panels.len() == expected && expected > declared.series().len());
     let role = panels.iter().find(|panel| panel["metric"] == "raft_node_state").unwrap();
     assert_eq!((&role["kind"], &role["headline"]), (&json!("timeline"), &json!(true)));
     assert_eq!(role["states"][1], json!([1.0, "leader"]));
     let thresholds: Vec<&Value> =
         panels.iter().flat_map(|panel| panel["thresholds"].as_array().unwrap()).collect();
-    assert!(thresholds.iter().any(|one| one["operator"] == ">" && one["value"].is_f64()));
+    assert!(
+        thresholds
+            .iter()
+            .any(|threshold| threshold["operator"] == ">" && threshold["value"].is_f64())
+    );
     let alerts = all[0]["alerts"].as_array().unwrap();
     assert!(alerts.iter().any(|alert| alert["name"] == "RaftNoLeader"), "{alerts:?}");
 }
 
 #[test]
-fn a_heat_map_has_the_values_of_each_step() {
-    let stand = Stand::new();
-    stand.step(0.0);
+fn heat_map_has_one_column_per_step() {
+    let fixture = Fixture::new();
+    fixture.step(0.0);
     for values in [[1_000, 1_000, 4_000], [1_000_000, 1_000_000, 1_000_000]] {
-        values.into_iter().for_each(|value| stand.wait.record(value));
-        stand.step(0.0);
+        for value in values {
+            fixture.wait.record(value);
+        }
+        fixture.step(0.0);
     }
-    let listener = stand.listener();
+    let listener = fixture.listener();
     let address = listener.local_addr();
     let (start, end) = (START + 2, START + 3);
     let span = format!("start={start}&end={end}&step=1");
@@ -278,25 +290,25 @@ fn a_heat_map_has_the_values_of_each_step() {
     );
 
     let refused = |query: &str| {
-        let answer = get(address, &format!("/api/v1/heatmap?{query}"));
-        let error = json(&answer)["error"].as_str().unwrap().to_owned();
-        (answer.status, error)
+        let response = get(address, &format!("/api/v1/heatmap?{query}"));
+        let error = json(&response)["error"].as_str().unwrap().to_owned();
+        (response.status, error)
     };
-    let (status, why) = refused(&format!("query=level&{span}"));
-    assert!(status == 400 && why.contains("histograms"), "{why}");
+    let (status, reason) = refused(&format!("query=level&{span}"));
+    assert!(status == 400 && reason.contains("histograms"), "{reason}");
     let end = START + MAX_HEATMAP_COLUMNS as u64;
-    let (status, why) = refused(&format!("query=wait_seconds&start={START}&end={end}&step=1"));
-    assert!(status == 400 && why.contains("can have at most"), "{why}");
-    let (status, why) = refused(&format!("query=wait_seconds&quantile=2&{span}"));
-    assert!(status == 400 && why.contains("from 0 to 1"), "{why}");
+    let (status, reason) = refused(&format!("query=wait_seconds&start={START}&end={end}&step=1"));
+    assert!(status == 400 && reason.contains("can have at most"), "{reason}");
+    let (status, reason) = refused(&format!("query=wait_seconds&quantile=2&{span}"));
+    assert!(status == 400 && reason.contains("from 0 to 1"), "{reason}");
     assert_eq!(refused(&format!("query=wait_seconds[&{span}")).0, 400);
 }
 
 #[test]
-fn each_generation_is_a_tick_with_everything_new() {
-    let stand = Stand::new();
-    stand.step(1.0);
-    let listener = stand.listener();
+fn each_snapshot_produces_a_tick_with_current_values() {
+    let fixture = Fixture::new();
+    fixture.step(1.0);
+    let listener = fixture.listener();
     let form =
         "query=level&query=level%20%2B&query=1%2B1&heatmap=increase(wait_seconds[3s])&quantile=0.5";
     let mut viewer = Viewer::open(listener.local_addr(), form).unwrap();
@@ -312,8 +324,8 @@ fn each_generation_is_a_tick_with_everything_new() {
     );
     assert_eq!(first["values"][2]["result"][1], "2");
 
-    stand.wait.record(1_000_000);
-    stand.step(9.0);
+    fixture.wait.record(1_000_000);
+    fixture.step(9.0);
     let fired = viewer.until(|tick| tick["time"] == json!(START + 2));
     assert_eq!(value(&fired), "9");
     assert_eq!(
@@ -322,7 +334,7 @@ fn each_generation_is_a_tick_with_everything_new() {
     );
     assert_eq!(fired["run"], first["run"]);
     assert!(fired["generation"].as_u64() > first["generation"].as_u64());
-    stand.step(2.0);
+    fixture.step(2.0);
     let resolved = viewer.until(|tick| tick["time"] == json!(START + 3));
     assert_eq!((value(&resolved), &resolved["alerts"]), (json!("2"), &json!([])));
     assert_eq!(
@@ -331,55 +343,57 @@ fn each_generation_is_a_tick_with_everything_new() {
         "{resolved}"
     );
 
-    // An engine that was stopped has no generations any more: the stream goes on, and says so.
-    stand.engine.stop();
+    // The stream continues after the engine stops, and reports that state.
+    fixture.engine.stop();
     let ended = viewer.until(|tick| tick["health"]["status"] == "failing");
     assert_eq!(ended["health"]["state"], "stopped", "{ended}");
 }
 
 #[test]
-fn there_are_so_many_viewers_and_a_place_becomes_free() {
-    let stand = Stand::new();
-    stand.step(1.0);
-    let listener = stand.listener();
+fn viewers_are_limited_and_slots_are_reused() {
+    let fixture = Fixture::new();
+    fixture.step(1.0);
+    let listener = fixture.listener();
     let address = listener.local_addr();
-    // Checked first: while all places are taken, the answer is 503.
+    // Check this first, because the status is 503 once all slots are taken.
     let many = "query=1&".repeat(MAX_HTTP_LIVE_QUERIES + 1);
     assert_eq!(Viewer::open(address, &many).err(), Some(400));
     let open = || Viewer::open(address, "query=level");
     let mut viewers: Vec<Viewer> = (0..MAX_HTTP_LIVE_STREAMS).map(|_| open().unwrap()).collect();
-    viewers.iter_mut().for_each(|viewer| drop(viewer.tick()));
+    for viewer in &mut viewers {
+        drop(viewer.tick());
+    }
     assert_eq!(open().err(), Some(503));
-    // Others are served all the same.
+    // Other requests are still served.
     assert_eq!(get(address, "/api/v1/query?query=level").status, 200);
     drop(viewers.pop());
-    wait_until("a place", || {
-        // Who has gone shows at the next tick.
-        stand.step(1.0);
+    wait_until("a free slot", || {
+        // A disconnect is detected by the next tick.
+        fixture.step(1.0);
         open().is_ok()
     });
     let metrics = get(address, "/metrics");
-    let is_told = |line: &str| {
-        let is_of = |label: &str| line.contains(label);
+    let counts_rejection = |line: &str| {
+        let has_label = |label: &str| line.contains(label);
         line.starts_with("tachometer_http_requests_total{")
-            && is_of("path=\"/api/v1\"")
-            && is_of("code=\"503\"")
+            && has_label("path=\"/api/v1\"")
+            && has_label("code=\"503\"")
             && !line.ends_with(" 0")
     };
-    assert!(metrics.body.lines().any(is_told), "{metrics:?}");
+    assert!(metrics.body.lines().any(counts_rejection), "{metrics:?}");
 }
 
 #[test]
-fn a_stream_ends_with_the_listener_and_holds_nobody_up() {
-    let stand = Stand::new();
-    stand.step(1.0);
-    let listener = stand.listener();
+fn stalled_viewer_blocks_neither_other_viewers_nor_stopping() {
+    let fixture = Fixture::new();
+    fixture.step(1.0);
+    let listener = fixture.listener();
     let mut viewer = Viewer::open(listener.local_addr(), "query=level").unwrap();
-    // One that never reads, beside one that does.
+    // This viewer never reads, unlike the first.
     let idle = Viewer::open(listener.local_addr(), &"query=rate(level[1m])&".repeat(100)).unwrap();
     viewer.tick();
     for time in 2..5 {
-        stand.step(time as f64);
+        fixture.step(time as f64);
         viewer.until(|tick| tick["time"] == json!(START + time));
     }
     drop(idle);
@@ -389,10 +403,10 @@ fn a_stream_ends_with_the_listener_and_holds_nobody_up() {
 }
 
 #[test]
-fn a_host_without_streams_gets_one_tick_at_a_time() {
-    let stand = Stand::new();
-    stand.step(3.0);
-    let responder: Responder = stand.builder().responder(&stand.engine).unwrap();
+fn responder_returns_a_single_tick() {
+    let fixture = Fixture::new();
+    fixture.step(3.0);
+    let responder: Responder = fixture.builder().responder(&fixture.engine).unwrap();
     let headers = [("Content-Type", &b"application/x-www-form-urlencoded"[..])];
     let tick = responder.respond_with("POST", "/api/v1/live", headers, b"query=level".to_vec());
     assert_eq!(tick.status(), 200);
@@ -403,18 +417,18 @@ fn a_host_without_streams_gets_one_tick_at_a_time() {
 }
 
 #[test]
-fn a_rule_that_reads_what_is_not_there_is_shown_so() {
-    let stand = Stand::new();
+fn rule_with_a_missing_metric_has_unknown_health_and_a_note() {
+    let fixture = Fixture::new();
     let rules = "groups: [{name: g, rules: [{alert: High, expr: level > 5}, {alert: Odd, expr: levle > 5}]}]";
-    stand.manager.replace([RuleFile::parse("rules.yml", rules).unwrap()]);
-    stand.step(3.0);
-    let responder: Responder = stand.builder().responder(&stand.engine).unwrap();
+    fixture.manager.replace([RuleFile::parse("rules.yml", rules).unwrap()]);
+    fixture.step(3.0);
+    let responder: Responder = fixture.builder().responder(&fixture.engine).unwrap();
     let data = |path: &str| {
-        let answer = responder.respond("GET", path, []);
-        serde_json::from_slice::<Value>(answer.body()).unwrap()["data"].take()
+        let response = responder.respond("GET", path, []);
+        serde_json::from_slice::<Value>(response.body()).unwrap()["data"].take()
     };
-    let shown = data("/api/v1/rules")["groups"][0]["rules"].take();
-    let health = |at: usize| (shown[at]["health"].clone(), shown[at]["note"].clone());
+    let listed_rules = data("/api/v1/rules")["groups"][0]["rules"].take();
+    let health = |at: usize| (listed_rules[at]["health"].clone(), listed_rules[at]["note"].clone());
     let note = "there is no metric levle so far, the nearest is level";
     assert_eq!(health(0), (json!("ok"), Value::Null));
     assert_eq!(health(1), (json!("unknown"), json!(note)));
@@ -422,14 +436,14 @@ fn a_rule_that_reads_what_is_not_there_is_shown_so() {
 }
 
 #[test]
-fn a_router_has_the_page_too() {
-    let stand = Stand::new();
-    stand.step(3.0);
+fn router_serves_the_dashboard() {
+    let fixture = Fixture::new();
+    fixture.step(3.0);
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_io().build().unwrap();
     let socket = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
     let address = socket.local_addr().unwrap();
-    let router = stand.builder().prefix("/internal").router(&stand.engine).unwrap();
+    let router = fixture.builder().prefix("/internal").router(&fixture.engine).unwrap();
     runtime.spawn(async move { axum::serve(socket, router).await });
     assert!(get(address, "/internal").body.contains("src=\"internal/page/app.js\""));
     assert!(get(address, "/internal/").body.contains("src=\"./page/app.js\""));
@@ -442,23 +456,23 @@ fn a_router_has_the_page_too() {
 }
 
 #[test]
-fn a_tick_has_one_cause_for_many_groups_and_lists_the_worst_alerts() {
-    let stand = Stand::new();
+fn tick_groups_alerts_by_cause_and_lists_the_worst() {
+    let fixture = Fixture::new();
     let rules = "groups: [{name: g, rules: [{alert: Lag, expr: lag > 0, labels: {severity: critical}}, \
                  {alert: Room, expr: 100 - lag < 100, for: 1h}]}]";
-    stand.manager.replace([RuleFile::parse("rules.yml", rules).unwrap()]);
+    fixture.manager.replace([RuleFile::parse("rules.yml", rules).unwrap()]);
     let lag = |group: u32| {
         let labels = [("group", &*group.to_string()), ("follower", "3")];
-        let lag = stand.engine.registry().scope(labels).unwrap().gauge("lag", "Lag.").unwrap();
+        let lag = fixture.engine.registry().scope(labels).unwrap().gauge("lag", "Lag.").unwrap();
         lag.set(group.into());
         lag
     };
     let _gauges: Vec<Gauge> = (1..=50).map(lag).collect();
-    stand.step(0.0);
-    let responder: Responder = stand.builder().responder(&stand.engine).unwrap();
+    fixture.step(0.0);
+    let responder: Responder = fixture.builder().responder(&fixture.engine).unwrap();
     let tick = |form: &str| {
-        let answer = responder.respond("GET", &format!("/api/v1/live?{form}"), []);
-        serde_json::from_slice::<Value>(answer.body()).unwrap()["data"].take()
+        let response = responder.respond("GET", &format!("/api/v1/live?{form}"), []);
+        serde_json::from_slice::<Value>(response.body()).unwrap()["data"].take()
     };
     let listed = |tick: &Value| -> Vec<Value> {
         let alerts = tick["alerts"].as_array().unwrap().iter();
@@ -473,6 +487,9 @@ fn a_tick_has_one_cause_for_many_groups_and_lists_the_worst_alerts() {
     }]);
     assert_eq!(worst["causes"], expected);
     assert_eq!(listed(&tick("")).len(), 100);
-    let one = tick("limit=2&group=7");
-    assert_eq!((listed(&one), &one["causes"][0]["groups"]), (vec![json!("7"); 2], &json!(50)));
+    let filtered = tick("limit=2&group=7");
+    assert_eq!(
+        (listed(&filtered), &filtered["causes"][0]["groups"]),
+        (vec![json!("7"); 2], &json!(50))
+    );
 }

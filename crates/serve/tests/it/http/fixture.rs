@@ -1,4 +1,4 @@
-//! An engine that nobody but the listener drives, and its listener.
+//! The fixture for tests of the HTTP listener.
 
 use std::net::SocketAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -7,32 +7,33 @@ use tachometer::limits::HTTP_IDLE_TIMEOUT;
 use tachometer::{Counter, Engine, Listener, ListenerBuilder, ManualClock, Registry};
 use test_support::http::client::{Answer, Client, get};
 
-/// A scrape, as a connection that stays open makes it.
+/// A scrape request that keeps the connection open.
 pub const SCRAPE: &str = "GET /metrics HTTP/1.1\r\nHost: test\r\n\r\n";
 
-/// An engine that nobody but the listener drives, with a counter, and its listener.
-pub struct Stand {
+/// A listener and a counter, on an engine with a manual clock that takes snapshots only for
+/// scrapes.
+pub struct Fixture {
     pub registry: Registry,
     pub events: Counter,
     pub engine: Engine,
     pub listener: Listener,
 }
 
-impl Stand {
-    pub fn new() -> Stand {
-        Stand::with(false)
+impl Fixture {
+    pub fn new() -> Fixture {
+        Fixture::with(false)
     }
 
-    pub fn with(own_metrics: bool) -> Stand {
-        Stand::of(Listener::builder(), own_metrics)
+    pub fn with(own_metrics: bool) -> Fixture {
+        Fixture::of(Listener::builder(), own_metrics)
     }
 
     /// A listener with the longest request timeout that can be set.
-    pub fn with_long_timeout() -> Stand {
-        Stand::of(Listener::builder().request_time(HTTP_IDLE_TIMEOUT), false)
+    pub fn with_long_timeout() -> Fixture {
+        Fixture::of(Listener::builder().request_time(HTTP_IDLE_TIMEOUT), false)
     }
 
-    pub fn of(builder: ListenerBuilder, own_metrics: bool) -> Stand {
+    pub fn of(builder: ListenerBuilder, own_metrics: bool) -> Fixture {
         let registry = Registry::new();
         let events = registry.counter("events_total", "Events.").unwrap();
         let engine = Engine::builder()
@@ -42,7 +43,7 @@ impl Stand {
             .start()
             .unwrap();
         let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
-        Stand { registry, events, engine, listener }
+        Fixture { registry, events, engine, listener }
     }
 
     pub fn address(&self) -> SocketAddr {
@@ -54,13 +55,13 @@ impl Stand {
     }
 
     pub fn scrape(&self) -> Answer {
-        let answer = get(self.address(), "/metrics");
-        assert_eq!(answer.status, 200, "{answer:?}");
-        answer
+        let response = get(self.address(), "/metrics");
+        assert_eq!(response.status, 200, "{response:?}");
+        response
     }
 }
 
-/// Held by tests that need many descriptors, so that they do not need them at the same time.
+/// Serializes the tests that need many file descriptors.
 pub fn many_descriptors() -> MutexGuard<'static, ()> {
     static MANY: Mutex<()> = Mutex::new(());
     MANY.lock().unwrap_or_else(PoisonError::into_inner)
