@@ -1,7 +1,7 @@
-//! Alertmanager, by its API of version 2.
+//! The handler that posts alerts to Alertmanager's v2 API.
 
 use super::client::{parse, post};
-use super::pace::{Pace, at_least};
+use super::delivery::{DeliverySettings, check_duration};
 use super::queue::Notification;
 use super::worker::{Deliver, Outcome};
 use serde::Serializer;
@@ -28,8 +28,8 @@ use tachometer_query::calendar::rfc3339_millis;
 /// while a member is down, and a resent alert replaces its queued copy.
 ///
 /// `$externalLabels` and `$externalURL` come from [`RuleSettings`](tachometer_rules::RuleSettings).
-/// The labels are added to each alert that lacks them, as are those that
-/// [identify the process](super::NotifierBuilder::external_label). The URL is the prefix of the alert's
+/// The labels are added to each alert that lacks them, as are those that [identify the
+/// process](super::NotifierBuilder::external_label). The URL is the prefix of the alert's
 /// `generatorURL`, which contains the rule's expression as written, whereas Prometheus reformats
 /// it.
 ///
@@ -46,7 +46,7 @@ pub struct Alertmanager {
     urls: Vec<String>,
     resend_delay: Duration,
     pub(super) http: Settings,
-    pub(super) pace: Pace,
+    pub(super) delivery: DeliverySettings,
 }
 
 tachometer_net::http_settings!(Alertmanager);
@@ -59,7 +59,7 @@ impl Alertmanager {
             urls: urls.into_iter().map(Into::into).collect(),
             resend_delay: DEFAULT_NOTIFY_RESEND_DELAY,
             http: Settings::default(),
-            pace: Pace::default(),
+            delivery: DeliverySettings::default(),
         }
     }
 
@@ -70,11 +70,12 @@ impl Alertmanager {
         self
     }
 
-    pub(super) fn resend(&self) -> Result<Duration, Error> {
-        at_least("resend_delay", self.resend_delay).map(|()| self.resend_delay)
+    pub(super) fn checked_resend_delay(&self) -> Result<Duration, Error> {
+        check_duration("resend_delay", self.resend_delay)?;
+        Ok(self.resend_delay)
     }
 
-    /// Where its API is, for each URL.
+    /// Returns the URL of each Alertmanager's alerts API.
     pub(super) fn endpoints(&self) -> Result<Vec<Url>, Error> {
         if self.urls.is_empty() {
             let reason = "the list is empty; give one URL for each Alertmanager".to_owned();
@@ -93,36 +94,36 @@ impl Alertmanager {
     }
 }
 
-/// Tells one of them.
+/// Posts alerts to one Alertmanager.
 #[derive(Debug)]
 pub(super) struct Sender(pub(super) Client);
 
 impl Deliver for Sender {
-    fn batch(&self) -> usize {
+    fn max_batch_len(&self) -> usize {
         MAX_NOTIFY_BATCH
     }
 
-    fn deliver(&mut self, entries: &[Notification], limit: Duration) -> Outcome {
+    fn deliver(&mut self, entries: &[Notification], timeout: Duration) -> Outcome {
         let alerts = entries.iter().filter_map(|entry| match entry {
             Notification::Alert(alert) => Some(&**alert),
             _ => None,
         });
         match serde_json::to_vec(&alerts.collect::<Vec<_>>()) {
-            Ok(body) => post(&self.0, &body, limit),
-            Err(error) => Outcome::Refused { said: error.to_string(), apart: true },
+            Ok(body) => post(&self.0, &body, timeout),
+            Err(error) => Outcome::Refused { message: error.to_string(), split: true },
         }
     }
 }
 
-/// Labels as an object.
+/// Serializes labels as a JSON object.
 pub(super) fn as_map<S: Serializer>(
     labels: &impl Borrow<Labels>,
-    to: S,
+    serializer: S,
 ) -> Result<S::Ok, S::Error> {
-    to.collect_map(labels.borrow().iter())
+    serializer.collect_map(labels.borrow().iter())
 }
 
-/// A time in milliseconds since 1970, as text.
-pub(super) fn as_time<S: Serializer>(time_ms: &i64, to: S) -> Result<S::Ok, S::Error> {
-    to.serialize_str(&rfc3339_millis(*time_ms))
+/// Serializes a Unix time in milliseconds as RFC 3339 text.
+pub(super) fn as_time<S: Serializer>(time_ms: &i64, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(&rfc3339_millis(*time_ms))
 }

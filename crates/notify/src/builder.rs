@@ -1,16 +1,16 @@
-//! Settings of a notifier, and its start.
+//! Validates a notifier's settings and starts its threads.
 
 use super::alertmanager::{self, Alertmanager};
 use super::callback::Callback;
 use super::client::parse;
+use super::delivery::DeliverySettings;
 use super::log::Log;
-use super::own;
-use super::pace::Pace;
+use super::metrics::Endpoint as EndpointMetrics;
 use super::queue::Queue;
-use super::tracker::{Tracker, Wants};
+use super::tracker::{Subscriptions, Tracker};
 use super::webhook::{self, Webhook};
 use super::worker::{self, Deliver};
-use super::{Notifier, Route, Way};
+use super::{Notifier, Payload, Route};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer_engine::naming::checked_labels;
@@ -27,7 +27,7 @@ use tachometer_rules::status::millis;
 #[derive(Debug)]
 pub struct Handler {
     kind: Kind,
-    pace: Pace,
+    delivery: DeliverySettings,
 }
 
 #[derive(Debug)]
@@ -42,7 +42,7 @@ macro_rules! kinds {
     ($($kind:ident),*) => {$(
         impl From<$kind> for Handler {
             fn from(handler: $kind) -> Handler {
-                Handler { pace: handler.pace.clone(), kind: Kind::$kind(handler) }
+                Handler { delivery: handler.delivery.clone(), kind: Kind::$kind(handler) }
             }
         }
     )*};
@@ -55,22 +55,26 @@ pub fn check_settings(handler: &Handler) -> Result<(), Error> {
     match &handler.kind {
         Kind::Alertmanager(handler) => {
             handler.endpoints()?;
-            handler.resend()?;
+            handler.checked_resend_delay()?;
         }
         Kind::Webhook(handler) => drop(parse(&handler.url)?),
         Kind::Log(_) | Kind::Callback(_) => {}
     }
-    handler.pace.check()
+    handler.delivery.check()
 }
 
-/// Returns an error if the connection settings of `handler`, or the files they name, cannot be used.
+/// Returns an error if the connection settings of `handler`, or the files they name, cannot be
+/// used.
 pub fn check_files(handler: &Handler) -> Result<(), Error> {
     let (urls, http) = match &handler.kind {
         Kind::Alertmanager(handler) => (handler.endpoints()?, &handler.http),
         Kind::Webhook(handler) => (vec![parse(&handler.url)?], &handler.http),
         Kind::Log(_) | Kind::Callback(_) => return Ok(()),
     };
-    urls.iter().try_for_each(|url| Client::new(url, http, Options::default()).map(drop))
+    for url in &urls {
+        Client::new(url, http, Options::default())?;
+    }
+    Ok(())
 }
 
 /// A builder for a [`Notifier`].
@@ -85,11 +89,11 @@ pub struct NotifierBuilder {
 
 tachometer_engine::debug! { NotifierBuilder { handlers } }
 
-/// An endpoint before its thread runs.
+/// An endpoint whose thread has not started yet.
 struct Endpoint {
     queue: Arc<Queue>,
     deliver: Box<dyn Deliver>,
-    pace: Pace,
+    delivery: DeliverySettings,
 }
 
 impl NotifierBuilder {
@@ -149,21 +153,24 @@ impl NotifierBuilder {
                 "the notifier has no handler; add one with `handler`".to_owned(),
             );
         }
-        for (at, (name, _)) in self.handlers.iter().enumerate() {
-            if name.is_empty() || self.handlers[..at].iter().any(|(other, _)| other == name) {
+        for (index, (name, _)) in self.handlers.iter().enumerate() {
+            if name.is_empty() || self.handlers[..index].iter().any(|(other, _)| other == name) {
                 let reason =
                     format!("{name:?} is empty or used twice; give each handler a unique name");
                 return invalid("handler's name", reason);
             }
         }
-        let mut wants =
-            Wants { labels: external_labels(self.labels, &self.engine)?, ..Wants::default() };
+        let mut subscriptions = Subscriptions {
+            labels: external_labels(self.labels, &self.engine)?,
+            ..Subscriptions::default()
+        };
         let (mut routes, mut endpoints) = (Vec::new(), Vec::new());
         for (name, handler) in self.handlers {
-            let (way, added) = prepare(&self.engine, &self.registry, &name, handler, &mut wants)
-                .map_err(|error| of_handler(error, &name))?;
+            let (payload, added) =
+                prepare(&self.engine, &self.registry, &name, handler, &mut subscriptions)
+                    .map_err(|error| with_handler_name(error, &name))?;
             let queues = added.iter().map(|endpoint| endpoint.queue.clone()).collect();
-            routes.push(Route { way, queues });
+            routes.push(Route { payload, queues });
             endpoints.extend(added);
         }
         if endpoints.len() > MAX_NOTIFY_ENDPOINTS {
@@ -174,56 +181,59 @@ impl NotifierBuilder {
             });
         }
         let NotifierBuilder { engine, flush_limit, .. } = self;
-        let (tracker, threads) = (Mutex::new(Tracker::new(wants)), Vec::new());
+        let (tracker, threads) = (Mutex::new(Tracker::new(subscriptions)), Vec::new());
         let mut notifier = Notifier { tracker, routes, threads, flush_limit, engine };
-        for Endpoint { queue, deliver, pace } in endpoints {
-            let own = queue.clone();
-            let run = move || worker::run(&queue, deliver, &pace);
-            // After an error, dropping `notifier` ends the threads that run.
+        for Endpoint { queue, deliver, delivery } in endpoints {
+            let worker_queue = queue.clone();
+            let run = move || worker::run(&worker_queue, deliver, &delivery);
+            // If this fails, dropping `notifier` stops the threads that have already started.
             let thread =
                 OwnThread::spawn("tachometer-notify", "start a thread for notifications", run)?;
-            notifier.threads.push((own, thread));
+            notifier.threads.push((queue, thread));
         }
         Ok(notifier)
     }
 }
 
-/// Completes the `given` labels with those that identify the process.
+/// Adds the labels that identify the process to the `given` labels.
 fn external_labels(
     mut given: Vec<(String, String)>,
     engine: &EngineHandle,
 ) -> Result<Labels, Error> {
     checked_labels(given.clone(), tachometer_engine::Kind::Gauge)?;
-    let of_engine = engine.labels();
-    add_instance(&mut given, &of_engine);
-    let lacking = of_engine.iter().filter(|label| given.iter().all(|other| other.0 != label.0));
-    let all = lacking.chain(&given).filter(|(_, value)| !value.is_empty());
+    let engine_labels = engine.labels();
+    add_instance(&mut given, &engine_labels);
+    let defaults =
+        engine_labels.iter().filter(|label| given.iter().all(|other| other.0 != label.0));
+    let all = defaults.chain(&given).filter(|(_, value)| !value.is_empty());
     Ok(Labels::new(all.map(|(name, value)| (&**name, &**value))))
 }
 
-/// What a handler is told, and its endpoints.
+/// Creates a handler's endpoints, and adds the notifications it needs to `subscriptions`.
 fn prepare(
     engine: &EngineHandle,
     registry: &Registry,
     name: &str,
-    Handler { kind, pace }: Handler,
-    wants: &mut Wants,
-) -> Result<(Way, Vec<Endpoint>), Error> {
-    pace.check()?;
-    let endpoint = |at: &str, deliver: Box<dyn Deliver>| {
-        let scope = [("handler", name), ("endpoint", at)];
-        let own =
-            register_own_metrics(registry, |own| own::Endpoint::register(&own.scope(scope)?))?;
-        let queue = Arc::new(Queue::new(name, at, pace.queue, own, engine));
-        Ok::<_, Error>(Endpoint { queue, deliver, pace: pace.clone() })
+    Handler { kind, delivery }: Handler,
+    subscriptions: &mut Subscriptions,
+) -> Result<(Payload, Vec<Endpoint>), Error> {
+    delivery.check()?;
+    let endpoint = |address: &str, deliver: Box<dyn Deliver>| {
+        let scope = [("handler", name), ("endpoint", address)];
+        let metrics = register_own_metrics(registry, |internal| {
+            EndpointMetrics::register(&internal.scope(scope)?)
+        })?;
+        let queue = Arc::new(Queue::new(name, address, delivery.queue, metrics, engine));
+        Ok::<_, Error>(Endpoint { queue, deliver, delivery: delivery.clone() })
     };
-    wants.pending |= pace.pending;
-    let notices = Way::Notices(pace.pending);
+    subscriptions.pending |= delivery.pending;
+    let notices = Payload::Notices { pending: delivery.pending };
     match kind {
         Kind::Log(log) => Ok((notices, vec![endpoint("log", Box::new(log))?])),
-        Kind::Callback(call) => {
-            Ok((notices, vec![endpoint("callback", Box::new(call.watched(name, engine)))?]))
-        }
+        Kind::Callback(callback) => Ok((
+            notices,
+            vec![endpoint("callback", Box::new(callback.with_watchdog(name, engine)))?],
+        )),
         Kind::Alertmanager(handler) => {
             let (mut endpoints, mut origins) = (Vec::new(), Vec::new());
             for url in handler.endpoints()? {
@@ -237,23 +247,23 @@ fn prepare(
                 endpoints.push(endpoint(&origin, Box::new(alertmanager::Sender(client)))?);
                 origins.push(origin);
             }
-            wants.resends_ms.push(millis(handler.resend()?));
-            Ok((Way::Alerts(wants.resends_ms.len() - 1), endpoints))
+            subscriptions.resend_delays_ms.push(millis(handler.checked_resend_delay()?));
+            Ok((Payload::Alerts(subscriptions.resend_delays_ms.len() - 1), endpoints))
         }
         Kind::Webhook(handler) => {
-            wants.groups = true;
+            subscriptions.groups = true;
             let url = parse(&handler.url)?;
             let mut options = Options::default();
             options.secrets.add_query(url.query.as_deref().unwrap_or_default());
             let client = Client::new(&url, &handler.http, options)?;
             let deliver = Box::new(webhook::Sender { client, receiver: name.to_owned() });
-            Ok((Way::Groups, vec![endpoint(&url.origin(), deliver)?]))
+            Ok((Payload::Groups, vec![endpoint(&url.origin(), deliver)?]))
         }
     }
 }
 
-/// Says which handler an error is about.
-fn of_handler(mut error: Error, name: &str) -> Error {
+/// Prefixes the error's message with the handler's name.
+fn with_handler_name(mut error: Error, name: &str) -> Error {
     if let Error::InvalidSetting { reason: text, .. } | Error::Io { attempt: text, .. } = &mut error
     {
         *text = format!("handler {name:?}: {text}");

@@ -1,7 +1,7 @@
-//! The handler that calls a function of the host.
+//! The handler that calls an application's function.
 
+use super::delivery::DeliverySettings;
 use super::notice::Notice;
-use super::pace::Pace;
 use super::queue::Notification;
 use super::worker::{Deliver, Outcome};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -32,28 +32,32 @@ use tachometer_limits::DEFAULT_NOTIFY_TIME_LIMIT;
 /// ```
 pub struct Callback {
     function: Box<dyn Fn(&Notice) + Send>,
-    pub(super) pace: Pace,
-    /// Reports a call that does not return, with this description.
-    blocked: Option<(Condition, String)>,
+    pub(super) delivery: DeliverySettings,
+    /// The condition and message that report a call that does not return.
+    watchdog: Option<(Condition, String)>,
 }
 
-tachometer_engine::debug! { Callback { pace } }
+tachometer_engine::debug! { Callback { delivery } }
 
 impl Callback {
     /// Creates a handler that calls `function`.
     pub fn new(function: impl Fn(&Notice) + Send + 'static) -> Callback {
-        Callback { function: Box::new(function), pace: Pace::default(), blocked: None }
+        Callback {
+            function: Box::new(function),
+            delivery: DeliverySettings::default(),
+            watchdog: None,
+        }
     }
 
-    /// Reports blocked calls to `engine`, unless its clock is manual and so says nothing about their duration.
-    pub(super) fn watched(mut self, name: &str, engine: &EngineHandle) -> Callback {
-        self.blocked = (!engine.is_by_hand()).then(|| {
+    /// Reports blocked calls to `engine`, unless its clock is manual and so cannot time them.
+    pub(super) fn with_watchdog(mut self, name: &str, engine: &EngineHandle) -> Callback {
+        self.watchdog = (!engine.is_by_hand()).then(|| {
             let recovery = format!("handler {name:?}: the callback is no longer blocked");
-            let what = format!(
+            let message = format!(
                 "handler {name:?} does not receive alerts: its callback has not returned for \
                  {DEFAULT_NOTIFY_TIME_LIMIT:?}"
             );
-            (engine.condition(Part::Notify, recovery), what)
+            (engine.condition(Part::Notify, recovery), message)
         });
         self
     }
@@ -62,13 +66,15 @@ impl Callback {
 impl Deliver for Callback {
     fn deliver(&mut self, entries: &[Notification], _: Duration) -> Outcome {
         if let Some(Notification::Notice(notice)) = entries.first() {
-            if let Some((condition, what)) = &self.blocked {
-                condition.raise_after(DEFAULT_NOTIFY_TIME_LIMIT, what);
+            if let Some((condition, message)) = &self.watchdog {
+                condition.raise_after(DEFAULT_NOTIFY_TIME_LIMIT, message);
             }
             let result = catch_unwind(AssertUnwindSafe(|| (self.function)(notice)));
-            self.blocked.iter().for_each(|(condition, _)| condition.clear());
+            if let Some((condition, _)) = &self.watchdog {
+                condition.clear();
+            }
             result.unwrap_or_else(|panic| resume_unwind(panic));
         }
-        Outcome::Arrived
+        Outcome::Delivered
     }
 }

@@ -1,6 +1,6 @@
-//! What the answer to a POST of JSON means for a notification: it arrived, is to be sent again, or was refused.
+//! Posts JSON and classifies the response as a success, a retryable failure or a rejection.
 
-use super::own::Failure;
+use super::metrics::Failure;
 use super::worker::Outcome;
 use std::time::Duration;
 use tachometer_engine::Error;
@@ -9,34 +9,36 @@ use tachometer_net::client::{Client, Method, Why};
 use tachometer_net::retry::retry_after;
 use tachometer_net::url::Url;
 
-/// The URL that a handler was given. An error shows nothing of it: its path may be secret.
+/// Parses a handler's URL. Errors omit the URL, because its path may be secret.
 pub(super) fn parse(url: &str) -> Result<Url, Error> {
     Url::parse(url).map_err(|reason| Error::InvalidSetting { setting: "url", reason })
 }
 
-/// Sends `body` and waits for the answer, at most for `limit`.
-pub(super) fn post(client: &Client, body: &[u8], limit: Duration) -> Outcome {
+/// Posts `body` and waits up to `timeout` for the response.
+pub(super) fn post(client: &Client, body: &[u8], timeout: Duration) -> Outcome {
     let origin = client.origin();
     let headers = [("content-type", "application/json")];
-    let mut answer = match client.send(Method::POST, "", &headers, body, limit) {
-        Ok(answer) => answer,
+    let mut response = match client.send(Method::POST, "", &headers, body, timeout) {
+        Ok(response) => response,
         Err(error) => {
-            let said = format!("{origin}: {}", error.said);
-            return Outcome::Failed { why: failure(error.why), said, asked: None };
+            let message = format!("{origin}: {}", error.said);
+            return Outcome::Failed { reason: failure(error.why), message, retry_after: None };
         }
     };
-    let status = answer.status();
+    let status = response.status();
     if let 200..=299 = status {
-        return Outcome::Arrived;
+        return Outcome::Delivered;
     }
-    let asked = answer.header("retry-after").and_then(|value| retry_after(value, unix_now()));
-    let message = answer.message();
-    let response = match message.is_empty() {
-        true => format!("{origin} responded with {status}"),
-        false => format!("{origin} responded with {status}: {message}"),
+    let retry_after =
+        response.header("retry-after").and_then(|value| retry_after(value, unix_now()));
+    let details = response.message();
+    let message = if details.is_empty() {
+        format!("{origin} responded with {status}")
+    } else {
+        format!("{origin} responded with {status}: {details}")
     };
-    if matches!(status, 408 | 429 | 500..=599) || answer.awaits_credentials() {
-        return Outcome::Failed { why: Failure::Status, said: response, asked };
+    if matches!(status, 408 | 429 | 500..=599) || response.awaits_credentials() {
+        return Outcome::Failed { reason: Failure::Status, message, retry_after };
     }
     let advice = match status {
         300..=399 => "redirects are not followed; configure the final URL",
@@ -44,8 +46,8 @@ pub(super) fn post(client: &Client, body: &[u8], limit: Duration) -> Outcome {
         404 | 405 => "check the path of the URL",
         _ => "the receiver rejected the message",
     };
-    let said = format!("{response}; {advice}");
-    Outcome::Refused { said, apart: matches!(status, 400 | 413 | 422) }
+    let message = format!("{message}; {advice}");
+    Outcome::Refused { message, split: matches!(status, 400 | 413 | 422) }
 }
 
 fn failure(why: Why) -> Failure {

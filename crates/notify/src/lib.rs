@@ -3,8 +3,8 @@
 //! Applications use `tachometer::notify`, which has the overview. That module does not re-export
 //! the following items.
 //!
-//! [`check_settings`] and [`check_files`] are for `tachometer-config`, and [`own_declarations`] for the
-//! metrics reference.
+//! [`check_settings`] and [`check_files`] are for `tachometer-config`, and [`own_declarations`] for
+//! the metrics reference.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
@@ -13,10 +13,10 @@ mod alertmanager;
 mod builder;
 mod callback;
 mod client;
+mod delivery;
 mod log;
+mod metrics;
 mod notice;
-mod own;
-mod pace;
 mod queue;
 mod status;
 mod tracker;
@@ -27,8 +27,8 @@ pub use alertmanager::Alertmanager;
 pub use builder::{Handler, NotifierBuilder, check_files, check_settings};
 pub use callback::Callback;
 pub use log::Log;
+pub use metrics::own_declarations;
 pub use notice::Notice;
-pub use own::own_declarations;
 pub use status::{Flush, HandlerStatus};
 pub use webhook::Webhook;
 
@@ -64,25 +64,25 @@ pub struct Notifier {
     routes: Vec<Route>,
     threads: Vec<(Arc<Queue>, OwnThread)>,
     flush_limit: Duration,
-    /// Tells a forked child, which has none of the threads.
+    /// Used to detect a forked child process, which has none of the threads.
     engine: EngineHandle,
 }
 
-/// What a handler is told, and the queues of its endpoints.
+/// The kind of notification that a handler receives, and the queues of its endpoints.
 #[derive(Debug)]
 struct Route {
-    way: Way,
+    payload: Payload,
     queues: Vec<Arc<Queue>>,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Way {
-    /// Alerts, for the Alertmanager of this number.
+enum Payload {
+    /// Individual alerts, for the Alertmanager handler at this index.
     Alerts(usize),
-    /// Groups in which something changed.
+    /// One message per rule group that changed.
     Groups,
-    /// Changes, and whether those of pending alerts, too.
-    Notices(bool),
+    /// State changes, including those of pending alerts if `pending` is set.
+    Notices { pending: bool },
 }
 
 impl Notifier {
@@ -115,42 +115,46 @@ impl Notifier {
         }
         let now = Instant::now();
         // A limit beyond the clock's range counts as a year.
-        let end = now.checked_add(limit).unwrap_or(now + Duration::from_secs(31_536_000));
-        self.threads.iter().for_each(|(queue, _)| queue.end(end));
+        let deadline = now.checked_add(limit).unwrap_or(now + Duration::from_secs(31_536_000));
+        for (queue, _) in &self.threads {
+            queue.begin_flush(deadline);
+        }
         for (queue, thread) in &self.threads {
             // A callback that shuts its own notifier down cannot wait for itself.
             if !thread.is_current() {
-                queue.wait_for_end(end);
+                queue.wait_for_exit(deadline);
             }
         }
-        self.threads.iter().for_each(|(queue, _)| queue.close());
+        for (queue, _) in &self.threads {
+            queue.close();
+        }
         Flush { handlers: self.status() }
     }
 
-    fn hand_out(&self, due: Due) {
-        let Due { postings, notices, changes } = due;
+    fn dispatch(&self, due: Due) {
+        let Due { postable_alerts, notices, changes } = due;
         let changes: Vec<_> = changes.into_iter().map(Arc::new).collect();
-        for Route { way, queues } in &self.routes {
+        for Route { payload, queues } in &self.routes {
             for queue in queues {
-                match *way {
-                    Way::Alerts(at) => {
-                        let alerts = postings.get(at).into_iter().flatten();
-                        queue.push_some(alerts.cloned().map(Notification::Alert));
+                match *payload {
+                    Payload::Alerts(index) => {
+                        let alerts = postable_alerts.get(index).into_iter().flatten();
+                        queue.push_all(alerts.cloned().map(Notification::Alert));
                     }
-                    Way::Groups => {
+                    Payload::Groups => {
                         let messages = changes.iter().flat_map(|change| {
-                            webhook::messages(change, queue.bound).map(Arc::new)
+                            webhook::messages(change, queue.capacity).map(Arc::new)
                         });
-                        queue.push_some(messages.map(Notification::Group));
+                        queue.push_all(messages.map(Notification::Group));
                     }
-                    Way::Notices(wants_pending) => {
-                        let tells = |notice: &&Arc<Notice>| {
-                            wants_pending
+                    Payload::Notices { pending } => {
+                        let is_wanted = |notice: &&Arc<Notice>| {
+                            pending
                                 || matches!(notice.to, AlertState::Firing | AlertState::Resolved)
                                 || notice.from == AlertState::Firing
                         };
-                        let wanted = notices.iter().filter(tells);
-                        queue.push_some(wanted.cloned().map(Notification::Notice));
+                        let wanted = notices.iter().filter(is_wanted);
+                        queue.push_all(wanted.cloned().map(Notification::Notice));
                     }
                 }
             }
@@ -163,11 +167,11 @@ impl RuleObserver for Notifier {
         if self.engine.is_foreign() {
             return;
         }
-        // Held while handing out, so that queues keep the order of evaluations.
+        // The lock is held during dispatch, so that the queues stay in evaluation order.
         let mut tracker = self.tracker.lock().unwrap_or_else(PoisonError::into_inner);
-        let missed = self.threads.iter().flat_map(|(queue, _)| queue.missed()).collect();
+        let missed = self.threads.iter().flat_map(|(queue, _)| queue.take_missed()).collect();
         let due = tracker.evaluated(now_ms, evaluation, rules, &missed);
-        self.hand_out(due);
+        self.dispatch(due);
     }
 
     fn finish(&self, limit: Duration) {

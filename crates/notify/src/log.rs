@@ -1,8 +1,8 @@
-//! A line in a log for each change, as logfmt.
+//! The handler that writes a logfmt line for each state change.
 
+use super::delivery::DeliverySettings;
+use super::metrics::Failure;
 use super::notice::Notice;
-use super::own::Failure;
-use super::pace::Pace;
 use super::queue::Notification;
 use super::worker::{Deliver, Outcome};
 use std::fmt::Write as _;
@@ -27,15 +27,15 @@ use tachometer_rules::AlertState;
 /// failed write is retried from the byte at which it failed.
 pub struct Log {
     writer: Box<dyn Write + Send>,
-    pub(super) pace: Pace,
-    /// What the line is about that is being written.
-    of: Option<Arc<Notice>>,
-    /// That line, which a failure may have cut in two.
+    pub(super) delivery: DeliverySettings,
+    /// The notice that `line` describes.
+    current: Option<Arc<Notice>>,
+    /// The current line. After a failed write, only its first `written` bytes have been output.
     line: Vec<u8>,
     written: usize,
 }
 
-tachometer_engine::debug! { Log { pace } }
+tachometer_engine::debug! { Log { delivery } }
 
 impl Default for Log {
     fn default() -> Log {
@@ -60,24 +60,24 @@ impl Log {
     /// # Ok::<(), std::io::Error>(())
     /// ```
     pub fn to(writer: impl Write + Send + 'static) -> Log {
-        let (writer, pace) = (Box::new(writer), Pace::default());
-        Log { writer, pace, of: None, line: Vec::new(), written: 0 }
+        let (writer, delivery) = (Box::new(writer), DeliverySettings::default());
+        Log { writer, delivery, current: None, line: Vec::new(), written: 0 }
     }
 
-    fn tell(&mut self, notice: &Arc<Notice>) -> io::Result<()> {
-        if !self.of.as_ref().is_some_and(|of| Arc::ptr_eq(of, notice)) {
-            // Of one that was given up meanwhile, what was begun is ended.
+    fn write_notice(&mut self, notice: &Arc<Notice>) -> io::Result<()> {
+        if !self.current.as_ref().is_some_and(|current| Arc::ptr_eq(current, notice)) {
+            // The previous notice may have been dropped after a partial write. Finish its line.
             if self.written > 0 {
-                self.write()?;
+                self.finish_line()?;
             }
-            self.of = Some(notice.clone());
-            self.line = line(notice).into_bytes();
+            self.current = Some(notice.clone());
+            self.line = format_line(notice).into_bytes();
             self.written = 0;
         }
-        self.write()
+        self.finish_line()
     }
 
-    fn write(&mut self) -> io::Result<()> {
+    fn finish_line(&mut self) -> io::Result<()> {
         while let Some(rest) = self.line.get(self.written..).filter(|rest| !rest.is_empty()) {
             match self.writer.write(rest) {
                 Ok(0) => return Err(ErrorKind::WriteZero.into()),
@@ -92,19 +92,19 @@ impl Log {
 
 impl Deliver for Log {
     fn deliver(&mut self, entries: &[Notification], _: Duration) -> Outcome {
-        let Some(Notification::Notice(notice)) = entries.first() else { return Outcome::Arrived };
-        match self.tell(notice) {
-            Ok(()) => Outcome::Arrived,
+        let Some(Notification::Notice(notice)) = entries.first() else { return Outcome::Delivered };
+        match self.write_notice(notice) {
+            Ok(()) => Outcome::Delivered,
             Err(error) => {
-                let said = format!("the log cannot be written: {error}");
-                Outcome::Failed { why: Failure::Write, said, asked: None }
+                let message = format!("the log cannot be written: {error}");
+                Outcome::Failed { reason: Failure::Write, message, retry_after: None }
             }
         }
     }
 }
 
-/// The line about a change, with its end.
-fn line(notice: &Notice) -> String {
+/// Formats a notice as a line, including the newline.
+fn format_line(notice: &Notice) -> String {
     let alert = &notice.alert;
     let since = match notice.to {
         AlertState::Pending => Some(alert.active_at_ms),
@@ -127,9 +127,9 @@ fn line(notice: &Notice) -> String {
     let labels = labels.map(|(name, value)| ("labels.", name, value));
     let annotations = alert.annotations.iter().map(|(name, value)| ("annotations.", name, value));
     let mut line = String::new();
-    for (of, name, value) in head.chain(labels).chain(annotations) {
+    for (prefix, name, value) in head.chain(labels).chain(annotations) {
         let before = line.len();
-        pair(&mut line, of, name, value);
+        push_pair(&mut line, prefix, name, value);
         if line.len() > MAX_NOTIFY_LINE_BYTES {
             line.truncate(before);
             line.push_str(" cut=true");
@@ -140,9 +140,9 @@ fn line(notice: &Notice) -> String {
     line
 }
 
-fn pair(line: &mut String, of: &str, name: &str, value: &str) {
-    let blank = if line.is_empty() { "" } else { " " };
-    let _ = write!(line, "{blank}{of}{}=", escape(name));
+fn push_pair(line: &mut String, prefix: &str, name: &str, value: &str) {
+    let separator = if line.is_empty() { "" } else { " " };
+    let _ = write!(line, "{separator}{prefix}{}=", escape(name));
     let is_plain =
         |c: char| !c.is_whitespace() && !needs_escape(c) && !matches!(c, '"' | '=' | '\\');
     if !value.is_empty() && value.chars().all(is_plain) {

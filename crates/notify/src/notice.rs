@@ -1,4 +1,4 @@
-//! The contents of notifications: a change, a group of alerts, an alert for Alertmanager.
+//! The payloads of notifications: state changes, group changes and Alertmanager alerts.
 
 use super::alertmanager::{as_map, as_time};
 use serde::{Serialize, Serializer};
@@ -31,29 +31,29 @@ pub struct Notice {
     pub alert: Alert,
 }
 
-/// An alert of a webhook's message.
+/// An alert as reported to handlers, with the link to its rule's expression.
 #[derive(Clone, Debug)]
-pub(super) struct Told {
+pub(super) struct ReportedAlert {
     pub(super) alert: Alert,
     pub(super) generator_url: Arc<str>,
 }
 
-/// What one evaluation changed in a group.
+/// The changes to one rule group in one evaluation.
 #[derive(Clone, Debug)]
-pub(super) struct Change {
+pub(super) struct GroupChange {
     pub(super) file: Arc<str>,
     pub(super) group: Arc<str>,
-    /// What fires now or resolved now.
-    pub(super) changed: Vec<Told>,
-    /// What fired before, and still does.
-    pub(super) others: Vec<Told>,
+    /// The alerts that started firing or resolved in this evaluation.
+    pub(super) changed: Vec<ReportedAlert>,
+    /// The alerts that were already firing and still are.
+    pub(super) others: Vec<ReportedAlert>,
     pub(super) external_url: Arc<str>,
     pub(super) external_labels: Labels,
 }
 
-/// An alert as Alertmanager is told of it, in the words of its API.
+/// An alert in the format of Alertmanager's API.
 #[derive(Clone, Debug, PartialEq, Serialize)]
-pub(super) struct Posting {
+pub(super) struct PostableAlert {
     #[serde(serialize_with = "as_map")]
     pub(super) labels: Labels,
     #[serde(serialize_with = "as_map", skip_serializing_if = "Labels::is_empty")]
@@ -68,17 +68,17 @@ pub(super) struct Posting {
     pub(super) is_resolved: bool,
 }
 
-fn as_text<S: Serializer>(text: &str, to: S) -> Result<S::Ok, S::Error> {
-    to.serialize_str(text)
+fn as_text<S: Serializer>(text: &str, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_str(text)
 }
 
-/// When an alert began to fire.
+/// Returns the time at which an alert started firing.
 pub(super) fn starts_ms(alert: &Alert) -> i64 {
     alert.fired_at_ms.unwrap_or(alert.active_at_ms)
 }
 
-/// Labels with those of `external` that they lack.
+/// Adds the `external` labels that `labels` does not already have.
 pub(super) fn with_external(labels: &Labels, external: &Labels) -> Labels {
-    let lacking = external.iter().filter(|(name, _)| labels.get(name).is_none());
-    lacking.fold(labels.clone(), |labels, (name, value)| labels.with(name, value))
+    let missing = external.iter().filter(|(name, _)| labels.get(name).is_none());
+    missing.fold(labels.clone(), |labels, (name, value)| labels.with(name, value))
 }

@@ -1,12 +1,16 @@
-//! The bounded queue of one endpoint, filled by the thread that evaluates rules and emptied by the endpoint's own.
+//! The bounded queue of one endpoint. The thread that evaluates rules fills it, and the endpoint's
+//! worker drains it.
 //!
-//! Notifications stay in the queue while they are being sent, so that they keep their place after a failure. Being sent are
-//! always the first ones, up to `flying`. At the bound, the oldest that says only that alerts resolved is dropped, or else the
-//! oldest; never one that is being sent. An alert that is told again replaces the one that waits. What fires and was dropped is
-//! remembered, until it is told again or resolved: nobody else would say that it burns.
+//! Notifications stay queued while they are in flight, so that they keep their position after a
+//! failure. Those in flight are always at the front, up to `last_in_flight`. A resent alert
+//! replaces its queued copy.
+//!
+//! A full queue drops the oldest notification that reports only resolved alerts, or else the oldest
+//! of all, but never one in flight. A dropped firing alert is remembered until it is queued again
+//! or resolves. Otherwise the receiver would never learn that it is firing.
 
-use super::notice::{Change, Notice, Posting};
-use super::own::{Endpoint, Failure, Loss};
+use super::metrics::{DropReason, Endpoint as EndpointMetrics, Failure};
+use super::notice::{GroupChange, Notice, PostableAlert, ReportedAlert};
 use super::status::HandlerStatus;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -15,38 +19,38 @@ use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::{EngineHandle, unix_now};
 use tachometer_query::Labels;
 
-/// What an endpoint is told.
+/// An entry in an endpoint's queue.
 #[derive(Clone, Debug)]
 pub(super) enum Notification {
-    Alert(Arc<Posting>),
+    Alert(Arc<PostableAlert>),
     Group(Arc<Message>),
     Notice(Arc<Notice>),
 }
 
-/// A part of a change that fits one message.
+/// The part of a group's change that fits in one webhook message.
 #[derive(Debug)]
 pub(super) struct Message {
-    pub(super) change: Arc<Change>,
-    /// Which of the changed ones.
+    pub(super) change: Arc<GroupChange>,
+    /// The range of `change.changed` that this message includes.
     pub(super) changed: std::ops::Range<usize>,
-    /// How many of the others.
+    /// The number of alerts from `change.others` that this message includes.
     pub(super) others: usize,
 }
 
 impl Message {
-    /// How many alerts it has.
+    /// Returns the number of alerts in the message.
     pub(super) fn len(&self) -> usize {
         self.changed.len() + self.others
     }
 
-    /// Whether an alert of the group fires, in this message or not.
-    pub(super) fn fires(&self) -> bool {
-        let fires = |told: &super::notice::Told| told.alert.resolved_at_ms.is_none();
-        !self.change.others.is_empty() || self.change.changed.iter().any(fires)
+    /// Returns `true` if any alert in the group is firing, even one outside this message.
+    pub(super) fn is_firing(&self) -> bool {
+        let is_firing = |reported: &ReportedAlert| reported.alert.resolved_at_ms.is_none();
+        !self.change.others.is_empty() || self.change.changed.iter().any(is_firing)
     }
 }
 
-/// Two postings with the same key say the same: labels, start, and whether it resolved.
+/// Identifies copies of an Alertmanager alert: its labels, its start time and whether it resolved.
 type Key = (Labels, i64, bool);
 
 impl Notification {
@@ -59,7 +63,7 @@ impl Notification {
         }
     }
 
-    /// How many alerts it counts for.
+    /// Returns the number of alerts that count against the queue's capacity.
     fn weight(&self) -> usize {
         match self {
             Notification::Group(message) => message.len(),
@@ -67,14 +71,15 @@ impl Notification {
         }
     }
 
-    /// The alerts that it is the only word about, and whether they fire. An Alertmanager is told again anyway.
-    fn only_word(&self) -> Vec<(&Labels, bool)> {
+    /// Returns the alerts that only this notification reports, and whether each is firing. Alerts
+    /// for Alertmanager are excluded, because they are resent periodically.
+    fn one_shot_alerts(&self) -> Vec<(&Labels, bool)> {
         match self {
             Notification::Alert(_) => Vec::new(),
             Notification::Group(message) => {
                 let changed = message.change.changed.get(message.changed.clone());
-                let told = changed.into_iter().flatten();
-                told.map(|one| (&one.alert.labels, one.alert.resolved_at_ms.is_none())).collect()
+                let alerts = changed.into_iter().flatten().map(|reported| &reported.alert);
+                alerts.map(|alert| (&alert.labels, alert.resolved_at_ms.is_none())).collect()
             }
             Notification::Notice(notice) => {
                 vec![(&notice.alert.labels, notice.to == tachometer_rules::AlertState::Firing)]
@@ -82,11 +87,11 @@ impl Notification {
         }
     }
 
-    /// Whether it only says that alerts no longer fire.
+    /// Returns `true` if the notification reports no firing alert.
     fn is_resolved(&self) -> bool {
         match self {
             Notification::Alert(alert) => alert.is_resolved,
-            Notification::Group(message) => !message.fires(),
+            Notification::Group(message) => !message.is_firing(),
             Notification::Notice(notice) => notice.to != tachometer_rules::AlertState::Firing,
         }
     }
@@ -94,38 +99,45 @@ impl Notification {
 
 #[derive(Debug)]
 pub(super) struct Queue {
-    state: Mutex<Waiting>,
-    /// Something was added, taken away, or the end is near.
+    state: Mutex<State>,
+    /// Signalled when entries are added, the final flush begins, the queue closes or the worker
+    /// exits.
     changed: Condvar,
-    /// None if the engine does not record its own metrics.
-    own: Option<Endpoint>,
-    pub(super) bound: usize,
-    /// The start of each log message.
+    /// `None` if the engine does not record its own metrics.
+    metrics: Option<EndpointMetrics>,
+    pub(super) capacity: usize,
+    /// The prefix of each log message.
     name: String,
-    delivery: Condition,
-    loss: Condition,
+    /// Raised while delivery attempts fail.
+    delivery_failure: Condition,
+    /// Reported when notifications are dropped.
+    data_loss: Condition,
 }
 
 #[derive(Debug, Default)]
-struct Waiting {
+struct State {
+    /// The entries by position, which is their delivery order.
     entries: BTreeMap<u64, Notification>,
+    /// The positions of the entries that report no firing alert.
     resolved: BTreeSet<u64>,
+    /// The position of the latest copy of each Alertmanager alert.
     by_key: HashMap<Key, u64>,
+    /// The total number of alerts in `entries`.
     weight: usize,
-    /// Alerts that fire, and of which it was dropped that they do.
+    /// Firing alerts whose notifications were dropped.
     missed: HashSet<Labels>,
-    next: u64,
-    /// The last one that is being sent.
-    flying: Option<u64>,
-    /// Up to here each is sent alone, because together they were refused.
-    alone_until: Option<u64>,
-    /// When the last flush ends.
-    ending: Option<Instant>,
-    /// Whether the last attempt began after that flush had.
-    is_flushed: bool,
-    /// Nothing is taken any more.
+    last_position: u64,
+    /// The position of the last entry in flight.
+    last_in_flight: Option<u64>,
+    /// Entries up to this position are sent one at a time, because their batch was rejected.
+    unbatched_until: Option<u64>,
+    /// The deadline of the final flush, once it has begun.
+    flush_deadline: Option<Instant>,
+    /// Whether the latest attempt started during the final flush.
+    attempted_during_flush: bool,
+    /// Whether new entries are dropped.
     is_closed: bool,
-    has_ended: bool,
+    has_exited: bool,
     status: HandlerStatus,
 }
 
@@ -133,48 +145,57 @@ impl Queue {
     pub(super) fn new(
         handler: &str,
         endpoint: &str,
-        bound: usize,
-        own: Option<Endpoint>,
+        capacity: usize,
+        metrics: Option<EndpointMetrics>,
         engine: &EngineHandle,
     ) -> Queue {
         let name = format!("handler {handler:?}: {endpoint}");
-        let delivery = engine.condition(Part::Notify, format!("{name} receives alerts again"));
-        let loss =
+        let delivery_failure =
+            engine.condition(Part::Notify, format!("{name} receives alerts again"));
+        let data_loss =
             engine.condition(Part::Notify, format!("{name}: notifications are no longer dropped"));
         let (handler, endpoint) = (handler.to_owned(), endpoint.to_owned());
         let status = HandlerStatus { handler, endpoint, ..HandlerStatus::default() };
-        let state = Mutex::new(Waiting { status, ..Waiting::default() });
-        Queue { state, changed: Condvar::new(), own, bound, name, delivery, loss }
-    }
-
-    /// Records in the endpoint's own metrics.
-    fn own(&self, record: impl FnOnce(&Endpoint)) {
-        if let Some(own) = &self.own {
-            record(own);
+        let state = Mutex::new(State { status, ..State::default() });
+        Queue {
+            state,
+            changed: Condvar::new(),
+            metrics,
+            capacity,
+            name,
+            delivery_failure,
+            data_loss,
         }
     }
 
-    fn show_length(&self, state: &Waiting) {
-        self.own(|own| own.queue.set(state.entries.len() as f64));
+    /// Updates the endpoint's metrics, if they are enabled.
+    fn update_metrics(&self, record: impl FnOnce(&EndpointMetrics)) {
+        if let Some(metrics) = &self.metrics {
+            record(metrics);
+        }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Waiting> {
+    fn update_length_gauge(&self, state: &State) {
+        self.update_metrics(|metrics| metrics.queue.set(state.entries.len() as f64));
+    }
+
+    fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn wait<'a>(
         &self,
-        state: MutexGuard<'a, Waiting>,
+        state: MutexGuard<'a, State>,
         until: Option<Instant>,
-    ) -> MutexGuard<'a, Waiting> {
-        // Who waits without an end looks again each day.
+    ) -> MutexGuard<'a, State> {
+        // Without a deadline, wake once a day.
         let day = Duration::from_secs(86_400);
-        let pause = until.map_or(day, |until| until.saturating_duration_since(Instant::now()));
-        self.changed.wait_timeout(state, pause).unwrap_or_else(PoisonError::into_inner).0
+        let timeout = until.map_or(day, |until| until.saturating_duration_since(Instant::now()));
+        self.changed.wait_timeout(state, timeout).unwrap_or_else(PoisonError::into_inner).0
     }
 
-    /// Adds entries, in order, if there are some.
-    pub(super) fn push_some(&self, entries: impl Iterator<Item = Notification>) {
+    /// Appends entries in order. Does not take the lock if there are none.
+    pub(super) fn push_all(&self, entries: impl Iterator<Item = Notification>) {
         let mut entries = entries.peekable();
         if entries.peek().is_none() {
             return;
@@ -182,114 +203,121 @@ impl Queue {
         let mut state = self.lock();
         for entry in entries {
             if state.is_closed {
-                self.lost(&mut state, Loss::Shutdown, 1);
+                self.record_drops(&mut state, DropReason::Shutdown, 1);
                 continue;
             }
-            for (labels, _) in entry.only_word() {
+            for (labels, _) in entry.one_shot_alerts() {
                 state.missed.remove(labels);
             }
             state.insert(entry);
-            while state.weight > self.bound
-                && let Some(dropped) = state.drop_one()
+            while state.weight > self.capacity
+                && let Some(dropped) = state.evict()
             {
-                let fires = dropped.only_word().into_iter().filter(|(_, fires)| *fires);
-                state.missed.extend(fires.map(|(labels, _)| labels.clone()));
-                self.lost(&mut state, Loss::Full, 1);
+                for (labels, is_firing) in dropped.one_shot_alerts() {
+                    if is_firing {
+                        state.missed.insert(labels.clone());
+                    }
+                }
+                self.record_drops(&mut state, DropReason::Full, 1);
             }
         }
-        self.show_length(&state);
+        self.update_length_gauge(&state);
         drop(state);
         self.changed.notify_all();
     }
 
-    /// The alerts of which it is to be told again that they fire, now that there is room.
-    pub(super) fn missed(&self) -> HashSet<Labels> {
+    /// Takes the firing alerts whose notifications were dropped, once the queue has drained.
+    pub(super) fn take_missed(&self) -> HashSet<Labels> {
         let mut state = self.lock();
-        match state.entries.is_empty() {
-            true => std::mem::take(&mut state.missed),
-            false => HashSet::new(),
-        }
+        if state.entries.is_empty() { std::mem::take(&mut state.missed) } else { HashSet::new() }
     }
 
-    /// The first entries, at most `most`, and how long an attempt at them may take: `limit`, or what is left of the
-    /// last flush. Waits until there are some; `None` at the end.
-    pub(super) fn next(
+    /// Waits for entries and marks up to `max_len` of them as in flight. Returns them with the
+    /// attempt's timeout, which is capped by the flush deadline, or `None` if the worker should
+    /// exit.
+    pub(super) fn next_batch(
         &self,
-        most: usize,
-        limit: Duration,
+        max_len: usize,
+        timeout: Duration,
     ) -> Option<(Vec<Notification>, Duration)> {
         let mut state = self.lock();
-        while state.entries.is_empty() && state.ending.is_none() && !state.is_closed {
+        while state.entries.is_empty() && state.flush_deadline.is_none() && !state.is_closed {
             state = self.wait(state, None);
         }
-        let left = match state.ending {
-            None => limit,
-            Some(end) => limit.min(end.saturating_duration_since(Instant::now())),
+        let remaining = match state.flush_deadline {
+            None => timeout,
+            Some(deadline) => timeout.min(deadline.saturating_duration_since(Instant::now())),
         };
-        if state.is_closed || state.entries.is_empty() || left.is_zero() {
+        if state.is_closed || state.entries.is_empty() || remaining.is_zero() {
             return None;
         }
-        state.is_flushed = state.ending.is_some();
-        Some((state.take(most), left))
+        state.attempted_during_flush = state.flush_deadline.is_some();
+        Some((state.start_attempt(max_len), remaining))
     }
 
-    /// What was being sent arrived.
-    pub(super) fn arrived(&self) {
+    /// Records that the entries in flight were delivered.
+    pub(super) fn delivered(&self) {
         let now = unix_now();
         let mut state = self.lock();
-        let count = state.land(false);
+        let count = state.finish_attempt(false);
         state.status.sent += count;
         state.status.last_success = Some(now);
         state.status.last_error = None;
-        self.delivery.clear();
-        self.own(|own| {
-            own.sent.add(count);
-            own.last_success.set(now.as_secs_f64());
+        self.delivery_failure.clear();
+        self.update_metrics(|metrics| {
+            metrics.sent.add(count);
+            metrics.last_success.set(now.as_secs_f64());
         });
-        self.show_length(&state);
+        self.update_length_gauge(&state);
     }
 
-    /// What was being sent did not arrive. It waits for the next attempt, unless a newer notification replaces it.
-    pub(super) fn failed(&self, why: Failure, said: String) {
+    /// Records a retryable failure. The entries in flight stay queued, unless newer copies replace
+    /// them.
+    pub(super) fn failed(&self, reason: Failure, message: String) {
         let mut state = self.lock();
-        state.land(true);
-        let what = format!(
-            "{} does not receive alerts: {said}; they stay queued and are retried",
+        state.finish_attempt(true);
+        let warning = format!(
+            "{} does not receive alerts: {message}; they stay queued and are retried",
             self.name
         );
-        self.delivery.raise(Level::Warn, what);
-        state.status.last_error = Some(said);
-        self.own(|own| own.failures.at(why).inc());
-        self.show_length(&state);
+        self.delivery_failure.raise(Level::Warn, warning);
+        state.status.last_error = Some(message);
+        self.update_metrics(|metrics| metrics.failures.at(reason).inc());
+        self.update_length_gauge(&state);
     }
 
-    /// What was being sent was refused: it is given up, or, if it was several and `apart`, sent one by one.
-    pub(super) fn refused(&self, why: Failure, said: String, apart: bool) {
+    /// Records a rejection. The entries in flight are dropped, unless there are several and `split`
+    /// is set, in which case they are retried one at a time.
+    pub(super) fn refused(&self, reason: Failure, message: String, split: bool) {
         let mut state = self.lock();
-        self.own(|own| own.failures.at(why).inc());
+        self.update_metrics(|metrics| metrics.failures.at(reason).inc());
 
-        state.status.last_error = Some(said);
-        let flying = state.flying;
-        let is_alone = flying.is_none_or(|last| state.entries.range(..=last).nth(1).is_none());
-        if apart && !is_alone {
-            state.land(true);
-            state.alone_until = flying;
+        state.status.last_error = Some(message);
+        let last_in_flight = state.last_in_flight;
+        let is_single =
+            last_in_flight.is_none_or(|last| state.entries.range(..=last).nth(1).is_none());
+        if split && !is_single {
+            state.finish_attempt(true);
+            state.unbatched_until = last_in_flight;
             return;
         }
-        let loss = if why == Failure::Panic { Loss::Panic } else { Loss::Refused };
-        let count = state.land(false);
-        self.lost(&mut state, loss, count);
-        self.show_length(&state);
+        let drop_reason =
+            if reason == Failure::Panic { DropReason::Panic } else { DropReason::Refused };
+        let count = state.finish_attempt(false);
+        self.record_drops(&mut state, drop_reason, count);
+        self.update_length_gauge(&state);
     }
 
-    /// Waits before the next attempt. When the last flush begins, or has begun since the last attempt did, the pause is over, unless the
-    /// server `asked` for it.
-    pub(super) fn pause(&self, pause: Duration, asked: bool) {
+    /// Waits before the next attempt. A final flush that began after the previous attempt started
+    /// cuts the wait short, unless the server requested the delay.
+    pub(super) fn back_off(&self, delay: Duration, server_requested: bool) {
         let mut state = self.lock();
-        let end = Instant::now() + pause;
+        let retry_at = Instant::now() + delay;
         loop {
-            let until = state.ending.map_or(end, |ending| end.min(ending));
-            let is_cut_short = !asked && !state.is_flushed && state.ending.is_some();
+            let until = state.flush_deadline.map_or(retry_at, |deadline| retry_at.min(deadline));
+            let is_cut_short = !server_requested
+                && !state.attempted_during_flush
+                && state.flush_deadline.is_some();
             if is_cut_short || state.is_closed || Instant::now() >= until {
                 return;
             }
@@ -297,41 +325,42 @@ impl Queue {
         }
     }
 
-    /// The last flush begins, and ends at `end`.
-    pub(super) fn end(&self, end: Instant) {
+    /// Begins the final flush, which lasts until `deadline`.
+    pub(super) fn begin_flush(&self, deadline: Instant) {
         let mut state = self.lock();
-        state.ending = Some(state.ending.map_or(end, |before| before.min(end)));
+        state.flush_deadline =
+            Some(state.flush_deadline.map_or(deadline, |previous| previous.min(deadline)));
         drop(state);
         self.changed.notify_all();
     }
 
-    /// Waits until the endpoint's thread has ended, or the time is over.
-    pub(super) fn wait_for_end(&self, end: Instant) {
+    /// Waits until the worker has exited or `deadline` has passed.
+    pub(super) fn wait_for_exit(&self, deadline: Instant) {
         let mut state = self.lock();
-        while !state.has_ended && Instant::now() < end {
-            state = self.wait(state, Some(end));
+        while !state.has_exited && Instant::now() < deadline {
+            state = self.wait(state, Some(deadline));
         }
     }
 
-    /// Gives up what waits, and all that comes.
+    /// Drops the queued entries, and any that are pushed later.
     pub(super) fn close(&self) {
         let mut state = self.lock();
         if state.is_closed {
             return;
         }
-        let left = state.entries.len();
-        self.lost(&mut state, Loss::Shutdown, left as u64);
-        let status = HandlerStatus { waiting: left, ..std::mem::take(&mut state.status) };
-        *state = Waiting { status, is_closed: true, ..Waiting::default() };
-        self.show_length(&state);
+        let remaining = state.entries.len();
+        self.record_drops(&mut state, DropReason::Shutdown, remaining as u64);
+        let status = HandlerStatus { waiting: remaining, ..std::mem::take(&mut state.status) };
+        *state = State { status, is_closed: true, ..State::default() };
+        self.update_length_gauge(&state);
         drop(state);
         self.changed.notify_all();
     }
 
-    /// The endpoint's thread ends.
-    pub(super) fn ended(&self) {
+    /// Closes the queue and records that the worker has exited.
+    pub(super) fn worker_exited(&self) {
         self.close();
-        self.lock().has_ended = true;
+        self.lock().has_exited = true;
         self.changed.notify_all();
     }
 
@@ -344,96 +373,101 @@ impl Queue {
         status
     }
 
-    fn lost(&self, state: &mut Waiting, why: Loss, count: u64) {
+    fn record_drops(&self, state: &mut State, reason: DropReason, count: u64) {
         state.status.dropped += count;
-        self.own(|own| own.dropped.at(why).add(count));
-        let why = match why {
+        self.update_metrics(|metrics| metrics.dropped.at(reason).add(count));
+        let cause = match reason {
             _ if count == 0 => return,
-            Loss::Full => "its queue is full; restore the receiver or raise the queue's size",
-            Loss::Refused | Loss::Panic => state.status.last_error.as_deref().unwrap_or_default(),
-            Loss::Shutdown => "the notifier stopped before everything was delivered",
+            DropReason::Full => "its queue is full; restore the receiver or raise the queue's size",
+            DropReason::Refused | DropReason::Panic => {
+                state.status.last_error.as_deref().unwrap_or_default()
+            }
+            DropReason::Shutdown => "the notifier stopped before everything was delivered",
         };
-        let what = format!("{}: notifications are dropped: {why}", self.name);
-        self.loss.occurred(Level::Error, what);
+        let message = format!("{}: notifications are dropped: {cause}", self.name);
+        self.data_loss.occurred(Level::Error, message);
     }
 }
 
-impl Waiting {
+impl State {
     fn insert(&mut self, entry: Notification) {
         let key = entry.key();
-        let before = key.as_ref().and_then(|key| self.by_key.get(key)).copied();
-        let place = match before {
-            // One that is being sent stays: it may arrive.
-            Some(before) if self.flying.is_none_or(|flying| before > flying) => {
-                self.remove(before);
-                before
+        let previous = key.as_ref().and_then(|key| self.by_key.get(key)).copied();
+        let position = match previous {
+            // A copy in flight is not replaced, because it may still be delivered.
+            Some(previous) if self.last_in_flight.is_none_or(|last| previous > last) => {
+                self.remove(previous);
+                previous
             }
             _ => {
-                self.next += 1;
-                self.next
+                self.last_position += 1;
+                self.last_position
             }
         };
         if let Some(key) = key {
-            self.by_key.insert(key, place);
+            self.by_key.insert(key, position);
         }
         if entry.is_resolved() {
-            self.resolved.insert(place);
+            self.resolved.insert(position);
         }
         self.weight += entry.weight();
-        self.entries.insert(place, entry);
+        self.entries.insert(position, entry);
     }
 
-    fn remove(&mut self, place: u64) -> Option<Notification> {
-        let entry = self.entries.remove(&place)?;
+    fn remove(&mut self, position: u64) -> Option<Notification> {
+        let entry = self.entries.remove(&position)?;
         self.weight -= entry.weight();
-        self.resolved.remove(&place);
+        self.resolved.remove(&position);
         if let Some(key) = entry.key()
-            && self.by_key.get(&key) == Some(&place)
+            && self.by_key.get(&key) == Some(&position)
         {
             self.by_key.remove(&key);
         }
         Some(entry)
     }
 
-    /// Drops the least important entry, if there is one.
-    fn drop_one(&mut self) -> Option<Notification> {
-        let from = self.flying.map_or(0, |flying| flying + 1);
-        let oldest = || self.entries.range(from..).next().map(|(place, _)| *place);
-        let place = self.resolved.range(from..).next().copied().or_else(oldest)?;
-        self.remove(place)
+    /// Removes the entry with the lowest priority that is not in flight.
+    fn evict(&mut self) -> Option<Notification> {
+        let from = self.last_in_flight.map_or(0, |last| last + 1);
+        let oldest = || self.entries.range(from..).next().map(|(position, _)| *position);
+        let position = self.resolved.range(from..).next().copied().or_else(oldest)?;
+        self.remove(position)
     }
 
-    /// The first notifications, which are being sent from now on. No alert is among them twice, to keep their order.
-    fn take(&mut self, most: usize) -> Vec<Notification> {
+    /// Marks the first entries as in flight and returns them. A batch never contains the same alert
+    /// twice, so that its updates arrive in order.
+    fn start_attempt(&mut self, max_len: usize) -> Vec<Notification> {
         let mut alerts = HashSet::new();
-        let mut taken = Vec::new();
+        let mut batch = Vec::new();
         let first = self.entries.keys().next().copied();
-        let goes_alone = first.is_some() && first <= self.alone_until;
-        for (place, entry) in self.entries.iter().take(if goes_alone { 1 } else { most }) {
+        let is_unbatched = first.is_some() && first <= self.unbatched_until;
+        for (position, entry) in self.entries.iter().take(if is_unbatched { 1 } else { max_len }) {
             if let Notification::Alert(alert) = entry
                 && !alerts.insert(&alert.labels)
             {
                 break;
             }
-            taken.push(entry.clone());
-            self.flying = Some(*place);
+            batch.push(entry.clone());
+            self.last_in_flight = Some(*position);
         }
-        taken
+        batch
     }
 
-    /// Ends sending. What was sent goes, unless it is to be `kept` and nothing newer says the same. Returns how many went.
-    fn land(&mut self, kept: bool) -> u64 {
-        let Some(flying) = self.flying.take() else { return 0 };
-        let places: Vec<u64> = self.entries.range(..=flying).map(|(place, _)| *place).collect();
-        let mut gone = 0;
-        for place in places {
-            let key = self.entries.get(&place).and_then(Notification::key);
-            let is_last_word = key.is_none_or(|key| self.by_key.get(&key) == Some(&place));
-            if !(kept && is_last_word) {
-                self.remove(place);
-                gone += 1;
+    /// Ends an attempt and returns the number of entries removed. With `retry`, an entry stays
+    /// queued unless it has a newer copy.
+    fn finish_attempt(&mut self, retry: bool) -> u64 {
+        let Some(last_in_flight) = self.last_in_flight.take() else { return 0 };
+        let positions: Vec<u64> =
+            self.entries.range(..=last_in_flight).map(|(position, _)| *position).collect();
+        let mut removed = 0;
+        for position in positions {
+            let key = self.entries.get(&position).and_then(Notification::key);
+            let is_latest = key.is_none_or(|key| self.by_key.get(&key) == Some(&position));
+            if !(retry && is_latest) {
+                self.remove(position);
+                removed += 1;
             }
         }
-        gone
+        removed
     }
 }

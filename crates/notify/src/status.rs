@@ -1,4 +1,4 @@
-//! How handlers stand, for programs to ask.
+//! The delivery status that a notifier reports to the application.
 
 use std::time::Duration;
 

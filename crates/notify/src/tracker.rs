@@ -1,11 +1,12 @@
-//! Remembers what handlers were told of each alert, and finds out what is due after an evaluation. It runs on the thread that
-//! evaluates rules, and only looks at each alert and copies what is due.
+//! Tracks which alerts have been reported, and determines the notifications that are due after an
+//! evaluation. It runs on the thread that evaluates rules, so it only inspects and copies alerts.
 //!
-//! For Alertmanager as Prometheus's `rules/alerting.go` has it: an alert that fires is sent at once, and again after
-//! each delay; one that resolved at once, and again until the rules forget it. Other handlers are told of changes.
-//! Silenced alerts are left out of both; of one that still fires when its silence ends, all are told then.
+//! Alertmanager handlers follow Prometheus's `rules/alerting.go`: an alert is sent as soon as it
+//! fires or resolves, and again after each resend delay until the rules forget it. Other handlers
+//! receive only state changes. Silenced alerts are not sent. An alert that is still firing when its
+//! silence ends is sent to every handler then.
 
-use super::notice::{Change, Notice, Posting, Told, starts_ms, with_external};
+use super::notice::{GroupChange, Notice, PostableAlert, ReportedAlert, starts_ms, with_external};
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
@@ -14,66 +15,67 @@ use tachometer_query::Labels;
 use tachometer_rules::status::{groups, millis};
 use tachometer_rules::{Alert, AlertState, Evaluation, Rules};
 
-/// What handlers want to be told of.
+/// The notifications that the handlers need.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Wants {
+pub(super) struct Subscriptions {
     /// The resend delay of each Alertmanager, in milliseconds.
-    pub(super) resends_ms: Vec<i64>,
-    /// Whether somebody wants whole groups.
+    pub(super) resend_delays_ms: Vec<i64>,
+    /// Whether any handler needs whole groups.
     pub(super) groups: bool,
-    /// Whether somebody wants to hear of pending alerts.
+    /// Whether any handler needs pending alerts.
     pub(super) pending: bool,
     /// The external labels that apply unless the rules' settings have others of the same name.
     pub(super) labels: Labels,
 }
 
-/// What is to be told after one evaluation.
+/// The notifications that are due after one evaluation.
 #[derive(Debug, Default)]
 pub(super) struct Due {
-    /// For each Alertmanager, in the order of [`Wants::resends_ms`].
-    pub(super) postings: Vec<Vec<Arc<Posting>>>,
+    /// The alerts for each Alertmanager, in the order of [`Subscriptions::resend_delays_ms`].
+    pub(super) postable_alerts: Vec<Vec<Arc<PostableAlert>>>,
     pub(super) notices: Vec<Arc<Notice>>,
-    pub(super) changes: Vec<Change>,
+    pub(super) changes: Vec<GroupChange>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Tracker {
-    wants: Wants,
-    told: BTreeMap<Place, HashMap<Labels, Known>>,
+    subscriptions: Subscriptions,
+    alerts: BTreeMap<RuleId, HashMap<Labels, TrackedAlert>>,
     evaluations: u64,
 }
 
-/// A rule, by the names of its file and its group. `number` counts the earlier rules of the same name, so
-/// that a reload can add or remove other rules without changing it.
+/// A rule, by the names of its file and its group. `number` counts the earlier rules of the same
+/// name, so that a reload can add or remove other rules without changing it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Place {
+struct RuleId {
     file: String,
     group: String,
     number: usize,
     rule: String,
 }
 
-/// What was told of an alert.
+/// The notification state of one alert.
 #[derive(Debug)]
-struct Known {
-    /// The last evaluation that had it.
-    seen: u64,
+struct TrackedAlert {
+    /// The number of the last evaluation that included the alert.
+    last_seen: u64,
     fired_at_ms: Option<i64>,
-    /// As it was when handlers were told that it fires; `None` if they were not, or were told that it resolved.
-    told: Option<Told>,
+    /// The alert as it was when reported as firing. `None` before that, and after it resolves.
+    reported: Option<ReportedAlert>,
     /// When it was last sent to each Alertmanager.
     sent_ms: Vec<Option<i64>>,
 }
 
-/// What changed, by file and group.
-type Changed = BTreeMap<(String, String), Vec<Told>>;
+/// The changed alerts, by file and group.
+type ChangesByGroup = BTreeMap<(String, String), Vec<ReportedAlert>>;
 
 impl Tracker {
-    pub(super) fn new(wants: Wants) -> Tracker {
-        Tracker { wants, ..Tracker::default() }
+    pub(super) fn new(subscriptions: Subscriptions) -> Tracker {
+        Tracker { subscriptions, ..Tracker::default() }
     }
 
-    /// What is to be told after this evaluation. Of the alerts in `missed`, a handler does not know that they fire.
+    /// Returns the notifications that are due after this evaluation. `missed` holds the firing
+    /// alerts whose notifications were dropped.
     pub(super) fn evaluated(
         &mut self,
         now_ms: i64,
@@ -83,69 +85,76 @@ impl Tracker {
     ) -> Due {
         self.evaluations += 1;
         let mut due = Due::default();
-        due.postings.resize_with(self.wants.resends_ms.len(), Vec::new);
-        if self.wants.pending {
-            due.notices.extend(pending(evaluation, rules));
+        due.postable_alerts.resize_with(self.subscriptions.resend_delays_ms.len(), Vec::new);
+        if self.subscriptions.pending {
+            due.notices.extend(pending_notices(evaluation, rules));
         }
-        let mut changed = Changed::new();
-        let external = with_external(&rules.settings().external_labels, &self.wants.labels);
+        let mut changed = ChangesByGroup::new();
+        let external = with_external(&rules.settings().external_labels, &self.subscriptions.labels);
         for running in groups(rules) {
-            let of_group = running.group.rules().iter().zip(&running.rules).enumerate();
+            let group_rules = running.group.rules().iter().zip(&running.rules).enumerate();
             for (index, (rule, state)) in
-                of_group.filter(|(_, (_, state))| !state.alerts.is_empty())
+                group_rules.filter(|(_, (_, state))| !state.alerts.is_empty())
             {
                 let earlier = running.group.rules()[..index].iter();
                 let number = earlier.filter(|other| other.name() == rule.name()).count();
                 let (group, name) = (running.group.name().to_owned(), rule.name().to_owned());
-                let place = Place { file: running.file.clone(), group, number, rule: name };
+                let rule_id = RuleId { file: running.file.clone(), group, number, rule: name };
                 let link = OnceCell::new();
-                let of_rule = OfRule {
+                let context = RuleContext {
                     now_ms,
                     rules,
                     missed,
                     external: &external,
                     interval_ms: millis(running.interval),
                     evaluations: self.evaluations,
-                    place: &place,
+                    rule_id: &rule_id,
                     link: &|| {
                         let external_url = &rules.settings().external_url;
                         let url = || generator_url(external_url, rule.query().text());
                         link.get_or_init(url).clone()
                     },
                 };
-                let told = self.told.entry(place.clone()).or_default();
+                let tracked = self.alerts.entry(rule_id.clone()).or_default();
                 for alert in state.alerts.values() {
-                    of_rule.alert(&self.wants, told, alert, &mut due, &mut changed);
+                    context.process_alert(
+                        &self.subscriptions,
+                        tracked,
+                        alert,
+                        &mut due,
+                        &mut changed,
+                    );
                 }
             }
         }
-        self.forget(now_ms, rules, &mut due);
-        if self.wants.groups {
+        self.remove_absent(now_ms, rules, &mut due);
+        if self.subscriptions.groups {
             let changes = changed.into_iter().map(|((file, group), changed)| {
-                let others = self.others(&file, &group, &changed, rules, now_ms);
+                let others = self.other_firing_alerts(&file, &group, &changed, rules, now_ms);
                 let (file, group) = (file.into(), group.into());
                 let external_url = rules.settings().external_url.trim_end_matches('/').into();
                 let external_labels = external.clone();
-                Change { file, group, changed, others, external_url, external_labels }
+                GroupChange { file, group, changed, others, external_url, external_labels }
             });
             due.changes.extend(changes);
         }
         due
     }
 
-    /// Forgets alerts that this evaluation no longer has. Of those that were told of as firing, the rule is gone: it is told
-    /// that they are inactive. Whether it still burns nobody knows, so nobody is told that it resolved.
-    fn forget(&mut self, now_ms: i64, rules: &Rules, due: &mut Due) {
-        self.told.retain(|place, alerts| {
-            alerts.retain(|_, known| {
-                if known.seen == self.evaluations {
+    /// Removes the alerts that are absent from this evaluation. If one was reported as firing, its
+    /// rule has been removed. It is reported as inactive rather than resolved, because its
+    /// condition may still hold.
+    fn remove_absent(&mut self, now_ms: i64, rules: &Rules, due: &mut Due) {
+        self.alerts.retain(|rule_id, alerts| {
+            alerts.retain(|_, tracked| {
+                if tracked.last_seen == self.evaluations {
                     return true;
                 }
-                if let Some(mut told) = known.told.take()
-                    && !rules.is_silenced(&told.alert, now_ms)
+                if let Some(mut reported) = tracked.reported.take()
+                    && !rules.is_silenced(&reported.alert, now_ms)
                 {
-                    told.alert.state = AlertState::Inactive;
-                    due.notices.push(place.notice(now_ms, AlertState::Firing, &told.alert));
+                    reported.alert.state = AlertState::Inactive;
+                    due.notices.push(rule_id.notice(now_ms, AlertState::Firing, &reported.alert));
                 }
                 false
             });
@@ -153,121 +162,131 @@ impl Tracker {
         });
     }
 
-    /// What of a group's alerts fires, beside what changed.
-    fn others(
+    /// Returns the group's firing alerts that are neither in `changed` nor silenced.
+    fn other_firing_alerts(
         &self,
         file: &str,
         group: &str,
-        changed: &[Told],
+        changed: &[ReportedAlert],
         rules: &Rules,
         now_ms: i64,
-    ) -> Vec<Told> {
-        let of_group = self.told.iter().filter(|(at, _)| at.file == file && at.group == group);
-        let told = of_group.flat_map(|(_, alerts)| alerts.values()).filter_map(|k| k.told.as_ref());
-        let changed: HashSet<_> =
-            changed.iter().map(|told| (&told.alert.labels, &told.generator_url)).collect();
-        let is_other = |told: &&Told| {
-            !changed.contains(&(&told.alert.labels, &told.generator_url))
-                && !rules.is_silenced(&told.alert, now_ms)
+    ) -> Vec<ReportedAlert> {
+        let rules_of_group = self
+            .alerts
+            .iter()
+            .filter(|(rule_id, _)| rule_id.file == file && rule_id.group == group);
+        let reported = rules_of_group
+            .flat_map(|(_, alerts)| alerts.values())
+            .filter_map(|tracked| tracked.reported.as_ref());
+        let changed: HashSet<_> = changed
+            .iter()
+            .map(|reported| (&reported.alert.labels, &reported.generator_url))
+            .collect();
+        let is_other = |reported: &&ReportedAlert| {
+            !changed.contains(&(&reported.alert.labels, &reported.generator_url))
+                && !rules.is_silenced(&reported.alert, now_ms)
         };
-        told.filter(is_other).cloned().collect()
+        reported.filter(is_other).cloned().collect()
     }
 }
 
-impl Place {
+impl RuleId {
     fn notice(&self, time_ms: i64, from: AlertState, alert: &Alert) -> Arc<Notice> {
-        let Place { file, group, rule, .. } = self.clone();
+        let RuleId { file, group, rule, .. } = self.clone();
         Arc::new(Notice { time_ms, file, group, rule, from, to: alert.state, alert: alert.clone() })
     }
 
-    /// What changed in its group.
-    fn among<'a>(&self, changed: &'a mut Changed) -> &'a mut Vec<Told> {
+    /// Returns the changed alerts of this rule's group.
+    fn group_changes<'a>(&self, changed: &'a mut ChangesByGroup) -> &'a mut Vec<ReportedAlert> {
         changed.entry((self.file.clone(), self.group.clone())).or_default()
     }
 }
 
-/// One evaluation, seen from one rule.
-struct OfRule<'a> {
+/// The context for processing one rule's alerts in one evaluation.
+struct RuleContext<'a> {
     now_ms: i64,
     rules: &'a Rules,
     missed: &'a HashSet<Labels>,
     external: &'a Labels,
     interval_ms: i64,
     evaluations: u64,
-    place: &'a Place,
+    rule_id: &'a RuleId,
     link: &'a dyn Fn() -> Arc<str>,
 }
 
-impl OfRule<'_> {
-    fn alert(
+impl RuleContext<'_> {
+    fn process_alert(
         &self,
-        wants: &Wants,
-        known: &mut HashMap<Labels, Known>,
+        subscriptions: &Subscriptions,
+        tracked: &mut HashMap<Labels, TrackedAlert>,
         alert: &Alert,
         due: &mut Due,
-        changed: &mut Changed,
+        changed: &mut ChangesByGroup,
     ) {
-        let fires = match alert.state {
+        let is_firing = match alert.state {
             AlertState::Firing => true,
             AlertState::Resolved => false,
             AlertState::Pending | AlertState::Inactive => return,
         };
-        let known = known.entry(alert.labels.clone()).or_insert_with(|| Known {
-            seen: 0,
+        let tracked = tracked.entry(alert.labels.clone()).or_insert_with(|| TrackedAlert {
+            last_seen: 0,
             fired_at_ms: alert.fired_at_ms,
-            told: None,
-            sent_ms: vec![None; wants.resends_ms.len()],
+            reported: None,
+            sent_ms: vec![None; subscriptions.resend_delays_ms.len()],
         });
-        known.seen = self.evaluations;
-        if known.fired_at_ms != alert.fired_at_ms {
-            known.fired_at_ms = alert.fired_at_ms;
-            known.told = None;
-            known.sent_ms.fill(None);
+        tracked.last_seen = self.evaluations;
+        if tracked.fired_at_ms != alert.fired_at_ms {
+            tracked.fired_at_ms = alert.fired_at_ms;
+            tracked.reported = None;
+            tracked.sent_ms.fill(None);
         }
-        let silent = OnceCell::new();
-        let is_silent = || *silent.get_or_init(|| self.rules.is_silenced(alert, self.now_ms));
-        // In the first evaluation, nobody knows what was told before the process began: rather twice than never.
-        let first = self.evaluations == 1;
-        let told = || Told { alert: alert.clone(), generator_url: (self.link)() };
-        let change = match known.told.is_some() {
-            false if fires && !is_silent() => {
-                known.told = Some(told());
-                true
-            }
-            false => !fires && first && alert.resolved_at_ms == Some(self.now_ms) && !is_silent(),
-            true if fires => self.missed.contains(&alert.labels) && !is_silent(),
-            true => {
-                known.told = None;
-                !is_silent()
-            }
+        let silenced = OnceCell::new();
+        let is_silenced = || *silenced.get_or_init(|| self.rules.is_silenced(alert, self.now_ms));
+        // A previous process may not have reported this alert. In the first evaluation, prefer a
+        // duplicate notification to a lost one.
+        let is_first_evaluation = self.evaluations == 1;
+        let to_reported = || ReportedAlert { alert: alert.clone(), generator_url: (self.link)() };
+        let was_reported = tracked.reported.is_some();
+        let should_notify = if is_firing && was_reported {
+            self.missed.contains(&alert.labels) && !is_silenced()
+        } else if is_firing {
+            tracked.reported = (!is_silenced()).then(to_reported);
+            tracked.reported.is_some()
+        } else if was_reported {
+            tracked.reported = None;
+            !is_silenced()
+        } else {
+            is_first_evaluation && alert.resolved_at_ms == Some(self.now_ms) && !is_silenced()
         };
-        if change {
-            let from = if fires { AlertState::Pending } else { AlertState::Firing };
-            due.notices.push(self.place.notice(self.now_ms, from, alert));
-            self.place.among(changed).push(told());
+        if should_notify {
+            let from = if is_firing { AlertState::Pending } else { AlertState::Firing };
+            due.notices.push(self.rule_id.notice(self.now_ms, from, alert));
+            self.rule_id.group_changes(changed).push(to_reported());
         }
-        for (at, (sent, resend_ms)) in known.sent_ms.iter_mut().zip(&wants.resends_ms).enumerate() {
+        for (index, (sent, resend_ms)) in
+            tracked.sent_ms.iter_mut().zip(&subscriptions.resend_delays_ms).enumerate()
+        {
             let needed = match *sent {
-                None => fires || first,
-                // A clock that went back says nothing of how long ago that was.
+                None => is_firing || is_first_evaluation,
+                // If the clock went backwards, the time since the last send is unknown, so resend.
                 Some(sent) => {
                     alert.resolved_at_ms.is_some_and(|resolved| resolved > sent)
                         || self.now_ms < sent
                         || self.now_ms - sent > *resend_ms
                 }
             };
-            if needed && !is_silent() {
+            if needed && !is_silenced() {
                 *sent = Some(self.now_ms);
-                due.postings[at].push(Arc::new(self.posting(alert, *resend_ms)));
+                due.postable_alerts[index].push(Arc::new(self.postable_alert(alert, *resend_ms)));
             }
         }
     }
 
-    fn posting(&self, alert: &Alert, resend_ms: i64) -> Posting {
-        // As there: two more evaluations, or attempts to send, may fail.
-        let until = 4_i64.saturating_mul(resend_ms.max(self.interval_ms));
-        let ends_ms = alert.resolved_at_ms.unwrap_or(self.now_ms.saturating_add(until));
-        Posting {
+    fn postable_alert(&self, alert: &Alert, resend_ms: i64) -> PostableAlert {
+        // As in Prometheus, leave time for two evaluations or deliveries to fail.
+        let validity_ms = 4_i64.saturating_mul(resend_ms.max(self.interval_ms));
+        let ends_ms = alert.resolved_at_ms.unwrap_or(self.now_ms.saturating_add(validity_ms));
+        PostableAlert {
             labels: with_external(&alert.labels, self.external),
             annotations: alert.annotations.clone(),
             starts_ms: starts_ms(alert),
@@ -278,24 +297,24 @@ impl OfRule<'_> {
     }
 }
 
-/// Alerts that became pending, or are no longer without having fired.
-fn pending(evaluation: &Evaluation, rules: &Rules) -> impl Iterator<Item = Arc<Notice>> {
+/// Returns notices for the alerts that became pending, or stopped being pending without firing.
+fn pending_notices(evaluation: &Evaluation, rules: &Rules) -> impl Iterator<Item = Arc<Notice>> {
     let wanted = |state| matches!(state, AlertState::Pending | AlertState::Inactive);
     let transitions = evaluation.transitions.iter();
     transitions.filter(move |change| wanted(change.to) && !change.is_silenced).map(|change| {
         let file = groups(rules).iter().find(|running| running.group.name() == change.group);
         let file = file.map_or(String::new(), |running| running.file.clone());
         let (group, rule) = (change.group.clone(), change.rule.clone());
-        let place = Place { file, group, number: 0, rule };
-        place.notice(change.time_ms, change.from, &change.alert)
+        let rule_id = RuleId { file, group, number: 0, rule };
+        rule_id.notice(change.time_ms, change.from, &change.alert)
     })
 }
 
-/// Where a rule's expression can be looked at, as Prometheus says it: its graph page.
+/// Returns the link to a rule's expression, in the format of Prometheus's graph page.
 fn generator_url(external_url: &str, expr: &str) -> Arc<str> {
     let mut encoded = String::with_capacity(expr.len() * 2);
     percent_encode(expr, &mut encoded);
-    // As a form has it, which is Go's way.
+    // Prometheus uses Go's form encoding, which writes a space as `+`.
     let encoded = encoded.replace("%20", "+");
     format!("{}/graph?g0.expr={encoded}&g0.tab=1", external_url.trim_end_matches('/')).into()
 }

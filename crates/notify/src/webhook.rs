@@ -1,9 +1,9 @@
-//! Webhooks, in the shape of Alertmanager's, version 4: what takes those takes these.
+//! The handler that posts messages in version 4 of Alertmanager's webhook format.
 
 use super::alertmanager::as_map;
 use super::client::post;
-use super::notice::{Change, Told, starts_ms, with_external};
-use super::pace::Pace;
+use super::delivery::DeliverySettings;
+use super::notice::{GroupChange, ReportedAlert, starts_ms, with_external};
 use super::queue::{Message, Notification};
 use super::worker::{Deliver, Outcome};
 use serde::Serialize;
@@ -46,28 +46,35 @@ use tachometer_rules::AlertState;
 pub struct Webhook {
     pub(super) url: String,
     pub(super) http: Settings,
-    pub(super) pace: Pace,
+    pub(super) delivery: DeliverySettings,
 }
 
 tachometer_net::http_settings!(Webhook);
 
 // Omits the URL, because any part of it may be secret.
-tachometer_engine::debug! { Webhook { http, pace } }
+tachometer_engine::debug! { Webhook { http, delivery } }
 
 impl Webhook {
     /// Creates a handler that posts to `url`, which has the form
     /// `http[s]://host[:port][/path][?query]`.
     pub fn new(url: impl Into<String>) -> Webhook {
-        Webhook { url: url.into(), http: Settings::default(), pace: Pace::default() }
+        Webhook {
+            url: url.into(),
+            http: Settings::default(),
+            delivery: DeliverySettings::default(),
+        }
     }
 }
 
-/// A change in messages of at most `bound` alerts.
-pub(super) fn messages(change: &Arc<Change>, bound: usize) -> impl Iterator<Item = Message> {
-    let most = bound.clamp(1, MAX_WEBHOOK_ALERTS);
-    (0..change.changed.len()).step_by(most).map(move |from| {
-        let to = change.changed.len().min(from + most);
-        let others = change.others.len().min(most - (to - from));
+/// Splits a group's change into messages of at most `capacity` alerts.
+pub(super) fn messages(
+    change: &Arc<GroupChange>,
+    capacity: usize,
+) -> impl Iterator<Item = Message> {
+    let max_len = capacity.clamp(1, MAX_WEBHOOK_ALERTS);
+    (0..change.changed.len()).step_by(max_len).map(move |from| {
+        let to = change.changed.len().min(from + max_len);
+        let others = change.others.len().min(max_len - (to - from));
         Message { change: change.clone(), changed: from..to, others }
     })
 }
@@ -79,22 +86,22 @@ pub(super) struct Sender {
 }
 
 impl Deliver for Sender {
-    fn deliver(&mut self, entries: &[Notification], limit: Duration) -> Outcome {
-        let Some(Notification::Group(message)) = entries.first() else { return Outcome::Arrived };
+    fn deliver(&mut self, entries: &[Notification], timeout: Duration) -> Outcome {
+        let Some(Notification::Group(message)) = entries.first() else { return Outcome::Delivered };
         match serde_json::to_vec(&Body::new(message, &self.receiver)) {
-            Ok(body) => post(&self.client, &body, limit),
-            Err(error) => Outcome::Refused { said: error.to_string(), apart: false },
+            Ok(body) => post(&self.client, &body, timeout),
+            Err(error) => Outcome::Refused { message: error.to_string(), split: false },
         }
     }
 }
 
-/// In Alertmanager's words.
+/// A request body, with Alertmanager's field names.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Body<'a> {
     receiver: &'a str,
     status: &'static str,
-    alerts: Vec<Item<'a>>,
+    alerts: Vec<WebhookAlert<'a>>,
     #[serde(serialize_with = "as_map")]
     group_labels: Labels,
     #[serde(serialize_with = "as_map")]
@@ -111,7 +118,7 @@ struct Body<'a> {
 
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
-struct Item<'a> {
+struct WebhookAlert<'a> {
     status: &'static str,
     #[serde(serialize_with = "as_map")]
     labels: Labels,
@@ -124,8 +131,8 @@ struct Item<'a> {
     fingerprint: String,
 }
 
-fn status(fires: bool) -> &'static str {
-    if fires { "firing" } else { "resolved" }
+fn status(is_firing: bool) -> &'static str {
+    if is_firing { "firing" } else { "resolved" }
 }
 
 impl<'a> Body<'a> {
@@ -133,13 +140,14 @@ impl<'a> Body<'a> {
         let change = &message.change;
         let changed = change.changed.get(message.changed.clone()).unwrap_or_default();
         let others = change.others.get(..message.others).unwrap_or_default();
-        let item = |told: &'a Told| Item::new(told, &change.external_labels);
-        let alerts: Vec<Item<'_>> = changed.iter().chain(others).map(item).collect();
+        let item =
+            |reported: &'a ReportedAlert| WebhookAlert::new(reported, &change.external_labels);
+        let alerts: Vec<WebhookAlert<'_>> = changed.iter().chain(others).map(item).collect();
         let group_labels =
             Labels::new([("rule_file", &*change.file), ("rule_group", &*change.group)]);
         Body {
             receiver,
-            status: status(message.fires()),
+            status: status(message.is_firing()),
             common_labels: common(alerts.iter().map(|item| &item.labels)),
             common_annotations: common(alerts.iter().map(|item| item.annotations)),
             external_url: &change.external_url,
@@ -153,37 +161,38 @@ impl<'a> Body<'a> {
     }
 }
 
-impl<'a> Item<'a> {
-    fn new(told: &'a Told, external: &Labels) -> Item<'a> {
-        let alert = &told.alert;
+impl<'a> WebhookAlert<'a> {
+    fn new(reported: &'a ReportedAlert, external: &Labels) -> WebhookAlert<'a> {
+        let alert = &reported.alert;
         let labels = with_external(&alert.labels, external);
-        Item {
+        WebhookAlert {
             status: status(alert.state == AlertState::Firing),
             fingerprint: fingerprint(&labels),
             labels,
             annotations: &alert.annotations,
             starts_at: rfc3339_millis(starts_ms(alert)),
-            // Alertmanager's word for a time that is not yet known: Go's first one.
+            // Alertmanager writes an unknown time as Go's zero time.
             ends_at: alert.resolved_at_ms.map_or("0001-01-01T00:00:00Z".to_owned(), rfc3339_millis),
-            generator_url: &told.generator_url,
+            generator_url: &reported.generator_url,
         }
     }
 }
 
 /// One line for each of the first alerts, in Slack's message format.
-fn summary(alerts: &[Item<'_>]) -> String {
+fn summary(alerts: &[WebhookAlert<'_>]) -> String {
     // Slack truncates messages at 40,000 characters.
     const LINES: usize = 20;
     const LINE_BYTES: usize = 380;
-    let line = |item: &Item<'_>| {
+    let line = |item: &WebhookAlert<'_>| {
         let name = item.labels.get("alertname").unwrap_or_default();
-        let about =
+        let description =
             ["summary", "description"].into_iter().find_map(|key| item.annotations.get(key));
         let others = item.labels.iter().filter(|(label, _)| *label != "alertname");
         let labels: Vec<_> = others.map(|(label, value)| format!("{label}={value}")).collect();
-        let about = about.map_or(String::new(), |about| format!(": {about}"));
+        let description =
+            description.map_or(String::new(), |description| format!(": {description}"));
         let line =
-            format!("[{}] {name}{about} ({})", item.status.to_uppercase(), labels.join(", "));
+            format!("[{}] {name}{description} ({})", item.status.to_uppercase(), labels.join(", "));
         // Unescaped, a label could mention a whole channel or forge a link.
         let line = truncate(&line, LINE_BYTES).replace(char::is_control, " ");
         line.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
@@ -195,7 +204,7 @@ fn summary(alerts: &[Item<'_>]) -> String {
     lines.join("\n")
 }
 
-/// What all of them have.
+/// Returns the labels that all the sets have in common.
 fn common<'a>(mut all: impl Iterator<Item = &'a Labels>) -> Labels {
     let Some(first) = all.next() else { return Labels::empty() };
     let mut common: Vec<(&str, &str)> = first.iter().collect();
@@ -205,8 +214,8 @@ fn common<'a>(mut all: impl Iterator<Item = &'a Labels>) -> Labels {
     Labels::new(common)
 }
 
-/// The number by which Alertmanager knows an alert: FNV-1a of its labels, each name and value with a byte 255 behind
-/// it.
+/// Returns Alertmanager's identifier for an alert: the FNV-1a hash of its labels, with the byte 255
+/// after each name and value.
 fn fingerprint(labels: &Labels) -> String {
     tachometer_input::text::fingerprint(labels.iter().flat_map(|(name, value)| [name, value]))
 }

@@ -1,8 +1,8 @@
-//! The thread of one endpoint: takes notifications from the queue, delivers them, and pauses after a failure. It is woken by
-//! each arrival; no timer stands between that and the attempt.
+//! The worker thread of one endpoint. It delivers queued notifications and backs off after a
+//! failure. Each push wakes it directly, so no timer delays the first attempt.
 
-use super::own::Failure;
-use super::pace::Pace;
+use super::delivery::DeliverySettings;
+use super::metrics::Failure;
 use super::queue::{Notification, Queue};
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -13,56 +13,57 @@ use tachometer_net::retry::Backoff;
 
 /// Delivers notifications to an endpoint.
 pub(super) trait Deliver: fmt::Debug + Send {
-    /// The most notifications of one attempt.
-    fn batch(&self) -> usize {
+    /// Returns the maximum number of notifications per attempt.
+    fn max_batch_len(&self) -> usize {
         1
     }
 
-    /// Makes one attempt, which should take no longer than `limit`.
-    fn deliver(&mut self, entries: &[Notification], limit: Duration) -> Outcome;
+    /// Makes one attempt, which should take no longer than `timeout`.
+    fn deliver(&mut self, entries: &[Notification], timeout: Duration) -> Outcome;
 }
 
-/// What came of an attempt.
+/// The result of a delivery attempt.
 #[derive(Debug)]
 pub(super) enum Outcome {
-    Arrived,
-    /// To be tried again, after the pause that the endpoint `asked` for.
+    Delivered,
+    /// A retryable failure. `retry_after` is the delay that the endpoint requested.
     Failed {
-        why: Failure,
-        said: String,
-        asked: Option<Duration>,
+        reason: Failure,
+        message: String,
+        retry_after: Option<Duration>,
     },
-    /// Not to be tried again; but if it was several, each `apart`, as only one may be bad.
+    /// A permanent failure. With `split`, the entries of a batch are retried one at a time, because
+    /// only one of them may be invalid.
     Refused {
-        said: String,
-        apart: bool,
+        message: String,
+        split: bool,
     },
 }
 
-/// Runs until the queue is at its end.
-pub(super) fn run(queue: &Arc<Queue>, mut deliver: Box<dyn Deliver>, pace: &Pace) {
-    let mut backoff = Backoff::new(pace.first, pace.longest);
-    while let Some((entries, limit)) = queue.next(deliver.batch(), pace.limit) {
-        let attempt = AssertUnwindSafe(|| deliver.deliver(&entries, limit));
+/// Delivers notifications until the queue closes or the final flush ends.
+pub(super) fn run(queue: &Arc<Queue>, mut deliver: Box<dyn Deliver>, delivery: &DeliverySettings) {
+    let mut backoff = Backoff::new(delivery.min_backoff, delivery.max_backoff);
+    while let Some((entries, timeout)) = queue.next_batch(deliver.max_batch_len(), delivery.timeout)
+    {
+        let attempt = AssertUnwindSafe(|| deliver.deliver(&entries, timeout));
         match catch_unwind(attempt) {
-            Ok(Outcome::Arrived) => {
-                queue.arrived();
+            Ok(Outcome::Delivered) => {
+                queue.delivered();
                 backoff.reset();
             }
-            Ok(Outcome::Failed { why, said, asked }) => {
-                queue.failed(why, said);
-                let asked = asked.map(|asked| asked.min(MAX_NOTIFY_RETRY_AFTER));
-                let pause = backoff.pause();
-                let is_asked = asked.is_some_and(|asked| asked > pause);
-                queue.pause(asked.unwrap_or_default().max(pause), is_asked);
+            Ok(Outcome::Failed { reason, message, retry_after }) => {
+                queue.failed(reason, message);
+                let requested = retry_after.unwrap_or_default().min(MAX_NOTIFY_RETRY_AFTER);
+                let delay = backoff.pause();
+                queue.back_off(requested.max(delay), requested > delay);
             }
-            Ok(Outcome::Refused { said, apart }) => {
-                queue.refused(Failure::Refused, said, apart);
+            Ok(Outcome::Refused { message, split }) => {
+                queue.refused(Failure::Refused, message, split);
                 backoff.reset();
             }
-            // The panic hook has said more.
+            // The panic hook has already printed the details.
             Err(_) => queue.refused(Failure::Panic, "it panicked".to_owned(), false),
         }
     }
-    queue.ended();
+    queue.worker_exited();
 }

@@ -1,6 +1,6 @@
-//! Endpoints that are down, slow, silent or mad, and what is tried again.
+//! Retries and isolation for endpoints that are down, slow, unresponsive or misbehaving.
 
-use crate::node::{Heard, listening, node};
+use crate::node::{Received, node, recording_callback};
 use serde_json::Value;
 use std::sync::{Mutex, mpsc};
 use std::time::Duration;
@@ -18,11 +18,11 @@ fn webhook(server: &Fake) -> Webhook {
     Webhook::new(server.url()).retry(10 * MS, 20 * MS)
 }
 
-fn heard_of(heard: &Heard, changes: usize) {
-    wait_until(&format!("{changes} changes"), || heard.lock().unwrap().len() >= changes);
+fn wait_for_changes(received: &Received, changes: usize) {
+    wait_until(&format!("{changes} changes"), || received.lock().unwrap().len() >= changes);
 }
 
-/// Waits until an attempt of this handler failed.
+/// Waits until an attempt of this handler has failed, and returns the error.
 fn wait_for_failure(notifier: &Notifier, handler: &str) -> String {
     let failed = || {
         let status = notifier.status();
@@ -32,7 +32,7 @@ fn wait_for_failure(notifier: &Notifier, handler: &str) -> String {
     failed().unwrap_or_default()
 }
 
-fn never_answering() -> (Fake, mpsc::Sender<()>) {
+fn unresponsive_server() -> (Fake, mpsc::Sender<()>) {
     let (end, ended) = mpsc::channel::<()>();
     let ended = std::sync::Mutex::new(ended);
     let fake = Fake::answering("127.0.0.1:0", move |_, _| {
@@ -42,8 +42,8 @@ fn never_answering() -> (Fake, mpsc::Sender<()>) {
 }
 
 #[test]
-fn none_holds_up_another() {
-    let (silent, end) = never_answering();
+fn failing_handlers_do_not_delay_others() {
+    let (silent, end) = unresponsive_server();
     let failing = Fake::answering("127.0.0.1:0", |_, stream| {
         say(
             stream,
@@ -57,13 +57,13 @@ fn none_holds_up_another() {
         say(stream, "HTTP/1.1 429 Too Many Requests\r\nRetry-After: 3600\r\n\r\n");
     });
     let good = Fake::good("127.0.0.1:0");
-    let nobody = Webhook::new(format!("http://{}/", nobody())).retry(10 * MS, 20 * MS);
+    let unreachable = Webhook::new(format!("http://{}/", nobody())).retry(10 * MS, 20 * MS);
     let (release, held) = mpsc::channel::<()>();
     let stuck = Callback::new(move |_| {
         let _ = held.recv();
     });
-    let panicking = Callback::new(|notice| assert_ne!(notice.to, Firing, "as it must"));
-    let (callback, heard) = listening();
+    let panicking = Callback::new(|notice| assert_ne!(notice.to, Firing, "deliberate panic"));
+    let (callback, received) = recording_callback();
 
     let mut node = node();
     let notifier = node
@@ -73,7 +73,7 @@ fn none_holds_up_another() {
         .handler("garbage", webhook(&garbage))
         .handler("closing", webhook(&closing))
         .handler("busy", webhook(&busy))
-        .handler("nobody", nobody)
+        .handler("unreachable", unreachable)
         .handler("stuck", stuck)
         .handler("panicking", panicking)
         .handler("good", webhook(&good))
@@ -85,7 +85,7 @@ fn none_holds_up_another() {
         node.step(&notifier, &[]);
     }
     good.wait_for(20);
-    heard_of(&heard, 20);
+    wait_for_changes(&received, 20);
     failing.wait_for(5);
     closing.wait_for(5);
     silent.wait_for(2);
@@ -96,26 +96,26 @@ fn none_holds_up_another() {
         ("garbage", "malformed"),
         ("closing", "closed"),
         ("busy", "status"),
-        ("nobody", "connect"),
+        ("unreachable", "connect"),
         ("panicking", "panic"),
     ] {
         wait_until(&format!("{handler}: {reason}"), || {
-            node.own("tachometer_notify_failures_total", handler, Some(reason)) > 0.0
+            node.metric("tachometer_notify_failures_total", handler, Some(reason)) > 0.0
         });
     }
-    assert_eq!(busy.requests().len(), 1, "it asked to be left alone");
-    let said = wait_for_failure(&notifier, "failing");
-    assert!(said.contains("responded with 500") && !said.contains('\x1b'), "{said}");
-    wait_until("all calls of the one that panics", || {
+    assert_eq!(busy.requests().len(), 1, "Retry-After delays the next attempt");
+    let error = wait_for_failure(&notifier, "failing");
+    assert!(error.contains("responded with 500") && !error.contains('\x1b'), "{error}");
+    wait_until("all calls of the panicking callback", || {
         let status = notifier.status();
         let status = status.iter().find(|status| status.handler == "panicking").unwrap().clone();
         (status.sent, status.dropped) == (10, 10)
     });
     let status = notifier.status();
-    let waits = |handler: &str| status.iter().find(|s| s.handler == handler).unwrap().waiting;
-    assert_eq!(["silent", "nobody", "busy", "stuck"].map(waits), [20; 4]);
-    assert_eq!(node.own("tachometer_notify_queue_length", "busy", None), 20.0);
-    // What hangs is left to itself.
+    let queued = |handler: &str| status.iter().find(|s| s.handler == handler).unwrap().waiting;
+    assert_eq!(["silent", "unreachable", "busy", "stuck"].map(queued), [20; 4]);
+    assert_eq!(node.metric("tachometer_notify_queue_length", "busy", None), 20.0);
+    // Shutdown abandons the handlers that hang.
     let flush = notifier.shutdown(50 * MS);
     assert!(!flush.is_complete());
     let dropped = flush.handlers.iter().find(|status| status.handler == "stuck").unwrap();
@@ -124,7 +124,7 @@ fn none_holds_up_another() {
 }
 
 #[test]
-fn what_failed_is_tried_again_in_order() {
+fn failed_deliveries_are_retried_in_order() {
     let server = Fake::answering("127.0.0.1:0", |number, stream| {
         let status = ["503 Service Unavailable", "429 Too Many Requests", "408 Request Timeout"];
         let status = status.get(number).unwrap_or(&"204 No Content");
@@ -143,125 +143,127 @@ fn what_failed_is_tried_again_in_order() {
     assert!(bodies[..3].iter().all(|body| *body == bodies[3]), "the first is sent again");
     let changed = |body: &Value| body["alerts"][0]["labels"]["group"].clone();
     assert_eq!(bodies[3..].iter().map(changed).collect::<Vec<_>>(), ["a", "b", "a"]);
-    assert_eq!(bodies.len(), 6, "and what arrived is not");
+    assert_eq!(bodies.len(), 6, "delivered messages are not resent");
     let [status] = &notifier.status()[..] else { panic!("one handler") };
     assert_eq!((status.sent, status.dropped, &status.last_error), (3, 0, &None));
     assert!(status.last_success.is_some());
 }
 
 #[test]
-fn what_is_refused_is_given_up() {
-    for (answer, advice) in [
+fn rejected_notifications_are_dropped() {
+    for (response, advice) in [
         ("301 Moved Permanently\r\nLocation: http://127.0.0.1:1/", "final URL"),
         ("401 Unauthorized", "handler's credentials"),
         ("404 Not Found", "path"),
         ("422 Unprocessable Entity", "rejected the message"),
     ] {
         let server = Fake::answering("127.0.0.1:0", move |_, stream| {
-            say(stream, &format!("HTTP/1.1 {answer}\r\n\r\nsecret path"));
+            say(stream, &format!("HTTP/1.1 {response}\r\n\r\nsecret path"));
         });
         let mut node = node();
         let hook = webhook(&server).bearer_token("hunter2");
         let notifier = node.notifier().handler("hook", hook).start().unwrap();
         node.step(&notifier, &["a"]);
-        let said = wait_for_failure(&notifier, "hook");
-        assert!(said.contains(advice) && !said.contains("/push"), "{said}");
+        let error = wait_for_failure(&notifier, "hook");
+        assert!(error.contains(advice) && !error.contains("/push"), "{error}");
         assert_eq!(server.requests()[0].header("authorization"), Some("Bearer hunter2"));
         assert!(!format!("{notifier:?}").contains("hunter2"));
         assert!(notifier.shutdown(PATIENCE).is_complete());
         assert_eq!(notifier.status()[0].dropped, 1);
-        assert_eq!(server.requests().len(), 1, "{answer}");
+        assert_eq!(server.requests().len(), 1, "{response}");
     }
 }
 
 #[test]
-fn a_bad_alert_takes_no_other_with_it() {
+fn invalid_alert_does_not_drop_the_rest_of_its_batch() {
     let server = Fake::answering("127.0.0.1:0", |_, stream| say(stream, "HTTP/1.1 200 OK\r\n\r\n"));
-    // It has to see the body, so it stands in front.
-    let picky = picky();
+    // This server's response depends on the request body, which `Fake` does not support.
+    let validating = validating_server();
     let mut node = node();
-    let both = [picky.url("127.0.0.1"), format!("http://{}", server.address)];
+    let both = [validating.url("127.0.0.1"), format!("http://{}", server.address)];
     let both = Alertmanager::new(both).retry(10 * MS, 20 * MS);
     let notifier = node.notifier().handler("am", both).start().unwrap();
     node.step(&notifier, &["a", "bad", "c"]);
     assert!(notifier.shutdown(PATIENCE).is_complete());
-    let [picky_status, status] = &notifier.status()[..] else { panic!("two endpoints") };
-    assert_eq!((picky_status.sent, picky_status.dropped), (2, 1));
+    let [validating_status, status] = &notifier.status()[..] else { panic!("two endpoints") };
+    assert_eq!((validating_status.sent, validating_status.dropped), (2, 1));
     assert_eq!((status.sent, status.dropped), (3, 0));
-    assert_eq!(picky.taken(), ["a", "c"]);
+    assert_eq!(validating.accepted(), ["a", "c"]);
 }
 
-/// A server that refuses requests which have a bad alert.
-struct Picky {
+/// A server that rejects every request that contains an alert for the group `bad`.
+struct ValidatingServer {
     address: std::net::SocketAddr,
-    taken: std::sync::Arc<std::sync::Mutex<Vec<String>>>,
+    accepted: std::sync::Arc<std::sync::Mutex<Vec<String>>>,
 }
 
-fn picky() -> Picky {
+fn validating_server() -> ValidatingServer {
     use std::io::{Read as _, Write as _};
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
-    let taken = std::sync::Arc::<std::sync::Mutex<Vec<String>>>::default();
-    let takes = taken.clone();
-    // Ends with the test's process.
+    let accepted = std::sync::Arc::<std::sync::Mutex<Vec<String>>>::default();
+    let sink = accepted.clone();
+    // The thread runs until the test process exits.
     std::thread::spawn(move || {
         for stream in listener.incoming() {
             let mut stream = stream.unwrap();
             let mut text = String::new();
-            let mut piece = [0; 4096];
+            let mut buffer = [0; 4096];
             while !text.ends_with("}]") {
-                let len = stream.read(&mut piece).unwrap();
-                text += std::str::from_utf8(&piece[..len]).unwrap();
+                let len = stream.read(&mut buffer).unwrap();
+                text += std::str::from_utf8(&buffer[..len]).unwrap();
             }
             let (_, body) = text.split_once("\r\n\r\n").unwrap();
             let body: Vec<Value> = serde_json::from_str(body).unwrap();
             let groups = body.iter().map(|alert| alert["labels"]["group"].as_str().unwrap());
             let groups: Vec<String> = groups.map(str::to_owned).collect();
-            let answer = match groups.iter().any(|group| group == "bad") {
-                true => "HTTP/1.1 400 Bad Request\r\n\r\n",
-                false => {
-                    takes.lock().unwrap().extend(groups);
-                    "HTTP/1.1 200 OK\r\n\r\n"
-                }
+            let response = if groups.iter().any(|group| group == "bad") {
+                "HTTP/1.1 400 Bad Request\r\n\r\n"
+            } else {
+                sink.lock().unwrap().extend(groups);
+                "HTTP/1.1 200 OK\r\n\r\n"
             };
-            stream.write_all(answer.as_bytes()).unwrap();
+            stream.write_all(response.as_bytes()).unwrap();
         }
     });
-    Picky { address, taken }
+    ValidatingServer { address, accepted }
 }
 
-impl Picky {
+impl ValidatingServer {
     fn url(&self, host: &str) -> String {
         format!("http://{host}:{}", self.address.port())
     }
 
-    fn taken(&self) -> Vec<String> {
-        self.taken.lock().unwrap().clone()
+    fn accepted(&self) -> Vec<String> {
+        self.accepted.lock().unwrap().clone()
     }
 }
 
 #[test]
-fn no_timer_stands_between_an_alert_and_its_notice() {
+fn delivery_does_not_wait_for_a_timer() {
     let server = Fake::good("127.0.0.1:0");
-    let (callback, heard) = listening();
+    let (callback, received) = recording_callback();
     let mut node = node();
-    // Each time that there is, an hour: whatever waited for one would be late.
+    // Every delay is an hour, so a delivery that waited for any of them would time the test out.
     let hook = Webhook::new(server.url()).retry(HOUR, HOUR).time_limit(HOUR);
-    let oncall = Alertmanager::new([format!("http://{}", server.address)]);
-    let oncall = oncall.retry(HOUR, HOUR).time_limit(HOUR).resend_delay(HOUR);
-    let notifier = node.notifier().handler("hook", hook).handler("am", oncall);
+    let on_call = Alertmanager::new([format!("http://{}", server.address)]);
+    let on_call = on_call.retry(HOUR, HOUR).time_limit(HOUR).resend_delay(HOUR);
+    let notifier = node.notifier().handler("hook", hook).handler("am", on_call);
     let notifier = notifier.handler("mine", callback.retry(HOUR, HOUR)).start().unwrap();
-    for turn in 1..=5 {
+    for round in 1..=5 {
         node.step(&notifier, &["a"]);
         node.step(&notifier, &[]);
-        server.wait_for(4 * turn);
-        heard_of(&heard, 2 * turn);
+        server.wait_for(4 * round);
+        wait_for_changes(&received, 2 * round);
     }
-    assert_eq!(heard.lock().unwrap()[8..], [("a".to_owned(), Firing), ("a".to_owned(), Resolved)]);
+    assert_eq!(
+        received.lock().unwrap()[8..],
+        [("a".to_owned(), Firing), ("a".to_owned(), Resolved)]
+    );
 }
 
 #[test]
-fn what_fails_as_the_last_flush_begins_is_tried_again() {
+fn attempt_that_fails_as_the_final_flush_begins_is_retried() {
     let (fail, failing) = mpsc::channel::<()>();
     let failing = Mutex::new(failing);
     let server = Fake::answering("127.0.0.1:0", move |number, stream| {
@@ -291,7 +293,7 @@ fn what_fails_as_the_last_flush_begins_is_tried_again() {
 }
 
 #[test]
-fn the_last_flush_cuts_pauses_short() {
+fn final_flush_cuts_the_backoff_short() {
     let address = free_address();
     let mut node = node();
     let hook = Webhook::new(format!("http://{address}/")).retry(HOUR, HOUR);
@@ -301,15 +303,15 @@ fn the_last_flush_cuts_pauses_short() {
     let server = Fake::good(&address.to_string());
     assert!(notifier.shutdown(PATIENCE).is_complete());
     assert_eq!(server.requests().len(), 1);
-    // What comes after it is counted.
+    // Notifications after the shutdown are counted as dropped.
     node.step(&notifier, &[]);
     let [status] = &notifier.status()[..] else { panic!("one handler") };
     assert_eq!((status.sent, status.dropped), (1, 1));
-    assert_eq!(node.own("tachometer_notify_dropped_total", "hook", Some("shutdown")), 1.0);
+    assert_eq!(node.metric("tachometer_notify_dropped_total", "hook", Some("shutdown")), 1.0);
 }
 
 #[test]
-fn the_last_flush_leaves_those_alone_who_asked_for_it() {
+fn final_flush_respects_retry_after() {
     let busy = Fake::answering("127.0.0.1:0", |_, stream| {
         say(stream, "HTTP/1.1 503 Service Unavailable\r\nRetry-After: 120\r\n\r\n");
     });
@@ -324,13 +326,13 @@ fn the_last_flush_leaves_those_alone_who_asked_for_it() {
 }
 
 #[test]
-fn a_callback_may_end_its_own_notifier() {
+fn callback_can_shut_down_its_own_notifier() {
     use std::sync::{Arc, Mutex};
     let slot: Arc<Mutex<Option<Arc<Notifier>>>> = Arc::default();
     let (done, is_done) = mpsc::channel();
-    let mine = slot.clone();
+    let callback_slot = slot.clone();
     let callback = Callback::new(move |_| {
-        let notifier = mine.lock().unwrap().take().unwrap();
+        let notifier = callback_slot.lock().unwrap().take().unwrap();
         done.send(notifier.shutdown(PATIENCE).handlers.len()).unwrap();
     });
     let mut node = node();
@@ -351,7 +353,9 @@ fn a_blocked_callback_degrades_monitoring() {
     node.step(&notifier, &["a"]);
     let reported = || {
         let all = node.engine.handle().degradations();
-        all.iter().any(|one| one.what.starts_with("handler \"pager\" does not receive alerts"))
+        all.iter().any(|degradation| {
+            degradation.what.starts_with("handler \"pager\" does not receive alerts")
+        })
     };
     wait_until("the callback to be reported", reported);
     drop(release);

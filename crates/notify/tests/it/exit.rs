@@ -1,4 +1,5 @@
-//! A process that ends by `std::process::exit`: what it recorded last is delivered, and nobody holds it up.
+//! A process that calls `std::process::exit` delivers its last updates, and an unresponsive server
+//! cannot keep it from exiting.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,15 +15,16 @@ use test_support::push::fake::Fake;
 const HOUR: Duration = Duration::from_secs(3_600);
 const RULES: &str = "groups: [{name: g, rules: [{alert: High, expr: level > 5}]}]";
 
-/// Runs this test again in a process that is told where the server and the folder are; its exit code.
-fn ended(server: &Fake, folder: &Path) -> Option<i32> {
+/// Reruns this test in a child process with the given server and directory. Returns its exit code.
+fn run_child(server: &Fake, folder: &Path) -> Option<i32> {
     let mut process = test_support::process::this_test();
     process.env("TACHOMETER_TEST_URL", server.url());
     process.env("TACHOMETER_TEST_FOLDER", folder).status().unwrap().code()
 }
 
-/// In that process: the folder, the registry, an engine that makes no snapshot by itself, and a pusher.
-fn host() -> Option<(PathBuf, String, Registry, Engine, Pusher)> {
+/// In the child process, starts a pusher and an engine that takes no periodic snapshot during the
+/// test. Returns `None` in the parent.
+fn child_setup() -> Option<(PathBuf, String, Registry, Engine, Pusher)> {
     let url = std::env::var("TACHOMETER_TEST_URL").ok()?;
     let folder = std::env::var("TACHOMETER_TEST_FOLDER").unwrap().into();
     let registry = Registry::new();
@@ -33,8 +35,8 @@ fn host() -> Option<(PathBuf, String, Registry, Engine, Pusher)> {
 }
 
 #[test]
-fn the_last_interval_arrives_everywhere() {
-    if let Some((folder, url, registry, engine, _pusher)) = host() {
+fn last_interval_reaches_every_destination() {
+    if let Some((folder, url, registry, engine, _pusher)) = child_setup() {
         let history = History::builder().directory(folder.join("history")).start(&engine).unwrap();
         let hook = Webhook::new(url);
         let notifier = Notifier::builder(&engine).handler("hook", hook).start().unwrap();
@@ -51,23 +53,25 @@ fn the_last_interval_arrives_everywhere() {
         Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("exit-{}", std::process::id()));
     std::fs::create_dir_all(&folder).unwrap();
     let server = Fake::good("127.0.0.1:0");
-    assert_eq!(ended(&server, &folder), Some(7));
+    assert_eq!(run_child(&server, &folder), Some(7));
     assert_eq!(server.values("level"), [9]);
-    assert!(server.requests().iter().any(|one| one.body.contains("\"alertname\":\"High\"")));
+    assert!(
+        server.requests().iter().any(|request| request.body.contains("\"alertname\":\"High\""))
+    );
     let state = std::fs::read_to_string(folder.join("state")).unwrap();
     assert!(state.contains("\"state\":\"firing\""), "{state}");
     let engine = by_hand(&Registry::new());
     let history = History::builder().directory(folder.join("history")).start(&engine).unwrap();
-    wait_until("its history", || history.kept().is_some());
+    wait_until("the history to load", || history.kept().is_some());
     drop(history);
     std::fs::remove_dir_all(&folder).unwrap();
 }
 
 #[test]
-fn a_server_that_says_nothing_does_not_keep_the_process() {
-    if let Some((.., engine, _pusher)) = host() {
+fn unresponsive_server_does_not_block_exit() {
+    if let Some((.., engine, _pusher)) = child_setup() {
         std::process::exit(if engine.shutdown(Duration::from_millis(100)) { 7 } else { 8 });
     }
     let server = Fake::answering("127.0.0.1:0", |_, _| hang());
-    assert_eq!(ended(&server, Path::new("/")), Some(8));
+    assert_eq!(run_child(&server, Path::new("/")), Some(8));
 }

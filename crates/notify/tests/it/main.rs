@@ -1,8 +1,9 @@
-//! Notifications of alerts: to a real Alertmanager, to servers that are down, slow, silent or mad, to logs and
-//! callbacks. None holds up another, what waits is bounded, and nothing is lost within the bound.
+//! Tests of alert delivery to a real Alertmanager, to faulty servers, to logs and to callbacks.
+//! Handlers do not delay each other, queues are bounded, and nothing is lost until a queue is full.
 
 mod alertmanager;
-mod bound;
+mod capacity;
+mod changes;
 mod delivery;
 mod exit;
 mod log;
@@ -10,5 +11,4 @@ mod node;
 mod prometheus;
 mod settings;
 mod tls;
-mod told;
 mod webhook;

@@ -1,4 +1,4 @@
-//! A node whose rules a test evaluates by hand, over values that it sets.
+//! A fixture that evaluates rules on demand, over values that the test sets.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -9,7 +9,7 @@ use tachometer::rules::{AlertState, RuleFile, RuleObserver, RuleSettings, Rules}
 use tachometer::{Engine, Registry};
 use test_support::{by_hand_with_own_metrics, page_of};
 
-/// What most tests evaluate.
+/// The rules that most tests use.
 pub const RULES: &str = "
 groups:
 - name: raft
@@ -20,9 +20,9 @@ groups:
     annotations: {summary: 'no leader in {{ $labels.group }}'}
 ";
 
-struct Now(Labels, f64);
+struct ConstantSeries(Labels, f64);
 
-impl Series for Now {
+impl Series for ConstantSeries {
     fn labels(&self) -> &Labels {
         &self.0
     }
@@ -34,7 +34,7 @@ impl Series for Now {
     fn histograms(&self, _: i64, _: i64, _: &mut Vec<(i64, Arc<Distribution>)>) {}
 }
 
-/// Values of the gauge `leader`, by its label `group`, at any time.
+/// The values of the gauge `leader`, keyed by its `group` label. They apply at every timestamp.
 #[derive(Default)]
 struct Values(BTreeMap<String, f64>);
 
@@ -46,10 +46,11 @@ impl Source for Values {
         _: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
         let all = self.0.iter().map(|(group, value)| {
-            Now(Labels::new([("__name__", "leader"), ("group", group)]), *value)
+            ConstantSeries(Labels::new([("__name__", "leader"), ("group", group)]), *value)
         });
-        let taken = |now: &Now| matchers.iter().all(|matcher| matcher.matches(&now.0));
-        Ok(all.filter(taken).map(|now| Arc::new(now) as Arc<dyn Series>).collect())
+        let is_selected =
+            |series: &ConstantSeries| matchers.iter().all(|matcher| matcher.matches(&series.0));
+        Ok(all.filter(is_selected).map(|series| Arc::new(series) as Arc<dyn Series>).collect())
     }
 }
 
@@ -86,14 +87,17 @@ impl Node {
         Notifier::builder(&self.engine).external_label("instance", "").flush_within(Duration::ZERO)
     }
 
-    /// A second later, these groups have no leader, and all others that were ever named have one.
+    /// Advances one second and evaluates the rules. The given groups have no leader, and all groups
+    /// from earlier calls have one.
     pub fn step(&mut self, notifier: &Notifier, without_leader: &[&str]) {
         self.step_by(1_000, notifier, without_leader);
     }
 
     pub fn step_by(&mut self, by_ms: i64, notifier: &Notifier, without_leader: &[&str]) {
         self.now_ms += by_ms;
-        self.values.0.values_mut().for_each(|value| *value = 1.0);
+        for value in self.values.0.values_mut() {
+            *value = 1.0;
+        }
         for group in without_leader {
             self.values.0.insert((*group).to_owned(), 0.0);
         }
@@ -102,33 +106,33 @@ impl Node {
         notifier.evaluated(self.now_ms, &evaluation, &self.rules);
     }
 
-    /// One of the notifier's own metrics.
-    pub fn own(&self, name: &str, handler: &str, reason: Option<&str>) -> f64 {
+    /// Returns the value of one of the notifier's own metrics.
+    pub fn metric(&self, name: &str, handler: &str, reason: Option<&str>) -> f64 {
         let samples = test_support::page::parse(&page_of(&self.engine));
-        let has = |labels: &[(String, String)], name: &str, value: &str| {
+        let has_label = |labels: &[(String, String)], name: &str, value: &str| {
             labels.iter().any(|(n, v)| n == name && v == value)
         };
-        let is_it = |labels: &[(String, String)]| {
-            has(labels, "handler", handler)
-                && reason.is_none_or(|reason| has(labels, "reason", reason))
+        let is_match = |labels: &[(String, String)]| {
+            has_label(labels, "handler", handler)
+                && reason.is_none_or(|reason| has_label(labels, "reason", reason))
         };
         let found: Vec<_> =
-            samples.iter().filter(|((n, labels), _)| n == name && is_it(labels)).collect();
+            samples.iter().filter(|((n, labels), _)| n == name && is_match(labels)).collect();
         assert_eq!(found.len(), 1, "{name} of {handler}, {reason:?}: {found:?}");
         found[0].1.parse().unwrap()
     }
 }
 
-/// What a callback was told: group and state.
-pub type Heard = Arc<Mutex<Vec<(String, AlertState)>>>;
+/// The group and new state of each notice that a callback received.
+pub type Received = Arc<Mutex<Vec<(String, AlertState)>>>;
 
-/// A callback that writes down what it is told.
-pub fn listening() -> (Callback, Heard) {
-    let heard = Heard::default();
-    let hears = heard.clone();
+/// Returns a callback that records its notices.
+pub fn recording_callback() -> (Callback, Received) {
+    let received = Received::default();
+    let sink = received.clone();
     let callback = move |notice: &Notice| {
         let group = notice.alert.labels.get("group").unwrap_or_default().to_owned();
-        hears.lock().unwrap().push((group, notice.to));
+        sink.lock().unwrap().push((group, notice.to));
     };
-    (Callback::new(callback), heard)
+    (Callback::new(callback), received)
 }

@@ -1,7 +1,7 @@
-//! What a real Prometheus sends to Alertmanager for a rule file is what we send.
+//! Checks that we send Alertmanager the same alerts as a real Prometheus does for the same rules.
 
+use crate::changes::time;
 use crate::node::{node_with, wall_ms};
-use crate::told::time;
 use serde_json::{Map, Value};
 use std::net::SocketAddr;
 use std::process::Command;
@@ -13,7 +13,8 @@ use test_support::loopback::{PATIENCE, wait, wait_until};
 use test_support::push::fake::Fake;
 use test_support::servers::Server;
 
-/// Two alerts, of which one ends at this second since 1970.
+/// Returns two alerting rules. The condition of the second stops holding at `ends`, in Unix
+/// seconds.
 fn rules(ends: i64) -> String {
     format!(
         r#"
@@ -32,7 +33,7 @@ groups:
     )
 }
 
-/// The alerts of this name in all requests, in their order.
+/// Returns the alerts with this name from all requests, in order.
 fn alerts(server: &Fake, name: &str) -> Vec<Map<String, Value>> {
     let requests = server.requests();
     for request in &requests {
@@ -54,14 +55,14 @@ fn ends(alert: &Map<String, Value>) -> i64 {
     time(alert["endsAt"].as_str().unwrap())
 }
 
-/// The first about an alert, one that was sent again, the first about `Ends`, and the one that says that it ended.
-fn all(server: &Fake) -> Result<[Map<String, Value>; 4], String> {
+/// Returns the first `Always` alert, its first resend, the first `Ends` alert and its resolution.
+fn sample_alerts(server: &Fake) -> Result<[Map<String, Value>; 4], String> {
     let (always, ending) = (alerts(server, "Always"), alerts(server, "Ends"));
-    // While it fires, the end is later each time.
-    let resolved = ending.windows(2).find(|two| ends(&two[1]) < ends(&two[0]));
+    // While an alert is firing, each resend has a later end time.
+    let resolved = ending.windows(2).find(|pair| ends(&pair[1]) < ends(&pair[0]));
     match (&always[..], resolved) {
-        ([first, again, ..], Some([_, resolved])) => {
-            Ok([first, again, &ending[0], resolved].map(Clone::clone))
+        ([first, resent, ..], Some([_, resolved])) => {
+            Ok([first, resent, &ending[0], resolved].map(Clone::clone))
         }
         _ => Err(format!("{} and {} alerts", always.len(), ending.len())),
     }
@@ -87,20 +88,25 @@ fn prometheus(target: SocketAddr, end: i64) -> Server {
     })
 }
 
-/// What Prometheus sends, and when the second alert ended, in seconds since 1970.
+/// Returns the alerts that Prometheus sends, and the end time of the second rule in Unix seconds.
 fn wait_for_prometheus() -> ([Map<String, Value>; 4], i64) {
-    // It looks its Alertmanagers up after five seconds; and on a busy machine it may be late for the alert's time.
+    // Prometheus discovers its Alertmanagers after five seconds. On a busy machine it may miss the
+    // alert altogether, so retry with a later end time.
     for seconds in [8, 25, 60] {
         let end = wall_ms() / 1_000 + seconds;
         let server = Fake::good("127.0.0.1:0");
         let _prometheus = prometheus(server.address, end);
-        let began = wait(|| match alerts(&server, "Ends").is_empty() {
-            false => Ok(true),
-            true if wall_ms() / 1_000 > end => Ok(false),
-            true => Err(format!("no alert {seconds} s before its end")),
+        let began = wait(|| {
+            if !alerts(&server, "Ends").is_empty() {
+                Ok(true)
+            } else if wall_ms() / 1_000 > end {
+                Ok(false)
+            } else {
+                Err(format!("no alert {seconds} s before its end"))
+            }
         });
         if began {
-            return (wait(|| all(&server)), end);
+            return (wait(|| sample_alerts(&server)), end);
         }
     }
     panic!("Prometheus evaluates no rules");
@@ -108,7 +114,7 @@ fn wait_for_prometheus() -> ([Map<String, Value>; 4], i64) {
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn prometheus_sends_the_same() {
+fn alerts_match_those_of_prometheus() {
     let (theirs, end) = wait_for_prometheus();
     let ours = Fake::good("127.0.0.1:0");
     let settings = RuleSettings {
@@ -118,40 +124,40 @@ fn prometheus_sends_the_same() {
     };
     let mut node = node_with(&rules(end), settings);
     node.now_ms = (end - 5) * 1_000;
-    let oncall = Alertmanager::new([format!("http://{}/am", ours.address)]);
-    let oncall = oncall.resend_delay(Duration::from_secs(1));
-    let notifier = node.notifier().handler("am", oncall).start().unwrap();
+    let on_call = Alertmanager::new([format!("http://{}/am", ours.address)]);
+    let on_call = on_call.resend_delay(Duration::from_secs(1));
+    let notifier = node.notifier().handler("am", on_call).start().unwrap();
     for _ in 0..20 {
         node.step_by(500, &notifier, &[]);
-        // What is sent again would take the place of what waits.
-        wait_until("an arrival", || notifier.status()[0].waiting == 0);
+        // Wait for delivery, or the next resend would replace the queued copy.
+        wait_until("delivery", || notifier.status()[0].waiting == 0);
     }
     assert!(notifier.shutdown(PATIENCE).is_complete());
-    let ours = all(&ours).expect("everything");
+    let ours = sample_alerts(&ours).expect("all four alerts were sent");
     for (theirs, ours) in theirs.iter().zip(&ours) {
         let names = |alert: &Map<String, Value>| alert.keys().cloned().collect::<Vec<_>>();
         assert_eq!(names(theirs), names(ours));
         assert_eq!(theirs["labels"], ours["labels"]);
-        // Without any, there is no such field.
+        // The field is omitted if there are no annotations.
         assert_eq!(theirs.get("annotations"), ours.get("annotations"));
-        // Theirs has the expression as their parser prints it; of the first rule, that is how it is written.
+        // Prometheus reformats the expression. Only the first rule is already in that format.
         if theirs["labels"]["alertname"] == "Always" {
             assert_eq!(theirs["generatorURL"], ours["generatorURL"]);
         }
     }
-    for [first, again, begins, resolved] in [&theirs, &ours] {
-        // Four times the resend delay, which is longer than the interval, after the evaluation that it was sent in:
-        // theirs come once Prometheus has looked up its Alertmanagers, some evaluations after the first.
-        for sent in [first, begins] {
-            let more = ends(sent) - starts(sent) - 4_000;
-            assert!(more >= 0 && more % 500 == 0, "{more}");
+    for [first, resent, firing, resolved] in [&theirs, &ours] {
+        // An alert expires four resend delays (which exceed the interval) after the evaluation that
+        // sent it. Prometheus only sends after discovery, several evaluations after the first.
+        for sent in [first, firing] {
+            let extra_ms = ends(sent) - starts(sent) - 4_000;
+            assert!(extra_ms >= 0 && extra_ms % 500 == 0, "{extra_ms}");
         }
-        assert_eq!(starts(again), starts(first));
-        // More than a second later, at the next evaluation or, on a busy machine, some later.
-        let later = ends(again) - ends(first);
+        assert_eq!(starts(resent), starts(first));
+        // The resend follows at the first evaluation after one second, or later on a busy machine.
+        let later = ends(resent) - ends(first);
         assert!(later > 1_000 && later % 500 == 0, "{later}");
-        assert_eq!(starts(resolved), starts(begins));
-        // A second after it should have ended.
+        assert_eq!(starts(resolved), starts(firing));
+        // `keep_firing_for` delays the resolution by one second.
         assert!(ends(resolved) >= (end + 1) * 1_000, "{} {end}", ends(resolved));
     }
     assert_eq!([&ours[0], &ours[2]].map(|sent| ends(sent) - starts(sent)), [4_000; 2]);

@@ -1,6 +1,6 @@
-//! `https://`, to a real Alertmanager that wants a name and a password.
+//! HTTPS delivery to a real Alertmanager that requires basic authentication.
 
-use crate::alertmanager::{alertmanager_with, message, now};
+use crate::alertmanager::{alertmanager_with, step_to_now, wait_for_message};
 use crate::node::node;
 use std::path::Path;
 use std::time::Duration;
@@ -13,7 +13,7 @@ const MS: Duration = Duration::from_millis(1);
 
 #[test]
 #[ignore = "needs Alertmanager and openssl"]
-fn it_is_trusted_and_trusts() {
+fn delivery_requires_a_trusted_certificate_and_valid_credentials() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR"));
     let folder = folder.join(format!("notify-tls-{}", std::process::id()));
     let _ = std::fs::remove_dir_all(&folder);
@@ -34,7 +34,7 @@ fn it_is_trusted_and_trusts() {
     let web = format!("--web.config.file={}", web.display());
     let _real = alertmanager_with("tls", address, &hook, &[&web], "");
 
-    let told = |scheme: &str, password: &str| {
+    let handler_for = |scheme: &str, password: &str| {
         let url = format!("{scheme}://{address}/am");
         Alertmanager::new([url]).basic_auth("node", password).retry(10 * MS, 100 * MS)
     };
@@ -42,36 +42,36 @@ fn it_is_trusted_and_trusts() {
     node.now_ms -= 1_000;
     let notifier = node
         .notifier()
-        .handler("right", told("https", "hunter2").ca_file(&authority.certificate))
-        .handler("wrong password", told("https", "hunter3").ca_file(&authority.certificate))
-        .handler("wrong authority", told("https", "hunter2").ca_file(&other.certificate))
-        .handler("not encrypted", told("http", "hunter2"))
+        .handler("right", handler_for("https", "hunter2").ca_file(&authority.certificate))
+        .handler("wrong password", handler_for("https", "hunter3").ca_file(&authority.certificate))
+        .handler("wrong authority", handler_for("https", "hunter2").ca_file(&other.certificate))
+        .handler("not encrypted", handler_for("http", "hunter2"))
         .start()
         .unwrap();
-    now(&mut node, &notifier, &["a"]);
-    message(&hook, "a", "firing");
+    step_to_now(&mut node, &notifier, &["a"]);
+    wait_for_message(&hook, "a", "firing");
     let status = |handler: &str| {
         notifier.status().into_iter().find(|status| status.handler == handler).unwrap()
     };
-    wait_until("an arrival", || status("right").sent == 1);
+    wait_until("delivery", || status("right").sent == 1);
     for (handler, reason, word) in [
         ("wrong password", "refused", "401"),
         ("wrong authority", "tls", "UnknownIssuer"),
         ("not encrypted", "refused", "400"),
     ] {
         wait_until(handler, || status(handler).last_error.is_some());
-        let said = status(handler).last_error.unwrap();
-        assert!(said.contains(word) && !said.contains("hunter"), "{handler}: {said}");
+        let error = status(handler).last_error.unwrap();
+        assert!(error.contains(word) && !error.contains("hunter"), "{handler}: {error}");
         let failures = "tachometer_notify_failures_total";
-        assert!(node.own(failures, handler, Some(reason)) > 0.0, "{handler}");
+        assert!(node.metric(failures, handler, Some(reason)) > 0.0, "{handler}");
         assert_eq!(status(handler).sent, 0);
     }
-    now(&mut node, &notifier, &[]);
-    message(&hook, "a", "resolved");
-    // What cannot be told holds the end up for as long as it may, and no longer.
+    step_to_now(&mut node, &notifier, &[]);
+    wait_for_message(&hook, "a", "resolved");
+    // Undeliverable alerts delay the shutdown only until its timeout.
     assert!(!notifier.shutdown(100 * MS).is_complete());
     drop(notifier);
     let again = node.notifier();
-    let again = again.handler("x", told("https", "hunter2").ca_file(&authority.certificate));
+    let again = again.handler("x", handler_for("https", "hunter2").ca_file(&authority.certificate));
     assert!(again.start().unwrap().shutdown(PATIENCE).is_complete(), "nothing was due");
 }

@@ -1,4 +1,4 @@
-//! The message of a webhook: Alertmanager's, with all that fires in the group.
+//! Webhook messages use Alertmanager's format and include every firing alert of the group.
 
 use crate::node::{RULES, node, node_with};
 use serde_json::{Value, json};
@@ -14,18 +14,18 @@ fn bodies(server: &Fake) -> Vec<Value> {
 }
 
 #[test]
-fn it_has_what_changed_and_what_fires() {
+fn message_contains_changed_and_firing_alerts() {
     let server = Fake::good("127.0.0.1:0");
     let settings = RuleSettings {
         external_labels: Labels::new([("node", "n1"), ("severity", "other")]),
         external_url: "http://node:9464/".to_owned(),
         ..RuleSettings::default()
     };
-    let more = RULES.replace(
+    let rules = RULES.replace(
         "  rules:",
         "  rules:\n  - {alert: Any, expr: leader < 1, annotations: {summary: any}}",
     );
-    let mut node = node_with(&more, settings);
+    let mut node = node_with(&rules, settings);
     let hook = Webhook::new(format!("{}?key=1", server.url()));
     let notifier = node.notifier().handler("pager", hook).start().unwrap();
     node.now_ms = 1_700_000_000_250;
@@ -40,7 +40,7 @@ fn it_has_what_changed_and_what_fires() {
     let bodies = bodies(&server);
     let mut first = bodies[0].clone();
     for alert in first["alerts"].as_array_mut().unwrap() {
-        // Held against Alertmanager's own elsewhere.
+        // The `alertmanager` tests compare fingerprints with a real Alertmanager's.
         let fingerprint = alert.as_object_mut().unwrap().remove("fingerprint").unwrap();
         assert_eq!(fingerprint.as_str().unwrap().len(), 16);
     }
@@ -80,7 +80,7 @@ fn it_has_what_changed_and_what_fires() {
                      [FIRING] NoLeader: no leader in a (group=a, node=n1, severity=critical)",
         })
     );
-    let told = |body: &Value| {
+    let summarize = |body: &Value| {
         let alert = |alert: &Value| {
             format!(
                 "{} {} {}",
@@ -93,19 +93,19 @@ fn it_has_what_changed_and_what_fires() {
         alerts.sort();
         (body["status"].as_str().unwrap().to_owned(), alerts.join(", "))
     };
-    let wanted = [
+    let expected = [
         ("firing", "Any a firing, NoLeader a firing"),
         ("firing", "Any a firing, Any b firing, NoLeader a firing, NoLeader b firing"),
         ("firing", "Any a resolved, Any b firing, NoLeader a resolved, NoLeader b firing"),
         ("resolved", "Any b resolved, NoLeader b resolved"),
     ];
-    let wanted = wanted.map(|(status, alerts)| (status.to_owned(), alerts.to_owned()));
-    assert_eq!(bodies.iter().map(told).collect::<Vec<_>>(), wanted);
+    let expected = expected.map(|(status, alerts)| (status.to_owned(), alerts.to_owned()));
+    assert_eq!(bodies.iter().map(summarize).collect::<Vec<_>>(), expected);
     assert_eq!(bodies[3]["alerts"][0]["endsAt"], "2023-11-14T22:13:25.250Z");
 }
 
 #[test]
-fn many_changes_go_into_several_messages() {
+fn large_changes_are_split_into_several_messages() {
     let server = Fake::good("127.0.0.1:0");
     let mut node = node();
     let hook = Webhook::new(server.url());
@@ -128,7 +128,7 @@ fn many_changes_go_into_several_messages() {
 fn the_text_for_slack_is_escaped_and_short() {
     let (server, mut node) = (Fake::good("127.0.0.1:0"), node());
     let notifier = node.notifier().handler("slack", Webhook::new(server.url())).start().unwrap();
-    let groups: Vec<_> = (0..25).map(|at| format!("<!channel> & {at}")).collect();
+    let groups: Vec<_> = (0..25).map(|index| format!("<!channel> & {index}")).collect();
     node.step(&notifier, &groups.iter().map(String::as_str).collect::<Vec<_>>());
     assert!(notifier.shutdown(PATIENCE).is_complete());
     let body = bodies(&server).remove(0);

@@ -1,27 +1,27 @@
-//! What a notifier counts about itself: in the engine's registry, if the engine records its own metrics.
+//! The notifier's self-monitoring metrics, which are registered if the engine records its own.
 
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::runtime::in_scope;
 use tachometer_engine::{Counter, EnumFamily, Gauge, Unit};
 
 tachometer_engine::labels! {
-    /// Why an attempt failed. After `Refused` and `Panic` it is not made again.
+    /// The reason an attempt failed. `Refused` and `Panic` are not retried.
     pub(super) enum Failure("reason") {
-        /// The host's name gave no address.
+        /// The hostname did not resolve.
         Resolve = "resolve",
-        /// No address took the connection.
+        /// No address accepted the connection.
         Connect = "connect",
-        /// The TLS session did not come about, or broke.
+        /// The TLS handshake or session failed.
         Tls = "tls",
-        /// It was not over within the time limit.
+        /// The attempt timed out.
         Timeout = "timeout",
-        /// The connection broke before there was an answer.
+        /// The connection closed before a response arrived.
         Closed = "closed",
-        /// The answer is not one.
+        /// The response was malformed or too large.
         Malformed = "malformed",
-        /// 408, 429 or 5xx.
+        /// The status was 408, 429 or 5xx.
         Status = "status",
-        /// 3xx or another 4xx: the same again would get the same answer.
+        /// The status was 3xx or another 4xx, so a retry would fail too.
         Refused = "refused",
         /// The log's writer failed.
         Write = "write",
@@ -29,13 +29,13 @@ tachometer_engine::labels! {
         Panic = "panic",
     }
 
-    /// Why an entry was given up.
-    pub(super) enum Loss("reason") {
-        /// It was the least important in a queue that was full.
+    /// The reason a notification was dropped.
+    pub(super) enum DropReason("reason") {
+        /// The queue was full, and this notification had the lowest priority.
         Full = "full",
-        /// The endpoint will not take it.
+        /// The endpoint rejected it.
         Refused = "refused",
-        /// The handler panicked at it.
+        /// The handler panicked while delivering it.
         Panic = "panic",
         /// The notifier was shut down before it was delivered.
         Shutdown = "shutdown",
@@ -43,18 +43,18 @@ tachometer_engine::labels! {
 }
 
 tachometer_engine::bundle! {
-    /// What a notifier records of an endpoint.
+    /// The metrics of one endpoint.
     pub(super) struct Endpoint("tachometer_notify_") {
         "Notifier":
-        /// Notifications that arrived: alerts, messages, lines or calls.
+        /// Notifications delivered: alerts, messages, lines or calls.
         pub(super) sent: Counter = "sent_total";
-        /// Attempts to notify that failed, by reason.
+        /// Failed delivery attempts, by reason.
         pub(super) failures: EnumFamily<Counter, Failure> = "failures_total";
-        /// Notifications that were given up, by reason.
-        pub(super) dropped: EnumFamily<Counter, Loss> = "dropped_total";
-        /// Notifications that wait.
+        /// Notifications dropped, by reason.
+        pub(super) dropped: EnumFamily<Counter, DropReason> = "dropped_total";
+        /// Notifications queued for delivery.
         pub(super) queue: Gauge = "queue_length";
-        /// When the endpoint last took a notification, since 1970; 0 before the first.
+        /// Unix time of the last successful delivery, or 0 before the first.
         pub(super) last_success: Gauge = "last_success_timestamp_seconds", unit(Unit::Seconds);
     }
 }

@@ -1,4 +1,4 @@
-//! Settings of all handlers: length of the queue, time limit of an attempt, pauses between attempts.
+//! Delivery settings that handlers share: queue capacity, timeout and retry backoff.
 
 use super::{Alertmanager, Callback, Log, Webhook};
 use std::time::Duration;
@@ -9,40 +9,40 @@ use tachometer_limits::{
 };
 
 #[derive(Clone, Debug)]
-pub(super) struct Pace {
+pub(super) struct DeliverySettings {
     pub(super) queue: usize,
-    pub(super) limit: Duration,
-    pub(super) first: Duration,
-    pub(super) longest: Duration,
-    /// Whether it is told of pending alerts, if it is one that can be.
+    pub(super) timeout: Duration,
+    pub(super) min_backoff: Duration,
+    pub(super) max_backoff: Duration,
+    /// Whether to send pending alerts, if the handler supports them.
     pub(super) pending: bool,
 }
 
-impl Default for Pace {
-    fn default() -> Pace {
-        Pace {
+impl Default for DeliverySettings {
+    fn default() -> DeliverySettings {
+        DeliverySettings {
             queue: DEFAULT_NOTIFY_QUEUE,
-            limit: DEFAULT_NOTIFY_TIME_LIMIT,
-            first: DEFAULT_NOTIFY_RETRY_FIRST,
-            longest: DEFAULT_NOTIFY_RETRY_LONGEST,
+            timeout: DEFAULT_NOTIFY_TIME_LIMIT,
+            min_backoff: DEFAULT_NOTIFY_RETRY_FIRST,
+            max_backoff: DEFAULT_NOTIFY_RETRY_LONGEST,
             pending: false,
         }
     }
 }
 
-impl Pace {
+impl DeliverySettings {
     pub(super) fn check(&self) -> Result<(), Error> {
         let invalid = |setting, reason| Err(Error::InvalidSetting { setting, reason });
         if !(1..=MAX_NOTIFY_QUEUE).contains(&self.queue) {
             let reason = format!("{} is outside the range 1 to {MAX_NOTIFY_QUEUE}", self.queue);
             return invalid("queue", reason);
         }
-        at_least("time_limit", self.limit)?;
-        at_least("retry", self.first)?;
-        if self.longest < self.first {
+        check_duration("time_limit", self.timeout)?;
+        check_duration("retry", self.min_backoff)?;
+        if self.max_backoff < self.min_backoff {
             let reason = format!(
                 "the longest delay, {:?}, is shorter than the first, {:?}",
-                self.longest, self.first
+                self.max_backoff, self.min_backoff
             );
             return invalid("retry", reason);
         }
@@ -50,19 +50,17 @@ impl Pace {
     }
 }
 
-/// An error if a time is too short to be meant.
-pub(super) fn at_least(setting: &'static str, given: Duration) -> Result<(), Error> {
-    match given < MIN_NOTIFY_TIME {
-        true => {
-            let reason = format!("{given:?} is shorter than {MIN_NOTIFY_TIME:?}");
-            Err(Error::InvalidSetting { setting, reason })
-        }
-        false => Ok(()),
+/// Returns an error if `given` is so short that it must be a mistake.
+pub(super) fn check_duration(setting: &'static str, given: Duration) -> Result<(), Error> {
+    if given < MIN_NOTIFY_TIME {
+        let reason = format!("{given:?} is shorter than {MIN_NOTIFY_TIME:?}");
+        return Err(Error::InvalidSetting { setting, reason });
     }
+    Ok(())
 }
 
-/// The settings.
-macro_rules! pace_settings {
+/// Defines the setters that every handler has.
+macro_rules! queue_setters {
     ($($handler:ident),*) => {$(
         impl $handler {
             /// Sets the queue's capacity in alerts. The default is
@@ -72,7 +70,7 @@ macro_rules! pace_settings {
             /// are dropped first, then the oldest of the rest. Dropped notifications are counted.
             #[must_use]
             pub fn queue(mut self, alerts: usize) -> Self {
-                self.pace.queue = alerts;
+                self.delivery.queue = alerts;
                 self
             }
 
@@ -80,43 +78,43 @@ macro_rules! pace_settings {
             /// attempt, and is shortened by random jitter.
             #[must_use]
             pub fn retry(mut self, first: Duration, longest: Duration) -> Self {
-                (self.pace.first, self.pace.longest) = (first, longest);
+                self.delivery.min_backoff = first; self.delivery.max_backoff = longest;
                 self
             }
         }
     )*};
 }
 
-/// The settings of a handler that waits for an answer.
-macro_rules! limit_settings {
+/// Defines the setter for handlers that wait for a response.
+macro_rules! timeout_setter {
     ($($handler:ident),*) => {$(
         impl $handler {
             /// Sets the timeout for one attempt, from hostname resolution to the response. The
             /// default is 10 s.
             #[must_use]
             pub fn time_limit(mut self, limit: Duration) -> Self {
-                self.pace.limit = limit;
+                self.delivery.timeout = limit;
                 self
             }
         }
     )*};
 }
 
-/// The settings of a handler that is told of each change.
-macro_rules! pending_settings {
+/// Defines the setter for handlers that receive each state change.
+macro_rules! pending_setter {
     ($($handler:ident),*) => {$(
         impl $handler {
             /// Sets whether the handler is also notified when an alert becomes pending, and when a
             /// pending alert ends without firing. The default is `false`.
             #[must_use]
             pub fn pending(mut self, wanted: bool) -> Self {
-                self.pace.pending = wanted;
+                self.delivery.pending = wanted;
                 self
             }
         }
     )*};
 }
 
-pace_settings!(Alertmanager, Callback, Log, Webhook);
-limit_settings!(Alertmanager, Webhook);
-pending_settings!(Callback, Log);
+queue_setters!(Alertmanager, Callback, Log, Webhook);
+timeout_setter!(Alertmanager, Webhook);
+pending_setter!(Callback, Log);

@@ -1,7 +1,7 @@
-//! What waits is bounded, and what is dropped at the bound is what matters least.
+//! Queues are bounded, and a full queue drops the least important notifications.
 
+use crate::changes::time;
 use crate::node::node;
-use crate::told::time;
 use serde_json::Value;
 use std::time::Duration;
 use tachometer::notify::{Alertmanager, Callback, Webhook};
@@ -13,13 +13,13 @@ use test_support::push::fake::Fake;
 const HOUR: Duration = Duration::from_secs(3_600);
 
 #[test]
-fn at_the_bound_the_resolved_go_first_then_the_oldest() {
+fn full_queue_drops_resolved_alerts_first_then_the_oldest() {
     let address = free_address();
     let mut node = node();
-    let oncall = Alertmanager::new([format!("http://{address}")]).queue(3).retry(HOUR, HOUR);
-    let notifier = node.notifier().handler("am", oncall).start().unwrap();
+    let on_call = Alertmanager::new([format!("http://{address}")]).queue(3).retry(HOUR, HOUR);
+    let notifier = node.notifier().handler("am", on_call).start().unwrap();
     node.step(&notifier, &["a"]);
-    // What is on its way is not dropped: it must have come back.
+    // Entries in flight are never dropped, so wait for the attempt to fail.
     wait_until("a failure", || notifier.status()[0].last_error.is_some());
     let state = || (notifier.status()[0].waiting, notifier.status()[0].dropped);
     node.step(&notifier, &["a", "b"]);
@@ -29,68 +29,70 @@ fn at_the_bound_the_resolved_go_first_then_the_oldest() {
     assert_eq!(state(), (3, 1), "a fires, b fires, c fires");
     node.step(&notifier, &["b", "c", "d"]);
     assert_eq!(state(), (3, 2), "b fires, c fires, d fires");
-    // What is sent again takes the place of what waits; a is told again that it resolved, which goes at once.
+    // Resent alerts replace their queued copies. The resent resolution of a is dropped at once.
     node.step_by(61_000, &notifier, &["b", "c", "d"]);
     assert_eq!(state(), (3, 3));
-    let own = |name: &str, reason| node.own(&format!("tachometer_notify_{name}"), "am", reason);
-    assert_eq!(own("dropped_total", Some("full")), 3.0);
-    assert_eq!(own("queue_length", None), 3.0);
-    assert_eq!(own("last_success_timestamp_seconds", None), 0.0);
+    let metric =
+        |name: &str, reason| node.metric(&format!("tachometer_notify_{name}"), "am", reason);
+    assert_eq!(metric("dropped_total", Some("full")), 3.0);
+    assert_eq!(metric("queue_length", None), 3.0);
+    assert_eq!(metric("last_success_timestamp_seconds", None), 0.0);
 
     let server = Fake::good(&address.to_string());
     assert!(notifier.shutdown(PATIENCE).is_complete());
     let [request] = &server.requests()[..] else { panic!("one request") };
     let body: Vec<Value> = serde_json::from_str(&request.body).unwrap();
-    let told = |alert: &Value| {
+    let summarize = |alert: &Value| {
         let group = alert["labels"]["group"].as_str().unwrap().to_owned();
         (group, time(alert["endsAt"].as_str().unwrap()) - node.now_ms)
     };
-    let told: Vec<_> = body.iter().map(told).collect();
-    assert_eq!(told, ["b", "c", "d"].map(|group| (group.to_owned(), 240_000)));
-    assert_eq!(own("sent_total", None), 3.0);
-    assert!(own("last_success_timestamp_seconds", None) > 1e9);
+    let delivered: Vec<_> = body.iter().map(summarize).collect();
+    assert_eq!(delivered, ["b", "c", "d"].map(|group| (group.to_owned(), 240_000)));
+    assert_eq!(metric("sent_total", None), 3.0);
+    assert!(metric("last_success_timestamp_seconds", None) > 1e9);
 }
 
-/// Who was told that an alert resolved, and missed that it fires again, is told once there is room.
+/// A handler that saw an alert resolve, but missed it firing again, is notified once its queue
+/// drains.
 #[test]
-fn what_fires_and_was_dropped_is_told_again() {
+fn dropped_firing_alerts_are_resent() {
     let mut node = node();
-    let (go, leave) = std::sync::mpsc::channel();
-    let heard = crate::node::Heard::default();
-    let hears = heard.clone();
+    let (release, released) = std::sync::mpsc::channel();
+    let received = crate::node::Received::default();
+    let sink = received.clone();
     let slow = Callback::new(move |notice| {
         let group = notice.alert.labels.get("group").unwrap_or_default().to_owned();
-        hears.lock().unwrap().push((group, notice.to));
-        // Until the test's end opens it for ever.
-        let _ = leave.recv();
+        sink.lock().unwrap().push((group, notice.to));
+        // Blocks until the test sends a message or drops the sender.
+        let _ = released.recv();
     });
     let notifier = node.notifier().handler("slow", slow.queue(2)).start().unwrap();
-    let told = || heard.lock().unwrap().clone();
+    let delivered = || received.lock().unwrap().clone();
     node.step(&notifier, &["a"]);
     node.step(&notifier, &[]);
-    go.send(()).unwrap();
-    wait_until("that a resolved", || told().len() == 2);
+    release.send(()).unwrap();
+    wait_until("a to resolve", || delivered().len() == 2);
     for firing in [&["a"][..], &["a", "b"], &["a", "b", "c"]] {
         node.step(&notifier, firing);
     }
     assert_eq!(notifier.status()[0].dropped, 2);
-    drop(go);
-    wait_until("room", || notifier.status()[0].waiting == 0);
+    drop(release);
+    wait_until("the queue to drain", || notifier.status()[0].waiting == 0);
     node.step(&notifier, &["a", "b", "c"]);
-    wait_until("all that fire", || {
+    wait_until("every firing alert", || {
         ["a", "b", "c"].iter().all(|group| {
-            let last = told().into_iter().rfind(|(of, _)| of == group);
+            let last = delivered().into_iter().rfind(|(name, _)| name == group);
             last.is_some_and(|(_, state)| state == AlertState::Firing)
         })
     });
-    let before = told().len();
+    let before = delivered().len();
     node.step(&notifier, &["a", "b", "c"]);
     assert!(notifier.shutdown(PATIENCE).is_complete());
-    assert_eq!(told().len(), before, "once");
+    assert_eq!(delivered().len(), before, "each alert is resent only once");
 }
 
 #[test]
-fn a_message_counts_for_its_alerts() {
+fn each_alert_in_a_message_counts_against_the_capacity() {
     let address = free_address();
     let mut node = node();
     let hook = Webhook::new(format!("http://{address}/")).queue(4).retry(HOUR, HOUR);
@@ -99,12 +101,12 @@ fn a_message_counts_for_its_alerts() {
     wait_until("a failure", || notifier.status()[0].last_error.is_some());
     node.step(&notifier, &["a", "b", "c"]);
     let state = || (notifier.status()[0].waiting, notifier.status()[0].dropped);
-    assert_eq!(state(), (2, 0), "of one alert and of three");
+    assert_eq!(state(), (2, 0), "messages with one and three alerts");
     node.step(&notifier, &["a", "b", "c", "d"]);
-    assert_eq!(state(), (1, 2), "of four");
-    // More than there is room for goes into several messages.
+    assert_eq!(state(), (1, 2), "one message with four alerts");
+    // A change that exceeds the capacity is split into several messages.
     node.step(&notifier, &["a", "b", "c", "d", "e", "f", "g", "h", "i"]);
-    assert_eq!(state(), (1, 4), "of one and its three others, where one of four was before");
+    assert_eq!(state(), (1, 4), "the last message, with one changed alert, evicts the others");
     let server = Fake::good(&address.to_string());
     assert!(notifier.shutdown(PATIENCE).is_complete());
     let [request] = &server.requests()[..] else { panic!("one request") };
@@ -115,11 +117,11 @@ fn a_message_counts_for_its_alerts() {
 }
 
 #[test]
-fn an_alertmanager_gets_batches_in_the_order_of_events() {
+fn alertmanager_batches_preserve_event_order() {
     let address = free_address();
     let mut node = node();
-    let oncall = Alertmanager::new([format!("http://{address}")]).retry(HOUR, HOUR);
-    let notifier = node.notifier().handler("am", oncall).start().unwrap();
+    let on_call = Alertmanager::new([format!("http://{address}")]).retry(HOUR, HOUR);
+    let notifier = node.notifier().handler("am", on_call).start().unwrap();
     node.step(&notifier, &["first"]);
     wait_until("a failure", || notifier.status()[0].last_error.is_some());
     let groups: Vec<String> = (0..150).map(|group| format!("g{group:03}")).collect();
@@ -138,31 +140,36 @@ fn an_alertmanager_gets_batches_in_the_order_of_events() {
             body.iter().map(|alert| alert["labels"]["group"].to_string()).collect();
         assert_eq!(names.len(), body.len(), "an alert twice in one request");
     }
-    let told: Vec<_> = bodies
+    let delivered: Vec<_> = bodies
         .iter()
         .flatten()
         .map(|alert| (alert["labels"]["group"].as_str().unwrap(), is_resolved(alert)))
         .collect();
-    assert_eq!(told.len(), 301);
-    let of =
-        |group: &str| told.iter().filter(|(g, _)| *g == group).map(|(_, r)| *r).collect::<Vec<_>>();
-    assert_eq!(of("first"), [false]);
-    assert!(groups.iter().all(|group| of(group) == [false, true]), "firing, then resolved");
+    assert_eq!(delivered.len(), 301);
+    let resolved_flags = |group: &str| {
+        delivered.iter().filter(|(g, _)| *g == group).map(|(_, r)| *r).collect::<Vec<_>>()
+    };
+    assert_eq!(resolved_flags("first"), [false]);
+    assert!(
+        groups.iter().all(|group| resolved_flags(group) == [false, true]),
+        "firing, then resolved"
+    );
 }
 
 #[test]
-fn a_receiver_that_is_down_and_its_full_queue_degrade_monitoring() {
+fn unreachable_receiver_and_full_queue_degrade_monitoring() {
     let (address, mut node) = (free_address(), node());
     let engine = node.engine.handle();
-    let has = |text| engine.degradations().iter().any(|one| one.what.contains(text));
-    let soon = Duration::from_millis(10);
-    let oncall = Alertmanager::new([format!("http://{address}")]).queue(2).retry(soon, soon);
-    let notifier = node.notifier().handler("am", oncall).start().unwrap();
+    let is_reported =
+        |text| engine.degradations().iter().any(|degradation| degradation.what.contains(text));
+    let backoff = Duration::from_millis(10);
+    let on_call = Alertmanager::new([format!("http://{address}")]).queue(2).retry(backoff, backoff);
+    let notifier = node.notifier().handler("am", on_call).start().unwrap();
     node.step(&notifier, &["a"]);
-    wait_until("the failure", || has("does not receive alerts"));
-    assert!(!has("are dropped"));
+    wait_until("the failure", || is_reported("does not receive alerts"));
+    assert!(!is_reported("are dropped"));
     node.step(&notifier, &["a", "b", "c", "d"]);
-    assert!(has("notifications are dropped: its queue is full"));
+    assert!(is_reported("notifications are dropped: its queue is full"));
     let _server = Fake::good(&address.to_string());
-    wait_until("the recovery", || !has("does not receive alerts"));
+    wait_until("the recovery", || !is_reported("does not receive alerts"));
 }
