@@ -1,8 +1,8 @@
-//! From rules to what they say of components. Called on the thread that evaluates: it reads all alerts once, and makes
-//! issues only of as many as a report shows.
+//! Derives component reports from the rules' alerts. This runs on the thread that evaluates rules,
+//! so it reads each alert once and builds only the issues that fit in a report.
 
-use super::report::{ComponentReport, HealthState, Issue, IssueRule, Threshold, cut};
-use super::rollup::Told;
+use super::report::{ComponentReport, HealthState, Issue, IssueRule, Threshold, truncate_text};
+use super::rollup::RuleSummary;
 use super::{METRICS, OTHER};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -11,14 +11,14 @@ use tachometer_engine::limits::MAX_LABELS;
 use tachometer_limits::{MAX_HEALTH_COMPONENTS, MAX_HEALTH_ISSUES, MAX_HEALTH_NAME_BYTES};
 use tachometer_rules::{Alert, AlertState, Group, Rule, Rules};
 
-/// Since when rules have failed: by file, group, and number within the group.
-pub(super) type Failing = HashMap<(String, String, usize), i64>;
+/// The time at which each failing rule began to fail, keyed by file, group and index in the group.
+pub(super) type FailingSince = HashMap<(String, String, usize), i64>;
 
 struct Candidate<'a> {
     state: HealthState,
     since_ms: i64,
-    /// Its position in the rules' order, which decides between equals.
-    number: usize,
+    /// The position in rule order, which breaks ties.
+    position: usize,
     group: &'a Group,
     rule: &'a Rule,
     kind: Kind<'a>,
@@ -27,7 +27,7 @@ struct Candidate<'a> {
 #[derive(Clone, Copy)]
 enum Kind<'a> {
     Alert(&'a Alert),
-    /// The rule cannot be evaluated, and why.
+    /// The rule's evaluation failed with this error.
     Failure(&'a str),
 }
 
@@ -41,61 +41,63 @@ struct Candidates<'a> {
     has_no_data: Option<bool>,
 }
 
-/// The components found so far, within the limit.
-struct Names<'a, 'b> {
+/// The components found so far, up to `MAX_HEALTH_COMPONENTS`.
+struct Components<'a, 'b> {
     /// Components that always exist.
     declared: &'a BTreeSet<String>,
     found: BTreeMap<&'b str, Candidates<'b>>,
-    /// Those of `found` that are not declared.
-    further: usize,
+    /// The number of components in `found` that are neither declared nor `other`.
+    undeclared: usize,
 }
 
-impl<'b> Names<'_, 'b> {
-    /// The component `name`, or `other` if there are too many; and whether it is the one asked for.
-    fn at(&mut self, name: Option<&'b str>) -> (&mut Candidates<'b>, bool) {
+impl<'b> Components<'_, 'b> {
+    /// Returns the component `name` and `true`, or `other` and `false` if `name` would exceed a
+    /// limit.
+    fn get_or_insert(&mut self, name: Option<&'b str>) -> (&mut Candidates<'b>, bool) {
         let name = name.unwrap_or(OTHER);
         let known = self.found.contains_key(name) || self.declared.contains(name);
-        // `other` always has a place.
-        let room = self.declared.len() + self.further + 1 < MAX_HEALTH_COMPONENTS;
-        let fits = known || name == OTHER || (room && name.len() <= MAX_HEALTH_NAME_BYTES);
+        // One slot is reserved for `other`.
+        let has_capacity = self.declared.len() + self.undeclared + 1 < MAX_HEALTH_COMPONENTS;
+        let fits = known || name == OTHER || (has_capacity && name.len() <= MAX_HEALTH_NAME_BYTES);
         let name = if fits { name } else { OTHER };
         if !known && fits && name != OTHER {
-            self.further += 1;
+            self.undeclared += 1;
         }
         (self.found.entry(name).or_default(), fits)
     }
 }
 
-/// What `rules` say at `now_ms`; `at` is the same moment on the monotonic clock.
-pub(super) fn read(
+/// Summarizes the state of `rules` at `now_ms`. `elapsed` is the same time on the monotonic clock.
+pub(super) fn summarize(
     rules: &Rules,
     now_ms: i64,
-    at: Duration,
+    elapsed: Duration,
     declared: &BTreeSet<String>,
-    failing: &mut Failing,
-) -> Told {
-    let mut told = Told { at, ..Told::default() };
-    let counts = &mut told.counts;
+    failing: &mut FailingSince,
+) -> RuleSummary {
+    let mut summary = RuleSummary { elapsed, ..RuleSummary::default() };
+    let counts = &mut summary.counts;
     counts.evaluated_at_ms = now_ms;
-    let mut names = Names { declared, found: BTreeMap::new(), further: 0 };
-    let mut still_failing = Failing::new();
+    let mut components = Components { declared, found: BTreeMap::new(), undeclared: 0 };
+    let mut still_failing = FailingSince::new();
     let has_silences = rules.silences().next().is_some();
-    let mut number = 0;
-    let worst_alert = &mut told.worst_alert;
+    let mut position = 0;
+    let worst_alert = &mut summary.worst_alert;
     for (running, (file, group, statuses)) in
         tachometer_rules::status::groups(rules).iter().zip(rules.status())
     {
         let states = running.rules.iter().zip(statuses);
         for (index, (rule, (state, status))) in group.rules().iter().zip(states).enumerate() {
-            // One that is a template is known only by its alerts.
-            let named = rule.labels().find(|(name, _)| *name == "component");
-            if let Some((_, name)) = named.filter(|(_, name)| !name.contains("{{")) {
-                let (component, _) = names.at(Some(name).filter(|name| !name.is_empty()));
+            // A component whose name is a template is only discovered through its alerts.
+            let component_label = rule.labels().find(|(name, _)| *name == "component");
+            if let Some((_, name)) = component_label.filter(|(_, name)| !name.contains("{{")) {
+                let (component, _) =
+                    components.get_or_insert(Some(name).filter(|name| !name.is_empty()));
                 if rule.is_alert() {
-                    let is_blind = state.has_no_data
+                    let lacks_data = state.has_no_data
                         || state.beyond_retention.is_some()
                         || status.last_error.is_some();
-                    *component.has_no_data.get_or_insert(true) &= is_blind;
+                    *component.has_no_data.get_or_insert(true) &= lacks_data;
                 }
             }
             if let Some(error) = &status.last_error {
@@ -105,18 +107,18 @@ pub(super) fn read(
                 still_failing.insert(key, since_ms);
                 let kind = Kind::Failure(error);
                 let state = HealthState::Warning;
-                let issue = Candidate { state, since_ms, number, group, rule, kind };
-                names.at(Some(METRICS)).0.issues.push(issue);
-                number += 1;
+                let issue = Candidate { state, since_ms, position, group, rule, kind };
+                components.get_or_insert(Some(METRICS)).0.issues.push(issue);
+                position += 1;
             }
             for alert in state.alerts.values() {
-                let (component, fits) = names.at(alert.labels.get("component"));
+                let (component, fits) = components.get_or_insert(alert.labels.get("component"));
                 counts.components_left_out += usize::from(!fits);
                 let severity = state_of(alert.labels.get("severity"));
                 let state = severity.unwrap_or(HealthState::Warning);
                 let is_silenced = || has_silences && rules.is_silenced(alert, now_ms);
                 let (list, count) = match alert.state {
-                    // Remembered for a while, and so is their component.
+                    // The rules keep resolved alerts for a while, so their component stays listed.
                     AlertState::Inactive | AlertState::Resolved => continue,
                     AlertState::Pending => (&mut component.pending, &mut counts.pending),
                     AlertState::Firing if is_silenced() => {
@@ -133,78 +135,83 @@ pub(super) fn read(
                 *count += 1;
                 counts.unknown_severities += usize::from(severity.is_none());
                 let (since_ms, kind) = (alert.active_at_ms, Kind::Alert(alert));
-                list.push(Candidate { state, since_ms, number, group, rule, kind });
-                number += 1;
+                list.push(Candidate { state, since_ms, position, group, rule, kind });
+                position += 1;
             }
         }
     }
     *failing = still_failing;
-    told.components = names.found.into_iter().map(|(name, all)| all.report(name)).collect();
-    told
+    summary.components =
+        components.found.into_iter().map(|(name, candidates)| candidates.report(name)).collect();
+    summary
 }
 
 impl Candidates<'_> {
     fn report(self, name: &str) -> ComponentReport {
-        let state = self.issues.iter().map(|one| one.state).max().unwrap_or_default();
+        let state = self.issues.iter().map(|candidate| candidate.state).max().unwrap_or_default();
         let mut report =
             ComponentReport { name: name.to_owned(), state, ..ComponentReport::default() };
         let alerts = [&self.issues, &self.pending, &self.silenced, &self.informational];
-        report.no_data = self.has_no_data == Some(true) && alerts.iter().all(|all| all.is_empty());
-        (report.issues, report.issues_left_out) = listed(self.issues);
-        (report.pending, report.pending_left_out) = listed(self.pending);
-        (report.silenced, report.silenced_left_out) = listed(self.silenced);
-        (report.informational, report.informational_left_out) = listed(self.informational);
+        report.no_data =
+            self.has_no_data == Some(true) && alerts.iter().all(|list| list.is_empty());
+        (report.issues, report.issues_left_out) = worst_issues(self.issues);
+        (report.pending, report.pending_left_out) = worst_issues(self.pending);
+        (report.silenced, report.silenced_left_out) = worst_issues(self.silenced);
+        (report.informational, report.informational_left_out) = worst_issues(self.informational);
         report
     }
 }
 
-/// The worst first, of these the oldest, up to the limit of a report; and how many were left out.
-fn listed(mut all: Vec<Candidate<'_>>) -> (Vec<Issue>, usize) {
-    let order = |one: &Candidate<'_>| (Reverse(one.state), one.since_ms, one.number);
-    let left_out = all.len().saturating_sub(MAX_HEALTH_ISSUES);
+/// Returns the issues that fit in a report, worst first and then oldest first, and the number
+/// omitted.
+fn worst_issues(mut candidates: Vec<Candidate<'_>>) -> (Vec<Issue>, usize) {
+    let order = |candidate: &Candidate<'_>| {
+        (Reverse(candidate.state), candidate.since_ms, candidate.position)
+    };
+    let left_out = candidates.len().saturating_sub(MAX_HEALTH_ISSUES);
     if left_out > 0 {
-        all.select_nth_unstable_by_key(MAX_HEALTH_ISSUES, order);
-        all.truncate(MAX_HEALTH_ISSUES);
+        candidates.select_nth_unstable_by_key(MAX_HEALTH_ISSUES, order);
+        candidates.truncate(MAX_HEALTH_ISSUES);
     }
-    all.sort_unstable_by_key(order);
-    (all.iter().map(issue).collect(), left_out)
+    candidates.sort_unstable_by_key(order);
+    (candidates.iter().map(issue).collect(), left_out)
 }
 
-fn issue(one: &Candidate<'_>) -> Issue {
-    let (group, rule) = (one.group, one.rule);
-    let mut behind = IssueRule {
-        group: cut(group.name()),
-        name: cut(rule.name()),
-        expression: cut(rule.query().text()),
+fn issue(candidate: &Candidate<'_>) -> Issue {
+    let (group, rule) = (candidate.group, candidate.rule);
+    let mut issue_rule = IssueRule {
+        group: truncate_text(group.name()),
+        name: truncate_text(rule.name()),
+        expression: truncate_text(rule.query().text()),
         severity: None,
     };
-    let alert = match one.kind {
+    let alert = match candidate.kind {
         Kind::Alert(alert) => alert,
         Kind::Failure(error) => {
-            let name = (rule.name(), group.name());
-            let what =
-                format!("rule {:?} of group {:?} cannot be evaluated: {error}", name.0, name.1);
-            let issue = Issue::new(&what, one.state, one.since_ms);
-            return Issue { rule: Some(behind), ..issue };
+            let (rule, group) = (rule.name(), group.name());
+            let what = format!("rule {rule:?} of group {group:?} cannot be evaluated: {error}");
+            let issue = Issue::new(&what, candidate.state, candidate.since_ms);
+            return Issue { rule: Some(issue_rule), ..issue };
         }
     };
-    behind.severity = alert.labels.get("severity").map(cut);
-    let text = |name: &str| alert.annotations.get(name);
-    let what = text("summary").or_else(|| text("description")).unwrap_or(rule.name());
-    let own = |name: &str| !["alertname", "component", "severity"].contains(&name);
-    let labels = alert.labels.iter().filter(|(name, _)| own(name)).take(MAX_LABELS);
+    issue_rule.severity = alert.labels.get("severity").map(truncate_text);
+    let annotation = |name: &str| alert.annotations.get(name);
+    let what = annotation("summary").or_else(|| annotation("description")).unwrap_or(rule.name());
+    let is_user_label = |name: &str| !["alertname", "component", "severity"].contains(&name);
+    let labels = alert.labels.iter().filter(|(name, _)| is_user_label(name)).take(MAX_LABELS);
     let threshold = tachometer_rules::status::threshold(rule);
     Issue {
         value: Some(alert.value),
         threshold: threshold.map(|(operator, value)| Threshold { operator, value }),
-        labels: labels.map(|(name, value)| (cut(name), cut(value))).collect(),
-        rule: Some(behind),
-        ..Issue::new(what, one.state, one.since_ms)
+        labels: labels.map(|(name, value)| (truncate_text(name), truncate_text(value))).collect(),
+        rule: Some(issue_rule),
+        ..Issue::new(what, candidate.state, candidate.since_ms)
     }
 }
 
-/// What an alert of a severity makes of its component: healthy if it is no issue (a dead man's switch always fires); `None` if
-/// the severity is not known, which counts as a warning.
+/// Returns the state that an alert of this severity gives its component, or `None` for an unknown
+/// severity, which callers treat as a warning. Informational alerts, such as a dead man's switch
+/// that always fires, leave the component healthy.
 pub(super) fn state_of(severity: Option<&str>) -> Option<HealthState> {
     Some(match severity.map(str::to_ascii_lowercase).as_deref() {
         None | Some("warning" | "warn") => HealthState::Warning,

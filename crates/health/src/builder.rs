@@ -1,7 +1,7 @@
-//! Settings of a [`Health`], and its start.
+//! Validates the settings of a [`Health`] and starts its checks.
 
-use super::check::{Call, Check, CheckOutcome, CheckSpec};
-use super::own::OwnMetrics;
+use super::check::{Check, CheckFn, CheckOutcome, CheckSpec};
+use super::metrics::HealthMetrics;
 use super::report::HealthState;
 use super::rollup::RollUp;
 use super::{Health, METRICS, OTHER, Shared};
@@ -21,7 +21,7 @@ use tachometer_net::caller::Caller;
 #[must_use = "health is not evaluated until `start` is called"]
 pub struct HealthBuilder {
     components: BTreeSet<String>,
-    checks: Vec<(CheckSpec, Call)>,
+    checks: Vec<(CheckSpec, CheckFn)>,
     rules_every: Option<Duration>,
     unhealthy_from: HealthState,
     unready_from: HealthState,
@@ -105,39 +105,37 @@ impl HealthBuilder {
             let why = "health needs the snapshots of a running engine; start an engine first";
             return Err(Error::NotRunning(why));
         }
-        let own =
-            OwnMetrics::register(engine.registry(), self.checks.iter().map(|(spec, _)| spec))?;
+        let metrics =
+            HealthMetrics::register(engine.registry(), self.checks.iter().map(|(spec, _)| spec))?;
         let (specs, calls): (Vec<_>, Vec<_>) = self.checks.into_iter().unzip();
         let checks = specs.into_iter().map(Check::new).collect();
-        let rolled = RollUp::new(self.components, checks, self.rules_every);
+        let rollup = RollUp::new(self.components, checks, self.rules_every);
         let engine_handle = engine.handle();
-        let (by_hand, by_threads) = match engine_handle.is_by_hand() {
-            true => (calls, Vec::new()),
-            false => (Vec::new(), calls),
-        };
+        let (manual, threaded) =
+            if engine_handle.is_by_hand() { (calls, Vec::new()) } else { (Vec::new(), calls) };
         let shared = Arc::new(Shared {
             engine: engine_handle,
-            rolled: Mutex::new(rolled),
-            calls: Mutex::new(by_hand),
-            own,
+            rollup: Mutex::new(rollup),
+            calls: Mutex::new(manual),
+            metrics,
             unhealthy_from: self.unhealthy_from,
             unready_from: self.unready_from,
             #[cfg(feature = "rules")]
             failing: Mutex::default(),
         });
         let mut callers = Vec::new();
-        // One thread each, so that a check that hangs holds up no other.
-        for (number, mut call) in by_threads.into_iter().enumerate() {
-            let (shared, interval) = (shared.clone(), shared.interval_of(number));
+        // Each check has its own thread, so that one that hangs cannot delay the others.
+        for (index, mut call) in threaded.into_iter().enumerate() {
+            let (shared, interval) = (shared.clone(), shared.interval_of(index));
             let run = move || {
-                shared.run(number, &mut call);
+                shared.run_check(index, &mut call);
                 Some(interval)
             };
             let attempt = "start a health check thread";
             callers.push(Caller::start("tachometer-check", attempt, run)?);
         }
-        if shared.own.is_on() {
-            add_collector_of(engine.registry(), &shared, Shared::show);
+        if shared.metrics.is_enabled() {
+            add_collector_of(engine.registry(), &shared, Shared::publish_metrics);
         }
         Ok(Health { shared, _callers: Arc::new(callers) })
     }
@@ -155,35 +153,36 @@ impl HealthBuilder {
                 return invalid(setting, reason);
             }
         }
-        let mut known = BTreeSet::new();
+        let mut seen = BTreeSet::new();
         for spec in checks() {
             let (component, name) = (&spec.component, &spec.name);
-            if !known.insert((component, name)) {
+            if !seen.insert((component, name)) {
                 let reason =
                     format!("the name {name:?} is used twice for the component {component:?}");
                 return invalid("check", reason);
             }
-            for (what, span) in [("interval", spec.interval), ("timeout", spec.time_limit)] {
-                if span < MIN_HEALTH_INTERVAL {
+            for (what, duration) in [("interval", spec.interval), ("timeout", spec.time_limit)] {
+                if duration < MIN_HEALTH_INTERVAL {
                     let reason = format!(
-                        "the {what} of {name:?} is {span:?}, which is below the minimum of \
+                        "the {what} of {name:?} is {duration:?}, which is below the minimum of \
                          {MIN_HEALTH_INTERVAL:?}"
                     );
                     return invalid("check", reason);
                 }
             }
         }
-        if let Some(every) = self.rules_every.filter(|every| *every < MIN_HEALTH_INTERVAL) {
+        if let Some(interval) = self.rules_every.filter(|interval| *interval < MIN_HEALTH_INTERVAL)
+        {
             return invalid(
                 "rules_every",
-                format!("{every:?} is below the minimum of {MIN_HEALTH_INTERVAL:?}"),
+                format!("{interval:?} is below the minimum of {MIN_HEALTH_INTERVAL:?}"),
             );
         }
-        // One place stays for `other`.
-        let own = self.components.iter().filter(|name| *name != OTHER).count();
+        // One slot is reserved for `other`.
+        let declared = self.components.iter().filter(|name| *name != OTHER).count();
         let (what, limit, advice) = if self.checks.len() > MAX_HEALTH_CHECKS {
             ("health checks", MAX_HEALTH_CHECKS, "combine several checks into one")
-        } else if own >= MAX_HEALTH_COMPONENTS {
+        } else if declared >= MAX_HEALTH_COMPONENTS {
             ("components", MAX_HEALTH_COMPONENTS, "combine several components into one")
         } else {
             return Ok(());

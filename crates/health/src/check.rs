@@ -1,6 +1,7 @@
-//! The checks of the host: how each is asked, what it said last, and which do not answer. The time is an argument.
+//! The application's health checks: running one, recording its result and detecting timeouts. The
+//! caller supplies the time.
 
-use super::report::{CheckReport, HealthState, Issue, Threshold, cut};
+use super::report::{CheckReport, HealthState, Issue, Threshold, truncate_text};
 use std::any::Any;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
@@ -27,7 +28,7 @@ pub struct CheckOutcome {
 
 impl CheckOutcome {
     fn new(state: HealthState, what: &str) -> CheckOutcome {
-        CheckOutcome { state, what: cut(what), value: None, threshold: None }
+        CheckOutcome { state, what: truncate_text(what), value: None, threshold: None }
     }
 
     /// Reports that the component is healthy.
@@ -72,100 +73,113 @@ impl CheckOutcome {
     }
 }
 
-pub(super) type Call = Box<dyn FnMut() -> CheckOutcome + Send>;
+pub(super) type CheckFn = Box<dyn FnMut() -> CheckOutcome + Send>;
 
-/// Runs a check; also whether it panicked. The panic hook has shown the panic.
-pub(super) fn ask(call: &mut Call) -> (CheckOutcome, bool) {
+/// Runs a check, and returns its outcome and whether it panicked. The panic hook has already
+/// reported any panic.
+pub(super) fn call_check(call: &mut CheckFn) -> (CheckOutcome, bool) {
     match catch_unwind(AssertUnwindSafe(call)) {
         Ok(outcome) => (outcome, false),
         Err(panic) => {
-            let what = format!("the check panicked: {}", message(&*panic));
+            let what = format!("the check panicked: {}", panic_message(&*panic));
             (CheckOutcome::failing(what), true)
         }
     }
 }
 
-fn message(panic: &(dyn Any + Send)) -> &str {
+fn panic_message(panic: &(dyn Any + Send)) -> &str {
     let owned = panic.downcast_ref::<String>().map(String::as_str);
     owned.or_else(|| panic.downcast_ref::<&str>().copied()).unwrap_or("no panic message")
 }
 
-/// What a check is of.
+/// The identity and schedule of a check.
 #[derive(Clone, Debug)]
 pub(super) struct CheckSpec {
     pub(super) component: String,
     pub(super) name: String,
-    /// From an answer to the next call.
+    /// The delay between a result and the next call.
     pub(super) interval: Duration,
     pub(super) time_limit: Duration,
+}
+
+/// A call that has not returned yet.
+#[derive(Debug)]
+struct RunningCall {
+    started: Moment,
+    /// Whether the call has already been counted as a timeout.
+    timed_out: bool,
 }
 
 #[derive(Debug)]
 pub(super) struct Check {
     pub(super) spec: CheckSpec,
-    /// When the call began that has not returned, and whether it is over its time limit, which was counted.
-    asked: Option<(Moment, bool)>,
-    /// What it said last; without a state until it answered or timed out.
+    /// The call in progress, if any.
+    running: Option<RunningCall>,
+    /// The latest result. It has no state until the check first returns or times out.
     pub(super) report: CheckReport,
 }
 
 impl Check {
     pub(super) fn new(spec: CheckSpec) -> Check {
         let report = CheckReport { name: spec.name.clone(), ..CheckReport::default() };
-        Check { spec, asked: None, report }
+        Check { spec, running: None, report }
     }
 
     pub(super) fn begin(&mut self, now: Moment) {
-        self.asked = Some((now, false));
+        self.running = Some(RunningCall { started: now, timed_out: false });
         self.report.runs += 1;
     }
 
-    /// It answered. What comes too late does not count as an answer, or a check that is always too slow would be well most
-    /// of the time. Returns how long it took, and whether it timed out, if that was not counted.
-    pub(super) fn answer(
+    /// Records that the check returned. A late result is discarded; otherwise a check that is
+    /// always too slow would appear healthy most of the time.
+    ///
+    /// Returns the call's duration, and whether it is a timeout that has not been counted yet.
+    pub(super) fn finish(
         &mut self,
         now: Moment,
         outcome: CheckOutcome,
         panicked: bool,
     ) -> (Duration, bool) {
-        let (began, known) = self.asked.take().unwrap_or((now, false));
-        let (took, limit) = (now.elapsed.saturating_sub(began.elapsed), self.spec.time_limit);
-        let late = took > limit;
-        let timed_out = late && !known;
+        let RunningCall { started, timed_out: already_counted } =
+            self.running.take().unwrap_or(RunningCall { started: now, timed_out: false });
+        let (took, timeout) = (now.elapsed.saturating_sub(started.elapsed), self.spec.time_limit);
+        let is_late = took > timeout;
+        let timed_out = is_late && !already_counted;
         self.report.panics += u64::from(panicked);
         self.report.timeouts += u64::from(timed_out);
-        (self.report.answered_at_ms, self.report.took) = (Some(millis(now)), Some(took));
-        if late {
-            let what = format!("the check took {took:?}, which exceeds its timeout of {limit:?}");
-            self.say(CheckOutcome::failing(what), began);
+        (self.report.answered_at_ms, self.report.took) = (Some(unix_ms(now)), Some(took));
+        if is_late {
+            let what = format!("the check took {took:?}, which exceeds its timeout of {timeout:?}");
+            self.record(CheckOutcome::failing(what), started);
         } else {
-            self.say(outcome, now);
+            self.record(outcome, now);
         }
         (took, timed_out)
     }
 
-    /// Whether it timed out since the last look.
-    pub(super) fn look(&mut self, now: Moment) -> bool {
-        let limit = self.spec.time_limit;
-        let Some((began, hangs @ false)) = &mut self.asked else { return false };
-        if now.elapsed.saturating_sub(began.elapsed) <= limit {
+    /// Fails the check if the call in progress has exceeded its timeout. Returns `true` only the
+    /// first time for each call.
+    pub(super) fn poll_timeout(&mut self, now: Moment) -> bool {
+        let timeout = self.spec.time_limit;
+        let Some(call) = &mut self.running else { return false };
+        if call.timed_out || now.elapsed.saturating_sub(call.started.elapsed) <= timeout {
             return false;
         }
-        *hangs = true;
-        let began = *began;
+        call.timed_out = true;
+        let started = call.started;
         self.report.timeouts += 1;
-        self.say(
-            CheckOutcome::failing(format!("the check has not returned for more than {limit:?}")),
-            began,
+        self.record(
+            CheckOutcome::failing(format!("the check has not returned for more than {timeout:?}")),
+            started,
         );
         true
     }
 
-    /// `since` goes on for as long as the state stays what it is, whatever the texts and values.
-    fn say(&mut self, outcome: CheckOutcome, onset: Moment) {
+    /// Stores an outcome. `since_ms` changes only with the state, not with the text or the values.
+    fn record(&mut self, outcome: CheckOutcome, onset: Moment) {
         let CheckOutcome { state, what, value, threshold } = outcome;
         if self.report.state != Some(state) {
-            (self.report.state, self.report.since_ms) = (Some(state), Some(millis(onset)));
+            (self.report.state, self.report.since_ms) = (Some(state), Some(unix_ms(onset)));
         }
         (self.report.what, self.report.value, self.report.threshold) = (what, value, threshold);
     }
@@ -178,8 +192,8 @@ impl Check {
     }
 }
 
-/// The wall's time in milliseconds.
-pub(super) fn millis(at: Moment) -> i64 {
+/// Returns the wall-clock time in Unix milliseconds.
+pub(super) fn unix_ms(at: Moment) -> i64 {
     i64::try_from(at.unix.as_millis()).unwrap_or(i64::MAX)
 }
 
@@ -199,29 +213,32 @@ mod tests {
     }
 
     #[test]
-    fn one_that_hangs_is_failing_until_it_answers_in_time() {
+    fn hung_check_is_failing_until_it_returns_in_time() {
         let mut check = check();
         check.begin(at(0));
-        check.answer(at(1), CheckOutcome::healthy(), false);
+        check.finish(at(1), CheckOutcome::healthy(), false);
         check.begin(at(10));
-        assert!(!check.look(at(12)), "at the limit it may still answer");
-        assert!(check.look(at(13)) && !check.look(at(14)), "it is news once");
+        assert!(!check.poll_timeout(at(12)), "the timeout has not been exceeded yet");
+        assert!(
+            check.poll_timeout(at(13)) && !check.poll_timeout(at(14)),
+            "the timeout is reported once"
+        );
         let issue = check.issue().unwrap();
         assert_eq!(
             (issue.what.as_str(), issue.since_ms),
             ("the check has not returned for more than 2s", 1_010_000)
         );
-        assert_eq!(check.report.answered_at_ms, Some(1_001_000), "the one before");
-        let answered = check.answer(at(15), CheckOutcome::healthy(), false);
-        assert_eq!(answered, (Duration::from_secs(5), false));
+        assert_eq!(check.report.answered_at_ms, Some(1_001_000), "from the previous call");
+        let result = check.finish(at(15), CheckOutcome::healthy(), false);
+        assert_eq!(result, (Duration::from_secs(5), false));
         let issue = check.issue().unwrap();
         assert_eq!(issue.what, "the check took 5s, which exceeds its timeout of 2s");
         assert_eq!((issue.since_ms, check.report.timeouts), (1_010_000, 1), "counted once");
         check.begin(at(20));
-        // Nobody looked meanwhile.
-        assert!(check.answer(at(23), CheckOutcome::healthy(), false).1);
+        // The timeout is also detected if it was never polled for.
+        assert!(check.finish(at(23), CheckOutcome::healthy(), false).1);
         check.begin(at(30));
-        assert!(!check.answer(at(32), CheckOutcome::healthy(), false).1);
+        assert!(!check.finish(at(32), CheckOutcome::healthy(), false).1);
         assert_eq!((check.issue(), check.report.timeouts, check.report.runs), (None, 2, 4));
     }
 }

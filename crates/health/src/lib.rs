@@ -3,7 +3,8 @@
 //! Applications use `tachometer::health`, which has the overview. That module does not re-export
 //! the following items.
 //!
-//! [`probe`] is for the HTTP listener and `tacho open`, and [`own_declarations`] for the metrics reference.
+//! [`probe`] is for the HTTP listener and `tacho open`, and [`own_declarations`] for the metrics
+//! reference.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
@@ -12,7 +13,7 @@
 mod alerts;
 mod builder;
 mod check;
-mod own;
+mod metrics;
 pub mod probe;
 mod report;
 mod rollup;
@@ -21,7 +22,7 @@ mod vitals;
 
 pub use builder::HealthBuilder;
 pub use check::CheckOutcome;
-pub use own::own_declarations;
+pub use metrics::own_declarations;
 pub use report::{
     CheckReport, ComponentReport, DegradationReport, HealthReport, HealthState, Issue, IssueRule,
     RulesReport, Threshold,
@@ -32,9 +33,9 @@ use std::fmt;
 use std::sync::Arc;
 use tachometer_net::caller::Caller;
 
-/// The component that the engine itself is of, and the rules that fail.
+/// The component that covers the engine itself and the rules that fail to evaluate.
 const METRICS: &str = "metrics";
-/// The component of alerts without one.
+/// The component of alerts that have no `component` label.
 const OTHER: &str = "other";
 
 /// Tracks the health of a node. See the documentation of `tachometer::health`.
@@ -45,7 +46,7 @@ const OTHER: &str = "other";
 #[must_use = "health checks stop when the last clone is dropped"]
 pub struct Health {
     shared: Arc<Shared>,
-    /// The checks' threads, which end with the last handle.
+    /// The check threads, which stop when the last clone is dropped.
     _callers: Arc<Vec<Caller>>,
 }
 
@@ -83,7 +84,7 @@ impl Health {
     /// The result is the same as that of [`HealthReport::to_json`], but parts that have not changed
     /// since the last request are not serialized again.
     pub fn to_json(&self) -> String {
-        self.shared.answer(true).1
+        self.shared.report_with_json(true).1
     }
 }
 

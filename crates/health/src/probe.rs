@@ -1,4 +1,4 @@
-//! What an HTTP server needs to answer health probes.
+//! Support for HTTP servers that respond to health probes.
 
 use crate::{Health, HealthReport};
 use tachometer_engine::Engine;
@@ -6,7 +6,7 @@ use tachometer_engine::Engine;
 /// Returns the current report without its components, and its JSON. The JSON is the whole report if
 /// `whole` is set, and otherwise a summary for clients without credentials.
 pub fn answer(health: &Health, whole: bool) -> (HealthReport, String) {
-    health.shared.answer(whole)
+    health.shared.report_with_json(whole)
 }
 
 /// Returns whether `health` was started for `engine`.

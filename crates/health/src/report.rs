@@ -1,6 +1,7 @@
-//! Reports: the state of the node, of its components, and what is wrong with them, as structures and as JSON.
+//! The report types, which describe the state and the issues of the node and its components, and
+//! their JSON form.
 
-use super::check::millis;
+use super::check::unix_ms;
 use serde::ser::SerializeStruct as _;
 use serde::{Serialize, Serializer};
 use std::collections::BTreeMap;
@@ -64,8 +65,8 @@ pub struct HealthReport {
     /// A one-line description of what is wrong, or `None` if nothing is.
     pub why: Option<String>,
     /// Whether the node is ready: all first results have arrived, and the status is better than
-    /// [`HealthBuilder::unready_from`](super::HealthBuilder::unready_from). Degraded monitoring and rules that fail or
-    /// are overdue do not count.
+    /// [`HealthBuilder::unready_from`](super::HealthBuilder::unready_from). Degraded monitoring and
+    /// rules that fail or are overdue do not count.
     pub ready: bool,
     /// Whether `/health` returns status 200.
     #[serde(skip)]
@@ -81,10 +82,10 @@ pub struct HealthReport {
     /// The sequence number of the engine's latest snapshot.
     pub generation: Option<u64>,
     /// The age of that snapshot.
-    #[serde(rename = "age_seconds", serialize_with = "optional_span")]
+    #[serde(rename = "age_seconds", serialize_with = "optional_duration")]
     pub age: Option<Duration>,
     /// The expected interval between snapshots.
-    #[serde(rename = "interval_seconds", serialize_with = "optional_span")]
+    #[serde(rename = "interval_seconds", serialize_with = "optional_duration")]
     pub interval: Option<Duration>,
     /// A summary of the last rule evaluation, if rules are evaluated.
     pub rules: Option<RulesReport>,
@@ -113,11 +114,11 @@ pub struct DegradationReport {
 }
 
 impl DegradationReport {
-    pub(super) fn of(one: &Degradation) -> DegradationReport {
+    pub(super) fn new(degradation: &Degradation) -> DegradationReport {
         DegradationReport {
-            part: one.part.as_str(),
-            what: cut(&one.what),
-            since_ms: millis(one.since),
+            part: degradation.part.as_str(),
+            what: truncate_text(&degradation.what),
+            since_ms: unix_ms(degradation.since),
         }
     }
 }
@@ -131,7 +132,7 @@ pub struct RulesReport {
     #[serde(rename = "evaluated_at", serialize_with = "seconds")]
     pub evaluated_at_ms: i64,
     /// The time elapsed since the evaluation.
-    #[serde(rename = "age_seconds", serialize_with = "span")]
+    #[serde(rename = "age_seconds", serialize_with = "duration")]
     pub age: Duration,
     /// The number of firing alerts that affect health.
     pub firing: usize,
@@ -159,8 +160,8 @@ pub struct ComponentReport {
     /// The worst state among the component's issues and checks.
     pub state: HealthState,
     /// Whether nothing is known about the component: it has no checks and no alerts, and each of
-    /// its alerting rules fails or lacks data. Its `state` is then `"unknown"` in JSON, and does not
-    /// affect the overall status. Omitted from JSON if `false`.
+    /// its alerting rules fails or lacks data. Its `state` is then `"unknown"` in JSON, and does
+    /// not affect the overall status. Omitted from JSON if `false`.
     pub no_data: bool,
     /// The time the current state began, in milliseconds since the Unix epoch. Serialized as
     /// `since`, in seconds.
@@ -226,7 +227,7 @@ pub struct CheckReport {
     #[serde(rename = "since", serialize_with = "optional_seconds")]
     pub since_ms: Option<i64>,
     /// The measured value.
-    #[serde(serialize_with = "number")]
+    #[serde(serialize_with = "optional_number")]
     pub value: Option<f64>,
     /// The threshold that the value was compared with.
     pub threshold: Option<Threshold>,
@@ -235,7 +236,7 @@ pub struct CheckReport {
     #[serde(rename = "answered_at", serialize_with = "optional_seconds")]
     pub answered_at_ms: Option<i64>,
     /// The duration of the last completed run.
-    #[serde(rename = "took_seconds", serialize_with = "optional_span")]
+    #[serde(rename = "took_seconds", serialize_with = "optional_duration")]
     pub took: Option<Duration>,
     /// The number of times the check was started.
     pub runs: u64,
@@ -248,7 +249,7 @@ pub struct CheckReport {
 impl HealthReport {
     /// Serializes the report as a single line of JSON, as served at `/health`.
     pub fn to_json(&self) -> String {
-        // Structures of texts and numbers, and maps whose keys are texts: nothing that JSON could refuse.
+        // Cannot fail: the report holds only strings, numbers and maps with string keys.
         serde_json::to_string(self).unwrap_or_default()
     }
 
@@ -258,8 +259,8 @@ impl HealthReport {
     }
 }
 
-/// A summary as JSON, with the JSON of the components, which seldom change, put into it.
-pub(super) fn spliced(summary: &HealthReport, components: &str) -> String {
+/// Serializes `summary` and splices in the cached JSON of the components, which rarely change.
+pub(super) fn json_with_components(summary: &HealthReport, components: &str) -> String {
     let mut json = summary.to_json();
     json.pop();
     json.reserve(components.len() + 16);
@@ -286,7 +287,7 @@ pub struct Issue {
     pub since_ms: i64,
     /// The expression's value when the condition last held, or the value that the check measured.
     /// In JSON, NaN and infinities are the strings `"NaN"`, `"+Inf"` and `"-Inf"`.
-    #[serde(serialize_with = "number")]
+    #[serde(serialize_with = "optional_number")]
     pub value: Option<f64>,
     /// The threshold that the value was compared with.
     pub threshold: Option<Threshold>,
@@ -307,7 +308,7 @@ pub struct Threshold {
     /// The comparison that is true while the issue is active, such as `">"`.
     pub operator: &'static str,
     /// The threshold value. It is serialized like [`Issue::value`].
-    #[serde(serialize_with = "plain_number")]
+    #[serde(serialize_with = "number")]
     pub value: f64,
 }
 
@@ -326,20 +327,20 @@ pub struct IssueRule {
 }
 
 impl Issue {
-    /// Without labels, rule and check.
+    /// Creates an issue without labels, a rule or a check.
     pub(super) fn new(what: &str, state: HealthState, since_ms: i64) -> Issue {
-        Issue { what: cut(what), state, since_ms, ..Issue::default() }
+        Issue { what: truncate_text(what), state, since_ms, ..Issue::default() }
     }
 }
 
 /// Truncates a text for a report.
-pub(super) fn cut(text: &str) -> String {
+pub(super) fn truncate_text(text: &str) -> String {
     if text.len() <= MAX_HEALTH_TEXT_BYTES {
         return text.to_owned();
     }
-    let mut short = tachometer_input::text::truncate(text, MAX_HEALTH_TEXT_BYTES).to_owned();
-    short.push('…');
-    short
+    let mut truncated = tachometer_input::text::truncate(text, MAX_HEALTH_TEXT_BYTES).to_owned();
+    truncated.push('…');
+    truncated
 }
 
 fn seconds<S: Serializer>(ms: &i64, out: S) -> Result<S::Ok, S::Error> {
@@ -350,23 +351,26 @@ fn optional_seconds<S: Serializer>(ms: &Option<i64>, out: S) -> Result<S::Ok, S:
     ms.map(|ms| ms as f64 / 1_000.0).serialize(out)
 }
 
-fn span<S: Serializer>(span: &Duration, out: S) -> Result<S::Ok, S::Error> {
-    out.serialize_f64(span.as_secs_f64())
+fn duration<S: Serializer>(duration: &Duration, out: S) -> Result<S::Ok, S::Error> {
+    out.serialize_f64(duration.as_secs_f64())
 }
 
-fn optional_span<S: Serializer>(span: &Option<Duration>, out: S) -> Result<S::Ok, S::Error> {
-    span.map(|span| span.as_secs_f64()).serialize(out)
+fn optional_duration<S: Serializer>(
+    duration: &Option<Duration>,
+    out: S,
+) -> Result<S::Ok, S::Error> {
+    duration.map(|duration| duration.as_secs_f64()).serialize(out)
 }
 
-fn number<S: Serializer>(value: &Option<f64>, out: S) -> Result<S::Ok, S::Error> {
+fn optional_number<S: Serializer>(value: &Option<f64>, out: S) -> Result<S::Ok, S::Error> {
     match value {
-        Some(value) => plain_number(value, out),
+        Some(value) => number(value, out),
         None => out.serialize_none(),
     }
 }
 
-/// JSON has neither NaN nor infinities: they become texts.
-fn plain_number<S: Serializer>(value: &f64, out: S) -> Result<S::Ok, S::Error> {
+/// Serializes NaN and infinities as strings, because JSON has no such numbers.
+fn number<S: Serializer>(value: &f64, out: S) -> Result<S::Ok, S::Error> {
     match *value {
         value if value.is_finite() => out.serialize_f64(value),
         value if value.is_nan() => out.serialize_str("NaN"),

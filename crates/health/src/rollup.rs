@@ -1,11 +1,11 @@
-//! The roll-up: what rules and checks say, and how fresh that is, become components with a state. Pure: the time is an
-//! argument.
+//! Combines the results of rules and checks, and their freshness, into a state for each component.
+//! The caller supplies the time.
 //!
-//! A report is prepared when something changed, and shared by all who ask until something does again. What changes with
-//! every question (the time, ages) is not in it.
+//! A report is prepared after a change and shared by all requests until the next change. It omits
+//! the values that differ for each request, such as the current time and ages.
 
 use super::METRICS;
-use super::check::{Check, CheckSpec, millis};
+use super::check::{Check, CheckSpec, unix_ms};
 use super::report::{ComponentReport, DegradationReport, HealthState, Issue, RulesReport};
 use super::vitals::Vitals;
 use std::cmp::Reverse;
@@ -20,50 +20,51 @@ pub(super) struct RollUp {
     /// Components that always exist.
     pub(super) declared: Arc<BTreeSet<String>>,
     pub(super) checks: Vec<Check>,
-    pub(super) told: Option<Told>,
-    /// How often rules are to be evaluated, if the host said so.
+    pub(super) rule_summary: Option<RuleSummary>,
+    /// The expected interval between rule evaluations, if the application declared one.
     pub(super) rules_every: Option<Duration>,
-    /// Since when each component, and the whole under the name "", is in its state.
-    tracks: BTreeMap<String, (HealthState, i64)>,
-    /// Rises with each answer of rules or checks.
+    /// The state of each component and the time at which it began. The empty name holds the overall
+    /// status.
+    state_since: BTreeMap<String, (HealthState, i64)>,
+    /// Incremented whenever the results of rules or checks change.
     version: u64,
-    prepared: Option<(Key, Arc<Prepared>)>,
+    prepared: Option<(CacheKey, Arc<PreparedReport>)>,
 }
 
-/// What the rules said when they were evaluated last.
-#[cfg_attr(not(feature = "rules"), allow(dead_code, reason = "nobody tells without rules"))]
+/// The result of the latest rule evaluation.
+#[cfg_attr(not(feature = "rules"), allow(dead_code, reason = "only rules create a summary"))]
 #[derive(Debug, Default)]
-pub(super) struct Told {
-    /// Components that rules name, with or without alerts.
+pub(super) struct RuleSummary {
+    /// The components that rules refer to, whether or not they have alerts.
     pub(super) components: Vec<ComponentReport>,
-    /// Without the age, which depends on the time of the question.
+    /// The counts for the report. Their `age` is filled in for each request.
     pub(super) counts: RulesReport,
     /// The state of the worst firing alert.
     pub(super) worst_alert: HealthState,
-    /// When, on the monotonic clock.
-    pub(super) at: Duration,
+    /// The time of the evaluation on the monotonic clock.
+    pub(super) elapsed: Duration,
 }
 
-/// What a prepared report depends on. Equal keys: the same report.
+/// The inputs of a prepared report. The report is reused while they stay equal.
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Key {
+struct CacheKey {
     version: u64,
     engine: &'static str,
-    /// What has not reported yet.
+    /// The reason the node is still starting, if it is.
     starting: Option<String>,
     rules_late: bool,
     degradations: Vec<Degradation>,
 }
 
-/// The part of a report that does not change with every question.
+/// The part of a report that requests share.
 #[derive(Debug)]
-pub(super) struct Prepared {
+pub(super) struct PreparedReport {
     pub(super) status: HealthState,
     /// The status without degraded monitoring, which decides readiness.
     pub(super) readiness: HealthState,
     pub(super) degraded: Vec<DegradationReport>,
     pub(super) since_ms: i64,
-    /// What has not reported yet.
+    /// The reason the node is still starting, if it is.
     pub(super) starting: Option<String>,
     pub(super) rules_late: bool,
     pub(super) counts: Option<RulesReport>,
@@ -71,21 +72,21 @@ pub(super) struct Prepared {
     json: OnceLock<String>,
 }
 
-impl Prepared {
+impl PreparedReport {
     pub(super) fn json(&self) -> &str {
-        // Structures of texts and numbers: nothing that JSON could refuse.
+        // Cannot fail: the components hold only strings and numbers.
         self.json.get_or_init(|| serde_json::to_string(&self.components).unwrap_or_default())
     }
 
-    /// Issues left out of all lists.
+    /// Returns the total number of issues omitted from the components' lists.
     pub(super) fn left_out(&self) -> usize {
-        let of = |one: &ComponentReport| {
-            one.issues_left_out
-                + one.pending_left_out
-                + one.silenced_left_out
-                + one.informational_left_out
+        let omitted = |component: &ComponentReport| {
+            component.issues_left_out
+                + component.pending_left_out
+                + component.silenced_left_out
+                + component.informational_left_out
         };
-        self.components.iter().map(of).sum()
+        self.components.iter().map(omitted).sum()
     }
 }
 
@@ -98,62 +99,66 @@ impl RollUp {
         RollUp { declared: Arc::new(declared), checks, rules_every, ..RollUp::default() }
     }
 
-    pub(super) fn changed(&mut self) {
+    pub(super) fn invalidate(&mut self) {
         self.version += 1;
     }
 
-    /// Takes what rules say now; gives what they said before. What differs in nothing but its time is rolled up already.
+    /// Stores a new rule summary and returns the previous one. The prepared report stays valid if
+    /// only the evaluation time differs.
     #[cfg(feature = "rules")]
-    pub(super) fn tell(&mut self, told: Told) -> Option<Told> {
-        let evaluated_at_ms = told.counts.evaluated_at_ms;
-        let same = self.told.as_ref().is_some_and(|before| {
-            before.components == told.components
-                && before.worst_alert == told.worst_alert
-                && RulesReport { evaluated_at_ms, ..before.counts } == told.counts
+    pub(super) fn set_rule_summary(&mut self, summary: RuleSummary) -> Option<RuleSummary> {
+        let evaluated_at_ms = summary.counts.evaluated_at_ms;
+        let unchanged = self.rule_summary.as_ref().is_some_and(|previous| {
+            previous.components == summary.components
+                && previous.worst_alert == summary.worst_alert
+                && RulesReport { evaluated_at_ms, ..previous.counts } == summary.counts
         });
-        if !same {
-            self.changed();
+        if !unchanged {
+            self.invalidate();
         }
-        self.told.replace(told)
+        self.rule_summary.replace(summary)
     }
 
-    /// The report at a time, and the numbers of the checks that hang since the one before; `onset_ms` is when what changed did so.
+    /// Returns the current report, and the indices of the checks that have timed out since the last
+    /// call. Any state that changed is dated `onset_ms`.
     pub(super) fn prepare(
         &mut self,
         vitals: &Vitals,
         onset_ms: i64,
-    ) -> (Arc<Prepared>, Vec<usize>) {
+    ) -> (Arc<PreparedReport>, Vec<usize>) {
         let checks = self.checks.iter_mut().enumerate();
-        let hung = checks.filter_map(|(number, one)| one.look(vitals.now).then_some(number));
-        let hung: Vec<usize> = hung.collect();
-        self.version += u64::from(!hung.is_empty());
-        let every = self.rules_every.unwrap_or(vitals.interval).max(vitals.rules_step);
-        let late = |told: &Told| Vitals::is_late(vitals.now.elapsed, told.at, every);
-        let key = Key {
+        let timed_out =
+            checks.filter_map(|(index, check)| check.poll_timeout(vitals.now).then_some(index));
+        let timed_out: Vec<usize> = timed_out.collect();
+        self.version += u64::from(!timed_out.is_empty());
+        let interval = self.rules_every.unwrap_or(vitals.interval).max(vitals.rules_step);
+        let is_late =
+            |summary: &RuleSummary| Vitals::is_late(vitals.now.elapsed, summary.elapsed, interval);
+        let key = CacheKey {
             version: self.version,
             engine: vitals.vital.state(),
-            starting: self.starting(vitals),
-            // Who stopped the engine on purpose knows why its rules are not evaluated.
-            rules_late: !vitals.is_ill() && self.told.as_ref().is_some_and(late),
+            starting: self.startup_reason(vitals),
+            // A stale or stopped engine already explains why rules are not evaluated.
+            rules_late: !vitals.is_stale() && self.rule_summary.as_ref().is_some_and(is_late),
             degradations: vitals.degradations.clone(),
         };
-        if let Some((_, prepared)) = self.prepared.as_ref().filter(|(known, _)| *known == key) {
-            return (prepared.clone(), hung);
+        if let Some((_, prepared)) = self.prepared.as_ref().filter(|(cached, _)| *cached == key) {
+            return (prepared.clone(), timed_out);
         }
-        let prepared = Arc::new(self.roll(&key, every, vitals, onset_ms));
+        let prepared = Arc::new(self.build(&key, interval, vitals, onset_ms));
         self.prepared = Some((key, prepared.clone()));
-        (prepared, hung)
+        (prepared, timed_out)
     }
 
-    /// What has not reported yet.
-    fn starting(&self, vitals: &Vitals) -> Option<String> {
-        if vitals.is_ill() {
+    /// Describes the first result that is still missing, if any.
+    fn startup_reason(&self, vitals: &Vitals) -> Option<String> {
+        if vitals.is_stale() {
             return None;
         }
         if vitals.generation.is_none() {
             return Some("the first snapshot has not been taken yet".to_owned());
         }
-        if self.rules_every.is_some() && self.told.is_none() {
+        if self.rules_every.is_some() && self.rule_summary.is_none() {
             return Some("rules have not been evaluated yet".to_owned());
         }
         let CheckSpec { component, name, .. } =
@@ -161,100 +166,118 @@ impl RollUp {
         Some(format!("the check {name:?} of {component:?} has not returned yet"))
     }
 
-    fn roll(&mut self, key: &Key, every: Duration, vitals: &Vitals, onset_ms: i64) -> Prepared {
-        let mut all: BTreeMap<&str, ComponentReport> = BTreeMap::new();
-        let told = self.told.iter().flat_map(|told| &told.components);
-        all.extend(told.map(|component| (&*component.name, component.clone())));
+    fn build(
+        &mut self,
+        key: &CacheKey,
+        interval: Duration,
+        vitals: &Vitals,
+        onset_ms: i64,
+    ) -> PreparedReport {
+        let mut by_name: BTreeMap<&str, ComponentReport> = BTreeMap::new();
+        let from_rules = self.rule_summary.iter().flat_map(|summary| &summary.components);
+        by_name.extend(from_rules.map(|component| (&*component.name, component.clone())));
         for name in self.declared.iter() {
-            at(&mut all, name);
+            get_or_insert(&mut by_name, name);
         }
-        let mut readiness = self.told.as_ref().map(|told| told.worst_alert).unwrap_or_default();
+        let mut readiness =
+            self.rule_summary.as_ref().map(|summary| summary.worst_alert).unwrap_or_default();
         for check in &self.checks {
             readiness = readiness.max(check.issue().map(|issue| issue.state).unwrap_or_default());
-            let component = at(&mut all, &check.spec.component);
+            let component = get_or_insert(&mut by_name, &check.spec.component);
             component.checks.push(check.report.clone());
             component.issues.extend(check.issue());
         }
-        let metrics = at(&mut all, METRICS);
+        let metrics = get_or_insert(&mut by_name, METRICS);
         if let Some(what) = vitals.issue() {
             readiness = HealthState::Failing;
             metrics.issues.push(Issue::new(&what, HealthState::Failing, vitals.since_ms(onset_ms)));
         }
-        for one in &key.degradations {
-            metrics.issues.push(Issue::new(&one.what, HealthState::Warning, millis(one.since)));
+        for degradation in &key.degradations {
+            metrics.issues.push(Issue::new(
+                &degradation.what,
+                HealthState::Warning,
+                unix_ms(degradation.since),
+            ));
         }
         if key.rules_late {
-            let since_ms = self.told.as_ref().map_or(onset_ms, |told| told.counts.evaluated_at_ms);
-            let what =
-                format!("rules have not been evaluated for more than three intervals of {every:?}");
+            let since_ms = self
+                .rule_summary
+                .as_ref()
+                .map_or(onset_ms, |summary| summary.counts.evaluated_at_ms);
+            let what = format!(
+                "rules have not been evaluated for more than three intervals of {interval:?}"
+            );
             metrics.issues.push(Issue::new(&what, HealthState::Failing, since_ms));
         }
-        let mut components: Vec<_> = all.into_values().collect();
+        let mut components: Vec<_> = by_name.into_values().collect();
         let mut status = HealthState::Healthy;
         for component in &mut components {
-            shorten(component);
+            finalize(component);
             component.no_data &= component.checks.is_empty() && component.name != METRICS;
             status = status.max(component.state);
         }
         if key.starting.is_some() {
             status = HealthState::Failing;
         }
-        let since_ms = self.track(&mut components, status, onset_ms);
-        Prepared {
+        let since_ms = self.update_since(&mut components, status, onset_ms);
+        PreparedReport {
             status,
             readiness,
             degraded: key
                 .degradations
                 .iter()
                 .take(MAX_HEALTH_ISSUES)
-                .map(DegradationReport::of)
+                .map(DegradationReport::new)
                 .collect(),
             since_ms,
             starting: key.starting.clone(),
             rules_late: key.rules_late,
-            counts: self.told.as_ref().map(|told| told.counts),
+            counts: self.rule_summary.as_ref().map(|summary| summary.counts),
             components,
             json: OnceLock::new(),
         }
     }
 
-    /// Sets since when each component is in its state; returns since when the whole is.
-    fn track(
+    /// Sets the time at which each component entered its state, and returns that of the overall
+    /// status.
+    fn update_since(
         &mut self,
         components: &mut [ComponentReport],
         status: HealthState,
         onset_ms: i64,
     ) -> i64 {
-        let before = std::mem::take(&mut self.tracks);
-        let mut note = |name: &str, state: HealthState| {
-            let same = before.get(name).filter(|(known, _)| *known == state);
-            let since_ms = same.map_or(onset_ms, |(_, since_ms)| *since_ms);
-            self.tracks.insert(name.to_owned(), (state, since_ms));
+        let previous = std::mem::take(&mut self.state_since);
+        let mut update = |name: &str, state: HealthState| {
+            let unchanged =
+                previous.get(name).filter(|(previous_state, _)| *previous_state == state);
+            let since_ms = unchanged.map_or(onset_ms, |(_, since_ms)| *since_ms);
+            self.state_since.insert(name.to_owned(), (state, since_ms));
             since_ms
         };
         for component in components {
-            component.since_ms = note(&component.name, component.state);
+            component.since_ms = update(&component.name, component.state);
         }
-        note("", status)
+        update("", status)
     }
 }
 
-/// Returns the component `name`. Nothing is known about a new one.
-fn at<'a, 'b>(
-    all: &'a mut BTreeMap<&'b str, ComponentReport>,
+/// Returns the component `name`, inserting it as `no_data` if it is missing.
+fn get_or_insert<'a, 'b>(
+    by_name: &'a mut BTreeMap<&'b str, ComponentReport>,
     name: &'b str,
 ) -> &'a mut ComponentReport {
     let new =
         || ComponentReport { name: name.to_owned(), no_data: true, ..ComponentReport::default() };
-    all.entry(name).or_insert_with(new)
+    by_name.entry(name).or_insert_with(new)
 }
 
-/// The state of a component, and no more issues than a report shows: checks and stale data come to those of rules.
-fn shorten(component: &mut ComponentReport) {
+/// Updates a component's state, and sorts and truncates its issues again, after those from checks
+/// and stale data have been added to those from rules.
+fn finalize(component: &mut ComponentReport) {
     let issues = &mut component.issues;
     let worst = issues.iter().map(|issue| issue.state).max().unwrap_or_default();
     component.state = component.state.max(worst);
-    // Stable: what rules put in order stays in it.
+    // The sort is stable, so ties stay in rule order.
     issues.sort_by_key(|issue| (Reverse(issue.state), issue.since_ms));
     component.issues_left_out += issues.len().saturating_sub(MAX_HEALTH_ISSUES);
     issues.truncate(MAX_HEALTH_ISSUES);

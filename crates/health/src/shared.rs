@@ -1,11 +1,11 @@
-//! What handles, checks' threads and whoever asks share: one lock, held while a report is rolled up and
-//! never while a check or rules run.
+//! The state shared by handles, check threads and requests. Its main lock is held while a report is
+//! prepared, but never while a check or the rules run.
 
 use super::METRICS;
-use super::check::{Call, ask, millis};
-use super::own::OwnMetrics;
-use super::report::{HealthReport, HealthState, RulesReport, spliced};
-use super::rollup::{Prepared, RollUp};
+use super::check::{CheckFn, call_check, unix_ms};
+use super::metrics::HealthMetrics;
+use super::report::{HealthReport, HealthState, RulesReport, json_with_components};
+use super::rollup::{PreparedReport, RollUp};
 use super::vitals::Vitals;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,54 +13,66 @@ use std::time::Duration;
 use tachometer_engine::runtime::{EngineHandle, Vital};
 
 pub(super) struct Shared {
-    /// Tells a child of the process: a thread that the child does not have may hold the locks.
+    /// Also used to detect a forked child process, where a lock may be held by a thread that no
+    /// longer exists.
     pub(super) engine: EngineHandle,
-    pub(super) rolled: Mutex<RollUp>,
-    /// The checks, where they have no threads.
-    pub(super) calls: Mutex<Vec<Call>>,
-    pub(super) own: OwnMetrics,
+    pub(super) rollup: Mutex<RollUp>,
+    /// The check functions if the engine has a manual clock. Otherwise their threads own them.
+    pub(super) calls: Mutex<Vec<CheckFn>>,
+    pub(super) metrics: HealthMetrics,
     pub(super) unhealthy_from: HealthState,
     pub(super) unready_from: HealthState,
     #[cfg(feature = "rules")]
-    pub(super) failing: Mutex<super::alerts::Failing>,
+    pub(super) failing: Mutex<super::alerts::FailingSince>,
 }
 
 impl Shared {
     pub(super) fn lock(&self) -> MutexGuard<'_, RollUp> {
-        self.rolled.lock().unwrap_or_else(PoisonError::into_inner)
+        self.rollup.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The engine, now. Never called with a lock held: the engine may be dropped here.
+    /// Reads the engine's current state. Must not be called with a lock held, because it may drop
+    /// the engine.
     fn vitals(&self) -> Vitals {
         match self.engine.there().filter(|_| !self.engine.is_foreign()) {
-            Some(engine) => Vitals::of(engine),
-            None => Vitals::gone(self.engine.now(), self.engine.interval()),
+            Some(engine) => Vitals::new(engine),
+            None => Vitals::stopped(self.engine.now(), self.engine.interval()),
         }
     }
 
-    /// The report as it is now; `onset_ms` is when what changed did so, unless that is now.
-    fn prepare(&self, vitals: &Vitals, onset_ms: Option<i64>) -> Arc<Prepared> {
-        let onset_ms = onset_ms.unwrap_or_else(|| millis(vitals.now));
+    /// Returns the current report. Any state that changed is dated `onset_ms`, or now by default.
+    fn prepare(&self, vitals: &Vitals, onset_ms: Option<i64>) -> Arc<PreparedReport> {
+        let onset_ms = onset_ms.unwrap_or_else(|| unix_ms(vitals.now));
         if self.engine.is_foreign() {
             let declared = BTreeSet::from([METRICS.to_owned()]);
             return RollUp::new(declared, Vec::new(), None).prepare(vitals, onset_ms).0;
         }
-        let (prepared, hung) = self.lock().prepare(vitals, onset_ms);
-        hung.into_iter().for_each(|number| self.own.timed_out(number));
+        let (prepared, timed_out) = self.lock().prepare(vitals, onset_ms);
+        for index in timed_out {
+            self.metrics.record_timeout(index);
+        }
         prepared
     }
 
-    /// The report without the components, which are in the second value.
-    pub(super) fn summary(&self) -> (HealthReport, Arc<Prepared>) {
+    /// Returns the report without its components, and the prepared report that holds them.
+    pub(super) fn summary(&self) -> (HealthReport, Arc<PreparedReport>) {
         let vitals = self.vitals();
         let prepared = self.prepare(&vitals, None);
         let age = |counts: RulesReport| {
-            let told = self.lock().told.as_ref().map(|told| (told.at, told.counts.evaluated_at_ms));
-            let (at, evaluated_at_ms) = told.unwrap_or((Duration::ZERO, counts.evaluated_at_ms));
-            let age = vitals.now.elapsed.saturating_sub(at);
+            let times = self
+                .lock()
+                .rule_summary
+                .as_ref()
+                .map(|summary| (summary.elapsed, summary.counts.evaluated_at_ms));
+            let (elapsed, evaluated_at_ms) =
+                times.unwrap_or((Duration::ZERO, counts.evaluated_at_ms));
+            let age = vitals.now.elapsed.saturating_sub(elapsed);
             RulesReport { age, evaluated_at_ms, ..counts }
         };
-        let why = vitals.why().or_else(|| prepared.starting.clone()).or_else(|| why(&prepared));
+        let why = vitals
+            .why()
+            .or_else(|| prepared.starting.clone())
+            .or_else(|| describe_unhealthy(&prepared));
         let engine = if prepared.starting.is_some() { "starting" } else { vitals.vital.state() };
         let report = HealthReport {
             status: prepared.status,
@@ -69,7 +81,7 @@ impl Shared {
             ready: prepared.starting.is_none() && prepared.readiness < self.unready_from,
             ok: prepared.starting.is_none() && prepared.status < self.unhealthy_from,
             since_ms: prepared.since_ms,
-            generated_at_ms: millis(vitals.now),
+            generated_at_ms: unix_ms(vitals.now),
             generation: vitals.generation,
             age: vitals.age,
             interval: Some(vitals.interval),
@@ -80,22 +92,28 @@ impl Shared {
         (report, prepared)
     }
 
-    pub(super) fn answer(&self, whole: bool) -> (HealthReport, String) {
+    pub(super) fn report_with_json(&self, with_details: bool) -> (HealthReport, String) {
         let (mut report, prepared) = self.summary();
-        if !whole {
+        if !with_details {
             // A summary needs no credentials, and descriptions contain paths and addresses.
-            report.degraded.iter_mut().for_each(|one| one.what.clear());
+            for degradation in &mut report.degraded {
+                degradation.what.clear();
+            }
         }
-        let json = if whole { spliced(&report, prepared.json()) } else { report.to_json() };
+        let json = if with_details {
+            json_with_components(&report, prepared.json())
+        } else {
+            report.to_json()
+        };
         (report, json)
     }
 
-    /// Sets the series of health, right before a snapshot.
-    pub(super) fn show(&self) {
+    /// Updates the health metrics. Called just before each snapshot.
+    pub(super) fn publish_metrics(&self) {
         let vitals = self.vitals();
         // A deliberate stop is not a failure, so the final snapshot keeps the previous states.
         if vitals.vital != Vital::Stopped {
-            self.own.show(&self.prepare(&vitals, None));
+            self.metrics.publish(&self.prepare(&vitals, None));
         }
     }
 
@@ -107,51 +125,56 @@ impl Shared {
         let vitals = self.vitals();
         let declared = self.lock().declared.clone();
         let mut failing = self.failing.lock().unwrap_or_else(PoisonError::into_inner);
-        // Without the lock: with thousands of alerts this takes a while.
-        let told = super::alerts::read(rules, now_ms, vitals.now.elapsed, &declared, &mut failing);
-        let before = self.lock().tell(told);
-        drop(before);
+        // The main lock is not held here, because this is slow with thousands of alerts.
+        let summary =
+            super::alerts::summarize(rules, now_ms, vitals.now.elapsed, &declared, &mut failing);
+        let previous = self.lock().set_rule_summary(summary);
+        drop(previous);
         self.prepare(&vitals, Some(now_ms));
     }
 
-    pub(super) fn interval_of(&self, number: usize) -> Duration {
-        self.lock().checks.get(number).map_or(Duration::MAX, |check| check.spec.interval)
+    pub(super) fn interval_of(&self, index: usize) -> Duration {
+        self.lock().checks.get(index).map_or(Duration::MAX, |check| check.spec.interval)
     }
 
-    /// Runs the check of this number.
-    pub(super) fn run(&self, number: usize, call: &mut Call) {
+    /// Runs the check at `index` and records its result.
+    pub(super) fn run_check(&self, index: usize, call: &mut CheckFn) {
         let now = self.vitals().now;
-        if let Some(check) = self.lock().checks.get_mut(number) {
+        if let Some(check) = self.lock().checks.get_mut(index) {
             check.begin(now);
         }
-        let (outcome, panicked) = ask(call);
+        let (outcome, panicked) = call_check(call);
         let vitals = self.vitals();
-        let mut rolled = self.lock();
-        let Some(check) = rolled.checks.get_mut(number) else { return };
-        let (took, timed_out) = check.answer(vitals.now, outcome, panicked);
-        rolled.changed();
-        // Before anybody can see the answer.
-        self.own.answered(number, took, timed_out, panicked);
-        drop(rolled);
+        let mut rollup = self.lock();
+        let Some(check) = rollup.checks.get_mut(index) else { return };
+        let (took, timed_out) = check.finish(vitals.now, outcome, panicked);
+        rollup.invalidate();
+        // Update the metrics before the result becomes visible.
+        self.metrics.record_call(index, took, timed_out, panicked);
+        drop(rollup);
         self.prepare(&vitals, None);
     }
 
-    /// Runs the checks, where they have no threads.
+    /// Runs the checks that have no threads of their own.
     pub(super) fn run_checks(&self) {
         if self.engine.is_foreign() {
             return;
         }
-        // A check that has all checks run, and whoever comes while they run, need not wait.
+        // Return at once if the checks are already running. A check may itself call this method.
         let Ok(mut calls) = self.calls.try_lock() else { return };
-        calls.iter_mut().enumerate().for_each(|(number, call)| self.run(number, call));
+        for (index, call) in calls.iter_mut().enumerate() {
+            self.run_check(index, call);
+        }
     }
 }
 
-/// What is wrong, in a line: the components that are not healthy.
-fn why(prepared: &Prepared) -> Option<String> {
-    let ill = prepared.components.iter().filter(|one| one.state > HealthState::Healthy);
-    let ill: Vec<_> = ill.map(|one| format!("{} is {}", one.name, one.state)).collect();
-    let mut line = ill.join(", ");
+/// Lists the unhealthy components in one line.
+fn describe_unhealthy(prepared: &PreparedReport) -> Option<String> {
+    let unhealthy =
+        prepared.components.iter().filter(|component| component.state > HealthState::Healthy);
+    let unhealthy: Vec<_> =
+        unhealthy.map(|component| format!("{} is {}", component.name, component.state)).collect();
+    let mut line = unhealthy.join(", ");
     if prepared.rules_late {
         line.push_str("; rules are no longer evaluated");
     }

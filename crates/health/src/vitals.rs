@@ -1,6 +1,6 @@
-//! Whether the engine makes snapshots on time, by the monotonic clock.
+//! Determines whether the engine takes snapshots on time, by the monotonic clock.
 
-use super::check::millis;
+use super::check::unix_ms;
 use std::time::Duration;
 use tachometer_engine::Moment;
 use tachometer_engine::diagnostics::Degradation;
@@ -12,39 +12,40 @@ pub(super) struct Vitals {
     pub(super) now: Moment,
     pub(super) vital: Vital,
     pub(super) interval: Duration,
-    /// The latest generation; `None` before the first, and once the engine is gone.
+    /// The latest snapshot's sequence number. `None` before the first snapshot and after the engine
+    /// is dropped.
     pub(super) generation: Option<u64>,
     pub(super) age: Option<Duration>,
-    by_hand: bool,
+    has_manual_clock: bool,
     pub(super) degradations: Vec<Degradation>,
     /// The time between rule evaluations that the CPU budget imposes, or zero.
     pub(super) rules_step: Duration,
 }
 
 impl Vitals {
-    pub(super) fn of(engine: &EngineHandle) -> Vitals {
+    pub(super) fn new(engine: &EngineHandle) -> Vitals {
         let (now, latest, interval) = (engine.now(), engine.latest(), engine.interval());
-        let shown = latest.generation() > 0;
-        let cut_at = latest.elapsed();
+        let has_snapshot = latest.generation() > 0;
+        let snapshot_at = latest.elapsed();
         let mut vital = engine.vital();
-        let by_hand = vital == Vital::ByHand;
-        // An engine that is driven by hand is on time for as long as somebody drives it.
-        if by_hand && shown && Vitals::is_late(now.elapsed, cut_at, interval) {
-            vital = Vital::Late(now.elapsed.saturating_sub(cut_at).saturating_sub(interval));
+        let has_manual_clock = vital == Vital::ByHand;
+        // An engine with a manual clock is late if it is not refreshed as the clock advances.
+        if has_manual_clock && has_snapshot && Vitals::is_late(now.elapsed, snapshot_at, interval) {
+            vital = Vital::Late(now.elapsed.saturating_sub(snapshot_at).saturating_sub(interval));
         }
         Vitals {
             now,
             vital,
             interval,
-            generation: shown.then(|| latest.generation()),
-            age: shown.then(|| now.elapsed.saturating_sub(cut_at)),
-            by_hand,
+            generation: has_snapshot.then(|| latest.generation()),
+            age: has_snapshot.then(|| now.elapsed.saturating_sub(snapshot_at)),
+            has_manual_clock,
             degradations: engine.degradations(),
-            rules_step: if by_hand { Duration::ZERO } else { Processor::now().rules_step },
+            rules_step: if has_manual_clock { Duration::ZERO } else { Processor::now().rules_step },
         }
     }
 
-    pub(super) fn gone(now: Moment, interval: Duration) -> Vitals {
+    pub(super) fn stopped(now: Moment, interval: Duration) -> Vitals {
         let vital = Vital::Stopped;
         let (degradations, rules_step) = (Vec::new(), Duration::ZERO);
         Vitals {
@@ -53,26 +54,26 @@ impl Vitals {
             interval,
             generation: None,
             age: None,
-            by_hand: false,
+            has_manual_clock: false,
             degradations,
             rules_step,
         }
     }
 
-    /// Whether what happens `every` so often, and did so last at `last`, is overdue by so much that it counts as ill. All
-    /// times are the monotonic clock's.
-    pub(super) fn is_late(now: Duration, last: Duration, every: Duration) -> bool {
-        now.saturating_sub(last).saturating_sub(every) > every.saturating_mul(LATE_INTERVALS)
+    /// Returns `true` if a periodic event, last seen at `last`, is overdue by more than
+    /// `LATE_INTERVALS` intervals. All times are on the monotonic clock.
+    pub(super) fn is_late(now: Duration, last: Duration, interval: Duration) -> bool {
+        now.saturating_sub(last).saturating_sub(interval) > interval.saturating_mul(LATE_INTERVALS)
     }
 
-    /// Whether its data are stale.
-    pub(super) fn is_ill(&self) -> bool {
+    /// Returns `true` if the engine is late, has died or was stopped.
+    pub(super) fn is_stale(&self) -> bool {
         matches!(self.vital, Vital::Late(_) | Vital::Died | Vital::Stopped)
     }
 
     pub(super) fn why(&self) -> Option<String> {
         match (self.vital, self.age) {
-            (Vital::Late(_), Some(age)) if self.by_hand => Some(format!(
+            (Vital::Late(_), Some(age)) if self.has_manual_clock => Some(format!(
                 "the latest snapshot is {:.3} s old (the interval is {:.3} s); the engine has a \
                  manual clock and is not being refreshed",
                 age.as_secs_f64(),
@@ -82,7 +83,7 @@ impl Vitals {
         }
     }
 
-    /// What is wrong with it, in words that do not change with time.
+    /// Describes why the data is stale. The text does not vary with time, so that it can be cached.
     pub(super) fn issue(&self) -> Option<String> {
         match self.vital {
             Vital::Late(_) => Some(format!(
@@ -96,9 +97,10 @@ impl Vitals {
         }
     }
 
-    /// Since when its data are stale: since the latest generation, or if there is none, since `or_ms`.
-    pub(super) fn since_ms(&self, or_ms: i64) -> i64 {
+    /// Returns the time at which the data became stale: that of the latest snapshot, or
+    /// `default_ms` if there is none.
+    pub(super) fn since_ms(&self, default_ms: i64) -> i64 {
         let age = self.age.map(|age| i64::try_from(age.as_millis()).unwrap_or(i64::MAX));
-        age.map_or(or_ms, |age| millis(self.now).saturating_sub(age))
+        age.map_or(default_ms, |age| unix_ms(self.now).saturating_sub(age))
     }
 }

@@ -1,6 +1,6 @@
 //! Degraded monitoring is a warning that never makes the node unready.
 
-use crate::stand::{BEGIN, Stand, whats};
+use crate::fixture::{Fixture, START, issue_texts};
 use serde_json::{Value, json};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -18,52 +18,52 @@ use test_support::own_process;
 const QUIET: &str = "groups: [{name: g, rules: [{alert: A, expr: up == 0}]}]";
 
 #[test]
-fn it_is_a_warning_and_the_node_stays_ready_at_any_threshold() {
-    let mut stand = Stand::with(QUIET, Health::builder().unready_from(Warning));
-    assert_eq!(stand.step().status, Healthy);
-    assert!(!stand.health.to_json().contains("degraded"));
-    let disk = stand.engine.handle().condition(Part::History, "written again");
+fn degradation_is_a_warning_and_never_affects_readiness() {
+    let mut fixture = Fixture::with(QUIET, Health::builder().unready_from(Warning));
+    assert_eq!(fixture.step().status, Healthy);
+    assert!(!fixture.health.to_json().contains("degraded"));
+    let disk = fixture.engine.handle().condition(Part::History, "written again");
     disk.raise(Level::Warn, "/data is full");
-    let report = stand.health.report();
+    let report = fixture.health.report();
     assert_eq!((report.status, report.ready), (Warning, true));
-    assert_eq!(whats(&report, "metrics"), ["/data is full"]);
+    assert_eq!(issue_texts(&report, "metrics"), ["/data is full"]);
 
-    let builder = Listener::builder().health(&stand.health).bearer_token("secret");
-    let responder = builder.responder(&stand.engine).unwrap();
+    let builder = Listener::builder().health(&fixture.health).bearer_token("secret");
+    let responder = builder.responder(&fixture.engine).unwrap();
     let degraded = |path, token: &'static [u8]| {
-        let answer = responder.respond("GET", path, [("Authorization", token)]);
-        assert_eq!(answer.status(), 200);
-        serde_json::from_slice::<Value>(answer.body()).unwrap()["degraded"].take()
+        let response = responder.respond("GET", path, [("Authorization", token)]);
+        assert_eq!(response.status(), 200);
+        serde_json::from_slice::<Value>(response.body()).unwrap()["degraded"].take()
     };
-    let since = BEGIN as f64;
+    let since = START as f64;
     let full = json!([{"part": "history", "what": "/data is full", "since": since}]);
     assert_eq!(degraded("/health", b"Bearer secret"), full);
     for path in ["/health", "/health/ready"] {
         assert_eq!(degraded(path, b""), json!([{"part": "history", "since": since}]));
     }
     disk.clear();
-    assert_eq!(stand.health.status(), Healthy);
+    assert_eq!(fixture.health.status(), Healthy);
 }
 
 #[test]
-fn rules_that_stop_fail_health_but_not_readiness() {
-    let mut stand = Stand::new(QUIET);
-    stand.step();
-    stand.clock.advance(Duration::from_secs(60));
-    stand.engine.refresh();
-    let report = stand.health.report();
+fn overdue_rules_fail_health_but_not_readiness() {
+    let mut fixture = Fixture::new(QUIET);
+    fixture.step();
+    fixture.clock.advance(Duration::from_secs(60));
+    fixture.engine.refresh();
+    let report = fixture.health.report();
     assert_eq!((report.status, report.ok, report.ready), (Failing, false, true));
 }
 
 #[test]
 fn an_alert_still_makes_the_node_unready() {
     let builder = Health::builder().unready_from(Warning);
-    let mut stand = Stand::with(QUIET, builder).series("up", &[0.0]);
-    assert!(!stand.step().ready);
+    let mut fixture = Fixture::with(QUIET, builder).series("up", &[0.0]);
+    assert!(!fixture.step().ready);
 }
 
 #[test]
-fn rules_that_the_cpu_budget_slows_are_a_warning() {
+fn rules_throttled_by_the_cpu_budget_are_a_warning() {
     own_process(|| {
         let registry = Registry::new();
         let interval = Duration::from_millis(20);
@@ -74,7 +74,7 @@ fn rules_that_the_cpu_budget_slows_are_a_warning() {
         let _rules = rules.observer(Arc::new(health.clone())).start(&engine, &history).unwrap();
         Budget::new().processor(MIN_BUDGET_PROCESSOR).apply().unwrap();
         wait_until("throttling", || Processor::now().rules_step > 50 * interval);
-        // An overloaded machine can make the engine itself late, which is not the subject here.
+        // An overloaded machine can make the engine itself late, so wait until it is on time.
         let report = wait_for("rules that are far behind the snapshots", || {
             let report = health.report();
             let is_behind = report.rules.is_some_and(|rules| rules.age > 10 * interval);
@@ -82,12 +82,14 @@ fn rules_that_the_cpu_budget_slows_are_a_warning() {
                 .then_some(report)
         });
         assert_eq!((report.status, report.ok, report.ready), (Warning, true, true));
-        assert!(whats(&report, "metrics").iter().any(|what| what.contains("CPU budget of 0.001")));
+        assert!(
+            issue_texts(&report, "metrics").iter().any(|what| what.contains("CPU budget of 0.001"))
+        );
     });
 }
 
 #[test]
-fn a_blocked_gauge_is_named_while_routes_and_rules_go_on() {
+fn blocked_gauge_is_reported_while_routes_and_rules_keep_working() {
     static LOG: Mutex<Vec<u8>> = Mutex::new(Vec::new());
     let registry = Registry::new();
     let entries = registry.metric("log_entries", "Entries.");
@@ -106,12 +108,21 @@ fn a_blocked_gauge_is_named_while_routes_and_rules_go_on() {
 
     let _slow_disk = LOG.lock().unwrap();
     errors.inc();
-    let page = get(address, "/metrics");
-    assert_eq!((page.value("log_entries"), page.value("errors_total")), (Some("NaN"), Some("1")));
+    let scrape = get(address, "/metrics");
+    assert_eq!(
+        (scrape.value("log_entries"), scrape.value("errors_total")),
+        (Some("NaN"), Some("1"))
+    );
     for path in ["/metrics?refresh=0", "/health", "/health/live", "/health/ready", "/stats"] {
         assert_eq!(get(address, path).status, 200, "{path}");
     }
-    assert!(health.report().degraded.iter().any(|one| one.what.ends_with(": log_entries")));
+    assert!(
+        health
+            .report()
+            .degraded
+            .iter()
+            .any(|degradation| degradation.what.ends_with(": log_entries"))
+    );
     wait_until("the alert", || health.report().rules.is_some_and(|rules| rules.firing == 1));
     listener.stop();
     assert!(engine.shutdown(Duration::from_secs(60)));

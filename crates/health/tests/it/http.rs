@@ -1,6 +1,7 @@
-//! Health over HTTP: status codes, JSON, who is told what, the listener and the axum router.
+//! Health over HTTP: status codes, JSON and authentication, through the listener and the axum
+//! router.
 
-use crate::stand::Stand;
+use crate::fixture::Fixture;
 use serde_json::{Value, json};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -12,9 +13,10 @@ use test_support::http::client::{Answer, Client, get};
 
 const HOUR: Duration = Duration::from_secs(3_600);
 
-fn read(answer: &Answer) -> Value {
-    assert_eq!(answer.header("Content-Type"), Some("application/json"));
-    serde_json::from_str(&answer.body).unwrap_or_else(|error| panic!("{error}: {}", answer.body))
+fn parse_json(response: &Answer) -> Value {
+    assert_eq!(response.header("Content-Type"), Some("application/json"));
+    serde_json::from_str(&response.body)
+        .unwrap_or_else(|error| panic!("{error}: {}", response.body))
 }
 
 /// The status codes of `/health`, `/health/ready` and `/health/live`.
@@ -22,29 +24,29 @@ fn codes(address: SocketAddr) -> [u16; 3] {
     ["/health", "/health/ready", "/health/live"].map(|path| get(address, path).status)
 }
 
-/// A host whose one check says what it is told to.
-struct Host {
+/// An application with one check, whose outcome the test sets.
+struct App {
     clock: ManualClock,
     engine: Engine,
     health: Health,
-    says: Arc<Mutex<CheckOutcome>>,
+    next_outcome: Arc<Mutex<CheckOutcome>>,
 }
 
-impl Host {
-    fn new(settings: impl FnOnce(HealthBuilder) -> HealthBuilder) -> Host {
+impl App {
+    fn new(settings: impl FnOnce(HealthBuilder) -> HealthBuilder) -> App {
         let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
         let engine = by_hand_with(&Registry::new(), &clock);
-        let says = Arc::new(Mutex::new(CheckOutcome::healthy()));
-        let heard = says.clone();
+        let next_outcome = Arc::new(Mutex::new(CheckOutcome::healthy()));
+        let shared = next_outcome.clone();
         let builder = settings(Health::builder());
         let builder =
-            builder.check("ledger", "books", HOUR, HOUR, move || heard.lock().unwrap().clone());
+            builder.check("ledger", "books", HOUR, HOUR, move || shared.lock().unwrap().clone());
         let health = builder.start(&engine).unwrap();
-        Host { clock, engine, health, says }
+        App { clock, engine, health, next_outcome }
     }
 
-    fn say(&self, outcome: CheckOutcome) {
-        *self.says.lock().unwrap() = outcome;
+    fn set_outcome(&self, outcome: CheckOutcome) {
+        *self.next_outcome.lock().unwrap() = outcome;
         self.engine.refresh();
         self.health.run_checks();
     }
@@ -55,12 +57,12 @@ impl Host {
 }
 
 #[test]
-fn the_state_is_the_status_code() {
-    let host = Host::new(|builder| builder);
-    let listener = host.listener();
+fn status_codes_follow_the_health_state() {
+    let app = App::new(|builder| builder);
+    let listener = app.listener();
     let address = listener.local_addr();
-    assert_eq!(codes(address), [503, 503, 200], "nothing is known yet");
-    let all = |host: &Host, address| {
+    assert_eq!(codes(address), [503, 503, 200], "no check has run yet");
+    let codes_by_state = |app: &App, address| {
         let outcomes = [
             CheckOutcome::healthy(),
             CheckOutcome::warning("w"),
@@ -68,42 +70,42 @@ fn the_state_is_the_status_code() {
             CheckOutcome::failing("f"),
         ];
         outcomes.map(|outcome| {
-            host.say(outcome);
+            app.set_outcome(outcome);
             codes(address)
         })
     };
     let expected = [[200, 200, 200], [200, 200, 200], [503, 200, 200], [503, 503, 200]];
-    assert_eq!(all(&host, address), expected);
-    host.say(CheckOutcome::healthy());
-    host.engine.stop();
+    assert_eq!(codes_by_state(&app, address), expected);
+    app.set_outcome(CheckOutcome::healthy());
+    app.engine.stop();
     assert_eq!(codes(address), [503, 503, 200]);
 
     let strict = |builder: HealthBuilder| {
         builder.unhealthy_from(HealthState::Warning).unready_from(HealthState::Critical)
     };
-    let host = Host::new(strict);
-    let listener = host.listener();
+    let app = App::new(strict);
+    let listener = app.listener();
     let expected = [[200, 200, 200], [503, 200, 200], [503, 503, 200], [503, 503, 200]];
-    assert_eq!(all(&host, listener.local_addr()), expected);
+    assert_eq!(codes_by_state(&app, listener.local_addr()), expected);
 }
 
 #[test]
-fn the_report_is_json_with_all_there_is_to_know() {
-    let mut stand = Stand::with(
+fn json_report_contains_every_field() {
+    let mut fixture = Fixture::with(
         "groups: [{name: raft, rules: [{alert: Slow, expr: latency > 0.25, labels: {severity: warning, component: consensus}, annotations: {summary: slow}}]}]",
         Health::builder().check("storage", "disk", HOUR, HOUR, || {
             CheckOutcome::critical("full").value(0.99).threshold(">=", 0.95)
         }),
     )
     .series("latency", &[0.1, 0.5, 0.5]);
-    stand.health.run_checks();
-    stand.until(2);
+    fixture.health.run_checks();
+    fixture.step_until(2);
     let listener =
-        Listener::builder().health(&stand.health).bind(&stand.engine, "127.0.0.1:0").unwrap();
-    stand.clock.advance(Duration::from_millis(250));
-    let answer = get(listener.local_addr(), "/health");
-    assert_eq!(answer.status, 503);
-    assert!(answer.body.starts_with("{\"status\":\"critical\",\"state\":\"by hand\",\"why\":"));
+        Listener::builder().health(&fixture.health).bind(&fixture.engine, "127.0.0.1:0").unwrap();
+    fixture.clock.advance(Duration::from_millis(250));
+    let response = get(listener.local_addr(), "/health");
+    assert_eq!(response.status, 503);
+    assert!(response.body.starts_with("{\"status\":\"critical\",\"state\":\"by hand\",\"why\":"));
     let lists = |issues: Value| {
         json!({
             "issues": issues, "issues_left_out": 0, "pending": [], "pending_left_out": 0,
@@ -112,11 +114,11 @@ fn the_report_is_json_with_all_there_is_to_know() {
         })
     };
     let component = |name: &str, state: &str, since: f64, issues: Value| {
-        let mut all = lists(issues);
-        all["name"] = name.into();
-        all["state"] = state.into();
-        all["since"] = since.into();
-        all
+        let mut fields = lists(issues);
+        fields["name"] = name.into();
+        fields["state"] = state.into();
+        fields["since"] = since.into();
+        fields
     };
     let threshold = json!({"operator": ">=", "value": 0.95});
     let mut storage = component(
@@ -155,94 +157,98 @@ fn the_report_is_json_with_all_there_is_to_know() {
             storage,
         ],
     });
-    assert_eq!(read(&answer), expected);
-    // What a program in the same process gets is the same.
-    for own in [stand.health.report().to_json(), stand.health.to_json()] {
-        assert_eq!(serde_json::from_str::<Value>(&own).unwrap(), expected);
+    assert_eq!(parse_json(&response), expected);
+    // The in-process API returns the same report.
+    for text in [fixture.health.report().to_json(), fixture.health.to_json()] {
+        assert_eq!(serde_json::from_str::<Value>(&text).unwrap(), expected);
     }
     let mut summary = expected;
     summary.as_object_mut().unwrap().remove("components");
-    assert_eq!(read(&get(listener.local_addr(), "/health/ready")), summary);
-    let live = read(&get(listener.local_addr(), "/health/live"));
-    assert_eq!((&live["status"], live.get("since")), (&"ok".into(), None), "the aggregator alone");
+    assert_eq!(parse_json(&get(listener.local_addr(), "/health/ready")), summary);
+    let live = parse_json(&get(listener.local_addr(), "/health/live"));
+    assert_eq!(
+        (&live["status"], live.get("since")),
+        (&"ok".into(), None),
+        "liveness covers only the aggregator"
+    );
 }
 
 #[test]
-fn who_brings_no_credentials_learns_no_more_than_the_state() {
-    let host = Host::new(|builder| builder);
-    host.say(CheckOutcome::warning("a secret"));
-    let builder = || Listener::builder().health(&host.health).bearer_token("t0ken");
-    let listener = builder().bind(&host.engine, "127.0.0.1:0").unwrap();
+fn unauthenticated_health_omits_details() {
+    let app = App::new(|builder| builder);
+    app.set_outcome(CheckOutcome::warning("a secret"));
+    let builder = || Listener::builder().health(&app.health).bearer_token("t0ken");
+    let listener = builder().bind(&app.engine, "127.0.0.1:0").unwrap();
     let address = listener.local_addr();
-    let answer = get(address, "/health");
-    assert_eq!((answer.status, read(&answer)["status"].as_str()), (200, Some("warning")));
-    assert!(!answer.body.contains("a secret") && !answer.body.contains("components"));
-    let known = |address| {
+    let response = get(address, "/health");
+    assert_eq!((response.status, parse_json(&response)["status"].as_str()), (200, Some("warning")));
+    assert!(!response.body.contains("a secret") && !response.body.contains("components"));
+    let get_authenticated = |address| {
         let mut client = Client::connect(address);
         client.send("GET /health HTTP/1.1\r\nHost: test\r\nAuthorization: Bearer t0ken\r\n\r\n");
         client.answer()
     };
-    assert!(known(address).body.contains("a secret"));
-    let listener = builder().protect_health(true).bind(&host.engine, "127.0.0.1:0").unwrap();
+    assert!(get_authenticated(address).body.contains("a secret"));
+    let listener = builder().protect_health(true).bind(&app.engine, "127.0.0.1:0").unwrap();
     assert_eq!(codes(listener.local_addr()), [401; 3]);
-    assert!(known(listener.local_addr()).body.contains("a secret"));
+    assert!(get_authenticated(listener.local_addr()).body.contains("a secret"));
 }
 
 #[test]
-fn stale_data_are_503_whatever_the_checks_say() {
-    let host = Host::new(|builder| builder);
-    host.say(CheckOutcome::healthy());
-    let listener = host.listener();
+fn stale_data_returns_503_even_if_checks_pass() {
+    let app = App::new(|builder| builder);
+    app.set_outcome(CheckOutcome::healthy());
+    let listener = app.listener();
     assert_eq!(codes(listener.local_addr()), [200; 3]);
-    host.clock.advance(Duration::from_secs(5));
-    host.health.run_checks();
-    let answer = get(listener.local_addr(), "/health/ready");
-    assert_eq!((answer.status, read(&answer)["state"].as_str()), (503, Some("late")));
-    host.engine.refresh();
+    app.clock.advance(Duration::from_secs(5));
+    app.health.run_checks();
+    let response = get(listener.local_addr(), "/health/ready");
+    assert_eq!((response.status, parse_json(&response)["state"].as_str()), (503, Some("late")));
+    app.engine.refresh();
     assert_eq!(codes(listener.local_addr()), [200; 3]);
 }
 
 #[test]
-fn the_health_of_another_engine_is_refused() {
-    let (host, other) = (Host::new(|builder| builder), Host::new(|builder| builder));
+fn health_of_another_engine_is_rejected() {
+    let (app, other) = (App::new(|builder| builder), App::new(|builder| builder));
     let builder = Listener::builder().health(&other.health);
-    let error = builder.bind(&host.engine, "127.0.0.1:0").unwrap_err().to_string();
+    let error = builder.bind(&app.engine, "127.0.0.1:0").unwrap_err().to_string();
     assert!(error.contains("belong to different engines"), "{error}");
 }
 
 #[test]
-fn many_ask_while_rules_and_checks_say_something() {
-    let mut stand = Stand::new(
+fn concurrent_requests_during_evaluations_get_complete_reports() {
+    let mut fixture = Fixture::new(
         "groups: [{name: g, rules: [{alert: A, expr: up == 0, labels: {component: network}}]}]",
     )
     .series("up", &[0.0; 100]);
-    stand.step();
+    fixture.step();
     let listener =
-        Listener::builder().health(&stand.health).bind(&stand.engine, "127.0.0.1:0").unwrap();
+        Listener::builder().health(&fixture.health).bind(&fixture.engine, "127.0.0.1:0").unwrap();
     let address = listener.local_addr();
     std::thread::scope(|scope| {
-        let asking: Vec<_> = (0..4)
+        let clients: Vec<_> = (0..4)
             .map(|_| {
                 scope.spawn(move || {
                     let mut client = Client::connect(address);
-                    (0..50).map(|_| read(&client.get("/health"))).collect::<Vec<_>>()
+                    (0..50).map(|_| parse_json(&client.get("/health"))).collect::<Vec<_>>()
                 })
             })
             .collect();
-        stand.until(50);
-        for report in asking.into_iter().flat_map(|thread| thread.join().unwrap()) {
+        fixture.step_until(50);
+        for report in clients.into_iter().flat_map(|thread| thread.join().unwrap()) {
             assert_eq!(report["components"][1]["issues"][0]["rule"]["name"], "A");
         }
     });
 }
 
 #[test]
-fn the_router_says_the_same() {
-    let host = Host::new(|builder| builder);
-    host.say(CheckOutcome::critical("c"));
-    let listener = host.listener();
-    let builder = Listener::builder().health(&host.health);
-    let router = builder.router(&host.engine).unwrap();
+fn router_and_listener_respond_identically() {
+    let app = App::new(|builder| builder);
+    app.set_outcome(CheckOutcome::critical("c"));
+    let listener = app.listener();
+    let builder = Listener::builder().health(&app.health);
+    let router = builder.router(&app.engine).unwrap();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_io().build();
     let runtime = runtime.unwrap();
     let socket = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();

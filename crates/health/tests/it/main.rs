@@ -1,10 +1,11 @@
-//! Health: what rules and checks say, rolled up, with time moved by hand; checks that hang and panic, and the answers over HTTP.
+//! Tests of health: the roll-up of rules and checks under a manual clock, checks that hang or
+//! panic, and the HTTP responses.
 
 mod checks;
 mod degraded;
+mod fixture;
 mod http;
 mod limits;
 mod rules;
 mod stale;
-mod stand;
 mod stragglers;

@@ -1,6 +1,6 @@
-//! A thread that holds snapshots up: `metrics` says which, since when, and that it is over.
+//! The `metrics` component reports a thread that delays snapshots, and recovers when it finishes.
 
-use crate::stand::{BEGIN, of, state_of, whats};
+use crate::fixture::{START, component_of, issue_texts, state_of};
 use std::sync::mpsc::channel;
 use std::thread::Builder;
 use std::time::Duration;
@@ -9,10 +9,10 @@ use tachometer::{Engine, Health, ManualClock, Registry, group};
 use test_support::own_process;
 
 #[test]
-fn a_thread_that_holds_snapshots_up_is_a_warning_with_its_name() {
-    // All engines of a process wait for the thread.
+fn thread_that_delays_snapshots_is_named_in_a_warning() {
+    // The thread would delay every engine in the process.
     own_process(|| {
-        let clock = ManualClock::at(Duration::from_secs(BEGIN as u64));
+        let clock = ManualClock::at(Duration::from_secs(START as u64));
         let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
         let health = Health::builder().start(&engine).unwrap();
         engine.refresh();
@@ -28,14 +28,14 @@ fn a_thread_that_holds_snapshots_up_is_a_warning_with_its_name() {
             engine.refresh();
             health.report()
         };
-        assert_eq!(after_a_second().status, Healthy, "a busy machine does that, too");
+        assert_eq!(after_a_second().status, Healthy, "one incomplete snapshot is tolerated");
         let report = after_a_second();
         assert_eq!((report.status, report.ready), (Warning, true));
         assert_eq!(report.why.as_deref(), Some("metrics is warning"));
-        let [what] = whats(&report, "metrics")[..] else { panic!("{report:?}") };
+        let [what] = issue_texts(&report, "metrics")[..] else { panic!("{report:?}") };
         let why = "snapshots are incomplete because these threads have not finished an update or closed a group: \"applier\" (";
         assert!(what.starts_with(why), "{what}");
-        assert_eq!(of(&report, "metrics").issues[0].since_ms, (BEGIN + 2) * 1_000);
+        assert_eq!(component_of(&report, "metrics").issues[0].since_ms, (START + 2) * 1_000);
         assert_eq!(state_of(&after_a_second(), "metrics"), (Warning, 2));
         drop(end);
         applier.unwrap().join().unwrap();

@@ -1,7 +1,8 @@
-//! Health as series, and what its checks cost: in the engine's registry, if the engine records its own metrics.
+//! Metrics for component states and health checks, which are registered if the engine records its
+//! own.
 
 use super::check::CheckSpec;
-use super::rollup::Prepared;
+use super::rollup::PreparedReport;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -47,63 +48,70 @@ pub fn own_declarations() -> Vec<Bundle> {
     vec![Report::declaration(), in_scope(Check::declaration(), &["component", "check"])]
 }
 
-/// Health's own metrics, with those of each check; records nothing if they are off.
+/// The metrics of the report and of each check. Records nothing if self-monitoring is disabled.
 #[derive(Debug, Default)]
-pub(super) struct OwnMetrics {
-    own: Option<(Report, Vec<Check>)>,
-    /// The states of the components that there are: a while after the handle the series goes.
+pub(super) struct HealthMetrics {
+    metrics: Option<(Report, Vec<Check>)>,
+    /// The state gauge of each current component. A series expires some time after its handle is
+    /// dropped.
     states: Mutex<BTreeMap<String, Gauge>>,
 }
 
-impl OwnMetrics {
+impl HealthMetrics {
     pub(super) fn register<'a>(
         registry: &Registry,
         checks: impl Iterator<Item = &'a CheckSpec>,
-    ) -> Result<OwnMetrics, Error> {
-        let own = register_own_metrics(registry, |own| {
+    ) -> Result<HealthMetrics, Error> {
+        let metrics = register_own_metrics(registry, |internal| {
             let check = |spec: &CheckSpec| {
                 let scope = [("component", &spec.component), ("check", &spec.name)];
-                Check::register(&own.scope(scope)?)
+                Check::register(&internal.scope(scope)?)
             };
-            Ok((Report::register(own)?, checks.map(check).collect::<Result<_, _>>()?))
+            Ok((Report::register(internal)?, checks.map(check).collect::<Result<_, _>>()?))
         });
-        Ok(OwnMetrics { own: own?, states: Mutex::default() })
+        Ok(HealthMetrics { metrics: metrics?, states: Mutex::default() })
     }
 
-    pub(super) fn is_on(&self) -> bool {
-        self.own.is_some()
+    pub(super) fn is_enabled(&self) -> bool {
+        self.metrics.is_some()
     }
 
-    /// Called before a snapshot.
-    pub(super) fn show(&self, prepared: &Prepared) {
-        let Some((own, _)) = &self.own else { return };
+    /// Updates the gauges from a report. Called before each snapshot.
+    pub(super) fn publish(&self, prepared: &PreparedReport) {
+        let Some((metrics, _)) = &self.metrics else { return };
         let mut states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
-        let mut before = std::mem::take(&mut *states);
+        let mut previous = std::mem::take(&mut *states);
         for component in &prepared.components {
-            let known = before.remove(&component.name);
-            let state = known.unwrap_or_else(|| own.state.handle([&component.name]));
+            let existing = previous.remove(&component.name);
+            let state = existing.unwrap_or_else(|| metrics.state.handle([&component.name]));
             state.set(if component.no_data { f64::NAN } else { component.state.level().into() });
             states.insert(component.name.clone(), state);
         }
-        own.left_out.at(LeftOut::Issues).set(prepared.left_out() as f64);
+        metrics.left_out.at(LeftOut::Issues).set(prepared.left_out() as f64);
         let counts = prepared.counts.unwrap_or_default();
-        own.left_out.at(LeftOut::Components).set(counts.components_left_out as f64);
-        own.unknown_severities.set(counts.unknown_severities as f64);
+        metrics.left_out.at(LeftOut::Components).set(counts.components_left_out as f64);
+        metrics.unknown_severities.set(counts.unknown_severities as f64);
     }
 
-    /// The check of this number took so long, and may have `timed_out` or panicked.
-    pub(super) fn answered(&self, number: usize, took: Duration, timed_out: bool, panicked: bool) {
-        if let Some((_, checks)) = &self.own {
-            checks[number].duration.record_duration(took);
-            checks[number].panics.add(panicked.into());
-            checks[number].timeouts.add(timed_out.into());
+    /// Records a completed call of the check at `index`.
+    pub(super) fn record_call(
+        &self,
+        index: usize,
+        took: Duration,
+        timed_out: bool,
+        panicked: bool,
+    ) {
+        if let Some((_, checks)) = &self.metrics {
+            checks[index].duration.record_duration(took);
+            checks[index].panics.add(panicked.into());
+            checks[index].timeouts.add(timed_out.into());
         }
     }
 
-    /// The check of this number does not answer.
-    pub(super) fn timed_out(&self, number: usize) {
-        if let Some((_, checks)) = &self.own {
-            checks[number].timeouts.inc();
+    /// Counts a timeout of the check at `index`, whose call is still running.
+    pub(super) fn record_timeout(&self, index: usize) {
+        if let Some((_, checks)) = &self.metrics {
+            checks[index].timeouts.inc();
         }
     }
 }

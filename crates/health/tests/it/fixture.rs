@@ -1,4 +1,5 @@
-//! An engine that is driven by hand, rules over series that a test writes, and their health.
+//! A fixture with an engine on a manual clock, rules over series that the test defines, and their
+//! health.
 
 use std::time::Duration;
 use tachometer::health::{ComponentReport, HealthBuilder, HealthReport, HealthState};
@@ -6,10 +7,10 @@ use tachometer::rules::{RuleFile, RuleObserver, RuleSettings, Rules};
 use tachometer::{Clock, Engine, Health, ManualClock, Registry};
 use test_support::promql::memory::Memory;
 
-/// When tests begin, in seconds since 1970.
-pub const BEGIN: i64 = 1_700_000_000;
+/// The start time of each test, in Unix seconds.
+pub const START: i64 = 1_700_000_000;
 
-pub struct Stand {
+pub struct Fixture {
     pub clock: ManualClock,
     pub engine: Engine,
     pub health: Health,
@@ -17,36 +18,36 @@ pub struct Stand {
     pub source: Memory,
 }
 
-impl Stand {
-    pub fn new(rules: &str) -> Stand {
-        Stand::with(rules, Health::builder())
+impl Fixture {
+    pub fn new(rules: &str) -> Fixture {
+        Fixture::with(rules, Health::builder())
     }
 
-    pub fn with(rules: &str, builder: HealthBuilder) -> Stand {
-        let clock = ManualClock::at(Duration::from_secs(BEGIN as u64));
+    pub fn with(rules: &str, builder: HealthBuilder) -> Fixture {
+        let clock = ManualClock::at(Duration::from_secs(START as u64));
         let engine = Engine::builder().registry(&Registry::new()).manual(&clock).own_metrics(true);
-        // As long as a busy machine may leave another test's thread without a processor.
+        // A busy machine may deschedule another test's thread for a long time.
         let engine = engine.cut_timeout(Duration::from_secs(60)).start().unwrap();
         let health = builder.start(&engine).unwrap();
         let file = RuleFile::parse("rules.yml", rules).unwrap();
         let rules = Rules::new([file], RuleSettings::default());
-        Stand { clock, engine, health, rules, source: Memory::default() }
+        Fixture { clock, engine, health, rules, source: Memory::default() }
     }
 
-    /// Series of these names: each has a value a second from the beginning on.
-    pub fn series(mut self, name: &str, values: &[f64]) -> Stand {
-        let times = (BEGIN..).map(|second| second * 1_000);
+    /// Adds a series with one value per second, starting at `START`.
+    pub fn series(mut self, name: &str, values: &[f64]) -> Fixture {
+        let times = (START..).map(|second| second * 1_000);
         let floats: Vec<_> = times.zip(values.iter().copied()).collect();
         self.source = self.source.with(&[("__name__", name), ("node", "n1")], &floats);
         self
     }
 
-    /// Seconds since the beginning, on the wall's clock.
+    /// Returns the wall-clock seconds since `START`.
     pub fn second(&self) -> i64 {
-        self.clock.now().unix.as_secs() as i64 - BEGIN
+        self.clock.now().unix.as_secs() as i64 - START
     }
 
-    /// A generation and an evaluation now.
+    /// Takes a snapshot, evaluates the rules and returns the report.
     pub fn step(&mut self) -> HealthReport {
         self.engine.refresh();
         self.evaluate();
@@ -59,13 +60,13 @@ impl Stand {
         self.health.evaluated(now_ms, &evaluation, &self.rules);
     }
 
-    /// The value of one of health's own series, in a generation that is made now.
-    pub fn own(&self, name: &str, labels: &[(&str, &str)]) -> f64 {
+    /// Takes a snapshot and returns the value of one of the health gauges.
+    pub fn gauge(&self, name: &str, labels: &[(&str, &str)]) -> f64 {
         self.engine.refresh().gauge_with(name, labels).unwrap()
     }
 
-    /// Steps up to and including this second; the report of the last one.
-    pub fn until(&mut self, second: i64) -> HealthReport {
+    /// Steps once per second up to and including `second`, and returns the last report.
+    pub fn step_until(&mut self, second: i64) -> HealthReport {
         let mut report = self.step();
         while self.second() < second {
             self.clock.advance(Duration::from_secs(1));
@@ -75,23 +76,23 @@ impl Stand {
     }
 }
 
-/// The second since the beginning that a report means.
+/// Converts a time from a report to seconds since `START`.
 pub fn second_of(since_ms: i64) -> i64 {
     assert_eq!(since_ms % 1_000, 0, "{since_ms}");
-    since_ms / 1_000 - BEGIN
+    since_ms / 1_000 - START
 }
 
-/// A component's state, and since which second.
+/// Returns a component's state and the second at which it began.
 pub fn state_of(report: &HealthReport, component: &str) -> (HealthState, i64) {
-    let component = of(report, component);
+    let component = component_of(report, component);
     (component.state, second_of(component.since_ms))
 }
 
-pub fn of<'a>(report: &'a HealthReport, component: &str) -> &'a ComponentReport {
+pub fn component_of<'a>(report: &'a HealthReport, component: &str) -> &'a ComponentReport {
     report.component(component).unwrap_or_else(|| panic!("no {component} in {report:?}"))
 }
 
-/// What is wrong with a component.
-pub fn whats<'a>(report: &'a HealthReport, component: &str) -> Vec<&'a str> {
-    of(report, component).issues.iter().map(|issue| issue.what.as_str()).collect()
+/// Returns the descriptions of a component's issues.
+pub fn issue_texts<'a>(report: &'a HealthReport, component: &str) -> Vec<&'a str> {
+    component_of(report, component).issues.iter().map(|issue| issue.what.as_str()).collect()
 }
