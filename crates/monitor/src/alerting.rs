@@ -1,7 +1,7 @@
 //! The history, the rules that read it, and the notifications that they send.
 
 use crate::bundles::{BundleRules, registrations};
-use crate::error::{StartError, of};
+use crate::error::{StartError, in_section};
 use crate::rule_files::{FileWatch, Fingerprint};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,24 +16,24 @@ use tachometer_history::History;
 use tachometer_notify::{Handler, Log, Notifier};
 use tachometer_rules::{RuleFile, RuleManager, RuleObserver, Rules};
 
-/// What the application adds to the configured alerting.
+/// The rules, handlers and observers that the application adds to the configured ones.
 #[derive(Default)]
 pub(crate) struct Additions {
     pub(crate) files: Vec<RuleFile>,
-    /// `None` stands for the rules of the registry's bundles.
+    /// `None` selects the rules of the registry's bundles.
     pub(crate) defaults: Option<Vec<RuleFile>>,
     pub(crate) handlers: Vec<(String, Handler)>,
     pub(crate) observers: Vec<Arc<dyn RuleObserver>>,
 }
 
 impl Additions {
-    /// Refuses rules that would not be evaluated.
+    /// Returns an error if the application has rules but the history is disabled.
     pub(crate) fn check(&self, config: &Config) -> Result<(), StartError> {
         if config.history.enabled || self.files.is_empty() {
             return Ok(());
         }
         let reason = "the application has rules, which need the history; set `enabled = true` under [history]".to_owned();
-        Err(of("history")(Error::InvalidSetting { setting: "enabled", reason }))
+        Err(in_section("history")(Error::InvalidSetting { setting: "enabled", reason }))
     }
 }
 
@@ -59,39 +59,52 @@ impl Alerting {
         if config.notify.is_empty() && handlers.is_empty() && observers.is_empty() {
             handlers.push(("log".to_owned(), Log::new().into()));
         }
-        let notifier = notifier(config, external_labels, handlers, engine).map_err(of("notify"))?;
+        let notifier = start_notifier(config, external_labels, handlers, engine)
+            .map_err(in_section("notify"))?;
         observers.push(Arc::new(health.clone()));
         observers.extend(notifier.clone().map(|notifier| notifier as Arc<dyn RuleObserver>));
 
-        let fingerprint = Fingerprint::of(&config.rules);
-        let configured = config.rule_manager().map_err(of("rules"))?;
+        let fingerprint = Fingerprint::read(&config.rules);
+        let configured = config.rule_manager().map_err(in_section("rules"))?;
         let watches_bundles = defaults.is_none();
         let follows_bundles = configured.is_none() && watches_bundles;
-        let builder = configured
+        let mut builder = configured
             .unwrap_or_else(|| config.rules.builder().files(defaults.unwrap_or_default()))
             .files(files.clone())
             .external_labels(external_labels);
-        let builder = observers.into_iter().fold(builder, |builder, one| builder.observer(one));
-        // The bundles' rules must be there from the start, or their alerts in the state file would not be restored.
+        for observer in observers {
+            builder = builder.observer(observer);
+        }
+        // The bundles' rules must be loaded at startup, or their alerts in the state file would not
+        // be restored.
         let registry = engine.registry();
         let mut bundle_rules = BundleRules::new(engine);
-        let (seen, of_bundles) = match follows_bundles {
-            true => (registrations(registry), bundle_rules.files(registry)),
-            false => Default::default(),
+        let (seen, bundle_files) = if follows_bundles {
+            (registrations(registry), bundle_rules.files(registry))
+        } else {
+            Default::default()
         };
-        let rules = builder.files(of_bundles).start(engine, &history).map_err(of("rules"))?;
+        let rules =
+            builder.files(bundle_files).start(engine, &history).map_err(in_section("rules"))?;
         let rules = Arc::new(rules);
         let watch_files = || {
-            let others = config.threshold_rules()?.into_iter().chain(files.clone()).collect();
-            FileWatch::start(&config.rules, fingerprint, others, rules.clone(), engine.handle())
+            let other_rules = config.threshold_rules()?.into_iter().chain(files.clone()).collect();
+            FileWatch::start(
+                &config.rules,
+                fingerprint,
+                other_rules,
+                rules.clone(),
+                engine.handle(),
+            )
         };
         let has_files = !config.rules.files.is_empty();
-        let file_watch = has_files.then(watch_files).transpose().map_err(of("rules"))?;
+        let file_watch = has_files.then(watch_files).transpose().map_err(in_section("rules"))?;
         let bundles = watches_bundles.then(|| {
             let (registry, rules) = (registry.clone(), rules.clone());
-            let mode = match follows_bundles {
-                true => Mode::Evaluate(files, bundle_rules),
-                false => Mode::Report(BTreeSet::new()),
+            let mode = if follows_bundles {
+                Mode::Evaluate(files, bundle_rules)
+            } else {
+                Mode::Report(BTreeSet::new())
             };
             let watch = Arc::new(BundleWatch {
                 seen: Mutex::new(seen),
@@ -106,7 +119,7 @@ impl Alerting {
     }
 }
 
-fn notifier(
+fn start_notifier(
     config: &Config,
     labels: &BTreeMap<String, String>,
     handlers: Vec<(String, Handler)>,
@@ -139,16 +152,18 @@ struct Reload {
     mode: Mutex<Mode>,
 }
 
-/// What happens to the rules of bundles.
+/// How the rules of bundles are handled.
 #[derive(Debug)]
 enum Mode {
-    /// They are evaluated together with these rules of the application.
+    /// Evaluate them together with these application rules.
     Evaluate(Vec<RuleFile>, BundleRules),
-    /// Configured rules replace them, which is logged once per bundle. Holds the IDs already seen.
+    /// Configured rules replace them, which is logged once per bundle. Holds the IDs of the bundles
+    /// already seen.
     Report(BTreeSet<String>),
 }
 
-/// The prefixes of the bundles that a monitor registers itself, which the application may not know of.
+/// The prefixes of the bundles that a monitor registers itself, which the application may not know
+/// of.
 const BUILT_IN: [&str; 2] = ["process_", "tachometer_"];
 
 impl Reload {
@@ -158,14 +173,17 @@ impl Reload {
                 self.rules.replace(files.iter().cloned().chain(bundles.files(&self.registry)));
             }
             Mode::Report(seen) => {
-                let bundles = self.registry.bundles();
-                let new = bundles.iter().filter(|bundle| seen.insert(bundle.id()));
-                new.for_each(|bundle| self.report(bundle));
+                for bundle in self.registry.bundles().iter() {
+                    if seen.insert(bundle.id()) {
+                        self.report(bundle);
+                    }
+                }
             }
         }
     }
 
-    /// Logs that the alerts of `bundle` are not evaluated, unless the configured rules include some.
+    /// Logs that the alerts of `bundle` are not evaluated, unless the configured rules include
+    /// some.
     fn report(&self, bundle: &Bundle) {
         if BUILT_IN.iter().any(|prefix| bundle.prefix().starts_with(prefix)) {
             return;
@@ -188,9 +206,9 @@ impl Reload {
 
 impl Subscriber for BundleWatch {
     fn published(&self, _: &Snapshot) {
-        let now = registrations(&self.reload.registry);
+        let current = registrations(&self.reload.registry);
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        if std::mem::replace(&mut *seen, now) == *seen {
+        if std::mem::replace(&mut *seen, current) == *seen {
             return;
         }
         // A reload waits for the evaluation in progress, which must not delay the aggregator.

@@ -1,7 +1,7 @@
-//! What to start, and the order in which it starts.
+//! The monitor's builder, which starts the components in dependency order.
 
 use crate::alerting::{Additions, Alerting};
-use crate::error::{StartError, of};
+use crate::error::{StartError, in_section};
 use crate::monitor::Monitor;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -14,17 +14,17 @@ use tachometer_health::HealthBuilder;
 use tachometer_notify::Handler;
 use tachometer_rules::{RuleFile, RuleObserver};
 
-/// Where the settings come from.
-enum Origin {
-    /// The environment, and a file if there is one.
+/// The source of the settings.
+enum ConfigSource {
+    /// Read from the environment, and from a file if one is given.
     Loaded(Option<PathBuf>),
     Given(Box<(Config, SharedConfig)>),
 }
 
 /// Configures a [`Monitor`].
 ///
-/// The operator's settings come from a configuration file and `TACHOMETER_*` environment variables. The builder supplies defaults
-/// for them, and adds what only code can provide.
+/// The operator's settings come from a configuration file and `TACHOMETER_*` environment variables.
+/// The builder supplies defaults for them, and adds what only code can provide.
 ///
 /// ```
 /// use tachometer::rules::RuleFile;
@@ -47,7 +47,7 @@ enum Origin {
 /// ```
 #[must_use = "nothing is started until `start`"]
 pub struct MonitorBuilder {
-    origin: Origin,
+    config_source: ConfigSource,
     address: Option<String>,
     registry: Registry,
     labels: BTreeMap<String, String>,
@@ -62,7 +62,7 @@ tachometer_engine::debug! { MonitorBuilder {} }
 impl MonitorBuilder {
     pub(crate) fn new() -> Self {
         MonitorBuilder {
-            origin: Origin::Loaded(None),
+            config_source: ConfigSource::Loaded(None),
             address: None,
             registry: Registry::global().clone(),
             labels: BTreeMap::new(),
@@ -73,22 +73,26 @@ impl MonitorBuilder {
         }
     }
 
-    /// Reads the settings from this file and the environment. Replaces an earlier [`config`](Self::config).
+    /// Reads the settings from this file and the environment. Replaces an earlier
+    /// [`config`](Self::config).
     pub fn config_file(mut self, path: impl Into<PathBuf>) -> Self {
-        self.origin = Origin::Loaded(Some(path.into()));
+        self.config_source = ConfigSource::Loaded(Some(path.into()));
         self
     }
 
-    /// Uses these settings, for example those from [`Config::load_all`] after command-line flags have changed them. The environment
-    /// is not read. Replaces an earlier [`config_file`](Self::config_file).
+    /// Uses these settings, for example those from [`Config::load_all`] after command-line flags
+    /// have changed them. The environment is not read. Replaces an earlier
+    /// [`config_file`](Self::config_file).
     pub fn config(mut self, config: Config, shared: SharedConfig) -> Self {
-        self.origin = Origin::Given(Box::new((config, shared)));
+        self.config_source = ConfigSource::Given(Box::new((config, shared)));
         self
     }
 
-    /// Sets the listener's address, such as `0.0.0.0:9464` or `unix:/run/node.sock`. The default is `127.0.0.1:9464`.
+    /// Sets the listener's address, such as `0.0.0.0:9464` or `unix:/run/node.sock`. The default is
+    /// `127.0.0.1:9464`.
     ///
-    /// An address in the configuration file or the environment takes precedence. One in [`config`](Self::config) does not.
+    /// An address in the configuration file or the environment takes precedence. One in
+    /// [`config`](Self::config) does not.
     pub fn listen(mut self, address: impl ToString) -> Self {
         self.address = Some(address.to_string());
         self
@@ -113,13 +117,15 @@ impl MonitorBuilder {
         self
     }
 
-    /// Sets whether to export the process's CPU time, memory and I/O. The default is `true` except on Windows, which is not supported.
+    /// Sets whether to export the process's CPU time, memory and I/O. The default is `true` except
+    /// on Windows, which is not supported.
     pub fn process_metrics(mut self, enabled: bool) -> Self {
         self.process_metrics = enabled;
         self
     }
 
-    /// Adds the application's own health checks. `customize` receives a builder with the settings of `[health]`.
+    /// Adds the application's own health checks. `customize` receives a builder with the settings
+    /// of `[health]`.
     pub fn health(
         mut self,
         customize: impl FnOnce(HealthBuilder) -> HealthBuilder + Send + 'static,
@@ -137,8 +143,8 @@ impl MonitorBuilder {
 
     /// Sets the rules to evaluate if the configuration has neither rule files nor alert thresholds.
     ///
-    /// Without this call, they are the rules of the registry's bundles, including bundles that are registered later,
-    /// [adapted](RuleFile::sampled_every) to the engine's interval.
+    /// Without this call, they are the rules of the registry's bundles, including bundles that are
+    /// registered later, [adapted](RuleFile::sampled_every) to the engine's interval.
     pub fn default_rules(mut self, files: impl IntoIterator<Item = RuleFile>) -> Self {
         self.alerting.defaults = Some(files.into_iter().collect());
         self
@@ -160,32 +166,35 @@ impl MonitorBuilder {
 
     /// Starts everything that is configured.
     ///
-    /// Call this before registering metrics if the configuration may have a `[process]` or `[recording]` section. A process-wide
-    /// section that has its default values leaves the application's own settings unchanged.
+    /// Call this before registering metrics if the configuration may have a `[process]` or
+    /// `[recording]` section. A process-wide section that has its default values leaves the
+    /// application's own settings unchanged.
     ///
     /// # Errors
-    /// Returns an error if the configuration is invalid or needs a Cargo feature that is disabled, if a section comes too late to
-    /// take effect, if the registry already has a running engine, or if a component cannot start, for example because the address
-    /// is in use.
+    /// Returns an error if the configuration is invalid or needs a Cargo feature that is disabled,
+    /// if a section comes too late to take effect, if the registry already has a running engine, or
+    /// if a component cannot start, for example because the address is in use.
     pub fn start(self) -> Result<Monitor, StartError> {
         let mut monitor = self.start_without_listener()?;
         monitor.listen(|listener| listener)?;
         Ok(monitor)
     }
 
-    /// Starts everything except the listener. Use [`Monitor::listen`] to start that with endpoints of your own.
+    /// Starts everything except the listener. Use [`Monitor::listen`] to start that with endpoints
+    /// of your own.
     ///
     /// # Errors
     /// See [`start`](Self::start).
     pub fn start_without_listener(self) -> Result<Monitor, StartError> {
-        let (config, shared) = load(self.origin, self.address)?;
+        let (config, shared) = load(self.config_source, self.address)?;
         check_features(&config)?;
         self.alerting.check(&config)?;
         apply_to_process(&config, &shared, &self.registry)?;
         if self.process_metrics
             && let Err(error) = process::register(&self.registry)
         {
-            // Usually the application exports these names itself, which must not keep it from starting.
+            // This usually means that the application exports these names itself, which must not
+            // prevent startup.
             tell(Level::Warn, format_args!("the process's metrics are not exported: {error}"));
         }
 
@@ -198,13 +207,14 @@ impl MonitorBuilder {
         if let Some(clock) = &self.clock {
             engine = engine.manual(clock);
         }
-        let engine = engine.start().map_err(of("engine"))?;
-        let health = (self.health)(config.health.builder()).start(&engine).map_err(of("health"))?;
+        let engine = engine.start().map_err(in_section("engine"))?;
+        let health =
+            (self.health)(config.health.builder()).start(&engine).map_err(in_section("health"))?;
         #[cfg(feature = "source")]
         let sources = (config.sources())
             .and_then(|sources| sources.map(|sources| sources.start(&engine)).transpose())
-            .map_err(of("sources"))?;
-        let history = config.history.start(&engine).map_err(of("history"))?;
+            .map_err(in_section("sources"))?;
+        let history = config.history.start(&engine).map_err(in_section("history"))?;
         let alerting = history
             .map(|history| {
                 Alerting::start(
@@ -220,7 +230,7 @@ impl MonitorBuilder {
         #[cfg(feature = "push")]
         let pusher = (config.pusher(&engine))
             .and_then(|pusher| pusher.map(|pusher| pusher.start()).transpose())
-            .map_err(of("targets"))?;
+            .map_err(in_section("targets"))?;
         Ok(Monitor {
             listener: None,
             #[cfg(feature = "source")]
@@ -237,10 +247,15 @@ impl MonitorBuilder {
     }
 }
 
-fn load(origin: Origin, address: Option<String>) -> Result<(Config, SharedConfig), StartError> {
-    match origin {
-        Origin::Loaded(path) => Ok(Config::load_checked(path.as_deref(), address.as_deref())?),
-        Origin::Given(given) => {
+fn load(
+    config_source: ConfigSource,
+    address: Option<String>,
+) -> Result<(Config, SharedConfig), StartError> {
+    match config_source {
+        ConfigSource::Loaded(path) => {
+            Ok(Config::load_checked(path.as_deref(), address.as_deref())?)
+        }
+        ConfigSource::Given(given) => {
             let (mut config, shared) = *given;
             config.listener.address = address.unwrap_or(config.listener.address);
             config.check_for_startup(&shared)?;
@@ -249,29 +264,31 @@ fn load(origin: Origin, address: Option<String>) -> Result<(Config, SharedConfig
     }
 }
 
-/// Refuses sections whose component is not compiled in.
+/// Returns an error if a configured section needs a feature that is not compiled in.
 fn check_features(config: &Config) -> Result<(), StartError> {
-    let needs = [
+    let requirements = [
         ("targets", "push", !config.targets.is_empty() && cfg!(not(feature = "push"))),
         ("sources", "source", !config.sources.is_empty() && cfg!(not(feature = "source"))),
         ("history", "backend", config.history.backend.is_some() && cfg!(not(feature = "backend"))),
     ];
-    let Some((section, feature, _)) = needs.into_iter().find(|(.., is_missing)| *is_missing) else {
+    let Some((section, feature, _)) = requirements.into_iter().find(|(.., is_missing)| *is_missing)
+    else {
         return Ok(());
     };
     let reason = format!("build the program with the `{feature}` or `full` feature of tachometer");
-    Err(of(section)(Error::InvalidSetting { setting: feature, reason }))
+    Err(in_section(section)(Error::InvalidSetting { setting: feature, reason }))
 }
 
-/// Applies the sections that outlive the monitor. Defaults are skipped, because they would undo what the application has set.
+/// Applies the sections that outlive the monitor. Defaults are skipped, because they would undo
+/// what the application has set.
 fn apply_to_process(
     config: &Config,
     shared: &SharedConfig,
     registry: &Registry,
 ) -> Result<(), StartError> {
-    config.process.apply().map_err(of("process"))?;
+    config.process.apply().map_err(in_section("process"))?;
     if config.recording.settings() != Default::default() {
-        config.recording.apply(registry).map_err(of("recording"))?;
+        config.recording.apply(registry).map_err(in_section("recording"))?;
     }
-    shared.apply_changes().map_err(of("budget"))
+    shared.apply_changes().map_err(in_section("budget"))
 }

@@ -11,7 +11,7 @@ use tachometer_rules::RuleFile;
 #[derive(Debug)]
 pub(crate) struct BundleRules {
     engine: EngineHandle,
-    /// By bundle ID.
+    /// The condition of each bundle that has had invalid rules, by bundle ID.
     invalid: BTreeMap<String, Condition>,
 }
 
@@ -22,12 +22,16 @@ impl BundleRules {
 
     /// Returns the rules of the bundles in `registry`.
     ///
-    /// The series of an unregistered bundle are absent on purpose, so its alerts on their absence are left out.
+    /// The series of an unregistered bundle are absent on purpose, so its alerts on their absence
+    /// are left out.
     pub(crate) fn files(&mut self, registry: &Registry) -> Vec<RuleFile> {
         let bundles = registry.bundles();
-        let files = bundles.iter().filter_map(|bundle| match has_metrics(registry, bundle) {
-            true => self.file(bundle),
-            false => self.file(&Bundle::clone(bundle).where_present()),
+        let files = bundles.iter().filter_map(|bundle| {
+            if has_metrics(registry, bundle) {
+                self.file(bundle)
+            } else {
+                self.file(&Bundle::clone(bundle).where_present())
+            }
         });
         files.filter(|file| !file.groups().is_empty()).collect()
     }
@@ -36,16 +40,19 @@ impl BundleRules {
         let id = bundle.id();
         let report = |error| {
             let new = || self.engine.condition(Part::Rules, format!("the rules of {id} are valid"));
-            let what = format!("the rules of {id} are not evaluated: {error}");
-            self.invalid.entry(id.clone()).or_insert_with(new).raise(Level::Warn, what);
+            let message = format!("the rules of {id} are not evaluated: {error}");
+            self.invalid.entry(id.clone()).or_insert_with(new).raise(Level::Warn, message);
         };
         let file = RuleFile::of_bundles(&format!("{id}.yml"), [bundle]).map_err(report).ok()?;
-        self.invalid.get(&id).into_iter().for_each(Condition::clear);
+        if let Some(condition) = self.invalid.get(&id) {
+            condition.clear();
+        }
         Some(file.sampled_every(self.engine.interval()))
     }
 }
 
-/// For each bundle that `registry` has ever had, whether it is still registered. The rules change only when this does.
+/// Returns whether each bundle that `registry` has ever had is still registered. The rules change
+/// only when this result does.
 pub(crate) fn registrations(registry: &Registry) -> Vec<bool> {
     registry.bundles().iter().map(|bundle| has_metrics(registry, bundle)).collect()
 }

@@ -1,10 +1,11 @@
-//! Why startup failed.
+//! The error returned when startup fails.
 
 use std::fmt;
 use tachometer_config::ConfigError;
 use tachometer_engine::Error;
 
-/// An error from [`start`](crate::start) or [`MonitorBuilder::start`](crate::MonitorBuilder::start).
+/// An error from [`start`](crate::start) or
+/// [`MonitorBuilder::start`](crate::MonitorBuilder::start).
 #[derive(Clone)]
 #[non_exhaustive]
 pub enum StartError {
@@ -20,8 +21,8 @@ pub enum StartError {
     },
 }
 
-/// Attributes an error to a section.
-pub(crate) fn of(section: &'static str) -> impl Fn(Error) -> StartError {
+/// Returns a function that attributes an error to a configuration section.
+pub(crate) fn in_section(section: &'static str) -> impl Fn(Error) -> StartError {
     move |error| StartError::Component { section, error }
 }
 

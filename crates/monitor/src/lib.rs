@@ -1,4 +1,5 @@
-//! Starts all of tachometer with one call. Applications use the re-exports in the `tachometer` crate.
+//! Starts all of tachometer with one call. Applications use the re-exports in the `tachometer`
+//! crate.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
@@ -16,11 +17,13 @@ pub use monitor::Monitor;
 
 use std::path::PathBuf;
 
-/// Starts monitoring this process, and serves the results at `address`. Requires the `start` feature.
+/// Starts monitoring this process, and serves the results at `address`. Requires the `start`
+/// feature.
 ///
-/// This exports the [global registry](tachometer_engine::Registry::global) and the process's own metrics. It keeps a history in
-/// memory, evaluates the alerts of registered bundles and logs them, and serves `/metrics`, the query API, the health endpoints and
-/// the dashboard. `TACHOMETER_*` environment variables override any setting, including the address.
+/// This exports the [global registry](tachometer_engine::Registry::global) and the process's own
+/// metrics. It keeps a history in memory, evaluates the alerts of registered bundles and logs them,
+/// and serves `/metrics`, the query API, the health endpoints and the dashboard. `TACHOMETER_*`
+/// environment variables override any setting, including the address.
 ///
 /// Keep the returned [`Monitor`] until the program ends. `let _ = …` would drop it, which stops it.
 ///
@@ -34,7 +37,8 @@ use std::path::PathBuf;
 /// # Ok::<(), Box<dyn std::error::Error>>(())
 /// ```
 ///
-/// The listener requires no credentials by default, so choose an address that only trusted clients can reach.
+/// The listener requires no credentials by default, so choose an address that only trusted clients
+/// can reach.
 ///
 /// # Errors
 /// See [`MonitorBuilder::start`].
@@ -42,7 +46,8 @@ pub fn start(address: impl ToString) -> Result<Monitor, StartError> {
     Monitor::builder().listen(address).start()
 }
 
-/// Like [`start`], but applies every section of the configuration file at `path`. Requires the `start` feature.
+/// Like [`start`], but applies every section of the configuration file at `path`. Requires the
+/// `start` feature.
 ///
 /// ```no_run
 /// let _metrics = tachometer::start_from_file("tachometer.toml")?;

@@ -2,7 +2,7 @@
 
 use crate::MonitorBuilder;
 use crate::alerting::Alerting;
-use crate::error::{StartError, of};
+use crate::error::{StartError, in_section};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tachometer_config::Config;
@@ -17,10 +17,11 @@ use tachometer_rules::RuleManager;
 use tachometer_rules::status::evaluator;
 use tachometer_serve::{Listener, ListenerBuilder};
 
-/// An engine with its history, rules, notifications, health, listener, sources and push targets. Requires the `start` feature.
+/// An engine with its history, rules, notifications, health, listener, sources and push targets.
+/// Requires the `start` feature.
 ///
-/// [`start`](crate::start), [`start_from_file`](crate::start_from_file) and [`Monitor::builder`] create one. Dropping it calls
-/// [`Monitor::stop`].
+/// [`start`](crate::start), [`start_from_file`](crate::start_from_file) and [`Monitor::builder`]
+/// create one. Dropping it calls [`Monitor::stop`].
 #[derive(Debug)]
 #[must_use = "monitoring stops when this is dropped; bind it to a variable such as `_metrics`"]
 pub struct Monitor {
@@ -44,8 +45,9 @@ impl Monitor {
         MonitorBuilder::new()
     }
 
-    /// Starts the listener after [`MonitorBuilder::start_without_listener`]. `customize` receives a builder with the configured
-    /// settings and endpoints. Does nothing if `[listener]` is disabled.
+    /// Starts the listener after [`MonitorBuilder::start_without_listener`]. `customize` receives a
+    /// builder with the configured settings and endpoints. Does nothing if `[listener]` is
+    /// disabled.
     ///
     /// # Errors
     /// Returns an error if the listener is already running or cannot be started.
@@ -54,7 +56,7 @@ impl Monitor {
         customize: impl FnOnce(ListenerBuilder) -> ListenerBuilder,
     ) -> Result<(), StartError> {
         if self.config.listener.enabled {
-            self.listener = Some(self.bind(customize).map_err(of("listener"))?);
+            self.listener = Some(self.bind(customize).map_err(in_section("listener"))?);
         }
         Ok(())
     }
@@ -131,25 +133,32 @@ impl Monitor {
         self.pusher.as_ref()
     }
 
-    /// Closes the listener, takes a final snapshot, and flushes the history, the rules, notifications and push targets.
+    /// Closes the listener, takes a final snapshot, and flushes the history, the rules,
+    /// notifications and push targets.
     ///
-    /// If this returns `true`, no notification is left undelivered in a queue, including those of the final snapshot.
+    /// If this returns `true`, no notification is left undelivered in a queue, including those of
+    /// the final snapshot.
     ///
-    /// The timeout is `push.flush_within` plus [`DEFAULT_NOTIFY_FLUSH_LIMIT`]. Returns `false` and logs a warning if the
-    /// flush did not finish in that time. Call this before [`std::process::exit`], which runs no destructors. Further calls return the same result.
+    /// The timeout is `push.flush_within` plus [`DEFAULT_NOTIFY_FLUSH_LIMIT`]. Returns `false` and
+    /// logs a warning if the flush did not finish in that time. Call this before
+    /// [`std::process::exit`], which runs no destructors. Further calls return the same result.
     pub fn stop(&self) -> bool {
         *self.flushed.get_or_init(|| {
-            // First, so that no probe sees the stopped engine as a failure.
-            self.listener.iter().for_each(Listener::stop);
+            // Stop the listener first, so that no probe sees the stopped engine as a failure.
+            if let Some(listener) = &self.listener {
+                listener.stop();
+            }
             let timeout =
                 self.config.push.flush_within.0.saturating_add(DEFAULT_NOTIFY_FLUSH_LIMIT);
-            let began = Instant::now();
+            let started = Instant::now();
             if let Some(rules) = self.rules().filter(|_| self.config.history.directory.is_some()) {
                 // Lets the final snapshot store the alerts that the last updates caused.
                 evaluator(rules).flush(timeout / 4);
             }
-            let is_flushed = self.engine.shutdown(timeout.saturating_sub(began.elapsed()))
-                && self.notifier().is_none_or(|one| one.shutdown(Duration::ZERO).is_complete());
+            let is_flushed = self.engine.shutdown(timeout.saturating_sub(started.elapsed()))
+                && self
+                    .notifier()
+                    .is_none_or(|notifier| notifier.shutdown(Duration::ZERO).is_complete());
             if !is_flushed {
                 tell(
                     Level::Warn,

@@ -15,12 +15,13 @@ use tachometer_rules::{RuleFile, RuleManager};
 /// How often the files are checked. With a manual clock, they are checked at each snapshot.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A hash of the names and contents of the rule files. Modification times are too coarse to show every change.
+/// A hash of the names and contents of the rule files. Modification times are too coarse to show
+/// every change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Fingerprint(u64);
 
 impl Fingerprint {
-    pub(crate) fn of(config: &RulesConfig) -> Fingerprint {
+    pub(crate) fn read(config: &RulesConfig) -> Fingerprint {
         let mut hasher = DefaultHasher::new();
         for path in config.paths() {
             // Opening a pipe would block. A file in UTF-16 may be twice as long as its text.
@@ -43,17 +44,17 @@ pub(crate) struct FileWatch {
 struct Reloader {
     config: RulesConfig,
     /// The rules that do not come from the files.
-    others: Vec<RuleFile>,
+    other_rules: Vec<RuleFile>,
     rules: Arc<RuleManager>,
-    broken: Condition,
-    seen: Mutex<Seen>,
+    reload_failure: Condition,
+    fingerprints: Mutex<Fingerprints>,
 }
 
 #[derive(Debug)]
-struct Seen {
-    /// The files at the last check.
+struct Fingerprints {
+    /// The fingerprint at the last poll.
     polled: Fingerprint,
-    /// The files that were last loaded, successfully or not.
+    /// The fingerprint at the last attempt to load the files, whether or not it succeeded.
     loaded: Fingerprint,
 }
 
@@ -62,13 +63,19 @@ impl FileWatch {
     pub(crate) fn start(
         config: &RulesConfig,
         loaded: Fingerprint,
-        others: Vec<RuleFile>,
+        other_rules: Vec<RuleFile>,
         rules: Arc<RuleManager>,
         engine: EngineHandle,
     ) -> Result<FileWatch, Error> {
-        let broken = engine.condition(Part::Rules, "the rule files are valid again");
-        let seen = Mutex::new(Seen { polled: loaded, loaded });
-        let reloader = Arc::new(Reloader { config: config.clone(), others, rules, broken, seen });
+        let reload_failure = engine.condition(Part::Rules, "the rule files are valid again");
+        let fingerprints = Mutex::new(Fingerprints { polled: loaded, loaded });
+        let reloader = Arc::new(Reloader {
+            config: config.clone(),
+            other_rules,
+            rules,
+            reload_failure,
+            fingerprints,
+        });
         let weak = Arc::downgrade(&reloader);
         if engine.is_by_hand() {
             engine.subscribe(weak, |_, _| {});
@@ -86,27 +93,29 @@ impl FileWatch {
 
 impl Reloader {
     fn poll(&self) {
-        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        let now = Fingerprint::of(&self.config);
-        // A half-written file can be valid, and loading it would discard alerts. So a change must last for two checks.
-        let is_stable = std::mem::replace(&mut seen.polled, now) == now;
-        if !is_stable || now == seen.loaded {
+        let mut fingerprints = self.fingerprints.lock().unwrap_or_else(PoisonError::into_inner);
+        let current = Fingerprint::read(&self.config);
+        // A half-written file can be valid, and loading it would discard alerts, so a change must
+        // persist for two polls.
+        let is_stable = std::mem::replace(&mut fingerprints.polled, current) == current;
+        if !is_stable || current == fingerprints.loaded {
             return;
         }
         let result = self.config.load();
-        if Fingerprint::of(&self.config) != now {
+        if Fingerprint::read(&self.config) != current {
             return;
         }
-        seen.loaded = now;
+        fingerprints.loaded = current;
         match result {
             Ok(files) => {
-                self.rules.replace(files.into_iter().chain(self.others.iter().cloned()));
+                self.rules.replace(files.into_iter().chain(self.other_rules.iter().cloned()));
                 tell(Level::Info, "the rule files were reloaded");
-                self.broken.clear();
+                self.reload_failure.clear();
             }
             Err(error) => {
-                let what = "the rule files cannot be reloaded, so the previous rules stay in use";
-                self.broken.raise(Level::Warn, format_args!("{what}: {error}"));
+                let message =
+                    "the rule files cannot be reloaded, so the previous rules stay in use";
+                self.reload_failure.raise(Level::Warn, format_args!("{message}: {error}"));
             }
         }
     }

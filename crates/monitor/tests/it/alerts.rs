@@ -1,4 +1,4 @@
-//! Which rules are evaluated, and where their alerts go.
+//! The selection of rules, and the delivery of their alerts.
 
 use super::{advance, body, config_file, manual};
 use tachometer::catalogue::raft::RaftMetrics;
@@ -25,7 +25,7 @@ fn leaderless(registry: &Registry) -> RaftMetrics {
 }
 
 #[test]
-fn a_bundle_registered_after_startup_brings_its_alerts() {
+fn bundle_registered_after_startup_has_its_alerts_evaluated() {
     let registry = Registry::new();
     registry.gauge("queue_length", "Queued jobs.").unwrap().set(11.0);
     let (builder, clock) = manual(&registry);
@@ -166,10 +166,10 @@ fn targets_receive_the_final_value_of_an_unregistered_series() {
 
 #[test]
 fn aggregated_alerts_identify_their_process() {
-    let labels_with = |name: &str, more: &str| {
+    let labels_with = |name: &str, extra_config: &str| {
         let alertmanager = Fake::good("127.0.0.1:0");
         let text = format!(
-            "engine.labels.cluster = 'production'\nrules.files = ['sum.yml']\n{more}\n\
+            "engine.labels.cluster = 'production'\nrules.files = ['sum.yml']\n{extra_config}\n\
              [notify.am]\ntype = 'alertmanager'\nurls = ['{}']",
             alertmanager.url()
         );
@@ -231,7 +231,8 @@ fn a_bundle_with_an_invalid_rule_degrades_monitoring() {
     assert!(report.degraded[0].what.starts_with("the rules of invalid are not evaluated"));
 }
 
-/// Calls `record` with a scope and a function that takes snapshots. Returns the only page that a push target gets.
+/// Calls `record` with a scope and a function that takes snapshots. Returns the body of the only
+/// request that a push target receives.
 fn final_push(name: &str, record: impl FnOnce(&Registry, &dyn Fn())) -> String {
     let receiver = Fake::good("127.0.0.1:0");
     let text = format!(
@@ -251,7 +252,7 @@ fn final_push(name: &str, record: impl FnOnce(&Registry, &dyn Fn())) -> String {
 
 #[test]
 fn targets_receive_the_final_value_of_an_unregistered_gauge() {
-    let page = final_push("gauges", |job, advance| {
+    let pushed = final_push("gauges", |job, advance| {
         for value in [1.0, 2.0] {
             job.gauge("result", "Result.").unwrap().set(value);
             job.up_down_counter("open", "Open.").unwrap().add(-3);
@@ -261,18 +262,20 @@ fn targets_receive_the_final_value_of_an_unregistered_gauge() {
         }
         job.gauge("level", "Level.").unwrap().set(7.0);
     });
-    let lines: Vec<_> = page.lines().filter(|line| line.contains("job=\"a\"")).collect();
+    let lines: Vec<_> = pushed.lines().filter(|line| line.contains("job=\"a\"")).collect();
     assert_eq!(lines, ["level{job=\"a\"} 7", "open{job=\"a\"} -3", "result{job=\"a\"} 2"]);
 }
 
 #[test]
 fn targets_receive_all_final_values_when_many_series_end_at_once() {
     let count = MAX_PUSH_GONE_SERIES + 100;
-    let page = final_push("many", |job, _| {
+    let pushed = final_push("many", |job, _| {
         let events = job.metric("events_total", "Events.").limit(count);
         let events = events.family::<Counter, 1>(["id"]).unwrap();
-        (0..count).for_each(|id| events.at([&id.to_string()]).inc());
+        for id in 0..count {
+            events.at([&id.to_string()]).inc();
+        }
         job.unregister();
     });
-    assert_eq!(page.lines().filter(|line| line.starts_with("events_total{")).count(), count);
+    assert_eq!(pushed.lines().filter(|line| line.starts_with("events_total{")).count(), count);
 }

@@ -11,7 +11,7 @@ use tachometer::rules::{AlertState, RuleFile};
 use tachometer::{Monitor, Registry};
 use test_support::loopback::wait_until;
 
-/// A file with an alert of each name that always fires.
+/// Returns a rule file with an always-firing alert for each name.
 fn rules(names: &[&str]) -> String {
     let rule =
         |name| format!("  - {{alert: {name}, expr: vector(1), labels: {{severity: none}}}}\n");
@@ -44,8 +44,9 @@ fn alerts_keep_their_state_and_are_not_sent_again() {
     let (builder, clock) = manual(&Registry::new());
     let (sender, notices) = channel();
     let pager = Callback::new(move |notice| sender.send((notice.rule.clone(), notice.to)).unwrap());
-    let own = RuleFile::parse("own.yml", &rules(&["Own"])).unwrap();
-    let monitor = builder.config_file(config).rules(own).notify("pager", pager).start().unwrap();
+    let app_rules = RuleFile::parse("own.yml", &rules(&["Own"])).unwrap();
+    let monitor =
+        builder.config_file(config).rules(app_rules).notify("pager", pager).start().unwrap();
     advance(&monitor, &clock, 2);
     let before = firing(&monitor);
     // An editor empties the file before it writes the new text.
@@ -60,8 +61,8 @@ fn alerts_keep_their_state_and_are_not_sent_again() {
         monitor.rules().unwrap().read(|rules| rules.status().any(|group| group.0 == "alerts.yml"));
     assert!(has_thresholds);
     assert!(monitor.stop());
-    let of_kept: Vec<_> = notices.try_iter().filter(|(rule, _)| rule == "Kept").collect();
-    assert_eq!(of_kept, [("Kept".to_owned(), AlertState::Firing)]);
+    let kept_notices: Vec<_> = notices.try_iter().filter(|(rule, _)| rule == "Kept").collect();
+    assert_eq!(kept_notices, [("Kept".to_owned(), AlertState::Firing)]);
 }
 
 #[test]
@@ -76,8 +77,11 @@ fn a_broken_or_missing_file_leaves_the_rules_running_and_degrades_health() {
         advance(&monitor, &clock, 60);
         let report = monitor.health().report();
         assert_eq!((report.status, report.ready), (HealthState::Warning, true));
-        let what = &report.degraded[0].what;
-        assert!(what.contains("the previous rules stay in use") && what.contains(".yml"), "{what}");
+        let message = &report.degraded[0].what;
+        assert!(
+            message.contains("the previous rules stay in use") && message.contains(".yml"),
+            "{message}"
+        );
         fs::write(&file, rules(&["Kept"])).unwrap();
         advance(&monitor, &clock, 3);
         assert_eq!((monitor.health().status(), firing(&monitor)), (HealthState::Healthy, before));

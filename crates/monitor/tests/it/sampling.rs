@@ -16,7 +16,8 @@ fn the_rules_of_bundles_follow_the_interval_of_the_engine() {
     let monitor =
         builder.config_file(config_file("slow", "engine.interval = '30s'")).start().unwrap();
     for index in 1..=10 {
-        // Each snapshot sees an entry in flight, and a window of 15 s would have only that sample.
+        // Each snapshot sees an uncommitted entry, and a 15 s window would contain only that
+        // sample.
         raft.commit_index.set(f64::from(100 * index));
         raft.last_log_index.set(f64::from(100 * index + 1));
         clock.advance(Duration::from_secs(30));
@@ -35,8 +36,8 @@ impl Source for Target {
 
     fn poll(&mut self, _: &PollLimits) -> Result<Samples, SourceError> {
         let jobs = 100 * self.1.now().elapsed.as_secs();
-        let page = format!("# TYPE jobs_total counter\njobs_total {jobs}\n");
-        Samples::parse(PageFormat::Text, page.as_bytes())
+        let text = format!("# TYPE jobs_total counter\njobs_total {jobs}\n");
+        Samples::parse(PageFormat::Text, text.as_bytes())
     }
 }
 

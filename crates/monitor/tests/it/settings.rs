@@ -1,4 +1,4 @@
-//! Every setting is applied or refused.
+//! Every setting is either applied or rejected.
 
 use super::{advance, body, config_file, manual};
 use tachometer::config::Config;
@@ -81,7 +81,7 @@ fn default_sections_keep_the_settings_of_the_application() {
 
 #[test]
 fn the_operator_overrides_the_address_and_labels_in_code() {
-    // Even with the value that is the default, which must not be mistaken for an unset one.
+    // The file wins even if it sets the default value, which must not be mistaken for unset.
     let text = "listener.address = '127.0.0.1:9464'\nengine.labels.zone = 'file'";
     let builder = manual(&Registry::new()).0.label("zone", "code").label("service", "code");
     let builder = builder.config_file(config_file("address", text));
@@ -105,7 +105,7 @@ fn the_environment_overrides_the_address_in_code() {
 }
 
 #[test]
-fn the_check_and_startup_refuse_the_same_files() {
+fn config_check_and_startup_reject_the_same_files() {
     let a_file = config_file("a-file", "");
     let cases = [
         ("[budget]\nmemory = 1", "line 2", "`budget.memory`"),
@@ -126,7 +126,7 @@ fn the_check_and_startup_refuse_the_same_files() {
 }
 
 #[test]
-fn rules_in_code_are_refused_without_a_history() {
+fn rules_in_code_are_rejected_without_a_history() {
     let rules = RuleFile::parse("a.yml", "groups: [{name: a, rules: [{alert: A, expr: up}]}]");
     let builder = Monitor::builder().registry(&Registry::new()).rules(rules.unwrap());
     let file = config_file("no-history", "history.enabled = false\nlistener.enabled = false");
@@ -135,7 +135,7 @@ fn rules_in_code_are_refused_without_a_history() {
 }
 
 #[test]
-fn the_check_describes_the_process_wide_sections() {
+fn config_check_describes_the_process_wide_sections() {
     let text = "budget.memory = '64MiB'\nqueries.max_samples = 1234\nformats.created = false";
     let (_, description) = Config::check_file(config_file("described", text)).unwrap();
     for part in ["budget: at most 67108864 bytes", " 1234 samples", "without `_created`"] {

@@ -1,4 +1,4 @@
-//! What happens to the alerts of the last moment.
+//! Alerts that fire just before the monitor stops are delivered and stored.
 
 use super::{advance, config_file, manual};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -12,13 +12,14 @@ use tachometer::{History, Monitor, Registry};
 const RULES: &str =
     "groups: [{name: g, interval: 1y, rules: [{alert: LogCorrupt, expr: log_corrupt > 0}]}]";
 
-/// Holds up the evaluation in which an alert fires, until the observers are told to finish or a moment has passed.
-struct Slow {
+/// An observer that delays any evaluation with a transition until `finish` is called, or for a
+/// short time at most.
+struct SlowObserver {
     finish: Sender<()>,
     finished: Mutex<Receiver<()>>,
 }
 
-impl RuleObserver for Slow {
+impl RuleObserver for SlowObserver {
     fn evaluated(&self, _: i64, evaluation: &Evaluation, _: &Rules) {
         if !evaluation.transitions.is_empty() {
             let _ = self.finished.lock().unwrap().recv_timeout(Duration::from_millis(50));
@@ -32,7 +33,7 @@ impl RuleObserver for Slow {
 }
 
 #[test]
-fn an_alert_of_the_final_snapshot_is_delivered_before_stop_returns() {
+fn alert_from_the_final_snapshot_is_delivered_before_stop_returns() {
     let config = config_file("final", "push.flush_within = '2m'");
     for _ in 0..10 {
         let registry = Registry::new();
@@ -40,7 +41,7 @@ fn an_alert_of_the_final_snapshot_is_delivered_before_stop_returns() {
         let ((sender, notices), (finish, finished)) = (channel(), channel());
         let monitor = (Monitor::builder().registry(&registry).config_file(&config))
             .rules(RuleFile::parse("node.yml", RULES).unwrap())
-            .observer(Arc::new(Slow { finish, finished: Mutex::new(finished) }))
+            .observer(Arc::new(SlowObserver { finish, finished: Mutex::new(finished) }))
             .notify("pager", Callback::new(move |notice| sender.send(notice.rule.clone()).unwrap()))
             .start_without_listener()
             .unwrap();
@@ -52,7 +53,7 @@ fn an_alert_of_the_final_snapshot_is_delivered_before_stop_returns() {
 }
 
 #[test]
-fn an_alert_of_the_last_updates_is_stored_in_the_history() {
+fn alert_from_the_last_updates_is_stored_in_the_history() {
     for is_manual in [true, false] {
         let directory = config_file(&format!("stored-{is_manual}"), "").with_file_name("history");
         let text = format!("push.flush_within = '2m'\nhistory.directory = {directory:?}");
