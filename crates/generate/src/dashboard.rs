@@ -6,11 +6,12 @@ use serde_json::{Value, json};
 use tachometer_engine::Kind;
 use tachometer_engine::declare::{Bundle, Panel};
 
-/// Grafana's version of the format, which later ones read.
+/// The version of Grafana's dashboard schema. Later Grafana releases also read it.
 const SCHEMA_VERSION: u32 = 39;
-/// The width of a dashboard, and width and height of a panel, in Grafana's grid units.
-const WIDTH: usize = 24;
-const PANEL: (usize, usize) = (12, 8);
+// Sizes in Grafana's grid units.
+const GRID_WIDTH: usize = 24;
+const PANEL_WIDTH: usize = 12;
+const PANEL_HEIGHT: usize = 8;
 
 /// A Grafana dashboard.
 ///
@@ -30,7 +31,7 @@ const PANEL: (usize, usize) = (12, 8);
 pub struct Dashboard {
     title: String,
     pub(super) name: Name,
-    /// The selector whose labels give the variables their values.
+    /// The selector whose labels provide the values of the variables.
     subject: String,
     rows: Vec<Row>,
 }
@@ -55,30 +56,30 @@ impl Dashboard {
         Dashboard::of_parts(bundle.title(), &[(bundle, None)])
     }
 
-    /// A dashboard of several bundles, each with the given sections or all of them.
+    /// Creates a dashboard from several bundles, each with the given sections, or all for `None`.
     pub(super) fn of_parts(title: &str, parts: &[(&Bundle, Option<&[&str]>)]) -> Dashboard {
         let mut dashboard = Dashboard::new(title);
         let mut headlines = Vec::new();
         let mut rows = Vec::new();
-        for (bundle, chosen) in parts {
+        for (bundle, selected) in parts {
             for (section, series) in bundle.sections() {
-                if chosen.is_some_and(|chosen| !chosen.contains(&section)) {
+                if selected.is_some_and(|selected| !selected.contains(&section)) {
                     continue;
                 }
-                let mut later = Vec::new();
-                for one in series {
-                    let mut panels = one.panels().into_iter();
-                    if one.is_headline() {
+                let mut details = Vec::new();
+                for metric in series {
+                    let mut panels = metric.panels().into_iter();
+                    if metric.is_headline() {
                         headlines.extend(panels.next());
                     }
-                    later.extend(panels);
+                    details.extend(panels);
                 }
-                if !later.is_empty() {
+                if !details.is_empty() {
                     let title = match section {
                         "" => bundle.title().to_owned(),
                         section => format!("{}: {section}", bundle.title()),
                     };
-                    rows.push((title, later));
+                    rows.push((title, details));
                 }
             }
         }
@@ -95,12 +96,12 @@ impl Dashboard {
                 _ => name.to_owned(),
             };
         }
-        let is_all = headlines.is_empty();
-        if !is_all {
+        let has_overview = !headlines.is_empty();
+        if has_overview {
             dashboard = dashboard.row("Overview", headlines);
         }
-        for (at, (title, panels)) in rows.into_iter().enumerate() {
-            dashboard = dashboard.with_row(title, panels, is_all && at == 0);
+        for (index, (title, panels)) in rows.into_iter().enumerate() {
+            dashboard = dashboard.with_row(title, panels, !has_overview && index == 0);
         }
         dashboard
     }
@@ -154,22 +155,25 @@ impl Dashboard {
     /// Returns the dashboard as JSON, for import or provisioning in Grafana.
     pub fn to_json(&self) -> Value {
         let (mut panels, mut id, mut y) = (Vec::new(), 0, 0);
-        let (columns, (width, height)) = (WIDTH / PANEL.0, PANEL);
+        let (width, height) = (PANEL_WIDTH, PANEL_HEIGHT);
+        let columns = GRID_WIDTH / width;
         for row in &self.rows {
-            let drawn: Vec<_> = row.panels.iter().flat_map(panel::drawn).collect();
-            let inner = drawn.iter().enumerate().map(|(nth, one)| {
-                let (x, y) = (nth % columns * width, y + 1 + nth / columns * height);
-                one.to_json(id + 2 + nth, json!({"x": x, "y": y, "w": width, "h": height}))
+            let expanded: Vec<_> = row.panels.iter().flat_map(panel::expand).collect();
+            let row_panels = expanded.iter().enumerate().map(|(index, panel)| {
+                let (x, y) = (index % columns * width, y + 1 + index / columns * height);
+                panel.to_json(id + 2 + index, json!({"x": x, "y": y, "w": width, "h": height}))
             });
-            let inner: Vec<Value> = inner.collect();
-            let (own, after) = if row.is_open { (Vec::new(), inner) } else { (inner, Vec::new()) };
+            let row_panels: Vec<Value> = row_panels.collect();
+            // Grafana nests the panels of a collapsed row, and lists those of an open row after it.
+            let (nested, following) =
+                if row.is_open { (Vec::new(), row_panels) } else { (row_panels, Vec::new()) };
             panels.push(json!({
                 "id": id + 1, "type": "row", "title": row.title, "collapsed": !row.is_open,
-                "gridPos": {"x": 0, "y": y, "w": WIDTH, "h": 1}, "panels": own,
+                "gridPos": {"x": 0, "y": y, "w": GRID_WIDTH, "h": 1}, "panels": nested,
             }));
-            panels.extend(after);
-            id += 1 + drawn.len();
-            y += 1 + drawn.len().div_ceil(columns) * height;
+            panels.extend(following);
+            id += 1 + expanded.len();
+            y += 1 + expanded.len().div_ceil(columns) * height;
         }
         json!({
             "uid": self.name.uid(),
@@ -188,19 +192,19 @@ impl Dashboard {
     }
 
     fn variables(&self) -> Value {
-        let of = |label: &str| {
+        let variable = |label: &str| {
             json!({
                 "type": "query", "name": label, "label": label, "datasource": panel::data_source(),
                 "query": {"query": format!("label_values({}, {label})", self.subject), "refId": label},
-                // "All" matches series without the label, too.
+                // "All" also matches series that lack the label.
                 "multi": true, "includeAll": true, "allValue": ".*", "refresh": 2, "sort": 7,
                 "current": {"selected": true, "text": ["All"], "value": ["$__all"]},
             })
         };
         json!([
             {"type": "datasource", "name": "datasource", "label": "Data source", "query": "prometheus", "refresh": 1},
-            of("instance"),
-            of("group"),
+            variable("instance"),
+            variable("group"),
         ])
     }
 }

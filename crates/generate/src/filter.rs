@@ -1,14 +1,16 @@
-//! Adds matchers to every selector of a PromQL expression, so that a dashboard's variables filter its panels.
+//! Adds matchers to every selector of a PromQL expression, so that a dashboard's variables filter
+//! its panels.
 //!
-//! The expression may hold Grafana's variables (`[$__rate_interval]`), which a PromQL parser refuses. So metric names are
-//! recognized by the tokens around them.
+//! The expression may contain Grafana variables (`[$__rate_interval]`), which a PromQL parser
+//! rejects, so metric names are recognized by the tokens around them.
 
 use tachometer_engine::declare::scan::{is_of_name, quoted};
 
 /// Keywords followed by label names in parentheses.
-const LISTS: [&str; 6] = ["by", "without", "on", "ignoring", "group_left", "group_right"];
-/// Other words that are no metric names.
-const WORDS: [&str; 10] =
+const LABEL_LIST_KEYWORDS: [&str; 6] =
+    ["by", "without", "on", "ignoring", "group_left", "group_right"];
+/// Other keywords, which are not metric names.
+const OTHER_KEYWORDS: [&str; 10] =
     ["and", "or", "unless", "bool", "offset", "atan2", "nan", "inf", "start", "end"];
 
 /// Returns the PromQL `expression` with `matchers` (`a="b",c="d"`) added to each selector.
@@ -19,9 +21,10 @@ pub fn filtered(expression: &str, matchers: &str) -> String {
         let end = match first {
             '"' | '\'' | '`' => quoted(rest),
             '[' => rest.find(']').map_or(rest.len(), |at| at + 1),
-            '{' => braces(rest),
-            c if is_letter(c) => rest.find(|c| !is_of_name(c)).unwrap_or(rest.len()),
-            // The whole of a number, duration or variable, so that its letters are not taken for a name.
+            '{' => braces_len(rest),
+            c if is_name_start(c) => rest.find(|c| !is_of_name(c)).unwrap_or(rest.len()),
+            // Consume a whole number, duration or variable, so that its letters are not mistaken
+            // for a name.
             c if c.is_ascii_digit() || c == '$' => {
                 rest[1..].find(|c| !is_of_name(c) && c != '.').map_or(rest.len(), |at| at + 1)
             }
@@ -30,60 +33,55 @@ pub fn filtered(expression: &str, matchers: &str) -> String {
         let (token, after) = rest.split_at(end);
         rest = after;
         match first {
-            '{' => out += &with(token, matchers),
-            c if is_letter(c) => rest = word(&mut out, token, rest, matchers),
+            '{' => out += &prepend_matchers(token, matchers),
+            c if is_name_start(c) => rest = write_identifier(&mut out, token, rest, matchers),
             _ => out += token,
         }
     }
     out
 }
 
-/// Writes a word with the label list or braces that belong to it; returns the rest.
-fn word<'a>(out: &mut String, token: &str, rest: &'a str, matchers: &str) -> &'a str {
+/// Writes an identifier with the label list or matchers that follow it, and returns the remaining
+/// input.
+fn write_identifier<'a>(out: &mut String, token: &str, rest: &'a str, matchers: &str) -> &'a str {
     *out += token;
     let lower = token.to_ascii_lowercase();
     let next = rest.trim_start();
-    if LISTS.contains(&lower.as_str()) {
-        let end = match next.starts_with('(') {
-            true => rest.find(')').map_or(rest.len(), |at| at + 1),
-            false => 0,
-        };
+    if LABEL_LIST_KEYWORDS.contains(&lower.as_str()) {
+        let end =
+            if next.starts_with('(') { rest.find(')').map_or(rest.len(), |at| at + 1) } else { 0 };
         *out += &rest[..end];
         return &rest[end..];
     }
     let next_word = next.split(|c| !is_of_name(c)).next().unwrap_or_default();
     let is_aggregator = ["by", "without"].contains(&next_word);
-    if WORDS.contains(&lower.as_str()) || next.starts_with('(') || is_aggregator {
+    if OTHER_KEYWORDS.contains(&lower.as_str()) || next.starts_with('(') || is_aggregator {
         return rest;
     }
-    match next.starts_with('{') {
-        true => {
-            let end = braces(next);
-            *out += &with(&next[..end], matchers);
-            &next[end..]
-        }
-        false => {
-            *out += &format!("{{{matchers}}}");
-            rest
-        }
+    if next.starts_with('{') {
+        let end = braces_len(next);
+        *out += &prepend_matchers(&next[..end], matchers);
+        return &next[end..];
     }
+    *out += &format!("{{{matchers}}}");
+    rest
 }
 
-/// Braces with `matchers` put before their own.
-fn with(braces: &str, matchers: &str) -> String {
-    let own = braces[1..].trim_end_matches('}').trim();
-    match own {
+/// Inserts `matchers` at the start of a selector's braces.
+fn prepend_matchers(braces: &str, matchers: &str) -> String {
+    let existing = braces[1..].trim_end_matches('}').trim();
+    match existing {
         "" => format!("{{{matchers}}}"),
-        own => format!("{{{matchers},{own}}}"),
+        existing => format!("{{{matchers},{existing}}}"),
     }
 }
 
-fn is_letter(c: char) -> bool {
+fn is_name_start(c: char) -> bool {
     c.is_ascii_alphabetic() || c == '_' || c == ':'
 }
 
-/// The length of the braces at the start of `rest`. A brace in a quoted text does not end them.
-fn braces(rest: &str) -> usize {
+/// Returns the length of the matcher list at the start of `rest`, ignoring braces in strings.
+fn braces_len(rest: &str) -> usize {
     let mut at = 1;
     while let Some(c) = rest[at..].chars().next() {
         at += match c {
@@ -103,7 +101,7 @@ mod tests {
 
     #[test]
     fn every_selector_and_nothing_else_is_filtered() {
-        for (plain, wanted) in [
+        for (plain, expected) in [
             ("up", "up{i=\"1\"}"),
             ("up {a=\"}\"}", "up{i=\"1\",a=\"}\"}"),
             ("{__name__=~'x.*'}", "{i=\"1\",__name__=~'x.*'}"),
@@ -127,12 +125,12 @@ mod tests {
                 "label_replace(a{i=\"1\"}, \"x\", \"$1\", \"b\", \"(.*)\") + Inf",
             ),
         ] {
-            assert_eq!(filtered(plain, "i=\"1\""), wanted);
+            assert_eq!(filtered(plain, "i=\"1\""), expected);
         }
     }
 
     #[test]
-    fn what_all_bundles_plot_can_still_be_read() {
+    fn filtered_panel_queries_of_all_bundles_parse() {
         for bundle in tachometer_catalogue::declarations() {
             for series in bundle.series() {
                 for target in series.panels().into_iter().flat_map(|panel| panel.targets) {
@@ -141,7 +139,7 @@ mod tests {
                     let query =
                         Query::parse(&text).unwrap_or_else(|error| panic!("{text}: {error}"));
                     assert!(query.is_vector(), "{text}");
-                    // As many as there are names of series in it.
+                    // An expression that names one of the bundle's series has at least one filter.
                     let names =
                         text.matches(&bundle.prefix().trim_end_matches('_').to_owned()).count();
                     assert!(text.matches("instance=~").count() >= names.min(1), "{text}");

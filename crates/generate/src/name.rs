@@ -5,10 +5,10 @@ use std::collections::HashSet;
 const UID_PREFIX: &str = "tachometer-";
 /// The longest uid that Grafana accepts.
 const MAX_UID: usize = 40;
-/// Leaves room for an extension in a file name of 255 bytes.
+/// The longest file stem, which leaves space for an extension within 255 bytes.
 const MAX_STEM: usize = 250;
 /// The length of a separator and a 64-bit hash in hexadecimal.
-const SUFFIX: usize = 17;
+const HASH_SUFFIX_LEN: usize = 17;
 
 /// The name of a generated dashboard or rule file.
 ///
@@ -37,22 +37,22 @@ impl Name {
 
     /// Returns the file name without its extension.
     pub(crate) fn file_stem(&self) -> String {
-        self.within(MAX_STEM, '_', '-')
+        self.slug(MAX_STEM, '_', '-')
     }
 
     pub(crate) fn uid(&self) -> String {
-        format!("{UID_PREFIX}{}", self.within(MAX_UID - UID_PREFIX.len(), '-', '_'))
+        format!("{UID_PREFIX}{}", self.slug(MAX_UID - UID_PREFIX.len(), '-', '_'))
     }
 
-    fn within(&self, limit: usize, separator: char, before_hash: char) -> String {
-        let plain =
+    fn slug(&self, limit: usize, separator: char, hash_separator: char) -> String {
+        let normalize =
             |c: char| if c.is_ascii_alphanumeric() { c.to_ascii_lowercase() } else { separator };
-        let mut name: String = self.title.chars().map(plain).collect();
+        let mut name: String = self.title.chars().map(normalize).collect();
         if self.attempt == 0 && self.title.is_ascii() && name.len() <= limit {
             return name;
         }
-        name.truncate(limit - SUFFIX);
-        format!("{name}{before_hash}{:016x}", self.hash())
+        name.truncate(limit - HASH_SUFFIX_LEN);
+        format!("{name}{hash_separator}{:016x}", self.hash())
     }
 
     /// FNV-1a. Links to dashboards contain the result, so it must be the same in every release.

@@ -1,4 +1,4 @@
-//! Panels in Grafana's JSON.
+//! Converts declared panels to Grafana's JSON.
 
 use super::filter::filtered;
 use serde_json::{Map, Value, json};
@@ -7,34 +7,36 @@ use tachometer_engine::declare::{Bound, Panel, PanelKind, PanelUnit, Severity, T
 /// Grafana's window for rates: at least four scrape intervals.
 const RATE_WINDOW: &str = "$__rate_interval";
 /// The matchers that use the dashboard's variables.
-const CHOSEN: &str = r#"instance=~"$instance",group=~"$group""#;
+const VARIABLE_MATCHERS: &str = r#"instance=~"$instance",group=~"$group""#;
 
 const GREEN: &str = "green";
 const COLORS: [&str; 8] =
     ["#8e8e8e", "green", "yellow", "blue", "purple", "orange", "red", "super-light-blue"];
 
-/// One panel of Grafana. A declared heat map becomes two, since Grafana cannot draw lines over its cells.
+/// A Grafana panel. A declared heat map becomes two, because Grafana cannot draw lines over its
+/// cells.
 #[derive(Debug)]
-pub(super) struct Drawn<'a> {
+pub(super) struct GrafanaPanel<'a> {
     panel: &'a Panel,
-    /// The histogram whose cells it shows, if it is a heat map.
-    cells: Option<&'a str>,
+    /// The histogram to display, if this panel is a heat map.
+    heatmap_histogram: Option<&'a str>,
 }
 
 pub(super) fn data_source() -> Value {
     json!({"type": "prometheus", "uid": "${datasource}"})
 }
 
-/// The panels that Grafana needs for a declared one.
-pub(super) fn drawn(panel: &Panel) -> Vec<Drawn<'_>> {
+/// Returns the Grafana panels for a declared panel.
+pub(super) fn expand(panel: &Panel) -> Vec<GrafanaPanel<'_>> {
     let histogram = panel.histogram.as_deref().filter(|_| panel.kind == PanelKind::Heatmap);
-    let cells = histogram.map(|histogram| Drawn { panel, cells: Some(histogram) });
-    cells.into_iter().chain([Drawn { panel, cells: None }]).collect()
+    let heatmap =
+        histogram.map(|histogram| GrafanaPanel { panel, heatmap_histogram: Some(histogram) });
+    heatmap.into_iter().chain([GrafanaPanel { panel, heatmap_histogram: None }]).collect()
 }
 
-impl Drawn<'_> {
+impl GrafanaPanel<'_> {
     pub(super) fn to_json(&self, id: usize, position: Value) -> Value {
-        let (kind, options, custom) = match (self.cells, self.panel.kind) {
+        let (kind, options, custom) = match (self.heatmap_histogram, self.panel.kind) {
             (Some(_), _) => ("heatmap", heatmap_options(self.panel), heatmap_custom()),
             (_, PanelKind::Timeline) => {
                 ("state-timeline", timeline_options(), json!({"fillOpacity": 70, "lineWidth": 0}))
@@ -42,7 +44,7 @@ impl Drawn<'_> {
             (_, PanelKind::Figure) => ("stat", figure_options(), json!({})),
             _ => ("timeseries", lines_options(), lines_custom(!self.panel.thresholds.is_empty())),
         };
-        let suffix = if self.cells.is_some() { ", distribution" } else { "" };
+        let suffix = if self.heatmap_histogram.is_some() { ", distribution" } else { "" };
         json!({
             "id": id,
             "type": kind,
@@ -57,36 +59,33 @@ impl Drawn<'_> {
     }
 
     fn targets(&self) -> Vec<Value> {
-        let target = |(nth, (expression, legend, format)): (usize, (String, &str, &str))| {
+        let target = |index: usize, expression: &str, legend: &str, format: &str| {
             json!({
-                "refId": reference(nth),
+                "refId": ref_id(index),
                 "datasource": data_source(),
                 "editorMode": "code",
-                "expr": filtered(&expression, CHOSEN),
+                "expr": filtered(expression, VARIABLE_MATCHERS),
                 "legendFormat": if legend.is_empty() { "__auto" } else { legend },
                 "format": format,
                 "range": true,
                 "instant": false,
             })
         };
-        let queries: Vec<_> = match self.cells {
-            Some(histogram) => {
-                // A heat map cannot mix both forms, so `on ()` drops the classic buckets if there
-                // is a native histogram.
-                let cells = format!(
-                    "sum(increase({histogram}[{RATE_WINDOW}])) \
+        if let Some(histogram) = self.heatmap_histogram {
+            // A heat map cannot mix both forms, so `on ()` drops the classic buckets if there
+            // is a native histogram.
+            let query = format!(
+                "sum(increase({histogram}[{RATE_WINDOW}])) \
                      or on () sum by (le) (increase({histogram}_bucket[{RATE_WINDOW}]))"
-                );
-                vec![(cells, "{{le}}", "heatmap")]
-            }
-            None => {
-                let targets = self.panel.targets.iter();
-                targets
-                    .map(|target| (target.expression(RATE_WINDOW), target.legend, "time_series"))
-                    .collect()
-            }
-        };
-        queries.into_iter().enumerate().map(target).collect()
+            );
+            return vec![target(0, &query, "{{le}}", "heatmap")];
+        }
+        let mut targets = Vec::new();
+        for (index, declared) in self.panel.targets.iter().enumerate() {
+            let query = declared.expression(RATE_WINDOW);
+            targets.push(target(index, &query, declared.legend, "time_series"));
+        }
+        targets
     }
 
     fn field(&self, custom: Value) -> Value {
@@ -107,16 +106,16 @@ impl Drawn<'_> {
     }
 }
 
-/// The name of a panel's nth query: `A`, `B`, … `Z`, `AA`.
-fn reference(nth: usize) -> String {
-    let letter = char::from(b'A' + (nth % 26) as u8);
-    match nth / 26 {
+/// Returns the `refId` of a panel's query: `A` to `Z`, then `AA` and so on.
+fn ref_id(index: usize) -> String {
+    let letter = char::from(b'A' + (index % 26) as u8);
+    match index / 26 {
         0 => letter.to_string(),
-        more => format!("{}{letter}", reference(more - 1)),
+        quotient => format!("{}{letter}", ref_id(quotient - 1)),
     }
 }
 
-/// Grafana's id of a unit.
+/// Returns Grafana's ID for a unit.
 fn unit(unit: PanelUnit) -> &'static str {
     match unit {
         PanelUnit::Number => "short",
@@ -136,26 +135,27 @@ fn color(severity: Severity) -> &'static str {
     }
 }
 
-/// Colors by value, each from its step on: of alerts beyond their bounds, green between.
+/// Returns Grafana's threshold steps: an alert's color beyond its bound, and green between the
+/// bounds. Each step applies from its value upwards.
 fn steps(thresholds: &[Threshold]) -> Vec<Value> {
-    let of = |threshold: &Threshold| {
+    let to_step = |threshold: &Threshold| {
         let is_lower = matches!(threshold.bound, Bound::Below(_) | Bound::AtMost(_));
         (threshold.bound.value(), color(threshold.severity), is_lower)
     };
-    let mut sorted: Vec<_> = thresholds.iter().map(of).collect();
+    let mut sorted: Vec<_> = thresholds.iter().map(to_step).collect();
     sorted.sort_by(|a, b| a.0.total_cmp(&b.0));
     let (lower, upper): (Vec<_>, Vec<_>) = sorted.into_iter().partition(|(.., is_lower)| *is_lower);
-    // A lower bound's color lies below it, so it begins at the step before.
-    let from = [None].into_iter().chain(lower.iter().map(|(value, ..)| Some(*value)));
-    let below = from.zip(lower.iter().map(|(_, color, _)| *color).chain([GREEN]));
+    // A lower bound's color applies below the bound, so it starts at the previous step.
+    let starts = [None].into_iter().chain(lower.iter().map(|(value, ..)| Some(*value)));
+    let below = starts.zip(lower.iter().map(|(_, color, _)| *color).chain([GREEN]));
     let above = upper.iter().map(|(value, color, _)| (Some(*value), *color));
     below.chain(above).map(|(value, color)| json!({"color": color, "value": value})).collect()
 }
 
 fn states(states: &[(f64, &'static str)]) -> Map<String, Value> {
-    let mapping = |(nth, (value, text)): (usize, &(f64, &'static str))| {
-        let color = COLORS[nth % COLORS.len()];
-        (value.to_string(), json!({"text": text, "index": nth, "color": color}))
+    let mapping = |(index, (value, text)): (usize, &(f64, &'static str))| {
+        let color = COLORS[index % COLORS.len()];
+        (value.to_string(), json!({"text": text, "index": index, "color": color}))
     };
     states.iter().enumerate().map(mapping).collect()
 }
@@ -217,31 +217,31 @@ mod tests {
     use super::*;
 
     #[test]
-    fn steps_are_wrong_beyond_their_bounds_and_green_between() {
+    fn steps_have_alert_colors_beyond_the_bounds_and_green_between() {
         let threshold = |bound, severity| Threshold { bound, severity, alert: "A" };
-        let made = steps(&[
+        let actual = steps(&[
             threshold(Bound::Above(9.0), Severity::Critical),
             threshold(Bound::Below(2.0), Severity::Warning),
             threshold(Bound::AtLeast(8.0), Severity::Warning),
             threshold(Bound::AtMost(1.0), Severity::Page),
         ]);
-        let made: Vec<_> = made
+        let actual: Vec<_> = actual
             .iter()
             .map(|step| (step["value"].as_f64(), step["color"].as_str().unwrap()))
             .collect();
-        let wanted = [
+        let expected = [
             (None, "red"),
             (Some(1.0), "orange"),
             (Some(2.0), "green"),
             (Some(8.0), "orange"),
             (Some(9.0), "red"),
         ];
-        assert_eq!(made, wanted);
+        assert_eq!(actual, expected);
         assert_eq!(steps(&[]), [json!({"color": "green", "value": null})]);
     }
 
     #[test]
-    fn targets_are_counted_as_grafana_does() {
-        assert_eq!([0, 25, 26, 52].map(reference), ["A", "Z", "AA", "BA"]);
+    fn ref_ids_follow_the_grafana_sequence() {
+        assert_eq!([0, 25, 26, 52].map(ref_id), ["A", "Z", "AA", "BA"]);
     }
 }

@@ -81,8 +81,8 @@ impl Scrape {
             0 => Err("must be at least 1ms".to_owned()),
             _ => duration::format(self.interval),
         };
-        let interval = interval.map_err(|why| ScrapeError(format!("interval: {why}")))?;
-        let targets = self.targets.iter().map(|target| check_target(target));
+        let interval = interval.map_err(|reason| ScrapeError(format!("interval: {reason}")))?;
+        let targets = self.targets.iter().map(|target| quote_target(target));
         let targets = targets.collect::<Result<Vec<_>, _>>()?.join(", ");
         let mut yaml =
             format!("global:\n  scrape_interval: {interval}\n  evaluation_interval: {interval}\n");
@@ -101,24 +101,23 @@ impl Scrape {
     }
 }
 
-fn check_target(target: &str) -> Result<String, ScrapeError> {
-    let is_target = target.rsplit_once(':').is_some_and(|(host, port)| {
+fn quote_target(target: &str) -> Result<String, ScrapeError> {
+    let is_valid = target.rsplit_once(':').is_some_and(|(host, port)| {
         !host.is_empty() && !host.contains(['/', ' ', '@']) && port.parse::<u16>().is_ok()
     });
-    match is_target {
-        true => quoted("target", target),
-        false => Err(ScrapeError(format!(
+    if !is_valid {
+        return Err(ScrapeError(format!(
             "target {target:?} must have the form host:port, such as 127.0.0.1:9464"
-        ))),
+        )));
     }
+    quoted("target", target)
 }
 
-/// A single-quoted YAML string.
-fn quoted(what: &str, text: &str) -> Result<String, ScrapeError> {
-    match text.is_empty() || text.chars().any(char::is_control) {
-        true => {
-            Err(ScrapeError(format!("{what}: {text:?} is empty or contains a control character")))
-        }
-        false => Ok(format!("'{}'", text.replace('\'', "''"))),
+/// Formats `text` as a single-quoted YAML string. `field` names it in errors.
+fn quoted(field: &str, text: &str) -> Result<String, ScrapeError> {
+    if text.is_empty() || text.chars().any(char::is_control) {
+        let message = format!("{field}: {text:?} is empty or contains a control character");
+        return Err(ScrapeError(message));
     }
+    Ok(format!("'{}'", text.replace('\'', "''")))
 }

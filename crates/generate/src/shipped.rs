@@ -1,10 +1,10 @@
-//! The shipped dashboards, and which bundles stand on each.
+//! The built-in dashboards, and the bundles that each one shows.
 
 use super::dashboard::Dashboard;
 use std::collections::HashSet;
 use tachometer_engine::declare::{Bundle, Panel, PanelKind, PanelUnit};
 
-/// A bundle's struct and the sections of it that a dashboard has; none for all.
+/// The name of a bundle's struct, and the sections to show. An empty list selects all sections.
 type Part = (&'static str, &'static [&'static str]);
 
 const DASHBOARDS: &[(&str, &[Part])] = &[
@@ -44,42 +44,44 @@ const DASHBOARDS: &[(&str, &[Part])] = &[
 /// assert_eq!(titles, ["Consensus", "Network", "Storage", "System", "Event store", "Nodes", "Fleet"]);
 /// ```
 pub fn grafana(bundles: &[Bundle]) -> Vec<Dashboard> {
-    let mut made = Vec::new();
+    let mut dashboards = Vec::new();
     for (title, parts) in DASHBOARDS {
         let mut found = Vec::new();
         for (name, sections) in *parts {
-            let of_name =
+            let matching =
                 bundles.iter().filter(|bundle| is_shipped(bundle) && bundle.name() == *name);
             found.extend(
-                of_name.map(|bundle| (bundle, (!sections.is_empty()).then_some(*sections))),
+                matching.map(|bundle| (bundle, (!sections.is_empty()).then_some(*sections))),
             );
         }
         if !found.is_empty() {
-            made.push(Dashboard::of_parts(title, &found));
+            dashboards.push(Dashboard::of_parts(title, &found));
         }
     }
-    made.extend(bundles.iter().filter(|bundle| !is_shipped(bundle)).map(Dashboard::of_bundle));
+    dashboards
+        .extend(bundles.iter().filter(|bundle| !is_shipped(bundle)).map(Dashboard::of_bundle));
     if !bundles.is_empty() {
-        made.push(fleet(bundles));
+        dashboards.push(fleet(bundles));
     }
     let mut taken = HashSet::new();
-    for dashboard in &mut made {
+    for dashboard in &mut dashboards {
         dashboard.name.skip_taken(&taken);
         taken.insert(dashboard.name.file_stem());
     }
-    made
+    dashboards
 }
 
-/// Whether it is one of the catalogue, not a program's own with the same name.
+/// Returns `true` for a catalogue bundle, as opposed to an application's bundle of the same name.
 fn is_shipped(bundle: &Bundle) -> bool {
     let shipped = tachometer_catalogue::declarations();
-    shipped.iter().any(|one| (one.name(), one.title()) == (bundle.name(), bundle.title()))
+    shipped.iter().any(|other| (other.name(), other.title()) == (bundle.name(), bundle.title()))
 }
 
-/// The fleet: targets, firing alerts, and the main figures of consensus by instance.
+/// Builds the fleet dashboard: targets, firing alerts, and the main consensus metrics by instance.
 fn fleet(bundles: &[Bundle]) -> Dashboard {
-    let has = |name: &str| bundles.iter().any(|bundle| is_shipped(bundle) && bundle.name() == name);
-    let mut first = vec![
+    let has_bundle =
+        |name: &str| bundles.iter().any(|bundle| is_shipped(bundle) && bundle.name() == name);
+    let mut overview = vec![
         Panel::new("Targets", PanelKind::Timeline)
             .asks("Which targets are up?")
             .plots("up", "{{job}} {{instance}}")
@@ -91,8 +93,8 @@ fn fleet(bundles: &[Bundle]) -> Dashboard {
                 "{{alertname}} {{instance}}",
             ),
     ];
-    if has("RaftMetrics") {
-        first.push(
+    if has_bundle("RaftMetrics") {
+        overview.push(
             Panel::new("Raft: commits by instance", PanelKind::Lines)
                 .asks("How many entries does each group commit on each instance?")
                 .plots(
@@ -102,42 +104,43 @@ fn fleet(bundles: &[Bundle]) -> Dashboard {
                 )
                 .shown_in(PanelUnit::PerSecond),
         );
-        first.push(
+        overview.push(
             Panel::new("Raft: slowest followers", PanelKind::Lines)
                 .asks("Which followers lag behind the quorum?")
                 .plots("topk(5, raft_follower_lag_seconds)", "{{instance}} {{group}} {{follower}}")
                 .shown_in(PanelUnit::Seconds),
         );
     }
-    if has("ConsensusMetrics") {
-        first.push(
+    if has_bundle("ConsensusMetrics") {
+        overview.push(
             Panel::new("HotStuff: committed height by instance", PanelKind::Lines)
                 .asks("Is any replica falling behind?")
                 .plots("hotstuff_committed_height", "{{instance}}"),
         );
     }
-    if has("ProcessMetrics") {
-        first.push(
+    if has_bundle("ProcessMetrics") {
+        overview.push(
             Panel::new("Memory by instance", PanelKind::Lines)
                 .asks("How much memory does each instance use?")
                 .plots("process_resident_memory_bytes", "{{instance}}")
                 .shown_in(PanelUnit::Bytes),
         );
-        first.push(
+        overview.push(
             Panel::new("CPU usage by instance", PanelKind::Lines)
                 .asks("How many CPU cores does each instance use?")
                 .plots("rate(process_cpu_seconds_total[$window])", "{{instance}}"),
         );
     }
-    first.push(
+    overview.push(
         Panel::new("Scrape duration", PanelKind::Lines)
             .asks("Is any target slow to respond?")
             .plots("scrape_duration_seconds", "{{job}} {{instance}}")
             .shown_in(PanelUnit::Seconds),
     );
-    let mut dashboard = Dashboard::new("Fleet").row("Overview", first);
-    let own = bundles.iter().find(|bundle| is_shipped(bundle) && bundle.name() == "FleetMetrics");
-    for (section, series) in own.iter().flat_map(|bundle| bundle.sections()) {
+    let mut dashboard = Dashboard::new("Fleet").row("Overview", overview);
+    let fleet_bundle =
+        bundles.iter().find(|bundle| is_shipped(bundle) && bundle.name() == "FleetMetrics");
+    for (section, series) in fleet_bundle.iter().flat_map(|bundle| bundle.sections()) {
         let panels: Vec<Panel> = series.into_iter().map(|series| series.panel()).collect();
         dashboard = dashboard.closed_row(format!("tacho fleet: {section}"), panels);
     }

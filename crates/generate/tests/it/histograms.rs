@@ -28,8 +28,8 @@ fn bundles() -> Vec<Bundle> {
 
 fn histograms(bundles: &[Bundle]) -> Vec<String> {
     let series = bundles.iter().flat_map(Bundle::series);
-    let recorded = series.filter(|one| one.kind() == Kind::Histogram && one.expression().is_none());
-    recorded.map(|one| one.full_name().to_owned()).collect()
+    let recorded = series.filter(|s| s.kind() == Kind::Histogram && s.expression().is_none());
+    recorded.map(|s| s.full_name().to_owned()).collect()
 }
 
 /// Returns the selectors from which a dashboard's variables take their values.
@@ -146,23 +146,23 @@ fn prometheus_returns_data_for_classic_and_native_histograms() {
         data["result"].as_array().unwrap().clone()
     };
 
-    let mut answered = 0;
+    let mut with_data = 0;
     for expression in expressions(&bundles) {
         if histograms.iter().all(|name| forms(&expression, name) == (false, false)) {
             continue;
         }
-        let has_data =
-            ["classic", "native", "both"].map(|one| !results(&expression, one).is_empty());
+        let has_data = ["classic", "native", "both"]
+            .map(|instance| !results(&expression, instance).is_empty());
         assert_eq!(has_data, [has_data[0]; 3], "{expression}");
-        answered += usize::from(has_data[0]);
+        with_data += usize::from(has_data[0]);
     }
-    assert!(answered > 2 * histograms.len(), "{answered} expressions returned data");
+    assert!(with_data > 2 * histograms.len(), "{with_data} expressions returned data");
 
     let dashboard = Dashboard::of_bundle(&Waits::declaration()).to_json();
     let heat_map = &queries(&dashboard, "1m")[0];
     let classic = results(heat_map, "classic");
     let cell =
-        |le: &str| &classic.iter().find(|one| one["metric"]["le"] == le).unwrap()["value"][1];
+        |le: &str| &classic.iter().find(|sample| sample["metric"]["le"] == le).unwrap()["value"][1];
     assert_eq!([cell("1"), cell("2"), cell("+Inf")], ["0", "600", "600"]);
     for instance in ["native", "both"] {
         let native = results(heat_map, instance);

@@ -1,5 +1,5 @@
-//! The dashboards of nodes, processes and the whole system, over a real engine that reads this machine's `/proc`, scraped by a real
-//! Prometheus: every query of every panel returns data.
+//! Every query on the node, process and system dashboards returns data when a real Prometheus
+//! scrapes an engine that reads this machine's `/proc`.
 
 use std::time::Duration;
 use tachometer::catalogue::{node::NodeMetrics, process::ProcessMetrics, system::SystemMetrics};
@@ -9,15 +9,15 @@ use test_support::loopback::wait;
 use test_support::prometheus::panels::Open;
 use test_support::prometheus::server::Prometheus;
 
-/// What of the three bundles `/proc` does not tell.
-const NOT_DRIVEN: [(&str, &str); 2] = [
-    ("system_total_nodes", "who counts nodes is whoever places deployments on them"),
-    ("system_active_deployments", "the same"),
+/// The metrics of the three bundles that `/proc` does not provide, and why.
+const NOT_IN_PROC: [(&str, &str); 2] = [
+    ("system_total_nodes", "only a scheduler knows the number of nodes"),
+    ("system_active_deployments", "only a scheduler knows the number of deployments"),
 ];
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn every_query_of_the_hosts_panels_returns_data() {
+fn every_host_panel_query_returns_data() {
     let registry = Registry::new();
     process::register(&registry).unwrap();
     let engine =
@@ -32,19 +32,23 @@ fn every_query_of_the_hosts_panels_returns_data() {
         [NodeMetrics::declaration(), ProcessMetrics::declaration(), SystemMetrics::declaration()];
     let dashboards: Vec<_> =
         generate::grafana(&bundles).iter().map(generate::Dashboard::to_json).collect();
-    let mut open = Open::of(&dashboards, "5s");
-    assert!(open.len() > 20, "{} queries", open.len());
-    let names: Vec<_> = NOT_DRIVEN.iter().map(|(name, _)| *name).chain(["ALERTS"]).collect();
-    let wanted = open.with(&names);
-    wait(|| match open.ask(prometheus.address()) {
-        left if *left == wanted => Ok(()),
-        left => {
-            let [nothing, something] = [left.difference(&wanted), wanted.difference(left)]
-                .map(|queries| queries.cloned().collect::<Vec<_>>());
-            Err(format!("nothing comes of {nothing:#?}; and NOT_DRIVEN are {something:#?}"))
+    let mut pending = Open::of(&dashboards, "5s");
+    assert!(pending.len() > 20, "{} queries", pending.len());
+    let names: Vec<_> = NOT_IN_PROC.iter().map(|(name, _)| *name).chain(["ALERTS"]).collect();
+    let expected_empty = pending.with(&names);
+    wait(|| match pending.ask(prometheus.address()) {
+        empty if *empty == expected_empty => Ok(()),
+        empty => {
+            let [missing, unexpected] =
+                [empty.difference(&expected_empty), expected_empty.difference(empty)]
+                    .map(|queries| queries.cloned().collect::<Vec<_>>());
+            Err(format!("missing data: {missing:#?}; unexpected data: {unexpected:#?}"))
         }
     });
-    for (name, why) in NOT_DRIVEN {
-        assert!(wanted.iter().any(|query| query.contains(name)), "{name} is on no panel: {why}");
+    for (name, reason) in NOT_IN_PROC {
+        assert!(
+            expected_empty.iter().any(|query| query.contains(name)),
+            "{name} is on no panel: {reason}"
+        );
     }
 }

@@ -1,5 +1,5 @@
-//! What is made of declarations for Grafana and Prometheus, held against their own judges: Grafana's published types, `promtool`, and
-//! a Prometheus that scrapes this machine's values.
+//! Checks the generated Grafana and Prometheus files with those projects' own tools: Grafana's
+//! published types, `promtool`, and a Prometheus that scrapes this machine.
 
 mod histograms;
 mod host;

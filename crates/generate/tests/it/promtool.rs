@@ -1,4 +1,4 @@
-//! Rules and scrape configurations, judged by `promtool`.
+//! Validates the generated rules and scrape configurations with `promtool`.
 
 use crate::scenarios::{SCENARIOS, Scenario};
 use std::fmt::Write as _;
@@ -7,7 +7,7 @@ use std::process::Command;
 use tachometer::declare::Bundle;
 use tachometer::generate::{self, Scrape};
 
-/// A new folder with the rule files of all bundles.
+/// Creates a directory with the rule files of all bundles.
 fn folder(name: &str) -> PathBuf {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR"))
         .join(format!("generate-{name}-{}", std::process::id()));
@@ -19,16 +19,16 @@ fn folder(name: &str) -> PathBuf {
     folder
 }
 
-/// Whether it succeeds, and what it says.
+/// Runs `promtool`, and returns whether it succeeded and its output.
 fn promtool(folder: &Path, arguments: &[&str]) -> (bool, String) {
-    let said = Command::new("promtool").args(arguments).current_dir(folder).output().unwrap();
-    let text = [said.stdout, said.stderr].concat();
-    (said.status.success(), String::from_utf8_lossy(&text).into_owned())
+    let output = Command::new("promtool").args(arguments).current_dir(folder).output().unwrap();
+    let text = [output.stdout, output.stderr].concat();
+    (output.status.success(), String::from_utf8_lossy(&text).into_owned())
 }
 
 #[test]
 #[ignore = "needs promtool"]
-fn promtool_takes_the_files() {
+fn promtool_accepts_the_generated_files() {
     let folder = folder("check");
     let mut scrape = Scrape::new(["127.0.0.1:9464", "[::1]:9464", "node-1.example:80"])
         .job("it's a job")
@@ -40,15 +40,16 @@ fn promtool_takes_the_files() {
     }
     let arguments: Vec<_> =
         ["check", "rules"].into_iter().chain(names.iter().map(String::as_str)).collect();
-    let (is_right, said) = promtool(&folder, &arguments);
-    assert!(is_right, "{said}");
+    let (succeeded, output) = promtool(&folder, &arguments);
+    assert!(succeeded, "{output}");
     std::fs::write(folder.join("prometheus.yml"), scrape.to_yaml().unwrap()).unwrap();
-    let (is_right, said) = promtool(&folder, &["check", "config", "prometheus.yml"]);
-    assert!(is_right && said.contains(&format!("{} rule files found", names.len())), "{said}");
+    let (succeeded, output) = promtool(&folder, &["check", "config", "prometheus.yml"]);
+    assert!(succeeded && output.contains(&format!("{} rule files found", names.len())), "{output}");
     let _ = std::fs::remove_dir_all(folder);
 }
 
-/// Two tests for each alert of a bundle: one in which it fires at the end, one in which it does not.
+/// Returns a `promtool` test file with two cases for each alert of a bundle: one that fires and one
+/// that does not.
 fn unit_tests(bundle: &Bundle) -> String {
     let mut file = format!("rule_files: [{}.yml]\nevaluation_interval: 5s\ntests:\n", bundle.id());
     for alert in bundle.alerts() {
@@ -74,19 +75,19 @@ fn unit_tests(bundle: &Bundle) -> String {
 
 #[test]
 #[ignore = "needs promtool"]
-fn each_alert_fires_on_its_fault_and_else_is_silent() {
+fn each_alert_fires_only_on_its_fault() {
     let bundles = tachometer::catalogue::declarations();
     let alerts: Vec<_> = bundles.iter().flat_map(Bundle::alerts).map(|alert| alert.name).collect();
     for scenario in SCENARIOS {
-        assert!(alerts.contains(&scenario.alert), "{} is no alert", scenario.alert);
+        assert!(alerts.contains(&scenario.alert), "{} is not a declared alert", scenario.alert);
     }
     let tests: Vec<_> = bundles.iter().map(|bundle| (bundle.id(), unit_tests(bundle))).collect();
     let folder = folder("test");
     for (name, tests) in tests {
         let file = format!("{name}.test.yml");
         std::fs::write(folder.join(&file), tests).unwrap();
-        let (is_right, said) = promtool(&folder, &["test", "rules", &file]);
-        assert!(is_right, "{name}: {said}");
+        let (succeeded, output) = promtool(&folder, &["test", "rules", &file]);
+        assert!(succeeded, "{name}: {output}");
     }
     let _ = std::fs::remove_dir_all(folder);
 }

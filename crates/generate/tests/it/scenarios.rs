@@ -1,5 +1,6 @@
-//! For each shipped alert: samples, one every 5 seconds, on which it fires after 12 minutes, and such on which it does not. In
-//! promtool's words: `a+bxn` begins with a and rises by b, n times.
+//! Two inputs for each built-in alert: one on which it is firing after 12 minutes, and one on which
+//! it is not. Samples are 5 seconds apart. In promtool's notation, `a+bxn` starts at `a` and
+//! increases by `b`, `n` times.
 
 pub struct Scenario {
     pub alert: &'static str,
@@ -8,11 +9,11 @@ pub struct Scenario {
 }
 
 macro_rules! scenarios {
-    ($($alert:literal: $({$fault:literal $($faulty:literal)?})* / $({$series:literal $($sound:literal)?})*;)+) => {
+    ($($alert:literal: $({$fault:literal $($faulty:literal)?})* / $({$series:literal $($healthy:literal)?})*;)+) => {
         pub const SCENARIOS: &[Scenario] = &[$(Scenario {
             alert: $alert,
             fires: &[$(($fault, concat!($($faulty)?))),*],
-            silent: &[$(($series, concat!($($sound)?))),*],
+            silent: &[$(($series, concat!($($healthy)?))),*],
         }),+];
     };
 }
@@ -55,7 +56,7 @@ scenarios! {
     "HotStuffViewChangesFrequent": {"hotstuff_view_changes_total{reason=\"timeout\"}" "0+1x200"}
         / {"hotstuff_view_changes_total{reason=\"timeout\"}" "3x200"};
     "HotStuffLivenessTimeouts": {"hotstuff_liveness_timeouts_total" "0+1x200"} / {"hotstuff_liveness_timeouts_total" "3x200"};
-    // Once, less than five minutes ago.
+    // A single violation, less than five minutes before the evaluation.
     "HotStuffSafetyViolation": {"hotstuff_safety_violations_total{kind=\"conflicting_commit\"}" "0x130 1x70"}
         / {"hotstuff_safety_violations_total{kind=\"conflicting_commit\"}" "0x200"};
     "HotStuffByzantineBehavior": {"hotstuff_byzantine_behaviors_total{kind=\"equivocation\",validator=\"v\"}" "0x130 1x70"}

@@ -1,4 +1,4 @@
-//! Dashboards against Grafana's published types, by its TypeScript compiler.
+//! Type-checks dashboards against Grafana's published TypeScript types.
 
 use serde_json::Value;
 use std::fmt::Write as _;
@@ -8,44 +8,44 @@ use tachometer::declare::{Panel, PanelKind, PanelUnit};
 use tachometer::generate::{self, Dashboard};
 
 /// The directory with the types and their compiler.
-fn place() -> std::path::PathBuf {
+fn tools_dir() -> std::path::PathBuf {
     test_support::folders::tool("grafana-types")
 }
 
-/// What makes a dashboard wrong.
-type Change = fn(&mut Value);
+/// An edit that makes a dashboard invalid.
+type Mutation = fn(&mut Value);
 
-/// A program that has the dashboards as constants of their types, each panel, and what depends on its type, by itself:
-/// only so is a key that the type does not know an error.
+/// Returns a TypeScript program that declares the dashboards as typed constants. Each panel and its
+/// type-specific parts get separate constants, because only then are unknown keys errors.
 fn program(dashboards: &[Value]) -> String {
     let mut program = include_str!("types.ts").to_owned();
-    let mut say = |name: &str, of: &str, value: &Value| {
-        writeln!(program, "export const {name}: {of} = {value};").unwrap();
+    let mut declare = |name: &str, type_name: &str, value: &Value| {
+        writeln!(program, "export const {name}: {type_name} = {value};").unwrap();
     };
     for (nth, dashboard) in dashboards.iter().enumerate() {
-        say(&format!("dashboard{nth}"), "Plain<Dashboard>", dashboard);
+        declare(&format!("dashboard{nth}"), "Plain<Dashboard>", dashboard);
         let rows = dashboard["panels"].as_array().unwrap();
         let inner = rows.iter().filter_map(|row| row["panels"].as_array()).flatten();
-        for (at, panel) in rows.iter().chain(inner).enumerate() {
+        for (index, panel) in rows.iter().chain(inner).enumerate() {
             let kind = &panel["type"];
-            let name = format!("dashboard{nth}panel{at}");
+            let name = format!("dashboard{nth}panel{index}");
             if kind == "row" {
-                say(&name, "Plain<RowPanel>", panel);
+                declare(&name, "Plain<RowPanel>", panel);
                 continue;
             }
-            say(&name, "Plain<Panel>", panel);
-            say(&format!("{name}options"), &format!("Options[{kind}]"), &panel["options"]);
+            declare(&name, "Plain<Panel>", panel);
+            declare(&format!("{name}options"), &format!("Options[{kind}]"), &panel["options"]);
             let custom = &panel["fieldConfig"]["defaults"]["custom"];
-            say(&format!("{name}custom"), &format!("Custom[{kind}]"), custom);
-            say(&format!("{name}targets"), "Array<Plain<Query>>", &panel["targets"]);
+            declare(&format!("{name}custom"), &format!("Custom[{kind}]"), custom);
+            declare(&format!("{name}targets"), "Array<Plain<Query>>", &panel["targets"]);
         }
     }
     program
 }
 
-/// What the compiler has to say about `program`; nothing if it is right.
-fn complaints(place: &Path, name: &str, program: &str) -> Vec<String> {
-    let file = place.join(format!("{name}.ts"));
+/// Returns the compiler's errors for `program`.
+fn type_errors(dir: &Path, name: &str, program: &str) -> Vec<String> {
+    let file = dir.join(format!("{name}.ts"));
     std::fs::write(&file, program).unwrap();
     let options = [
         "--noEmit",
@@ -56,65 +56,65 @@ fn complaints(place: &Path, name: &str, program: &str) -> Vec<String> {
         "--moduleResolution",
         "bundler",
     ];
-    let said = Command::new("node")
-        .arg(place.join("node_modules/typescript/lib/tsc.js"))
+    let output = Command::new("node")
+        .arg(dir.join("node_modules/typescript/lib/tsc.js"))
         .args(options)
         .arg(&file)
-        .current_dir(place)
+        .current_dir(dir)
         .output()
         .unwrap();
-    let text = String::from_utf8_lossy(&said.stdout).into_owned();
+    let text = String::from_utf8_lossy(&output.stdout).into_owned();
     assert!(
-        said.status.success() || text.contains("error TS"),
+        output.status.success() || text.contains("error TS"),
         "{text}{}",
-        String::from_utf8_lossy(&said.stderr)
+        String::from_utf8_lossy(&output.stderr)
     );
     text.lines().map(|line| line.chars().take(600).collect()).collect()
 }
 
 #[test]
 #[ignore = "needs TypeScript and Grafana's types"]
-fn dashboards_are_what_grafana_says_they_are() {
-    let place = &place();
+fn dashboards_match_the_grafana_types() {
+    let dir = &tools_dir();
     let mut dashboards = generate::grafana(&tachometer::catalogue::declarations());
-    // One by hand, with what the shipped ones do not have.
+    // Add a custom dashboard with the features that the built-in ones do not use.
     let figure = Panel::new("Clients", PanelKind::Figure)
         .asks("How many?")
         .plots("sum(up)", "")
         .shown_in(PanelUnit::Number);
-    dashboards.push(Dashboard::new("By hand").row("A row", [figure]).closed_row("Another", []));
-    let made: Vec<_> = dashboards.iter().map(Dashboard::to_json).collect();
-    let complaints = complaints(place, "dashboards", &program(&made));
-    assert!(complaints.is_empty(), "{complaints:#?}");
+    dashboards.push(Dashboard::new("Custom").row("A row", [figure]).closed_row("Another", []));
+    let json: Vec<_> = dashboards.iter().map(Dashboard::to_json).collect();
+    let errors = type_errors(dir, "dashboards", &program(&json));
+    assert!(errors.is_empty(), "{errors:#?}");
 }
 
-/// The types would notice: a key that is misspelt, a value that no enum has, a text in the place of a number.
+/// Proves that the type check detects misspelt keys, invalid enum values and wrong types.
 #[test]
 #[ignore = "needs TypeScript and Grafana's types"]
-fn a_wrong_dashboard_is_found_out() {
-    let place = &place();
+fn invalid_dashboards_fail_the_type_check() {
+    let dir = &tools_dir();
     let panel = Panel::new("Clients", PanelKind::Lines).plots("sum(up)", "");
-    let sound = Dashboard::new("By hand").row("A row", [panel]).to_json();
-    let changes: [(&str, Change); 5] = [
-        ("titel", |made| made["panels"][1]["titel"] = Value::from("x")),
-        ("\"dotted\"", |made| {
-            made["panels"][1]["fieldConfig"]["defaults"]["custom"]["thresholdsStyle"]["mode"] =
+    let valid = Dashboard::new("Custom").row("A row", [panel]).to_json();
+    let mutations: [(&str, Mutation); 5] = [
+        ("titel", |json| json["panels"][1]["titel"] = Value::from("x")),
+        ("\"dotted\"", |json| {
+            json["panels"][1]["fieldConfig"]["defaults"]["custom"]["thresholdsStyle"]["mode"] =
                 Value::from("dotted");
         }),
-        ("Type '7'", |made| made["graphTooltip"] = Value::from(7)),
-        ("Type 'string' is not assignable to type 'number'", |made| {
-            made["schemaVersion"] = Value::from("39")
+        ("Type '7'", |json| json["graphTooltip"] = Value::from(7)),
+        ("Type 'string' is not assignable to type 'number'", |json| {
+            json["schemaVersion"] = Value::from("39")
         }),
-        ("Type 'null'", |made| made["panels"][1]["targets"][0]["expr"] = Value::Null),
+        ("Type 'null'", |json| json["panels"][1]["targets"][0]["expr"] = Value::Null),
     ];
-    let mut made = Vec::new();
-    for (_, change) in &changes {
-        let mut wrong = sound.clone();
-        change(&mut wrong);
-        made.push(wrong);
+    let mut invalid = Vec::new();
+    for (_, mutate) in &mutations {
+        let mut dashboard = valid.clone();
+        mutate(&mut dashboard);
+        invalid.push(dashboard);
     }
-    let complaints = complaints(place, "wrong", &program(&made)).concat();
-    for (text, _) in &changes {
-        assert!(complaints.contains(text), "{text} is not complained about: {complaints}");
+    let errors = type_errors(dir, "wrong", &program(&invalid)).concat();
+    for (text, _) in &mutations {
+        assert!(errors.contains(text), "{text} is not reported: {errors}");
     }
 }
