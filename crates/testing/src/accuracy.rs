@@ -20,7 +20,7 @@ use tachometer_engine::HistogramSnapshot;
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Workload {
-    /// In the order in which they were given.
+    /// The values in their original order.
     values: Vec<u64>,
     sorted: Vec<u64>,
     sum: u128,
@@ -66,7 +66,8 @@ impl Workload {
         self.sorted.get(rank.saturating_sub(1)).copied()
     }
 
-    /// Compares count, sum (exact within the bounds of [`HistogramSnapshot::sum`]) and quantiles with those of `measured`.
+    /// Compares count, sum (exact within the bounds of [`HistogramSnapshot::sum`]) and quantiles
+    /// with those of `measured`.
     pub fn accuracy(&self, measured: &HistogramSnapshot) -> Accuracy {
         let mut accuracy = Accuracy {
             counts: (self.count(), measured.count()),
@@ -75,16 +76,16 @@ impl Workload {
             outside: Vec::new(),
         };
         for q in QUANTILES {
-            let (Some(exact), Some(is)) = (self.quantile(q), measured.quantile(q)) else {
+            let (Some(exact), Some(actual)) = (self.quantile(q), measured.quantile(q)) else {
                 continue;
             };
             let (low, high) = bucket_of(measured, exact);
-            let error = (is as f64 - exact as f64).abs() / (exact as f64).max(1.0);
+            let error = (actual as f64 - exact as f64).abs() / (exact as f64).max(1.0);
             if accuracy.worst.is_none_or(|worst| worst.error < error) {
-                accuracy.worst = Some(QuantileError { q, exact, measured: is, error });
+                accuracy.worst = Some(QuantileError { q, exact, measured: actual, error });
             }
-            if !(low..=high).contains(&is) {
-                accuracy.outside.push(QuantileError { q, exact, measured: is, error });
+            if !(low..=high).contains(&actual) {
+                accuracy.outside.push(QuantileError { q, exact, measured: actual, error });
             }
         }
         accuracy
@@ -144,6 +145,9 @@ impl fmt::Display for Accuracy {
         if let Some(worst) = self.worst {
             write!(f, ", at worst {worst}")?;
         }
-        self.outside.iter().try_for_each(|one| write!(f, "\n  outside its bucket: {one}"))
+        for error in &self.outside {
+            write!(f, "\n  outside its bucket: {error}")?;
+        }
+        Ok(())
     }
 }

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use tachometer_engine::{Engine, ManualClock, Registry, Snapshot};
 use tachometer_limits::TEST_CUT_TIMEOUT;
 
-/// How long [`Collector::wait_until`] sleeps between two cuts.
-const PAUSE: Duration = Duration::from_millis(1);
+/// How long [`Collector::wait_until`] sleeps between snapshots.
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
 /// A registry and an engine with a manual clock, for one test.
 ///
@@ -42,8 +42,8 @@ pub struct Collector {
     last: Mutex<Arc<Snapshot>>,
 }
 
-/// An engine that is driven by hand, and its clock.
-fn driven(registry: &Registry) -> (Arc<Engine>, ManualClock) {
+/// Starts an engine with a manual clock.
+fn manual_engine(registry: &Registry) -> (Arc<Engine>, ManualClock) {
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
     // A test should not see an incomplete snapshot because the machine stalled.
     let builder = Engine::builder().registry(registry).cut_timeout(TEST_CUT_TIMEOUT);
@@ -64,8 +64,8 @@ impl Collector {
     /// # Panics
     /// Panics if the process cannot reserve address space for the engine.
     pub fn new() -> Collector {
-        let (engine, clock) = driven(&Registry::new());
-        Collector::beginning(engine, clock)
+        let (engine, clock) = manual_engine(&Registry::new());
+        Collector::with_engine(engine, clock)
     }
 
     /// Creates a collector for what `static` handles record from now on.
@@ -88,11 +88,11 @@ impl Collector {
     /// instead.
     pub fn global() -> Collector {
         static ENGINE: OnceLock<(Arc<Engine>, ManualClock)> = OnceLock::new();
-        let (engine, clock) = ENGINE.get_or_init(|| driven(Registry::global())).clone();
-        Collector::beginning(engine, clock)
+        let (engine, clock) = ENGINE.get_or_init(|| manual_engine(Registry::global())).clone();
+        Collector::with_engine(engine, clock)
     }
 
-    fn beginning(engine: Arc<Engine>, clock: ManualClock) -> Collector {
+    fn with_engine(engine: Arc<Engine>, clock: ManualClock) -> Collector {
         let last = Mutex::new(engine.refresh());
         Collector { engine, clock, last }
     }
@@ -122,7 +122,7 @@ impl Collector {
     ///
     /// The result includes every update that happened before this call.
     pub fn cut(&self) -> Recorded {
-        // Locked before the snapshot, so that cuts of several threads are in order.
+        // Lock before taking the snapshot, so that concurrent cuts stay in order.
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let now = self.engine.refresh();
         let earlier = std::mem::replace(&mut *last, now.clone());
@@ -164,18 +164,18 @@ impl Collector {
         mut read: impl FnMut(&Snapshot) -> T,
         mut is_met: impl FnMut(&T) -> bool,
     ) -> T {
-        let began = Instant::now();
+        let started = Instant::now();
         let mut waited = Waited::new(what, limit);
         loop {
             let value = read(&self.engine.refresh());
             if is_met(&value) {
                 return value;
             }
-            waited.add(began.elapsed(), &value);
-            if began.elapsed() >= limit {
+            waited.add(started.elapsed(), &value);
+            if started.elapsed() >= limit {
                 panic!("{waited}");
             }
-            std::thread::sleep(PAUSE);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 
@@ -200,20 +200,20 @@ impl Collector {
         mut is_met: impl FnMut(&T) -> bool,
     ) -> T {
         let step = step.max(Duration::from_nanos(1));
-        let mut passed = Duration::ZERO;
+        let mut elapsed = Duration::ZERO;
         let mut waited = Waited::new(what, limit);
         loop {
-            drive(passed);
+            drive(elapsed);
             let value = read(&self.engine.refresh());
             if is_met(&value) {
                 return value;
             }
-            waited.add(passed, &value);
-            if passed >= limit {
+            waited.add(elapsed, &value);
+            if elapsed >= limit {
                 panic!("{waited}");
             }
             self.clock.advance(step);
-            passed = passed.saturating_add(step);
+            elapsed = elapsed.saturating_add(step);
         }
     }
 }

@@ -1,29 +1,35 @@
-//! Describes in words what changed between two snapshots.
+//! Describes the changes between two snapshots, for assertion messages.
 
 use std::fmt;
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{HistogramSnapshot, SeriesView, Snapshot, Value};
 use tachometer_limits::MAX_TEST_LINES;
 
-/// What a series did between two snapshots.
+/// The change of one series between two snapshots.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Changed {
+pub(super) struct SeriesChange {
     pub(super) name: String,
     pub(super) labels: Vec<(String, String)>,
-    did: Did,
+    change: Change,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-enum Did {
-    Nothing,
-    /// A counter rose by so much.
-    Rose(Increase),
-    /// From, if it was there, to.
-    Went(Option<String>, String),
-    /// A histogram recorded so many values that add up to so much.
-    Counted(u64, String),
-    /// The series was there, and is no more.
-    Gone,
+enum Change {
+    Unchanged,
+    /// A counter increased.
+    Increased(Increase),
+    /// A gauge or up-down counter has a new value. `from` is `None` for a new series.
+    Set {
+        from: Option<String>,
+        to: String,
+    },
+    /// A histogram recorded values.
+    Recorded {
+        count: u64,
+        sum: String,
+    },
+    /// The series no longer exists.
+    Removed,
 }
 
 /// The increase of a counter.
@@ -58,97 +64,117 @@ impl fmt::Display for Increase {
     }
 }
 
-/// The sum of a histogram as its values were recorded.
+/// Formats a histogram's sum in the unit of its recorded values.
 pub(super) fn sum_text(histogram: &HistogramSnapshot) -> String {
     histogram.explicit().map_or(histogram.sum().to_string(), |buckets| buckets.sum().to_string())
 }
 
-impl Changed {
-    pub(super) fn of(earlier: &Snapshot, series: &SeriesView<'_>) -> Changed {
-        let did = match (series.value, earlier.same(series)) {
-            (Value::Counter(now), then) => {
-                let then = if let Some(Value::Counter(then)) = then { then } else { 0 };
-                match now.checked_sub(then).unwrap_or(now) {
-                    0 => Did::Nothing,
-                    rise => Did::Rose(Increase::Integer(rise)),
+impl SeriesChange {
+    pub(super) fn new(earlier: &Snapshot, series: &SeriesView<'_>) -> SeriesChange {
+        let change = match (series.value, earlier.same(series)) {
+            (Value::Counter(current), previous) => {
+                let previous = if let Some(Value::Counter(value)) = previous { value } else { 0 };
+                match current.checked_sub(previous).unwrap_or(current) {
+                    0 => Change::Unchanged,
+                    increase => Change::Increased(Increase::Integer(increase)),
                 }
             }
-            (Value::FloatCounter(now), then) => {
-                let then = if let Some(Value::FloatCounter(then)) = then { then } else { 0.0 };
-                let rise = if now >= then { now - then } else { now };
-                let is_same = rise == 0.0 || now.to_bits() == then.to_bits();
-                if is_same { Did::Nothing } else { Did::Rose(Increase::Float(rise)) }
+            (Value::FloatCounter(current), previous) => {
+                let previous =
+                    if let Some(Value::FloatCounter(value)) = previous { value } else { 0.0 };
+                let increase = if current >= previous { current - previous } else { current };
+                let is_same = increase == 0.0 || current.to_bits() == previous.to_bits();
+                if is_same {
+                    Change::Unchanged
+                } else {
+                    Change::Increased(Increase::Float(increase))
+                }
             }
-            (Value::Histogram(now), then) => {
-                let since = match then {
-                    Some(Value::Histogram(then)) => now.since(then).ok(),
+            (Value::Histogram(current), previous) => {
+                let since = match previous {
+                    Some(Value::Histogram(previous)) => current.since(previous).ok(),
                     _ => None,
                 };
-                let since = since.as_ref().unwrap_or(now);
+                let since = since.as_ref().unwrap_or(current);
                 match since.count() {
-                    0 => Did::Nothing,
-                    count => Did::Counted(count, sum_text(since)),
+                    0 => Change::Unchanged,
+                    count => Change::Recorded { count, sum: sum_text(since) },
                 }
             }
-            (Value::UpDownCounter(now), then) => {
-                let then =
-                    if let Some(Value::UpDownCounter(then)) = then { Some(then) } else { None };
-                went(then.unwrap_or(0) == now, then.map(|then| then.to_string()), now.to_string())
+            (Value::UpDownCounter(current), previous) => {
+                let previous = if let Some(Value::UpDownCounter(value)) = previous {
+                    Some(value)
+                } else {
+                    None
+                };
+                value_change(
+                    previous.unwrap_or(0) == current,
+                    previous.map(|value| value.to_string()),
+                    current.to_string(),
+                )
             }
-            (Value::Gauge(now), then) => {
-                let then = if let Some(Value::Gauge(then)) = then { Some(then) } else { None };
-                let before = then.unwrap_or(0.0);
-                let same = before == now || (before.is_nan() && now.is_nan());
-                went(same, then.map(|then| then.to_string()), now.to_string())
+            (Value::Gauge(current), previous) => {
+                let previous =
+                    if let Some(Value::Gauge(value)) = previous { Some(value) } else { None };
+                let before = previous.unwrap_or(0.0);
+                let is_same = before == current || (before.is_nan() && current.is_nan());
+                value_change(is_same, previous.map(|value| value.to_string()), current.to_string())
             }
-            _ => Did::Nothing,
+            _ => Change::Unchanged,
         };
-        Changed { name: series.definition.name.clone(), labels: series.labels.to_vec(), did }
-    }
-}
-
-fn went(same: bool, from: Option<String>, to: String) -> Did {
-    if same { Did::Nothing } else { Did::Went(from, to) }
-}
-
-impl fmt::Display for Changed {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let labels: Vec<_> = self.labels.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
-        f.write_str(&series_text(&self.name, &labels))?;
-        match &self.did {
-            Did::Nothing => f.write_str(" did not change"),
-            Did::Rose(by) => write!(f, " increased by {by}"),
-            Did::Went(Some(from), to) => write!(f, " went from {from} to {to}"),
-            Did::Went(None, to) => write!(f, " is new, at {to}"),
-            Did::Counted(count, sum) => write!(f, " recorded {count} values with a sum of {sum}"),
-            Did::Gone => f.write_str(" went"),
+        SeriesChange {
+            name: series.definition.name.clone(),
+            labels: series.labels.to_vec(),
+            change,
         }
     }
 }
 
-/// All series that changed, by name and labels.
-pub(super) fn changed(earlier: &Snapshot, later: &Snapshot) -> Vec<Changed> {
-    let there = later.series().map(|series| Changed::of(earlier, &series));
-    let mut all: Vec<Changed> = there.filter(|one| one.did != Did::Nothing).collect();
-    let gone = earlier.series().filter(|series| {
-        let mut same = later.select(&series.definition.name, &[]);
-        !same.any(|other| other.labels == series.labels)
+fn value_change(is_same: bool, from: Option<String>, to: String) -> Change {
+    if is_same { Change::Unchanged } else { Change::Set { from, to } }
+}
+
+impl fmt::Display for SeriesChange {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let labels: Vec<_> = self.labels.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
+        f.write_str(&series_text(&self.name, &labels))?;
+        match &self.change {
+            Change::Unchanged => f.write_str(" did not change"),
+            Change::Increased(by) => write!(f, " increased by {by}"),
+            Change::Set { from: Some(from), to } => write!(f, " went from {from} to {to}"),
+            Change::Set { from: None, to } => write!(f, " is new, at {to}"),
+            Change::Recorded { count, sum } => {
+                write!(f, " recorded {count} values with a sum of {sum}")
+            }
+            Change::Removed => f.write_str(" was removed"),
+        }
+    }
+}
+
+/// Returns all series that changed: first those in `later`, then the removed ones.
+pub(super) fn changed(earlier: &Snapshot, later: &Snapshot) -> Vec<SeriesChange> {
+    let present = later.series().map(|series| SeriesChange::new(earlier, &series));
+    let mut all: Vec<SeriesChange> =
+        present.filter(|series| series.change != Change::Unchanged).collect();
+    let removed = earlier.series().filter(|series| {
+        let mut family = later.select(&series.definition.name, &[]);
+        !family.any(|other| other.labels == series.labels)
     });
-    all.extend(gone.map(|series| {
+    all.extend(removed.map(|series| {
         let (name, labels) = (series.definition.name.clone(), series.labels.to_vec());
-        Changed { name, labels, did: Did::Gone }
+        SeriesChange { name, labels, change: Change::Removed }
     }));
     all
 }
 
-/// `name{key="value"}`, as on a page.
+/// Formats a series as `name{key="value"}`.
 pub(super) fn series_text(name: &str, labels: &[(&str, &str)]) -> String {
     let labels: Vec<String> =
         labels.iter().map(|(key, value)| format!("{key}={value:?}")).collect();
     if labels.is_empty() { name.to_owned() } else { format!("{name}{{{}}}", labels.join(",")) }
 }
 
-/// Each on a line of its own, at most [`MAX_TEST_LINES`].
+/// Formats up to [`MAX_TEST_LINES`] items as indented lines, and counts the rest.
 pub(super) fn list(lines: impl Iterator<Item = String>) -> String {
     let mut lines = lines.fuse();
     let mut text: String =
@@ -160,32 +186,41 @@ pub(super) fn list(lines: impl Iterator<Item = String>) -> String {
     text
 }
 
-/// The message for a series that does not exist: lists those that do, the nearest name first.
+/// An existing series, compared with the name of a missing one.
+struct Suggestion {
+    is_exact: bool,
+    similarity: f64,
+    name: String,
+    line: String,
+}
+
+/// Returns the message for a series that does not exist. It lists the existing series, with the
+/// most similar name first.
 pub(super) fn missing(
     earlier: &Snapshot,
     later: &Snapshot,
     name: &str,
     labels: &[(&str, &str)],
 ) -> String {
-    let what = series_text(name, labels);
-    let described = |series: SeriesView<'_>| {
+    let series_name = series_text(name, labels);
+    let describe = |series: SeriesView<'_>| {
         let (other, kind) = (&series.definition.name, series.definition.kind.name());
-        let alike = strsim::normalized_damerau_levenshtein(name, other);
-        let line = format!("{} ({kind})", Changed::of(earlier, &series));
-        (other == name, alike, other.clone(), line)
+        let similarity = strsim::normalized_damerau_levenshtein(name, other);
+        let line = format!("{} ({kind})", SeriesChange::new(earlier, &series));
+        Suggestion { is_exact: other == name, similarity, name: other.clone(), line }
     };
-    let mut all: Vec<(bool, f64, String, String)> = later.series().map(described).collect();
-    // Stable: series of one name stay in the order of their labels.
-    all.sort_by(|a, b| b.0.cmp(&a.0).then(b.1.total_cmp(&a.1)));
+    let mut all: Vec<Suggestion> = later.series().map(describe).collect();
+    // The sort is stable, so the series of one metric stay in label order.
+    all.sort_by(|a, b| b.is_exact.cmp(&a.is_exact).then(b.similarity.total_cmp(&a.similarity)));
     let advice = match all.first() {
-        None => return format!("there is no {what}: no metrics are registered"),
-        Some((true, ..)) => {
+        None => return format!("there is no {series_name}: no metrics are registered"),
+        Some(best) if best.is_exact => {
             "the metric exists, but none of its series has these labels.".to_owned()
         }
-        // A name that is less than half alike is no typing error.
-        Some((false, alike, nearest, _)) if *alike >= 0.5 => format!("did you mean {nearest}?"),
+        // A name that is less than 50% similar is unlikely to be a typo.
+        Some(best) if best.similarity >= 0.5 => format!("did you mean {}?", best.name),
         Some(_) => "no metric has a similar name.".to_owned(),
     };
-    let lines = all.into_iter().map(|(_, _, _, line)| line);
-    format!("there is no {what}: {advice} Available series:{}", list(lines))
+    let lines = all.into_iter().map(|suggestion| suggestion.line);
+    format!("there is no {series_name}: {advice} Available series:{}", list(lines))
 }

@@ -18,18 +18,18 @@ use tachometer_engine::columns::{HistogramExt as _, bucket_bounds};
 /// by their bucket, such as negative ones. Check [`HistogramSnapshot::explicit`] instead.
 #[derive(Clone, Debug)]
 pub struct RecordedHistogram {
-    what: String,
-    found: HistogramSnapshot,
+    series: String,
+    histogram: HistogramSnapshot,
 }
 
 impl RecordedHistogram {
-    pub(super) fn new(what: String, found: HistogramSnapshot) -> RecordedHistogram {
-        RecordedHistogram { what, found }
+    pub(super) fn new(series: String, histogram: HistogramSnapshot) -> RecordedHistogram {
+        RecordedHistogram { series, histogram }
     }
 
     /// Returns the recorded values.
     pub fn snapshot(&self) -> &HistogramSnapshot {
-        &self.found
+        &self.histogram
     }
 
     /// Asserts the number of values.
@@ -38,8 +38,8 @@ impl RecordedHistogram {
     /// Panics if the count differs from `expected`.
     #[track_caller]
     pub fn count(self, expected: u64) -> Self {
-        let count = self.found.count();
-        self.exactly("count", count, expected)
+        let count = self.histogram.count();
+        self.assert_equal("count", count, expected)
     }
 
     /// Asserts the exact sum of all values.
@@ -48,8 +48,8 @@ impl RecordedHistogram {
     /// Panics if the sum differs from `expected`.
     #[track_caller]
     pub fn sum(self, expected: u128) -> Self {
-        let sum = self.found.sum();
-        self.exactly("sum", sum, expected)
+        let sum = self.histogram.sum();
+        self.assert_equal("sum", sum, expected)
     }
 
     /// Asserts that the smallest value is in the same bucket as `expected`.
@@ -58,8 +58,8 @@ impl RecordedHistogram {
     /// Panics if the minimum is in another bucket, or if there are no values.
     #[track_caller]
     pub fn min(self, expected: u64) -> Self {
-        let is = self.found.min();
-        self.near("minimum", is, expected)
+        let actual = self.histogram.min();
+        self.assert_same_bucket("minimum", actual, expected)
     }
 
     /// Asserts that the largest value is in the same bucket as `expected`.
@@ -68,18 +68,19 @@ impl RecordedHistogram {
     /// Panics if the maximum is in another bucket, or if there are no values.
     #[track_caller]
     pub fn max(self, expected: u64) -> Self {
-        let is = self.found.max();
-        self.near("maximum", is, expected)
+        let actual = self.histogram.max();
+        self.assert_same_bucket("maximum", actual, expected)
     }
 
-    /// Asserts that the quantile `q` (0 to 1) is in the same bucket as `expected`: equal within the histogram's precision.
+    /// Asserts that the quantile `q` (0 to 1) is in the same bucket as `expected`: equal within the
+    /// histogram's precision.
     ///
     /// # Panics
     /// Panics if the quantile is in another bucket, or if there are no values.
     #[track_caller]
     pub fn quantile(self, q: f64, expected: u64) -> Self {
-        let is = self.found.quantile(q);
-        self.near(&format!("quantile {q}"), is, expected)
+        let actual = self.histogram.quantile(q);
+        self.assert_same_bucket(&format!("quantile {q}"), actual, expected)
     }
 
     /// Asserts that the quantile `q` (0 to 1) is in a range.
@@ -89,9 +90,9 @@ impl RecordedHistogram {
     #[track_caller]
     pub fn quantile_in(self, q: f64, expected: impl RangeBounds<u64> + Debug) -> Self {
         self.require_detail();
-        match self.found.quantile(q) {
-            Some(is) if expected.contains(&is) => self,
-            is => panic!("{}", self.told(&format!("quantile {q}"), &is, &expected)),
+        match self.histogram.quantile(q) {
+            Some(actual) if expected.contains(&actual) => self,
+            actual => panic!("{}", self.mismatch(&format!("quantile {q}"), &actual, &expected)),
         }
     }
 
@@ -105,20 +106,20 @@ impl RecordedHistogram {
     #[track_caller]
     pub fn workload(self, expected: &Workload) -> Self {
         self.require_detail();
-        let accuracy = expected.accuracy(&self.found);
+        let accuracy = expected.accuracy(&self.histogram);
         if !accuracy.holds() {
-            panic!("{}: {accuracy}", self.what);
+            panic!("{}: {accuracy}", self.series);
         }
         self
     }
 
     #[track_caller]
     fn require_detail(&self) {
-        if let Some(buckets) = self.found.explicit().filter(|_| !self.found.has_detail()) {
+        if let Some(buckets) = self.histogram.explicit().filter(|_| !self.histogram.has_detail()) {
             panic!(
                 "{} has no extremes or quantiles, because some of its {} values are known only by \
                  their bucket: the counts up to the bounds {:?} are {:?}",
-                self.what,
+                self.series,
                 buckets.count(),
                 buckets.bounds(),
                 buckets.cumulative(),
@@ -127,43 +128,48 @@ impl RecordedHistogram {
     }
 
     #[track_caller]
-    fn exactly<T: PartialEq + Debug>(self, part: &str, is: T, expected: T) -> Self {
-        if is != expected {
-            panic!("{}", self.told(part, &Some(is), &expected));
+    fn assert_equal<T: PartialEq + Debug>(self, statistic: &str, actual: T, expected: T) -> Self {
+        if actual != expected {
+            panic!("{}", self.mismatch(statistic, &Some(actual), &expected));
         }
         self
     }
 
     #[track_caller]
-    fn near(self, part: &str, is: Option<u64>, expected: u64) -> Self {
+    fn assert_same_bucket(self, statistic: &str, actual: Option<u64>, expected: u64) -> Self {
         self.require_detail();
-        let (low, high) = bucket_of(&self.found, expected);
-        if !is.is_some_and(|is| (low..=high).contains(&is)) {
-            let told = self.told(part, &is, &expected);
-            panic!("{told} (whose bucket is {low} to {high})");
+        let (low, high) = bucket_of(&self.histogram, expected);
+        if !actual.is_some_and(|actual| (low..=high).contains(&actual)) {
+            let mismatch = self.mismatch(statistic, &actual, &expected);
+            panic!("{mismatch} (whose bucket is {low} to {high})");
         }
         self
     }
 
-    fn told(&self, part: &str, is: &Option<impl Debug>, expected: &impl Debug) -> String {
-        let found = &self.found;
-        let (what, count, sum) = (&self.what, found.count(), sum_text(found));
-        let is = is.as_ref().map_or("nothing".to_owned(), |is| format!("{is:?}"));
+    fn mismatch(
+        &self,
+        statistic: &str,
+        actual: &Option<impl Debug>,
+        expected: &impl Debug,
+    ) -> String {
+        let histogram = &self.histogram;
+        let (series, count, sum) = (&self.series, histogram.count(), sum_text(histogram));
+        let actual = actual.as_ref().map_or("nothing".to_owned(), |actual| format!("{actual:?}"));
         let quantiles = [("min", 0.0), ("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("max", 1.0)];
         let quantiles = quantiles.map(|(name, q)| {
-            found
+            histogram
                 .quantile(q)
-                .filter(|_| found.has_detail())
+                .filter(|_| histogram.has_detail())
                 .map_or(String::new(), |value| format!(", {name} {value}"))
         });
-        let all = quantiles.concat();
+        let summary = quantiles.concat();
         format!(
-            "{what} recorded {count} values, sum {sum}{all}: the {part} is {is}, not {expected:?}"
+            "{series} recorded {count} values, sum {sum}{summary}: the {statistic} is {actual}, not {expected:?}"
         )
     }
 }
 
-/// The bucket of a histogram that holds `value`.
+/// Returns the bounds of the histogram's bucket that contains `value`.
 pub(super) fn bucket_of(histogram: &HistogramSnapshot, value: u64) -> (u64, u64) {
     let shape = shape_of(histogram.precision());
     let octave = shape.octave(value);

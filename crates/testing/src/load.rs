@@ -1,7 +1,7 @@
 //! Generates reproducible load from a seed: when operations arrive, and their values.
 //!
-//! Nothing here reads a clock or sleeps. The caller asks what is due at a given time, so a test can run an hour of load in a
-//! millisecond, and a soak can run the same load in an hour.
+//! Nothing here reads a clock or sleeps. The caller asks what is due at a given time, so a test can
+//! run an hour of load in a millisecond, and a soak can run the same load in an hour.
 
 use super::invalid;
 use super::random::{Random, exp};
@@ -33,7 +33,7 @@ enum Shape {
 }
 
 fn positive(what: &str, value: f64) -> Result<f64, Error> {
-    // Not `value <= 0.0`: that would let NaN pass.
+    // A test for `value <= 0.0` would accept NaN.
     if value.is_normal() && value > 0.0 {
         return Ok(value);
     }
@@ -188,7 +188,8 @@ impl Arrivals {
         Ok(Arrivals(Pattern::Ramp { from, to, over_ns }))
     }
 
-    /// The arrival time of the operation with `number`, counted from 0; the one before arrived at `last_ns`. `None` for never.
+    /// Returns the arrival time of the zero-based operation `number`, or `None` if it never
+    /// arrives. `last_ns` is the arrival time of the previous operation.
     fn at_ns(&self, random: &mut Random, number: u64, last_ns: f64) -> Option<f64> {
         let nth = number as f64 + 1.0;
         Some(match self.0 {
@@ -204,10 +205,10 @@ impl Arrivals {
                     }
                     over_ns + (nth - in_ramp) / to * SECOND_NS
                 } else {
-                    // After t seconds there were from t + (to - from) t² / (2 seconds); solved for t without a difference of
-                    // numbers that are close to each other.
-                    let bend = (to - from) / seconds;
-                    let root = (from * from + 2.0 * bend * nth).max(0.0).sqrt();
+                    // After t seconds, `from * t + slope * t² / 2` operations have arrived. This
+                    // form of the solution for t avoids subtracting nearly equal numbers.
+                    let slope = (to - from) / seconds;
+                    let root = (from * from + 2.0 * slope * nth).max(0.0).sqrt();
                     2.0 * nth / (from + root) * SECOND_NS
                 }
             }
@@ -230,8 +231,8 @@ pub struct Operation {
 ///
 /// The iterator is infinite unless the arrivals ramp down to zero.
 ///
-/// Measure latency from [`Operation::at`], not from when the operation was really started: otherwise a stalled system looks fast
-/// (coordinated omission).
+/// Measure latency from [`Operation::at`], not from when the operation was really started:
+/// otherwise a stalled system looks fast (coordinated omission).
 ///
 /// ```
 /// use std::time::Duration;
@@ -246,11 +247,11 @@ pub struct Operation {
 pub struct OpenLoop {
     arrivals: Arrivals,
     values: Values,
-    times: Random,
-    contents: Random,
+    arrival_random: Random,
+    value_random: Random,
     number: u64,
     last_ns: f64,
-    /// The next operation, if it was drawn but was not due.
+    /// The next operation, if it has been drawn but was not due yet.
     next: Option<Operation>,
 }
 
@@ -258,8 +259,17 @@ impl OpenLoop {
     /// Creates a generator from `seed`. Times and values are drawn independently, so changing
     /// `arrivals` does not change the values.
     pub fn new(seed: u64, arrivals: Arrivals, values: Values) -> OpenLoop {
-        let [times, contents] = ["arrivals", "values"].map(|of| Random::stream(seed, of, 0));
-        OpenLoop { arrivals, values, times, contents, number: 0, last_ns: 0.0, next: None }
+        let [arrival_random, value_random] =
+            ["arrivals", "values"].map(|purpose| Random::stream(seed, purpose, 0));
+        OpenLoop {
+            arrivals,
+            values,
+            arrival_random,
+            value_random,
+            number: 0,
+            last_ns: 0.0,
+            next: None,
+        }
     }
 
     /// Returns the operations that are due at `now` and have not been returned yet.
@@ -283,8 +293,8 @@ impl Iterator for OpenLoop {
             return Some(next);
         }
         let number = self.number;
-        let at_ns = self.arrivals.at_ns(&mut self.times, number, self.last_ns)?;
-        let value = self.values.draw(&mut self.contents, number);
+        let at_ns = self.arrivals.at_ns(&mut self.arrival_random, number, self.last_ns)?;
+        let value = self.values.draw(&mut self.value_random, number);
         self.number += 1;
         self.last_ns = at_ns;
         Some(Operation { number, at: Duration::from_nanos(at_ns.round() as u64), value })
@@ -298,7 +308,7 @@ impl Iterator for OpenLoop {
 /// use tachometer::testing::{ClosedLoop, Values};
 /// let load = ClosedLoop::new(42, Values::exponential(5e6)?, Values::fixed(1));
 /// let mut client = load.client(3); // yields a think time and an operation
-/// let step = client.next().expect("it has no end");
+/// let step = client.next().expect("the iterator is infinite");
 /// assert_eq!(Some(step), load.client(3).next());
 /// # Ok::<(), tachometer::Error>(())
 /// ```
@@ -323,9 +333,9 @@ pub struct Step {
 /// One client of a [`ClosedLoop`].
 #[derive(Clone, Debug)]
 pub struct LoopClient {
-    of: ClosedLoop,
-    thinking: Random,
-    contents: Random,
+    load: ClosedLoop,
+    think_random: Random,
+    value_random: Random,
     number: u64,
 }
 
@@ -340,9 +350,9 @@ impl ClosedLoop {
     /// number.
     pub fn client(&self, number: u64) -> LoopClient {
         LoopClient {
-            of: self.clone(),
-            thinking: Random::stream(self.seed, "thinking", number),
-            contents: Random::stream(self.seed, "values", number),
+            load: self.clone(),
+            think_random: Random::stream(self.seed, "thinking", number),
+            value_random: Random::stream(self.seed, "values", number),
             number: 0,
         }
     }
@@ -354,7 +364,7 @@ impl Iterator for LoopClient {
     fn next(&mut self) -> Option<Step> {
         let number = self.number;
         self.number += 1;
-        let think = Duration::from_nanos(self.of.think_ns.draw(&mut self.thinking, number));
-        Some(Step { number, think, value: self.of.values.draw(&mut self.contents, number) })
+        let think = Duration::from_nanos(self.load.think_ns.draw(&mut self.think_random, number));
+        Some(Step { number, think, value: self.load.values.draw(&mut self.value_random, number) })
     }
 }

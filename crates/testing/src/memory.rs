@@ -1,4 +1,4 @@
-//! Memory and threads of the process.
+//! Reads the process's memory usage and thread count.
 
 use std::fs;
 
@@ -7,7 +7,7 @@ use std::fs;
 ///
 /// ```
 /// use tachometer::testing::ProcessMemory;
-/// let now = ProcessMemory::read().expect("Linux says");
+/// let now = ProcessMemory::read().expect("/proc is available");
 /// assert!(now.resident_bytes < now.virtual_bytes && now.threads >= 1);
 /// ```
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -29,7 +29,7 @@ impl ProcessMemory {
     }
 
     fn parse(status: &[u8]) -> Option<ProcessMemory> {
-        // A process may give itself a name that is no UTF-8.
+        // The process name may not be valid UTF-8.
         let status = String::from_utf8_lossy(status);
         let number = |name: &str| -> Option<u64> {
             let rest = status.lines().find_map(|line| line.strip_prefix(name))?;
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_status_is_read_and_anything_else_is_none() {
+    fn parses_a_status_file_and_rejects_malformed_ones() {
         let status = b"Name:\t\xFFx\nVmSize:\t  300 kB\nVmRSS:\t  20 kB\nThreads:\t7\n";
         let expected = ProcessMemory { resident_bytes: 20_480, virtual_bytes: 307_200, threads: 7 };
         assert_eq!(ProcessMemory::parse(status), Some(expected));

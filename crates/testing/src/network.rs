@@ -1,7 +1,7 @@
 //! Simulates network conditions from a seed: delay, loss, duplication, reordering and partitions.
 //!
-//! Nothing is sent here. A test's own transport asks a [`Link`] for the fate of each message, and acts on it. So the same seed gives
-//! the same network with any transport and any clock.
+//! Nothing is sent here. A test's own transport asks a [`Link`] for the fate of each message, and
+//! acts on it. So the same seed gives the same network with any transport and any clock.
 
 use super::invalid;
 use super::load::Values;
@@ -42,7 +42,7 @@ struct Conditions {
     loss: f64,
     duplication: f64,
     reordering: f64,
-    /// By start.
+    /// Sorted by start time.
     partitions: Vec<Partition>,
 }
 
@@ -60,12 +60,12 @@ pub struct Partition {
 impl Partition {
     /// Returns `true` if this partition separates nodes `a` and `b` at time `at`.
     pub fn separates(&self, a: usize, b: usize, at: Duration) -> bool {
-        let over = self.start.saturating_add(self.lasts);
-        (self.start..over).contains(&at) && self.side.contains(&a) != self.side.contains(&b)
+        let end = self.start.saturating_add(self.lasts);
+        (self.start..end).contains(&at) && self.side.contains(&a) != self.side.contains(&b)
     }
 }
 
-/// What happens to a message.
+/// The outcome of sending a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
     /// The message is delivered.
@@ -86,8 +86,16 @@ pub enum Fate {
 #[must_use = "the network is not created until `build` is called"]
 pub struct NetworkBuilder {
     conditions: Conditions,
-    /// Of random partitions: how often, how long, and until when.
-    random: Option<[Duration; 3]>,
+    /// The settings of random partitions, if any were requested.
+    random: Option<RandomPartitions>,
+}
+
+/// The arguments of [`NetworkBuilder::random_partitions`].
+#[derive(Clone, Copy, Debug)]
+struct RandomPartitions {
+    every: Duration,
+    lasts: Duration,
+    until: Duration,
 }
 
 impl Network {
@@ -124,12 +132,19 @@ impl Network {
         }
         let number = (from * nodes + to) as u64;
         let random = Random::stream(self.0.seed, "link", number);
-        Ok(Link { network: self.clone(), from, to, random, number: 0, latest: Duration::ZERO })
+        Ok(Link {
+            network: self.clone(),
+            from,
+            to,
+            random,
+            number: 0,
+            last_arrival: Duration::ZERO,
+        })
     }
 
     /// Returns `true` if a partition separates nodes `a` and `b` at time `at`.
     pub fn is_partitioned(&self, a: usize, b: usize, at: Duration) -> bool {
-        self.0.partitions.iter().any(|one| one.separates(a, b, at))
+        self.0.partitions.iter().any(|partition| partition.separates(a, b, at))
     }
 
     /// Returns all partitions, ordered by start time.
@@ -149,27 +164,29 @@ pub struct Link {
     to: usize,
     random: Random,
     number: u64,
-    /// The latest arrival of a message that keeps its order.
-    latest: Duration,
+    /// The arrival time of the latest message that was not reordered.
+    last_arrival: Duration,
 }
 
 impl Link {
     /// Returns what happens to a message sent at time `at`.
     ///
-    /// Messages arrive in the order in which they are sent, as on a TCP connection, except for those that
-    /// [`NetworkBuilder::reordering`] delays. A message that is on its way when a partition begins still arrives.
+    /// Messages arrive in the order in which they are sent, as on a TCP connection, except for
+    /// those that [`NetworkBuilder::reordering`] delays. A message that is on its way when a
+    /// partition begins still arrives.
     pub fn send(&mut self, at: Duration) -> Fate {
         let Conditions { latency_ns, jitter_ns, loss, duplication, reordering, .. } =
             &*self.network.0;
-        // Everything is always drawn, in this order, so that changing one setting does not affect the others.
+        // Always draw every value, in this order, so that changing one setting does not affect the
+        // others.
         let mut random = Random::new(self.random.next_u64());
         let draw = |random: &mut Random| {
             let ns = latency_ns.draw(random, self.number);
             Duration::from_nanos(ns.saturating_add(jitter_ns.draw(random, self.number)))
         };
-        let (lost, twice) = (random.chance(*loss), random.chance(*duplication));
-        let astray = random.chance(*reordering);
-        let (first, second) = (draw(&mut random), draw(&mut random));
+        let (lost, duplicated) = (random.chance(*loss), random.chance(*duplication));
+        let reordered = random.chance(*reordering);
+        let (delay, extra_delay) = (draw(&mut random), draw(&mut random));
         self.number += 1;
         if self.network.is_partitioned(self.from, self.to, at) {
             return Fate::Partitioned;
@@ -178,14 +195,16 @@ impl Link {
             return Fate::Lost;
         }
         // A reordered message takes longer, and the following ones do not wait for it.
-        let arrives = match astray {
-            true => at.saturating_add(first).saturating_add(first).saturating_add(second),
-            false => {
-                self.latest = self.latest.max(at.saturating_add(first));
-                self.latest
-            }
+        let arrival = if reordered {
+            at.saturating_add(delay).saturating_add(delay).saturating_add(extra_delay)
+        } else {
+            self.last_arrival = self.last_arrival.max(at.saturating_add(delay));
+            self.last_arrival
         };
-        Fate::Delivered { at: arrives, again: twice.then(|| arrives.saturating_add(second)) }
+        Fate::Delivered {
+            at: arrival,
+            again: duplicated.then(|| arrival.saturating_add(extra_delay)),
+        }
     }
 }
 
@@ -215,7 +234,7 @@ impl NetworkBuilder {
     /// Each partition has the duration `lasts`, and the mean gap between them is `every`. They do
     /// not overlap each other.
     pub fn random_partitions(mut self, every: Duration, lasts: Duration, until: Duration) -> Self {
-        self.random = Some([every, lasts, until]);
+        self.random = Some(RandomPartitions { every, lasts, until });
         self
     }
 
@@ -241,7 +260,7 @@ impl NetworkBuilder {
             return invalid(setting, format!("{share} is not between 0 and 1"));
         }
         if let Some(random) = random {
-            add_random(&mut conditions, random)?;
+            add_random_partitions(&mut conditions, random)?;
         }
         for partition in &mut conditions.partitions {
             partition.side.sort_unstable();
@@ -272,9 +291,13 @@ fn check_count(partitions: usize) -> Result<(), Error> {
     })
 }
 
-fn add_random(of: &mut Conditions, [every, lasts, until]: [Duration; 3]) -> Result<(), Error> {
-    let mut random = Random::stream(of.seed, "partitions", 0);
-    if every.is_zero() || of.nodes < 2 {
+fn add_random_partitions(
+    conditions: &mut Conditions,
+    settings: RandomPartitions,
+) -> Result<(), Error> {
+    let RandomPartitions { every, lasts, until } = settings;
+    let mut random = Random::stream(conditions.seed, "partitions", 0);
+    if every.is_zero() || conditions.nodes < 2 {
         let reason = "partitions need at least two nodes and a nonzero interval".to_owned();
         return invalid("random_partitions", reason);
     }
@@ -285,16 +308,16 @@ fn add_random(of: &mut Conditions, [every, lasts, until]: [Duration; 3]) -> Resu
         if start >= until {
             return Ok(());
         }
-        // A random subset that is neither empty nor everything.
-        let size = 1 + random.below(of.nodes as u64 - 1) as usize;
-        let mut side: Vec<usize> = (0..of.nodes).collect();
+        // Choose a random subset that contains some, but not all, of the nodes.
+        let size = 1 + random.below(conditions.nodes as u64 - 1) as usize;
+        let mut side: Vec<usize> = (0..conditions.nodes).collect();
         for at in 0..size {
-            let other = at + random.below((of.nodes - at) as u64) as usize;
+            let other = at + random.below((conditions.nodes - at) as u64) as usize;
             side.swap(at, other);
         }
         side.truncate(size);
-        check_count(of.partitions.len() + 1)?;
-        of.partitions.push(Partition { start, lasts, side });
+        check_count(conditions.partitions.len() + 1)?;
+        conditions.partitions.push(Partition { start, lasts, side });
         from = start.saturating_add(lasts);
     }
 }

@@ -1,4 +1,4 @@
-//! Measures the cost of instrumentation: runs the same work with and without it, alternating.
+//! Measures the cost of instrumentation by running the same work alternately with and without it.
 
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -21,14 +21,14 @@ use std::time::{Duration, Instant};
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 pub fn overhead(pairs: u32, mut with: impl FnMut(), mut without: impl FnMut()) -> Overhead {
-    let mut run = |is_with: bool| {
-        let began = Instant::now();
-        if is_with {
+    let mut run = |instrumented: bool| {
+        let started = Instant::now();
+        if instrumented {
             with()
         } else {
             without()
         }
-        began.elapsed()
+        started.elapsed()
     };
     run(true);
     run(false);
@@ -38,7 +38,7 @@ pub fn overhead(pairs: u32, mut with: impl FnMut(), mut without: impl FnMut()) -
 /// The timings of paired runs with and without instrumentation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Overhead {
-    /// The times with and without; at least one pair.
+    /// The times with and without instrumentation. There is at least one pair.
     pairs: Vec<(Duration, Duration)>,
 }
 
@@ -82,11 +82,11 @@ impl Overhead {
 impl fmt::Display for Overhead {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ratios = self.ratios();
-        let (least, most) = (ratios[0], ratios[ratios.len() - 1]);
+        let (min, max) = (ratios[0], ratios[ratios.len() - 1]);
         let (median, pairs) = (self.median_ratio(), ratios.len());
         write!(
             f,
-            "time with ÷ without: median {median:.4} of {pairs} pairs, from {least:.4} to {most:.4}"
+            "time with ÷ without: median {median:.4} of {pairs} pairs, from {min:.4} to {max:.4}"
         )
     }
 }

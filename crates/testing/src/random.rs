@@ -1,10 +1,13 @@
-//! A random number generator whose numbers depend only on the seed: not on the machine, the compiler or the version.
+//! A random number generator whose output depends only on the seed, and not on the machine, the
+//! compiler or the version.
 //!
-//! The generator is xoshiro256++ (Blackman and Vigna, 2019), seeded through SplitMix64, as its authors recommend. Distributions need
-//! logarithms and exponentials. Those of the system's mathematical library differ in the last digit from machine to machine, so these
-//! here use only additions, multiplications, divisions and square roots, which IEEE 754 defines to the last bit.
+//! The generator is xoshiro256++ (Blackman and Vigna, 2019), seeded through SplitMix64 as its
+//! authors recommend. Distributions need logarithms and exponentials, and the system's math library
+//! may differ in the last digit between machines. So this module computes them using only addition,
+//! multiplication, division and square roots, which IEEE 754 defines exactly.
 
-/// A random number generator. The same seed gives the same numbers on every machine and in every version.
+/// A random number generator. The same seed gives the same numbers on every machine and in every
+/// version.
 ///
 /// It is not cryptographically secure. Generating a number takes about a nanosecond.
 ///
@@ -38,10 +41,10 @@ impl Random {
     /// assert_ne!(first, Random::stream(42, "faults", 0).next_u64());
     /// ```
     pub fn stream(seed: u64, purpose: &str, number: u64) -> Random {
-        // FNV-1a: simple, and fixed for ever.
+        // FNV-1a. Changing the hash would change every stream.
         let fold = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01B3);
-        let named = purpose.bytes().fold(0xCBF2_9CE4_8422_2325, fold);
-        let mixed = [seed, named, number].into_iter().fold(0, |mut all: u64, part| {
+        let purpose_hash = purpose.bytes().fold(0xCBF2_9CE4_8422_2325, fold);
+        let mixed = [seed, purpose_hash, number].into_iter().fold(0, |mut all: u64, part| {
             all ^= part;
             split_mix(&mut all)
         });
@@ -58,11 +61,11 @@ impl Random {
 
     /// Returns a uniformly distributed integer in `0..below`, or 0 if `below` is 0.
     pub fn below(&mut self, below: u64) -> u64 {
-        // Lemire 2019: rejects what would make some integers more likely.
-        let unfair = below.wrapping_neg() % below.max(1);
+        // Lemire's method (2019) rejects the draws that would bias the result.
+        let threshold = below.wrapping_neg() % below.max(1);
         loop {
             let wide = u128::from(self.next_u64()) * u128::from(below);
-            if wide as u64 >= unfair {
+            if wide as u64 >= threshold {
                 return (wide >> 64) as u64;
             }
         }
@@ -105,7 +108,7 @@ fn split_mix(state: &mut u64) -> u64 {
     mixed ^ (mixed >> 31)
 }
 
-/// The natural logarithm of a positive, normal number.
+/// Returns the natural logarithm of a positive, normal number.
 pub(super) fn ln(x: f64) -> f64 {
     const FRACTION: u64 = (1 << 52) - 1;
     let bits = x.to_bits();
@@ -115,18 +118,19 @@ pub(super) fn ln(x: f64) -> f64 {
         mantissa /= 2.0;
         exponent += 1;
     }
-    // 2 artanh(s) = 2 (s + s³/3 + s⁵/5 + …), with |s| below 0.172: the term after the last is below 2⁻⁶⁰.
+    // 2 artanh(s) = 2 (s + s³/3 + s⁵/5 + …), with |s| below 0.172: the term after the last is below
+    // 2⁻⁶⁰.
     let s = (mantissa - 1.0) / (mantissa + 1.0);
     let square = s * s;
     let series = (0..=12).rev().fold(0.0, |sum, k| sum * square + 1.0 / f64::from(2 * k + 1));
     exponent as f64 * std::f64::consts::LN_2 + 2.0 * s * series
 }
 
-/// e to the power of `x`; the largest and smallest normal numbers beyond what there is.
+/// Returns e to the power of `x`, clamped to the range of normal numbers.
 pub(super) fn exp(x: f64) -> f64 {
     let x = x.clamp(-708.0, 709.0);
     let power = (x / std::f64::consts::LN_2).round();
-    // ln 2 in two parts, so that the difference keeps its digits.
+    // Split ln 2 into two parts, so that the subtraction keeps its precision.
     let (high, low) = (0.693_147_180_369_123_8, 1.908_214_929_270_587_7e-10);
     let rest = x - power * high - power * low;
     // 1 + r (1 + r/2 (1 + r/3 …)), with |r| below 0.347: the term after the last is below 2⁻⁵⁸.
@@ -139,7 +143,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_the_generator_that_its_authors_published() {
+    fn output_matches_the_reference_implementation() {
         let mut random = Random { state: [1, 2, 3, 4] };
         let expected = [
             41_943_041,
@@ -154,7 +158,7 @@ mod tests {
             10_450_023_813_501_588_000,
         ];
         assert_eq!(expected.map(|_| random.next_u64()), expected);
-        // SplitMix64 from 0, as in its authors' code.
+        // The output of the reference implementation of SplitMix64 for the seed 0.
         let mut state = 0;
         let split = [(); 3].map(|()| split_mix(&mut state));
         let expected = [0xE220_A839_7B1D_CDAF, 0x6E78_9E6A_A1B9_65F4, 0x06C4_5D18_8009_454F];
@@ -162,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn logarithms_and_exponentials_are_right_to_the_fifteenth_digit() {
+    fn ln_and_exp_are_accurate_to_fifteen_digits() {
         let mut random = Random::new(1);
         for _ in 0..100_000 {
             let x = exp(1_400.0 * random.unit() - 700.0);

@@ -1,6 +1,6 @@
 //! Assertions on what was recorded between two cuts.
 
-use super::differ::{self, Changed, Increase, list, series_text};
+use super::differ::{self, Increase, SeriesChange, list, series_text};
 use super::histogram::RecordedHistogram;
 use std::fmt::{Debug, Display};
 use std::ops::RangeBounds;
@@ -65,10 +65,10 @@ impl Recorded {
     /// Panics if it increased by a different amount or does not exist.
     #[track_caller]
     pub fn assert_counter(&self, name: &str, labels: Labels<'_>, expected: u64) {
-        let rise = held(self.rise(name, labels));
-        if !rise.equals(expected) {
-            let (what, family) = (series_text(name, labels), self.family(name));
-            panic!("{what} increased by {rise}, not by {expected}{family}");
+        let increase = or_panic(self.increase(name, labels));
+        if !increase.equals(expected) {
+            let (selector, family) = (series_text(name, labels), self.describe_family(name));
+            panic!("{selector} increased by {increase}, not by {expected}{family}");
         }
     }
 
@@ -78,10 +78,10 @@ impl Recorded {
     /// Panics if it has a different value or does not exist.
     #[track_caller]
     pub fn assert_up_down_counter(&self, name: &str, labels: Labels<'_>, expected: i64) {
-        let is = self.later.up_down_counter_with(name, labels);
-        let is = held(is.map_err(|_| self.missing(name, labels, Kind::UpDownCounter)));
-        if is != expected {
-            self.stands_wrong(name, labels, &is, &expected);
+        let actual = self.later.up_down_counter_with(name, labels);
+        let actual = or_panic(actual.map_err(|_| self.missing(name, labels, Kind::UpDownCounter)));
+        if actual != expected {
+            self.panic_with_mismatch(name, labels, &actual, &expected);
         }
     }
 
@@ -96,22 +96,22 @@ impl Recorded {
             _ => None,
         });
         let sum = found.reduce(|sum, value| sum + value);
-        let is = held(sum.ok_or_else(|| self.missing(name, labels, Kind::Gauge)));
-        if is != expected && !(is.is_nan() && expected.is_nan()) {
-            self.stands_wrong(name, labels, &is, &expected);
+        let actual = or_panic(sum.ok_or_else(|| self.missing(name, labels, Kind::Gauge)));
+        if actual != expected && !(actual.is_nan() && expected.is_nan()) {
+            self.panic_with_mismatch(name, labels, &actual, &expected);
         }
     }
 
     #[track_caller]
-    fn stands_wrong(
+    fn panic_with_mismatch(
         &self,
         name: &str,
         labels: Labels<'_>,
-        is: &dyn Display,
+        actual: &dyn Display,
         expected: &dyn Display,
     ) {
-        let (what, family) = (series_text(name, labels), self.family(name));
-        panic!("{what} is {is}, not {expected}{family}");
+        let (selector, family) = (series_text(name, labels), self.describe_family(name));
+        panic!("{selector} is {actual}, not {expected}{family}");
     }
 
     /// Asserts that a histogram exists, and returns its recorded values for further assertions.
@@ -130,7 +130,7 @@ impl Recorded {
     #[track_caller]
     pub fn assert_histogram(&self, name: &str, labels: Labels<'_>) -> RecordedHistogram {
         let found = self.since().histogram_with(name, labels);
-        let found = held(found.map_err(|_| self.missing(name, labels, Kind::Histogram)));
+        let found = or_panic(found.map_err(|_| self.missing(name, labels, Kind::Histogram)));
         RecordedHistogram::new(series_text(name, labels), found)
     }
 
@@ -146,19 +146,19 @@ impl Recorded {
         labels: Labels<'_>,
         per_second: impl RangeBounds<f64> + Debug,
     ) {
-        let rise = held(self.rise(name, labels));
-        let (what, span) = (series_text(name, labels), self.since().span());
+        let increase = or_panic(self.increase(name, labels));
+        let (selector, span) = (series_text(name, labels), self.since().span());
         if span.is_zero() {
             panic!(
-                "no time passed between the snapshots, so {what}, which increased by {rise}, has \
+                "no time passed between the snapshots, so {selector}, which increased by {increase}, has \
                  no rate: advance the clock"
             );
         }
-        let rate = rise.as_float() / span.as_secs_f64();
+        let rate = increase.as_float() / span.as_secs_f64();
         if !per_second.contains(&rate) {
-            let family = self.family(name);
+            let family = self.describe_family(name);
             panic!(
-                "{what} increased by {rate} per second ({rise} in {span:?}), not by {per_second:?}{family}"
+                "{selector} increased by {rate} per second ({increase} in {span:?}), not by {per_second:?}{family}"
             );
         }
     }
@@ -185,16 +185,19 @@ impl Recorded {
         whole: (&str, Labels<'_>),
         share: impl RangeBounds<f64> + Debug,
     ) {
-        let [some, all] = [part, whole].map(|(name, labels)| held(self.rise(name, labels)));
+        let [part_increase, whole_increase] =
+            [part, whole].map(|(name, labels)| or_panic(self.increase(name, labels)));
         let [part, whole] = [part, whole].map(|(name, labels)| series_text(name, labels));
-        if all.equals(0) {
+        if whole_increase.equals(0) {
             panic!(
-                "{whole} did not increase, so the share of {part} (which increased by {some}) is undefined"
+                "{whole} did not increase, so the share of {part} (which increased by {part_increase}) is undefined"
             );
         }
-        let is = some.as_float() / all.as_float();
-        if !share.contains(&is) {
-            panic!("{part} increased by {some}, {whole} by {all}: a share of {is}, not {share:?}");
+        let actual = part_increase.as_float() / whole_increase.as_float();
+        if !share.contains(&actual) {
+            panic!(
+                "{part} increased by {part_increase}, {whole} by {whole_increase}: a share of {actual}, not {share:?}"
+            );
         }
     }
 
@@ -209,23 +212,24 @@ impl Recorded {
     #[track_caller]
     pub fn assert_only_changed(&self, expected: &[(&str, Labels<'_>)]) {
         let changed = differ::changed(&self.earlier, &self.later);
-        let is = |one: &Changed, (name, labels): &(&str, Labels<'_>)| {
-            one.name == *name && has_labels(&one.labels, labels)
+        let selects = |series: &SeriesChange, (name, labels): &(&str, Labels<'_>)| {
+            series.name == *name && has_labels(&series.labels, labels)
         };
         let mut unchanged = Vec::new();
-        for wanted @ (name, labels) in expected {
-            if changed.iter().any(|one| is(one, wanted)) {
+        for entry @ (name, labels) in expected {
+            if changed.iter().any(|series| selects(series, entry)) {
                 continue;
             }
             if self.later.select(name, labels).next().is_none() {
-                panic!("{}", self.missing_of_any(name, labels));
+                panic!("{}", self.no_such_series(name, labels));
             }
             unchanged.push(series_text(name, labels));
         }
-        let is_unexpected = |one: &&Changed| !expected.iter().any(|wanted| is(one, wanted));
+        let is_unexpected =
+            |series: &&SeriesChange| !expected.iter().any(|entry| selects(series, entry));
         let unexpected: Vec<String> =
             changed.iter().filter(is_unexpected).map(ToString::to_string).collect();
-        let wrong: Vec<String> = [
+        let problems: Vec<String> = [
             ("these series changed unexpectedly:", unexpected),
             ("these series were expected to change, but did not:", unchanged),
         ]
@@ -233,13 +237,13 @@ impl Recorded {
         .filter(|(_, series)| !series.is_empty())
         .map(|(text, series)| format!("{text}{}", list(series.into_iter())))
         .collect();
-        if !wrong.is_empty() {
-            panic!("{}", wrong.join("\n"));
+        if !problems.is_empty() {
+            panic!("{}", problems.join("\n"));
         }
     }
 
-    fn rise(&self, name: &str, labels: Labels<'_>) -> Result<Increase, String> {
-        let found = match self.later.select(name, &[]).next().map(|one| one.definition.kind) {
+    fn increase(&self, name: &str, labels: Labels<'_>) -> Result<Increase, String> {
+        let found = match self.later.select(name, &[]).next().map(|series| series.definition.kind) {
             Some(Kind::FloatCounter) => {
                 self.since().float_counter_with(name, labels).map(Increase::Float)
             }
@@ -248,35 +252,41 @@ impl Recorded {
         found.map_err(|_| self.missing(name, labels, Kind::Counter))
     }
 
-    /// What all series of a metric did, for the end of a message.
-    fn family(&self, name: &str) -> String {
-        let of = |series: SeriesView<'_>| Changed::of(&self.earlier, &series).to_string();
-        format!(":{}", list(self.later.select(name, &[]).map(of)))
+    /// Describes the change of each series of a metric, for the end of a message.
+    fn describe_family(&self, name: &str) -> String {
+        let describe =
+            |series: SeriesView<'_>| SeriesChange::new(&self.earlier, &series).to_string();
+        format!(":{}", list(self.later.select(name, &[]).map(describe)))
     }
 
     fn missing(&self, name: &str, labels: Labels<'_>, kind: Kind) -> String {
-        let what = series_text(name, labels);
+        let selector = series_text(name, labels);
         match self.later.select(name, &[]).next().map(|series| series.definition.kind) {
-            Some(other) if !is_read_alike(other, kind) => {
-                format!("{what} was requested as a {}, but it is a {}", kind.name(), other.name())
+            Some(other) if !has_same_assertions(other, kind) => {
+                format!(
+                    "{selector} was requested as a {}, but it is a {}",
+                    kind.name(),
+                    other.name()
+                )
             }
-            _ => self.missing_of_any(name, labels),
+            _ => self.no_such_series(name, labels),
         }
     }
 
-    fn missing_of_any(&self, name: &str, labels: Labels<'_>) -> String {
+    fn no_such_series(&self, name: &str, labels: Labels<'_>) -> String {
         differ::missing(&self.earlier, &self.later, name, labels)
     }
 }
 
 /// Whether the same assertions apply to both kinds.
-fn is_read_alike(left: Kind, right: Kind) -> bool {
-    left == right || [is_counter, is_gauge, is_histogram].iter().any(|is| is(left) && is(right))
+fn has_same_assertions(left: Kind, right: Kind) -> bool {
+    left == right
+        || [is_counter, is_gauge, is_histogram].iter().any(|test| test(left) && test(right))
 }
 
-/// The value, or a panic with the message at the caller's line.
+/// Returns the value, or panics with the error message at the caller's location.
 #[track_caller]
-pub(super) fn held<T>(checked: Result<T, String>) -> T {
+pub(super) fn or_panic<T>(checked: Result<T, String>) -> T {
     match checked {
         Ok(value) => value,
         Err(message) => panic!("{message}"),

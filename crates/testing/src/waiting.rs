@@ -1,4 +1,4 @@
-//! Waits, with a time limit, until recorded values meet a condition.
+//! Waits, with a timeout, until recorded values meet a condition.
 
 use std::fmt::{self, Debug};
 use std::time::{Duration, Instant};
@@ -54,7 +54,7 @@ pub fn try_wait_until<T: Debug>(
     mut read: impl FnMut(&Snapshot) -> T,
     mut is_met: impl FnMut(&T) -> bool,
 ) -> Result<T, Waited> {
-    let began = Instant::now();
+    let started = Instant::now();
     let mut waited = Waited::new(what, limit);
     let mut met = None;
     let found = engine.wait_for(limit, |snapshot| {
@@ -63,7 +63,7 @@ pub fn try_wait_until<T: Debug>(
             met = Some(value);
             return true;
         }
-        waited.add(began.elapsed(), &value);
+        waited.add(started.elapsed(), &value);
         false
     });
     match (found, met) {
@@ -119,7 +119,7 @@ impl Waited {
         Waited { what: what.to_owned(), limit, snapshots: 0, values: Vec::new(), left_out: 0 }
     }
 
-    /// Adds a value, unless it is the last one again.
+    /// Counts a snapshot, and records its value if that differs from the previous one.
     pub(super) fn add(&mut self, at: Duration, value: &impl Debug) {
         self.snapshots += 1;
         let text = format!("{value:?}");

@@ -1,6 +1,6 @@
 //! Replaces the artifact's file atomically.
 
-use super::state::HEAD;
+use super::state::HEADER;
 use crate::invalid;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _, Write as _};
@@ -9,9 +9,10 @@ use tachometer_engine::Error;
 use tachometer_input::text::utf8;
 use tachometer_log::StagedFile;
 
-pub(super) fn failed(attempt: &str, path: &Path, error: &io::Error) -> Error {
+/// Wraps an I/O error with the attempted operation, the path and advice.
+pub(super) fn io_error(attempt: &str, path: &Path, error: &io::Error) -> Error {
     let advice = match error.kind() {
-        // Of a file that is read, its own name may be wrong.
+        // For a read, the file name itself may be wrong, so this advice would mislead.
         ErrorKind::NotFound if attempt != "read" => {
             "; the parent directory does not exist: create it first"
         }
@@ -30,33 +31,35 @@ pub(super) fn failed(attempt: &str, path: &Path, error: &io::Error) -> Error {
     }
 }
 
-/// Fails unless the path is free, or has the artifact of an earlier run, which is replaced.
+/// Returns an error unless `path` is unused, empty, or holds an earlier artifact that may be
+/// replaced.
 pub(super) fn check(path: &Path) -> Result<(), Error> {
-    // Opening a named pipe would wait for a writer.
-    let wrong = match fs::metadata(path) {
+    // Check the file type first, because opening a named pipe would block.
+    let problem = match fs::metadata(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
-        Err(error) => return Err(failed("read", path, &error)),
-        Ok(data) if !data.is_file() => "is not a regular file",
+        Err(error) => return Err(io_error("read", path, &error)),
+        Ok(metadata) if !metadata.is_file() => "is not a regular file",
         Ok(_) => {
-            // Enough for a byte order mark and UTF-16.
-            let (mut head, length) = (Vec::new(), 2 + 2 * HEAD.len() as u64);
+            // Read enough for the header in UTF-16 with a byte order mark.
+            let (mut head, length) = (Vec::new(), 2 + 2 * HEADER.len() as u64);
             let read = File::open(path).and_then(|file| file.take(length).read_to_end(&mut head));
-            read.map_err(|error| failed("read", path, &error))?;
+            read.map_err(|error| io_error("read", path, &error))?;
             let head = utf8(&head);
-            if head.is_empty() || head.starts_with(HEAD) {
+            if head.is_empty() || head.starts_with(HEADER) {
                 return Ok(());
             }
             "is not a run artifact"
         }
     };
     let path = path.display();
-    invalid("artifact", format!("{path} {wrong}; choose another file, or move it away"))
+    invalid("artifact", format!("{path} {problem}; choose another file, or move it away"))
 }
 
-/// Replaces the file at `path` by one with `bytes`.
+/// Replaces the file at `path` with one that contains `bytes`.
 ///
-/// At any moment there is either the old file or the new one. That holds after a loss of power too, if the file system writes a file's
-/// data before its rename, as most do. The file is not synced: that would disturb what the run measures.
+/// Readers see either the old file or the new one. This also holds after a power loss if the file
+/// system writes data before a rename, as most do. The file is not synced, because that would
+/// disturb the run's measurements.
 pub(super) fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut file = StagedFile::create(path, ".new")?;
     file.write_all(bytes)?;

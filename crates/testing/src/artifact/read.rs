@@ -1,6 +1,6 @@
-//! Reads an artifact. Any input is safe: the reader never panics, and its errors say where in the file they are.
+//! Parses artifact files. No input causes a panic, and errors include the position in the file.
 
-use super::file::failed;
+use super::file::io_error;
 use super::state::{FORMAT, Fact, Status};
 use crate::ProcessMemory;
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use tachometer_export::json::{LATEST_VERSION, read_snapshot};
 use tachometer_export::limits::MAX_JSON_BYTES;
 use tachometer_input::{read_at_most, text::utf8};
 
-const WHAT: &str = "run artifact";
+const FILE_KIND: &str = "run artifact";
 
 /// The report of a run, read from an artifact file.
 #[derive(Clone, Debug, PartialEq)]
@@ -83,11 +83,11 @@ impl Run {
     /// path.
     pub fn read(path: impl AsRef<Path>) -> Result<Run, Error> {
         let path = path.as_ref();
-        let file = File::open(path).map_err(|error| failed("read", path, &error))?;
+        let file = File::open(path).map_err(|error| io_error("read", path, &error))?;
         let bytes =
-            read_at_most(file, MAX_JSON_BYTES).map_err(|error| failed("read", path, &error))?;
+            read_at_most(file, MAX_JSON_BYTES).map_err(|error| io_error("read", path, &error))?;
         let bytes = bytes.ok_or_else(|| Error::Unreadable {
-            what: WHAT,
+            what: FILE_KIND,
             at: format!("{}, its end", path.display()),
             reason: format!("the file is too large; the limit is {MAX_JSON_BYTES} bytes"),
         })?;
@@ -109,10 +109,14 @@ impl Run {
     pub fn parse(bytes: &[u8]) -> Result<Run, Error> {
         if utf8(bytes).iter().all(u8::is_ascii_whitespace) {
             let reason = "it is empty".to_owned();
-            return Err(Error::Unreadable { what: WHAT, at: "its beginning".to_owned(), reason });
+            return Err(Error::Unreadable {
+                what: FILE_KIND,
+                at: "its beginning".to_owned(),
+                reason,
+            });
         }
-        let value = node::parse(bytes, WHAT)?;
-        let root = Node::root(&value, WHAT);
+        let value = node::parse(bytes, FILE_KIND)?;
+        let root = Node::root(&value, FILE_KIND);
         if root.field("format")?.text()? != FORMAT {
             return Err(root.error(format!("the format is not {FORMAT:?}")));
         }
@@ -127,15 +131,15 @@ impl Run {
             name: root.field("name")?.text()?.to_owned(),
             run_id: root.field("run_id")?.text()?.to_owned(),
             seed: root.optional("seed").map(|seed| seed.unsigned()).transpose()?,
-            status: status(&root.field("status")?)?,
+            status: parse_status(&root.field("status")?)?,
             error: root.optional("error").map(|e| e.text().map(str::to_owned)).transpose()?,
             started: root.field("started_unix_ns")?.time()?,
             written: root.field("written_unix_ns")?.time()?,
             duration: root.field("duration_ns")?.time()?,
             panics: count("panics")?,
-            facts: root.field("facts")?.entries(|node| fact(&node))?,
-            memory: root.field("memory")?.each(|node| reading(&node))?,
-            events: root.field("events")?.each(|node| event(&node))?,
+            facts: root.field("facts")?.entries(|node| parse_fact(&node))?,
+            memory: root.field("memory")?.each(|node| parse_reading(&node))?,
+            events: root.field("events")?.each(|node| parse_event(&node))?,
             dropped_events: count("dropped_events")?,
             dropped_facts: count("dropped_facts")?,
             failed_writes: count("failed_writes")?,
@@ -145,20 +149,20 @@ impl Run {
     }
 }
 
-fn status(node: &Node<'_>) -> Result<Status, Error> {
+fn parse_status(node: &Node<'_>) -> Result<Status, Error> {
     let text = node.text()?;
     let found = Status::ALL.into_iter().find(|status| status.name() == text);
     found.ok_or_else(|| node.error("expected running, passed, failed or stopped"))
 }
 
-fn fact(node: &Node<'_>) -> Result<Fact, Error> {
+fn parse_fact(node: &Node<'_>) -> Result<Fact, Error> {
     let text = node.text().map(|text| Fact::Text(text.to_owned()));
     let flag = text.or_else(|_| node.truth().map(Fact::Flag));
     let number = flag.or_else(|_| node.float().map(Fact::Number));
     number.map_err(|_| node.expected("a string, a number, true or false"))
 }
 
-fn reading(node: &Node<'_>) -> Result<Reading, Error> {
+fn parse_reading(node: &Node<'_>) -> Result<Reading, Error> {
     let memory = ProcessMemory {
         resident_bytes: node.field("resident_bytes")?.unsigned()?,
         virtual_bytes: node.field("virtual_bytes")?.unsigned()?,
@@ -167,7 +171,7 @@ fn reading(node: &Node<'_>) -> Result<Reading, Error> {
     Ok(Reading { at: node.field("at_ns")?.time()?, memory })
 }
 
-fn event(node: &Node<'_>) -> Result<Event, Error> {
+fn parse_event(node: &Node<'_>) -> Result<Event, Error> {
     Ok(Event {
         at: node.field("at_ns")?.time()?,
         name: node.field("name")?.text()?.to_owned(),

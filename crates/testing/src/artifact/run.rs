@@ -1,10 +1,11 @@
-//! The artifact of a running run.
+//! The artifact of a run in progress.
 //!
-//! Adding something changes the contents and wakes a writer thread. So the disk does not delay threads whose latency is measured, and the last
-//! addition is written even if nothing follows. The verdict and panics are written by the calling thread.
+//! Adding data updates the contents and wakes a writer thread, so the disk never delays a thread
+//! whose latency is measured, and the last addition is written even if nothing follows it. The
+//! final status and panics are written by the calling thread.
 //!
-//! There are two locks: `state`, held briefly, and `place`, held while a file is written. `place` is locked first, so that older contents
-//! never replace newer ones.
+//! There are two locks: `state`, held briefly, and `write_lock`, held while the file is written.
+//! `write_lock` is acquired first, so that older contents never replace newer ones.
 
 use super::state::{Contents, Fact, Status};
 use super::{file, panics};
@@ -62,9 +63,10 @@ pub(super) struct LiveRun {
     state: Mutex<Contents>,
     /// Holds a message while there are changes to write.
     changed: Sender<()>,
-    place: Mutex<()>,
+    write_lock: Mutex<()>,
     last_error: Mutex<Option<Error>>,
-    keeping: Arc<Keeping>,
+    /// Logs when writes start to fail and when they recover.
+    write_status: Arc<Keeping>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -118,9 +120,12 @@ impl ArtifactBuilder {
         let clock = self.clock.unwrap_or_else(|| Arc::new(SystemClock::new()));
         let run_id = self.run_id.unwrap_or_else(random_id);
         let mut state = Contents::new(self.name, run_id, self.seed, clock.now());
-        self.facts.into_iter().for_each(|(name, fact)| state.fact(name, fact));
+        for (name, fact) in self.facts {
+            state.set_fact(name, fact);
+        }
         // A run belongs to no engine, so failures are only logged.
-        let keeping = Keeping::new("the artifact", &path, &EngineHandle::default(), Part::Engine);
+        let write_status =
+            Keeping::new("the artifact", &path, &EngineHandle::default(), Part::Engine);
         let (changed, changes) = bounded(1);
         let shared = Arc::new(LiveRun {
             path,
@@ -129,24 +134,24 @@ impl ArtifactBuilder {
             whole_process: self.whole_process,
             state: Mutex::new(state),
             changed,
-            place: Mutex::default(),
+            write_lock: Mutex::default(),
             last_error: Mutex::default(),
-            keeping,
+            write_status,
         });
         match shared.write() {
             Err(Error::Io { kind, .. }) if may_pass(kind) => shared.request_write(),
-            written => written?,
+            result => result?,
         }
         panics::watch(&shared);
-        let (for_writer, (stop, stopped)) = (shared.clone(), bounded(0));
-        let run = move || for_writer.run(&changes, &stopped);
+        let (writer_shared, (stop, stopped)) = (shared.clone(), bounded(0));
+        let run = move || writer_shared.run(&changes, &stopped);
         let attempt = "start the artifact writer thread";
         let writer = OwnThread::spawn("tachometer-artifact", attempt, run)?;
         Ok(Artifact { shared, writer, stop: Some(stop) })
     }
 }
 
-/// 128 bits, in hexadecimal digits.
+/// Returns 128 random bits in hexadecimal.
 fn random_id() -> String {
     use std::hash::{BuildHasher as _, RandomState};
     let half = || RandomState::new().hash_one((std::process::id(), Instant::now()));
@@ -173,22 +178,22 @@ impl Artifact {
 
     /// Records a measurement or setting of the run, replacing any earlier one with the same name.
     pub fn fact(&self, name: impl Into<String>, fact: impl Into<Fact>) {
-        self.shared.change(|state, _| state.fact(name.into(), fact.into()));
+        self.shared.update(|state, _| state.set_fact(name.into(), fact.into()));
     }
 
     /// Adds an event at the current time.
     pub fn event(&self, name: impl Into<String>, text: impl Into<String>) {
-        self.shared.change(|state, at| state.event(at, name.into(), text.into()));
+        self.shared.update(|state, at| state.add_event(at, name.into(), text.into()));
     }
 
     /// Adds a memory reading at the current time.
     pub fn memory(&self, memory: ProcessMemory) {
-        self.shared.change(|state, at| state.memory(at, memory));
+        self.shared.update(|state, at| state.add_reading(at, memory));
     }
 
     /// Sets the run's metrics, replacing the previous snapshot.
     pub fn metrics(&self, snapshot: &Arc<Snapshot>) {
-        self.shared.change(|state, _| state.metrics = Some(snapshot.clone()));
+        self.shared.update(|state, _| state.metrics = Some(snapshot.clone()));
     }
 
     /// Returns the number of panics, including caught ones, on the creating thread since the run
@@ -241,8 +246,8 @@ impl Artifact {
     }
 
     fn end(mut self, status: Status, error: Option<String>) -> Result<(), Error> {
-        self.join();
-        self.shared.change(|state, _| match error {
+        self.stop_writer();
+        self.shared.update(|state, _| match error {
             Some(error) => state.fail(error),
             None if state.status == Status::Running => state.status = status,
             None => {}
@@ -250,7 +255,7 @@ impl Artifact {
         self.shared.write()
     }
 
-    fn join(&mut self) {
+    fn stop_writer(&mut self) {
         self.writer.stop(|| self.stop = None);
     }
 }
@@ -260,15 +265,16 @@ impl Drop for Artifact {
         if self.stop.is_none() {
             return;
         }
-        self.join();
+        self.stop_writer();
         {
             let mut state = lock(&self.shared.state);
             if state.status == Status::Running {
-                let why = match std::thread::panicking() {
-                    true => "the thread that owned the artifact panicked",
-                    false => "the artifact was dropped without a verdict",
+                let reason = if std::thread::panicking() {
+                    "the thread that owned the artifact panicked"
+                } else {
+                    "the artifact was dropped without a verdict"
                 };
-                state.fail(why.to_owned());
+                state.fail(reason.to_owned());
             }
         }
         // A destructor cannot return the error.
@@ -277,13 +283,13 @@ impl Drop for Artifact {
 }
 
 impl LiveRun {
-    /// Changes the contents and wakes the writer. `change` gets the time since the run began.
-    fn change(&self, change: impl FnOnce(&mut Contents, Duration)) {
+    /// Updates the contents and wakes the writer. `apply` receives the time since the run started.
+    fn update(&self, apply: impl FnOnce(&mut Contents, Duration)) {
         let now = self.clock.now();
         {
             let mut state = lock(&self.state);
             let at = now.elapsed.saturating_sub(state.started.elapsed);
-            change(&mut state, at);
+            apply(&mut state, at);
         }
         self.request_write();
     }
@@ -293,56 +299,58 @@ impl LiveRun {
         let _ = self.changed.try_send(());
     }
 
-    /// The writer's thread.
+    /// The writer thread's loop, which writes changes at most once per `ARTIFACT_PERIOD`.
     fn run(&self, changes: &Receiver<()>, stop: &Receiver<()>) {
-        let mut next = Instant::now();
+        let mut next_write = Instant::now();
         let has_changed = || select! { recv(changes) -> _ => true, recv(stop) -> _ => false };
-        while has_changed() && stop.recv_deadline(next).is_err_and(|why| why.is_timeout()) {
-            // This write includes what changed during the pause.
+        while has_changed() && stop.recv_deadline(next_write).is_err_and(|error| error.is_timeout())
+        {
+            // This write includes the changes made while waiting, so discard their request.
             let _ = changes.try_recv();
             if self.write().is_err() {
                 self.request_write();
             }
-            next = Instant::now() + ARTIFACT_PERIOD;
+            next_write = Instant::now() + ARTIFACT_PERIOD;
         }
     }
 
     fn write(&self) -> Result<(), Error> {
-        let place = lock(&self.place);
-        let page = lock(&self.state).render(self.clock.now());
-        self.put(&page, place)
+        let write_lock = lock(&self.write_lock);
+        let json = lock(&self.state).render(self.clock.now());
+        self.write_file(&json, write_lock)
     }
 
-    fn put(&self, page: &[u8], _place: MutexGuard<'_, ()>) -> Result<(), Error> {
-        let written = file::replace(&self.path, page);
-        let written =
-            written.map_err(|error| file::failed("write the artifact", &self.path, &error));
-        self.keeping.set(written.as_ref().err().map(Error::to_string));
-        *lock(&self.last_error) = written.clone().err();
-        if written.is_err() {
+    fn write_file(&self, json: &[u8], _write_lock: MutexGuard<'_, ()>) -> Result<(), Error> {
+        let result = file::replace(&self.path, json);
+        let result =
+            result.map_err(|error| file::io_error("write the artifact", &self.path, &error));
+        self.write_status.set(result.as_ref().err().map(Error::to_string));
+        *lock(&self.last_error) = result.clone().err();
+        if result.is_err() {
             lock(&self.state).failed_writes += 1;
         }
-        written
+        result
     }
 
-    /// Called in a thread that panics. It may hold a lock of this artifact, so waiting is limited.
-    pub(super) fn panicked(&self, thread: ThreadId, text: &str) {
+    /// Records a panic, on the panicking thread. That thread may hold one of this artifact's locks,
+    /// so they are acquired with a timeout.
+    pub(super) fn record_panic(&self, thread: ThreadId, text: &str) {
         if thread != self.owner && !self.whole_process {
             return;
         }
-        let place = panics::patiently(&self.place);
-        let Some(mut state) = panics::patiently(&self.state) else { return };
+        let write_lock = panics::lock_with_timeout(&self.write_lock);
+        let Some(mut state) = panics::lock_with_timeout(&self.state) else { return };
         let now = self.clock.now();
         let at = now.elapsed.saturating_sub(state.started.elapsed);
         state.panics += 1;
-        state.event(at, "panic".to_owned(), text.to_owned());
+        state.add_event(at, "panic".to_owned(), text.to_owned());
         if thread == self.owner && state.status == Status::Running {
             state.fail(text.to_owned());
         }
-        // Otherwise the writer's next write, or `drop`, includes it.
-        let Some(place) = place else { return };
-        let page = state.render(now);
+        // Without the write lock, leave the panic to the writer's next write or to `drop`.
+        let Some(write_lock) = write_lock else { return };
+        let json = state.render(now);
         drop(state);
-        let _ = self.put(&page, place);
+        let _ = self.write_file(&json, write_lock);
     }
 }

@@ -1,5 +1,6 @@
 //! The contents of an artifact, and their rendering as JSON.
 
+use super::read::Event;
 use crate::ProcessMemory;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, VecDeque};
@@ -15,8 +16,8 @@ use tachometer_limits::{
     MAX_ARTIFACT_EVENTS, MAX_ARTIFACT_FACTS, MAX_ARTIFACT_READINGS, MAX_ARTIFACT_TEXT_BYTES,
 };
 
-/// How each of these files begins.
-pub(super) const HEAD: &[u8] = br#"{"format":"tachometer-artifact","version":"#;
+/// The first bytes of every artifact file.
+pub(super) const HEADER: &[u8] = br#"{"format":"tachometer-artifact","version":"#;
 pub(super) const FORMAT: &str = "tachometer-artifact";
 
 /// The status of a run.
@@ -106,8 +107,8 @@ pub(super) struct Contents {
     facts: BTreeMap<String, Fact>,
     dropped_facts: u64,
     memory: Vec<(Duration, ProcessMemory)>,
-    first_events: Vec<(Duration, String, String)>,
-    last_events: VecDeque<(Duration, String, String)>,
+    first_events: Vec<Event>,
+    last_events: VecDeque<Event>,
     dropped_events: u64,
     pub(super) metrics: Option<Arc<Snapshot>>,
     encoder: JsonEncoder,
@@ -121,8 +122,8 @@ impl Contents {
         started: Moment,
     ) -> Contents {
         Contents {
-            name: cut(name),
-            run_id: cut(run_id),
+            name: truncate_text(name),
+            run_id: truncate_text(run_id),
             seed,
             started,
             status: Status::Running,
@@ -140,14 +141,14 @@ impl Contents {
         }
     }
 
-    pub(super) fn fact(&mut self, name: String, fact: Fact) {
+    pub(super) fn set_fact(&mut self, name: String, fact: Fact) {
         let fact = match fact {
-            Fact::Text(text) => Fact::Text(cut(text)),
-            // JSON has no such number.
+            Fact::Text(text) => Fact::Text(truncate_text(text)),
+            // JSON cannot represent NaN or infinities.
             Fact::Number(number) if !number.is_finite() => Fact::Text(number.to_string()),
             other => other,
         };
-        let name = cut(name);
+        let name = truncate_text(name);
         if self.facts.len() < MAX_ARTIFACT_FACTS || self.facts.contains_key(&name) {
             self.facts.insert(name, fact);
         } else {
@@ -155,10 +156,11 @@ impl Contents {
         }
     }
 
-    pub(super) fn event(&mut self, at: Duration, name: String, text: String) {
-        let event = (at, cut(name), cut(text));
+    pub(super) fn add_event(&mut self, at: Duration, name: String, text: String) {
+        let event = Event { at, name: truncate_text(name), text: truncate_text(text) };
         if self.first_events.len() < MAX_ARTIFACT_EVENTS / 2 {
-            return self.first_events.push(event);
+            self.first_events.push(event);
+            return;
         }
         if self.last_events.len() == MAX_ARTIFACT_EVENTS - MAX_ARTIFACT_EVENTS / 2 {
             self.last_events.pop_front();
@@ -167,8 +169,9 @@ impl Contents {
         self.last_events.push_back(event);
     }
 
-    pub(super) fn memory(&mut self, at: Duration, memory: ProcessMemory) {
+    pub(super) fn add_reading(&mut self, at: Duration, memory: ProcessMemory) {
         if self.memory.len() == MAX_ARTIFACT_READINGS {
+            // Halve the resolution, so that the readings still cover the whole run.
             let mut number = 0;
             self.memory.retain(|_| {
                 number += 1;
@@ -181,7 +184,7 @@ impl Contents {
     pub(super) fn fail(&mut self, error: String) {
         self.status = Status::Failed;
         // The first error is usually the cause of later ones.
-        self.error.get_or_insert(cut(error));
+        self.error.get_or_insert(truncate_text(error));
     }
 
     pub(super) fn render(&mut self, now: Moment) -> Vec<u8> {
@@ -189,12 +192,12 @@ impl Contents {
     }
 
     fn render_within(&mut self, now: Moment, limit: usize) -> Vec<u8> {
-        let mut page = HEAD.to_vec();
-        // The versions differ only in that of the metrics.
+        let mut bytes = HEADER.to_vec();
+        // The artifact's version is that of its metrics. The versions do not otherwise differ.
         let version = self.metrics.as_deref().map_or(1, version_of);
-        page.extend_from_slice(version.to_string().as_bytes());
-        let span = now.elapsed.saturating_sub(self.started.elapsed);
-        let event = |(at, name, text): &(Duration, String, String)| json!({"at_ns": ns(*at), "name": name, "text": text});
+        bytes.extend_from_slice(version.to_string().as_bytes());
+        let duration = now.elapsed.saturating_sub(self.started.elapsed);
+        let event = |Event { at, name, text }: &Event| json!({"at_ns": ns(*at), "name": name, "text": text});
         let reading = |(at, memory): &(Duration, ProcessMemory)| {
             json!({
                 "at_ns": ns(*at),
@@ -219,7 +222,7 @@ impl Contents {
             ("error", json!(self.error)),
             ("started_unix_ns", ns(self.started.unix)),
             ("written_unix_ns", ns(now.unix)),
-            ("duration_ns", ns(span)),
+            ("duration_ns", ns(duration)),
             ("panics", integer(self.panics)),
             ("facts", Value::Object(facts)),
             ("memory", self.memory.iter().map(reading).collect()),
@@ -229,39 +232,40 @@ impl Contents {
             ("failed_writes", integer(self.failed_writes)),
         ];
         for (name, value) in fields {
-            page.extend_from_slice(format!(",\n\"{name}\":{value}").as_bytes());
+            bytes.extend_from_slice(format!(",\n\"{name}\":{value}").as_bytes());
         }
-        // Room for the names and signs that follow.
+        // Allow 64 bytes for the remaining field names and punctuation.
         let rest = metrics.as_ref().map_or(0, Vec::len) + 64;
         let is_too_large = |snapshot| decoded_bytes(snapshot) > MAX_DECODED_BYTES;
         let left_out =
-            page.len() + rest > limit || self.metrics.as_deref().is_some_and(is_too_large);
-        page.extend_from_slice(
+            bytes.len() + rest > limit || self.metrics.as_deref().is_some_and(is_too_large);
+        bytes.extend_from_slice(
             format!(",\n\"metrics_left_out\":{left_out},\n\"metrics\":").as_bytes(),
         );
-        page.extend_from_slice(metrics.as_deref().filter(|_| !left_out).unwrap_or(b"null"));
-        page.extend_from_slice(b"}\n");
-        page
+        bytes.extend_from_slice(metrics.as_deref().filter(|_| !left_out).unwrap_or(b"null"));
+        bytes.extend_from_slice(b"}\n");
+        bytes
     }
 }
 
-fn ns(span: Duration) -> Value {
-    Value::String(span.as_nanos().to_string())
+fn ns(duration: Duration) -> Value {
+    Value::String(duration.as_nanos().to_string())
 }
 
-/// As in [`JsonEncoder`]: a string beyond 53 bits, which not every reader of JSON holds exactly.
+/// Encodes integers above 2⁵³ as strings, as [`JsonEncoder`] does, because many JSON readers would
+/// round them.
 fn integer(value: u64) -> Value {
     if value > 1 << 53 { Value::String(value.to_string()) } else { json!(value) }
 }
 
-/// Shortens a text to the limit.
-fn cut(mut text: String) -> String {
-    const MARK: &str = "…";
+/// Truncates `text` to `MAX_ARTIFACT_TEXT_BYTES`, including an ellipsis.
+fn truncate_text(mut text: String) -> String {
+    const ELLIPSIS: &str = "…";
     if text.len() > MAX_ARTIFACT_TEXT_BYTES {
         text.truncate(
-            tachometer_input::text::truncate(&text, MAX_ARTIFACT_TEXT_BYTES - MARK.len()).len(),
+            tachometer_input::text::truncate(&text, MAX_ARTIFACT_TEXT_BYTES - ELLIPSIS.len()).len(),
         );
-        text.push_str(MARK);
+        text.push_str(ELLIPSIS);
     }
     text
 }
@@ -276,32 +280,32 @@ mod tests {
         Contents::new("n".into(), "id".into(), Some(u64::MAX), Moment::default())
     }
 
-    fn again(state: &mut Contents) -> Run {
+    fn round_trip(state: &mut Contents) -> Run {
         Run::parse(&state.render(Moment::default())).unwrap()
     }
 
     #[test]
-    fn each_bound_holds_and_is_counted() {
+    fn limits_are_enforced_and_drops_are_counted() {
         let mut state = state();
         for at in 0..MAX_ARTIFACT_EVENTS as u64 + 7 {
-            state.event(Duration::from_secs(at), "e".into(), String::new());
+            state.add_event(Duration::from_secs(at), "e".into(), String::new());
         }
         for at in 0..MAX_ARTIFACT_FACTS + 3 {
-            state.fact(at.to_string(), Fact::Flag(true));
-            state.fact(at.to_string(), Fact::Number(f64::NAN));
+            state.set_fact(at.to_string(), Fact::Flag(true));
+            state.set_fact(at.to_string(), Fact::Number(f64::NAN));
         }
         for at in 0..=MAX_ARTIFACT_READINGS as u64 {
             let memory = ProcessMemory { threads: at, ..ProcessMemory::default() };
-            state.memory(Duration::from_secs(at), memory);
+            state.add_reading(Duration::from_secs(at), memory);
         }
-        let run = again(&mut state);
+        let run = round_trip(&mut state);
         assert_eq!((run.events.len(), run.dropped_events), (MAX_ARTIFACT_EVENTS, 7));
         let half = MAX_ARTIFACT_EVENTS / 2;
         let seconds = |at: usize| run.events[at].at.as_secs() as usize;
         assert_eq!((seconds(0), seconds(half - 1), seconds(half)), (0, half - 1, half + 7));
         assert_eq!((run.facts.len(), run.dropped_facts), (MAX_ARTIFACT_FACTS, 6));
         assert_eq!(run.facts["0"], Fact::Text("NaN".into()));
-        let threads: Vec<u64> = run.memory.iter().map(|one| one.memory.threads).collect();
+        let threads: Vec<u64> = run.memory.iter().map(|reading| reading.memory.threads).collect();
         assert_eq!(threads.len(), MAX_ARTIFACT_READINGS / 2 + 1);
         assert_eq!((threads[0], threads[1]), (0, 2));
         assert_eq!(threads.last(), Some(&(MAX_ARTIFACT_READINGS as u64)));
@@ -309,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn metrics_without_room_are_left_out_and_it_is_said() {
+    fn oversized_metrics_are_omitted_and_flagged() {
         let mut state = state();
         state.metrics = Some(Arc::new(Snapshot::none(Moment::default())));
         let whole = state.render(Moment::default());
@@ -320,11 +324,11 @@ mod tests {
     }
 
     #[test]
-    fn a_long_text_is_cut_between_its_letters() {
+    fn long_text_is_truncated_at_a_character_boundary() {
         let mut state = state();
         state.fail("ä".repeat(MAX_ARTIFACT_TEXT_BYTES));
         state.fail("another".into());
-        let error = again(&mut state).error.unwrap();
+        let error = round_trip(&mut state).error.unwrap();
         assert!(error.len() <= MAX_ARTIFACT_TEXT_BYTES && error.ends_with("ä…"), "{error}");
     }
 }

@@ -1,4 +1,4 @@
-//! Artifacts: what is written is read back; each end has its status; what the system refuses is said.
+//! Artifacts round-trip their contents, record how a run ended, and report write errors.
 
 use crate::Folder;
 use std::path::Path;
@@ -12,21 +12,23 @@ use test_support::process::{limit_files, own_process};
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 
-fn second(number: u64) -> Duration {
+fn seconds(number: u64) -> Duration {
     Duration::from_secs(number)
 }
 
 #[test]
-fn what_is_written_is_read_back_whole() {
+fn artifact_round_trips() {
     let (folder, test, clock) = (Folder::new(), Collector::new(), ManualClock::at(START));
     let size = test.registry().histogram("size", "Sizes.").unwrap();
-    (0..10_000).for_each(|value| size.record(value * value));
+    for value in 0..10_000 {
+        size.record(value * value);
+    }
     let builder =
         Artifact::builder("a \"run\"\n").seed(u64::MAX).run_id("r-1").clock(clock.clone());
     let artifact = builder.fact("clients", 3).fact("log", "memory").create(folder.file()).unwrap();
-    let begun = Run::read(folder.file()).unwrap();
-    assert_eq!((begun.status, begun.error, begun.metrics), (Status::Running, None, None));
-    clock.advance(second(5));
+    let initial = Run::read(folder.file()).unwrap();
+    assert_eq!((initial.status, initial.error, initial.metrics), (Status::Running, None, None));
+    clock.advance(seconds(5));
     artifact.event("killed", "node 2\u{7}");
     let memory = ProcessMemory { resident_bytes: u64::MAX, virtual_bytes: 2, threads: 3 };
     artifact.memory(memory);
@@ -34,17 +36,17 @@ fn what_is_written_is_read_back_whole() {
     artifact.fact("steady", true);
     let total = test.total();
     artifact.metrics(total.snapshot());
-    clock.advance(second(2));
+    clock.advance(seconds(2));
     assert_eq!(
         (artifact.elapsed(), artifact.panics(), artifact.path()),
-        (second(7), 0, &*folder.file())
+        (seconds(7), 0, &*folder.file())
     );
     artifact.pass().unwrap();
 
     let run = Run::read(folder.file()).unwrap();
     assert_eq!((&*run.name, &*run.run_id, run.seed), ("a \"run\"\n", "r-1", Some(u64::MAX)));
     assert_eq!((run.status, run.error, run.panics), (Status::Passed, None, 0));
-    assert_eq!((run.started, run.written, run.duration), (START, START + second(7), second(7)));
+    assert_eq!((run.started, run.written, run.duration), (START, START + seconds(7), seconds(7)));
     let facts: Vec<(&str, &Fact)> = run.facts.iter().map(|(name, fact)| (&**name, fact)).collect();
     let expected = [
         ("clients", &Fact::Number(3.0)),
@@ -53,26 +55,26 @@ fn what_is_written_is_read_back_whole() {
         ("steady", &Fact::Flag(true)),
     ];
     assert_eq!(facts, expected);
-    assert_eq!((run.memory.len(), run.memory[0].at, run.memory[0].memory), (1, second(5), memory));
+    assert_eq!((run.memory.len(), run.memory[0].at, run.memory[0].memory), (1, seconds(5), memory));
     assert_eq!(
         (run.events.len(), run.events[0].at, &*run.events[0].text),
-        (1, second(5), "node 2\u{7}")
+        (1, seconds(5), "node 2\u{7}")
     );
-    let metrics = run.metrics.expect("they were given");
+    let metrics = run.metrics.expect("the metrics were set");
     let JsonValue::Histogram(read) = &metrics.families[0].series[0].value else {
         panic!("{metrics:?}")
     };
-    assert_eq!(read, &*total.snapshot().histogram("size").unwrap(), "nothing is lost");
-    assert_eq!(folder.names(), ["run.json"], "nothing is left beside it");
+    assert_eq!(read, &*total.snapshot().histogram("size").unwrap(), "the histogram is lossless");
+    assert_eq!(folder.names(), ["run.json"], "no temporary file remains");
 }
 
 #[test]
-fn what_is_added_reaches_the_file_by_itself() {
+fn additions_are_written_without_a_flush() {
     let folder = Folder::new();
     let artifact = Artifact::builder("run").create(folder.file()).unwrap();
     for number in 0..3 {
         artifact.event("step", number.to_string());
-        // Nothing follows it: the writer must not wait for more.
+        // No further change follows, so the writer must not wait for one.
         wait_until("the event is in the file", || {
             Run::read(folder.file()).unwrap().events.len() == number + 1
         });
@@ -85,7 +87,7 @@ fn what_is_added_reaches_the_file_by_itself() {
 }
 
 #[test]
-fn each_end_has_its_status() {
+fn status_reflects_how_the_run_ended() {
     let folder = Folder::new();
     let end = |end: &dyn Fn(Artifact)| {
         end(Artifact::builder("run").create(folder.file()).unwrap());
@@ -100,7 +102,7 @@ fn each_end_has_its_status() {
 }
 
 #[test]
-fn a_panic_is_in_the_file_whatever_becomes_of_the_process() {
+fn panics_are_written_before_unwinding() {
     own_process(|| {
         let folder = Folder::new();
         let file = folder.file();
@@ -122,36 +124,36 @@ fn a_panic_is_in_the_file_whatever_becomes_of_the_process() {
         );
         assert_eq!((&*read.events[0].name, &read.events[0].text), ("panic", &error));
 
-        // While it unwinds, the file says it already: an abort after it would lose nothing.
-        struct Look<'a>(&'a Path);
-        impl Drop for Look<'_> {
+        // The file records the panic before unwinding, so an abort would lose nothing.
+        struct CheckOnDrop<'a>(&'a Path);
+        impl Drop for CheckOnDrop<'_> {
             fn drop(&mut self) {
                 let read = Run::read(self.0).unwrap();
                 assert_eq!((read.status, read.panics), (Status::Failed, 1));
             }
         }
         let (panicked, _) = run(builder(), |artifact| {
-            let _look = Look(artifact.path());
+            let _guard = CheckOnDrop(artifact.path());
             panic!("now");
         });
         assert!(panicked);
 
-        fn elsewhere(_: &Artifact) {
+        fn panic_on_worker(_: &Artifact) {
             let thread = std::thread::Builder::new().name("worker".into());
-            let ended = thread.spawn(|| panic!("of a worker")).unwrap().join();
+            let ended = thread.spawn(|| panic!("worker failed")).unwrap().join();
             assert!(ended.is_err());
         }
-        let (panicked, read) = run(builder(), elsewhere);
+        let (panicked, read) = run(builder(), panic_on_worker);
         assert!(!panicked && read.status == Status::Passed);
         assert_eq!(
             (read.panics, read.events.len()),
             (0, 0),
-            "another thread's is not told unless asked for"
+            "panics on other threads are ignored by default"
         );
-        let (_, read) = run(builder().watch_process(), elsewhere);
+        let (_, read) = run(builder().watch_process(), panic_on_worker);
         assert_eq!((read.status, read.panics), (Status::Passed, 1));
         assert!(
-            read.events[0].text.starts_with("of a worker (thread worker, at "),
+            read.events[0].text.starts_with("worker failed (thread worker, at "),
             "{:?}",
             read.events
         );
@@ -159,29 +161,29 @@ fn a_panic_is_in_the_file_whatever_becomes_of_the_process() {
 }
 
 #[test]
-fn what_cannot_be_written_is_said_at_once() {
+fn create_fails_for_an_unusable_path() {
     let folder = Folder::new();
-    let said = |path: &Path| Artifact::builder("run").create(path).unwrap_err().to_string();
-    let missing = said(&folder.0.join("nowhere/run.json"));
+    let create_error = |path: &Path| Artifact::builder("run").create(path).unwrap_err().to_string();
+    let missing = create_error(&folder.0.join("nowhere/run.json"));
     assert!(
         missing.contains("nowhere/run.json") && missing.contains("create it first"),
         "{missing}"
     );
-    let directory = said(&folder.0);
+    let directory = create_error(&folder.0);
     assert!(directory.contains("is not a regular file; choose another"), "{directory}");
     std::fs::write(folder.file(), "my thesis").unwrap();
-    let foreign = said(&folder.file());
-    assert!(foreign.contains("is not a run artifact"), "{foreign}");
-    assert_eq!(std::fs::read(folder.file()).unwrap(), b"my thesis", "it is as it was");
+    let unrelated = create_error(&folder.file());
+    assert!(unrelated.contains("is not a run artifact"), "{unrelated}");
+    assert_eq!(std::fs::read(folder.file()).unwrap(), b"my thesis", "the file is unchanged");
     std::fs::write(folder.file(), "").unwrap();
     Artifact::builder("run").create(folder.file()).unwrap().pass().unwrap();
-    // An artifact of an earlier run makes way.
+    // The artifact of an earlier run is replaced.
     Artifact::builder("next").create(folder.file()).unwrap().pass().unwrap();
     assert_eq!(Run::read(folder.file()).unwrap().name, "next");
 }
 
 #[test]
-fn a_disk_that_is_full_leaves_the_file_whole_and_is_told() {
+fn failed_write_is_reported_and_keeps_the_previous_file() {
     own_process(|| {
         let folder = Folder::new();
         limit_files(100);
@@ -195,20 +197,20 @@ fn a_disk_that_is_full_leaves_the_file_whole_and_is_told() {
         artifact.event("before", "");
         artifact.flush().unwrap();
         limit_files(std::fs::metadata(folder.file()).unwrap().len());
-        artifact.event("meanwhile", "what has no room");
+        artifact.event("meanwhile", "exceeds the size limit");
         assert!(artifact.flush().is_err() && artifact.last_error().is_some());
         let run = Run::read(folder.file()).unwrap();
         assert_eq!(
             (run.status, run.events.len()),
             (Status::Running, 1),
-            "the one before is there, and whole"
+            "the previous file is intact"
         );
         limit_files(libc::RLIM_INFINITY);
-        wait_until("it is written again by itself", || artifact.last_error().is_none());
+        wait_until("the write to be retried", || artifact.last_error().is_none());
         let run = Run::read(folder.file()).unwrap();
         assert!(run.events.len() == 2 && run.failed_writes >= 1, "{run:?}");
         limit_files(10);
-        assert!(artifact.pass().is_err(), "a verdict that is not in the file is no verdict");
+        assert!(artifact.pass().is_err(), "`pass` fails if the status cannot be written");
         limit_files(libc::RLIM_INFINITY);
         assert_eq!(Run::read(folder.file()).unwrap().status, Status::Running);
     });
@@ -216,8 +218,8 @@ fn a_disk_that_is_full_leaves_the_file_whole_and_is_told() {
 
 #[test]
 #[ignore = "needs permission to create user namespaces"]
-fn a_disk_that_refuses_at_the_start_gets_the_artifact_later() {
-    let said = with_disks(|mount| {
+fn artifact_is_written_once_a_read_only_disk_becomes_writable() {
+    let log = with_disks(|mount| {
         let folder = Folder::new();
         let disk = folder.0.to_str().unwrap();
         mount(&["-t", "tmpfs", "-o", "size=1m,ro", "none", disk]);
@@ -225,17 +227,17 @@ fn a_disk_that_refuses_at_the_start_gets_the_artifact_later() {
         artifact.event("meanwhile", "");
         assert!(artifact.last_error().is_some() && !folder.file().exists());
         mount(&["-o", "remount,rw", disk]);
-        wait_until("it is written by itself", || artifact.last_error().is_none());
+        wait_until("the write to be retried", || artifact.last_error().is_none());
         artifact.pass().unwrap();
         let run = Run::read(folder.file()).unwrap();
         assert_eq!((run.status, run.events.len()), (Status::Passed, 1));
     });
-    // That it waits, and that it is written: no more.
-    assert!(said.is_none_or(|said| said.matches("tachometer: the artifact").count() == 2));
+    // Exactly two messages are logged: the failure and the recovery.
+    assert!(log.is_none_or(|log| log.matches("tachometer: the artifact").count() == 2));
 }
 
 #[test]
-fn runs_that_write_the_same_file_leave_it_whole() {
+fn concurrent_runs_never_corrupt_a_shared_file() {
     let folder = Folder::new();
     Artifact::builder("first").create(folder.file()).unwrap().pass().unwrap();
     std::thread::scope(|scope| {
@@ -243,7 +245,7 @@ fn runs_that_write_the_same_file_leave_it_whole() {
             let file = folder.file();
             scope.spawn(move || {
                 for round in 0..40 {
-                    // One at a time may write; the others are told so.
+                    // Only one run can write at a time. The others get an error.
                     let Ok(artifact) = Artifact::builder(number.to_string()).create(&file) else {
                         continue;
                     };
@@ -252,9 +254,9 @@ fn runs_that_write_the_same_file_leave_it_whole() {
                 }
             });
         }
-        let began = std::time::Instant::now();
+        let started = std::time::Instant::now();
         let mut reads = 0;
-        while reads < 200 && began.elapsed() < PATIENCE {
+        while reads < 200 && started.elapsed() < PATIENCE {
             Run::read(folder.file()).unwrap();
             reads += 1;
         }

@@ -1,6 +1,6 @@
-//! Assertions: they hold where they should, and where they do not, the message shows the difference.
+//! Assertions pass when they should, and otherwise show the difference in their message.
 
-use crate::panic_of;
+use crate::panic_message;
 use std::time::Duration;
 use tachometer::testing::{Collector, Recorded, Values, Workload};
 use tachometer::{Precision, Unit};
@@ -15,7 +15,7 @@ fn cluster() -> Collector {
 }
 
 #[test]
-fn a_collector_sees_its_own_records_since_its_last_cut() {
+fn cut_contains_only_its_own_updates_since_the_previous_cut() {
     let (test, other) = (cluster(), cluster());
     let recorded = test.cut();
     recorded.assert_counter("commits_total", &[], 12);
@@ -32,63 +32,65 @@ fn a_collector_sees_its_own_records_since_its_last_cut() {
 }
 
 #[test]
-fn many_collectors_work_side_by_side() {
+fn parallel_collectors_are_isolated() {
     let work = |number: u64| {
         let test = Collector::new();
-        let own = test.registry().counter("own_total", "Own.").unwrap();
+        let counter = test.registry().counter("own_total", "Own.").unwrap();
         for round in 0..50 {
-            own.add(number + round);
+            counter.add(number + round);
             let recorded = test.cut();
             recorded.assert_counter("own_total", &[], number + round);
             assert!(recorded.snapshot().is_complete());
         }
     };
     std::thread::scope(|scope| {
-        (0..8).for_each(|number| drop(scope.spawn(move || work(number))));
+        for number in 0..8 {
+            scope.spawn(move || work(number));
+        }
     });
 }
 
 #[test]
-fn a_wrong_count_shows_what_all_series_did() {
+fn counter_mismatch_lists_every_series_of_the_metric() {
     let recorded = cluster().cut();
-    let said = panic_of(|| recorded.assert_counter("commits_total", &[("node", "n1")], 5));
+    let message = panic_message(|| recorded.assert_counter("commits_total", &[("node", "n1")], 5));
     let expected = "commits_total{node=\"n1\"} increased by 3, not by 5:\n  commits_total{node=\"n1\"} increased by 3\n  \
                     commits_total{node=\"n2\"} increased by 9";
-    assert_eq!(said, expected);
+    assert_eq!(message, expected);
 }
 
 #[test]
-fn a_missing_series_is_told_with_the_nearest_name() {
+fn missing_series_suggests_the_closest_name() {
     let test = cluster();
     test.registry().gauge("queue_length", "Queue.").unwrap().set(4.0);
     let recorded = test.cut();
-    let said = panic_of(|| recorded.assert_counter("comits_total", &[], 5));
-    let first = "there is no comits_total: did you mean commits_total? Available series:\n  commits_total{node=\"n1\"} increased by 3 (counter)\n";
-    assert!(said.starts_with(first), "{said}");
-    assert!(said.ends_with("\n  queue_length is new, at 4 (gauge)"), "{said}");
-    let said = panic_of(|| recorded.assert_counter("commits_total", &[("node", "n3")], 5));
-    let first = "there is no commits_total{node=\"n3\"}: the metric exists, but none of its series has these labels. Available series:\n  commits_total{node=\"n1\"}";
-    assert!(said.starts_with(first), "{said}");
-    let said = panic_of(|| recorded.assert_gauge("commits_total", &[], 5.0));
-    assert_eq!(said, "commits_total was requested as a gauge, but it is a counter");
-    let said = panic_of(|| recorded.assert_only_changed(&[("zzz", &[])]));
+    let message = panic_message(|| recorded.assert_counter("comits_total", &[], 5));
+    let prefix = "there is no comits_total: did you mean commits_total? Available series:\n  commits_total{node=\"n1\"} increased by 3 (counter)\n";
+    assert!(message.starts_with(prefix), "{message}");
+    assert!(message.ends_with("\n  queue_length is new, at 4 (gauge)"), "{message}");
+    let message = panic_message(|| recorded.assert_counter("commits_total", &[("node", "n3")], 5));
+    let prefix = "there is no commits_total{node=\"n3\"}: the metric exists, but none of its series has these labels. Available series:\n  commits_total{node=\"n1\"}";
+    assert!(message.starts_with(prefix), "{message}");
+    let message = panic_message(|| recorded.assert_gauge("commits_total", &[], 5.0));
+    assert_eq!(message, "commits_total was requested as a gauge, but it is a counter");
+    let message = panic_message(|| recorded.assert_only_changed(&[("zzz", &[])]));
     assert!(
-        said.starts_with("there is no zzz: no metric has a similar name. Available series:\n"),
-        "{said}"
+        message.starts_with("there is no zzz: no metric has a similar name. Available series:\n"),
+        "{message}"
     );
-    let said = panic_of(|| Collector::new().cut().assert_counter("a_total", &[], 1));
-    assert_eq!(said, "there is no a_total: no metrics are registered");
+    let message = panic_message(|| Collector::new().cut().assert_counter("a_total", &[], 1));
+    assert_eq!(message, "there is no a_total: no metrics are registered");
     let many = Collector::new();
     for number in 0..100 {
         many.registry().counter(&format!("a{number}_total"), "Many.").unwrap();
     }
-    let said = panic_of(|| many.cut().assert_counter("a_total", &[], 1));
-    assert_eq!(said.lines().count(), 1 + tachometer::limits::MAX_TEST_LINES + 1);
-    assert!(said.ends_with("\n  and 76 more"), "{said}");
+    let message = panic_message(|| many.cut().assert_counter("a_total", &[], 1));
+    assert_eq!(message.lines().count(), 1 + tachometer::limits::MAX_TEST_LINES + 1);
+    assert!(message.ends_with("\n  and 76 more"), "{message}");
 }
 
 #[test]
-fn only_these_changed_tells_both_what_did_and_what_did_not() {
+fn assert_only_changed_lists_unexpected_and_missing_changes() {
     let test = cluster();
     let retries = test.registry().counter("retries_total", "Retries.").unwrap();
     let size = test.registry().histogram("size", "Sizes.").unwrap();
@@ -98,31 +100,35 @@ fn only_these_changed_tells_both_what_did_and_what_did_not() {
     size.record(20);
     level.add(-4);
     let recorded = test.cut();
-    let said = panic_of(|| recorded.assert_only_changed(&[("retries_total", &[]), ("level", &[])]));
+    let message =
+        panic_message(|| recorded.assert_only_changed(&[("retries_total", &[]), ("level", &[])]));
     let expected = "these series changed unexpectedly:\n  size recorded 2 values with a sum of 30\nthese series were expected to change, but did not:\n  retries_total";
-    assert_eq!(said, expected);
+    assert_eq!(message, expected);
     recorded.assert_up_down_counter("level", &[], -4);
-    let said = panic_of(|| recorded.assert_up_down_counter("level", &[], 4));
-    assert_eq!(said, "level is -4, not 4:\n  level went from 0 to -4");
+    let message = panic_message(|| recorded.assert_up_down_counter("level", &[], 4));
+    assert_eq!(message, "level is -4, not 4:\n  level went from 0 to -4");
     retries.inc();
-    let said = panic_of(|| test.cut().assert_only_changed(&[]));
-    assert_eq!(said, "these series changed unexpectedly:\n  retries_total increased by 1");
+    let message = panic_message(|| test.cut().assert_only_changed(&[]));
+    assert_eq!(message, "these series changed unexpectedly:\n  retries_total increased by 1");
 }
 
 #[test]
-fn rates_and_ratios_go_by_the_clock_of_the_test() {
+fn rates_and_ratios_use_the_collector_clock() {
     let test = Collector::new();
     let sent = test.registry().counter("sent_total", "Sent.").unwrap();
     let lost = test.registry().counter("lost_total", "Lost.").unwrap();
     let none = test.cut();
-    let said = panic_of(|| none.assert_rate("sent_total", &[], 0.0..));
-    assert!(said.starts_with("no time passed between the snapshots, so sent_total"), "{said}");
+    let message = panic_message(|| none.assert_rate("sent_total", &[], 0.0..));
+    assert!(
+        message.starts_with("no time passed between the snapshots, so sent_total"),
+        "{message}"
+    );
     let ratio = |recorded: &Recorded, share: std::ops::RangeInclusive<f64>| {
         recorded.assert_ratio(("lost_total", &[]), ("sent_total", &[]), share);
     };
-    let said = panic_of(|| ratio(&none, 0.0..=1.0));
+    let message = panic_message(|| ratio(&none, 0.0..=1.0));
     assert_eq!(
-        said,
+        message,
         "sent_total did not increase, so the share of lost_total (which increased by 0) is undefined"
     );
     sent.add(80);
@@ -131,14 +137,14 @@ fn rates_and_ratios_go_by_the_clock_of_the_test() {
     let recorded = test.cut();
     recorded.assert_rate("sent_total", &[], 20.0..=20.0);
     ratio(&recorded, 0.02..=0.03);
-    let said = panic_of(|| recorded.assert_rate("sent_total", &[], 30.0..));
+    let message = panic_message(|| recorded.assert_rate("sent_total", &[], 30.0..));
     assert!(
-        said.starts_with("sent_total increased by 20 per second (80 in 4s), not by 30.0..:\n"),
-        "{said}"
+        message.starts_with("sent_total increased by 20 per second (80 in 4s), not by 30.0..:\n"),
+        "{message}"
     );
-    let said = panic_of(|| ratio(&recorded, 0.0..=0.01));
+    let message = panic_message(|| ratio(&recorded, 0.0..=0.01));
     assert_eq!(
-        said,
+        message,
         "lost_total increased by 2, sent_total by 80: a share of 0.025, not 0.0..=0.01"
     );
 }
@@ -150,27 +156,30 @@ fn a_histogram_is_asserted_within_its_precision() {
     let wait = metric.histogram().unwrap();
     wait.record(7);
     test.cut();
-    (1..=1_000).for_each(|ms: u64| wait.record(ms * 1_000_000));
+    for ms in 1..=1_000u64 {
+        wait.record(ms * 1_000_000);
+    }
     let recorded = test.cut();
     let found = recorded.assert_histogram("wait_seconds", &[]);
     let found = found.count(1_000).sum(500_500 * 1_000_000).max(1_000_000_000).min(1_000_000);
     let found = found.quantile(0.5, 500_000_000).quantile(0.99, 990_000_000);
     let found = found.quantile_in(0.999, ..1_010_000_000);
-    // The bucket of 500 ms is 4.2 ms wide, so 505 is in another.
-    let said = panic_of(|| drop(found.clone().quantile(0.5, 505_000_000)));
+    // The bucket of 500 ms is 4.2 ms wide, so 505 ms is in a different one.
+    let message = panic_message(|| drop(found.clone().quantile(0.5, 505_000_000)));
     assert!(
-        said.starts_with("wait_seconds recorded 1000 values, sum 500500000000, min "),
-        "{said}"
+        message.starts_with("wait_seconds recorded 1000 values, sum 500500000000, min "),
+        "{message}"
     );
     assert!(
-        said.contains(": the quantile 0.5 is 50") && said.contains(", not 505000000 (whose bucket")
+        message.contains(": the quantile 0.5 is 50")
+            && message.contains(", not 505000000 (whose bucket")
     );
-    let said = panic_of(|| drop(found.clone().count(999)));
-    assert!(said.ends_with("the count is 1000, not 999"), "{said}");
+    let message = panic_message(|| drop(found.clone().count(999)));
+    assert!(message.ends_with("the count is 1000, not 999"), "{message}");
     let empty = test.cut().assert_histogram("wait_seconds", &[]);
-    let said = panic_of(|| drop(empty.quantile(0.5, 1)));
+    let message = panic_message(|| drop(empty.quantile(0.5, 1)));
     let expected = "wait_seconds recorded 0 values, sum 0: the quantile 0.5 is nothing, not 1 (whose bucket is 1 to 1)";
-    assert_eq!(said, expected);
+    assert_eq!(message, expected);
 }
 
 #[test]
@@ -188,7 +197,9 @@ fn a_known_workload_is_measured_within_the_precision_of_each_histogram() {
             let metric = test.registry().metric(name.clone(), "Known.").precision(precision);
             let histogram = metric.label("number", number.to_string()).histogram().unwrap();
             let known = Workload::draw(11, values, 20_000);
-            known.values().for_each(|value| histogram.record(value));
+            for value in known.values() {
+                histogram.record(value);
+            }
             let found = test.cut();
             let found = found.assert_histogram(&name, &[("number", &number.to_string())]);
             let accuracy = known.accuracy(found.snapshot());
@@ -199,24 +210,26 @@ fn a_known_workload_is_measured_within_the_precision_of_each_histogram() {
     }
     let known = Workload::new([1_000, 2_000, 3_000]);
     let sizes = test.registry().histogram("size", "Sizes.").unwrap();
-    [1_000, 2_500, 3_000].into_iter().for_each(|size| sizes.record(size));
-    let said = panic_of(|| drop(test.cut().assert_histogram("size", &[]).workload(&known)));
+    for size in [1_000, 2_500, 3_000] {
+        sizes.record(size);
+    }
+    let message = panic_message(|| drop(test.cut().assert_histogram("size", &[]).workload(&known)));
     assert!(
-        said.starts_with(
+        message.starts_with(
             "size: does not match the recorded values: 3 of 3 values, sum 6500 of 6000"
         ),
-        "{said}"
+        "{message}"
     );
-    assert!(said.contains("\n  outside its bucket: quantile 0.5 is 25"), "{said}");
+    assert!(message.contains("\n  outside its bucket: quantile 0.5 is 25"), "{message}");
 }
 
 #[test]
-fn the_line_that_is_blamed_is_the_one_that_asserts() {
+fn failed_assertions_report_the_caller_location() {
     use std::sync::Mutex;
-    static PLACE: Mutex<Option<String>> = Mutex::new(None);
+    static LOCATION: Mutex<Option<String>> = Mutex::new(None);
     test_support::own_process(|| {
         std::panic::set_hook(Box::new(|info| {
-            *PLACE.lock().unwrap() = info.location().map(|place| place.file().to_owned());
+            *LOCATION.lock().unwrap() = info.location().map(|location| location.file().to_owned());
         }));
         let recorded = cluster().cut();
         let asserts: [Box<dyn Fn()>; 6] = [
@@ -228,9 +241,9 @@ fn the_line_that_is_blamed_is_the_one_that_asserts() {
             Box::new(|| recorded.assert_up_down_counter("x", &[], 0)),
         ];
         for assert in &asserts {
-            panic_of(assert);
-            let place = PLACE.lock().unwrap().take().expect("a place");
-            assert!(place.ends_with("assertions.rs"), "{place}");
+            panic_message(assert);
+            let location = LOCATION.lock().unwrap().take().expect("the panic has a location");
+            assert!(location.ends_with("assertions.rs"), "{location}");
         }
     });
 }
@@ -246,10 +259,16 @@ fn float_metrics_are_asserted_with_their_fractions() {
     recorded.assert_only_changed(&[("spent_total", &[]), ("size", &[])]);
     let size = recorded.assert_histogram("size", &[]).count(1);
     for (message, expected) in [
-        (panic_of(|| recorded.assert_counter("spent_total", &[], 0)), "increased by 0.5, not by 0"),
-        (panic_of(|| recorded.assert_counter("spent_total", &[("a", "b")], 0)), "has these labels"),
-        (panic_of(|| recorded.assert_only_changed(&[])), "1 values with a sum of -0.25"),
-        (panic_of(|| drop(size.quantile(0.5, 1_000_000_000))), "known only by their bucket"),
+        (
+            panic_message(|| recorded.assert_counter("spent_total", &[], 0)),
+            "increased by 0.5, not by 0",
+        ),
+        (
+            panic_message(|| recorded.assert_counter("spent_total", &[("a", "b")], 0)),
+            "has these labels",
+        ),
+        (panic_message(|| recorded.assert_only_changed(&[])), "1 values with a sum of -0.25"),
+        (panic_message(|| drop(size.quantile(0.5, 1_000_000_000))), "known only by their bucket"),
     ] {
         assert!(message.contains(expected), "{message}");
     }

@@ -1,4 +1,4 @@
-//! A process that is killed while it writes its artifact, many times: the file is there, and parses.
+//! Repeatedly kills a process while it writes its artifact. The file must always exist and parse.
 
 use crate::Folder;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -10,15 +10,15 @@ use tachometer::testing::artifact::{Artifact, Run, Status};
 use tachometer::testing::{Collector, ProcessMemory};
 use test_support::random::Random;
 
-/// Says to the process that is started where its artifact is.
-const FILE: &str = "TACHOMETER_TEST_ARTIFACT";
-const LIVES: u64 = 24;
+/// The environment variable that passes the artifact's path to the child process.
+const PATH_VARIABLE: &str = "TACHOMETER_TEST_ARTIFACT";
+const ROUNDS: u64 = 24;
 
-/// Writes for ever, and tells what is in the file.
-fn write(file: &Path) {
+/// Updates the artifact forever, and prints the number of each step once it is written.
+fn write_forever(file: &Path) {
     let test = Collector::new();
     let steps = test.registry().counter("steps_total", "Steps.").unwrap();
-    // Pages of some hundred kilobytes, so that a write takes its time.
+    // Make the file several hundred kilobytes, so that a write takes a while.
     let metric = |at: usize| test.registry().metric("size", "Sizes.").label("at", at.to_string());
     let sizes: Vec<_> = (0..200).map(|at| metric(at).histogram().unwrap()).collect();
     let mut output = std::io::stdout().lock();
@@ -26,7 +26,9 @@ fn write(file: &Path) {
     writeln!(output, "\nwritten 0").unwrap();
     for step in 1u64.. {
         steps.inc();
-        sizes.iter().for_each(|size| size.record(step * 1_000));
+        for size in &sizes {
+            size.record(step * 1_000);
+        }
         artifact.event("step", step.to_string());
         artifact.memory(ProcessMemory::read().unwrap());
         artifact.metrics(test.total().snapshot());
@@ -37,16 +39,16 @@ fn write(file: &Path) {
 }
 
 #[test]
-fn killed_at_any_moment_it_leaves_an_artifact_that_parses() {
-    if let Some(file) = std::env::var_os(FILE) {
-        return write(Path::new(&file));
+fn artifact_parses_after_a_kill_at_any_moment() {
+    if let Some(file) = std::env::var_os(PATH_VARIABLE) {
+        return write_forever(Path::new(&file));
     }
     let folder = Folder::new();
     let file = folder.file();
     let mut random = Random::new(17);
-    for life in 0..LIVES {
+    for round in 0..ROUNDS {
         let mut child = test_support::process::this_test()
-            .env(FILE, &file)
+            .env(PATH_VARIABLE, &file)
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .spawn()
@@ -55,20 +57,21 @@ fn killed_at_any_moment_it_leaves_an_artifact_that_parses() {
         let mut written =
             lines.filter_map(|line| line.ok()?.strip_prefix("written ")?.parse().ok());
         let after = random.below(6);
-        let mut last: u64 = written.by_ref().find(|step| *step >= after).expect("it writes");
-        // In the middle of whatever it does then.
+        let mut last: u64 =
+            written.by_ref().find(|step| *step >= after).expect("the child reports progress");
+        // Kill the child at a random point in its next steps.
         std::thread::sleep(Duration::from_micros(random.below(8_000)));
         child.kill().unwrap();
         child.wait().unwrap();
         last = written.last().unwrap_or(0).max(last);
 
-        let run = Run::read(&file).unwrap_or_else(|error| panic!("life {life}: {error}"));
+        let run = Run::read(&file).unwrap_or_else(|error| panic!("round {round}: {error}"));
         assert_eq!((run.status, run.error, run.seed), (Status::Running, None, Some(3)));
         let steps = run.events.len() as u64;
-        assert!(steps >= last, "life {life}: {last} steps were written, {steps} are there");
+        assert!(steps >= last, "round {round}: {last} steps were written, {steps} were read");
         assert!(run.memory.len() as u64 + 1 >= steps);
         if let Some(metrics) = run.metrics {
-            let family = |name: &str| metrics.families.iter().find(|one| one.name == name).unwrap();
+            let family = |name: &str| metrics.families.iter().find(|f| f.name == name).unwrap();
             let JsonValue::Counter(counted) = family("steps_total").series[0].value else {
                 panic!()
             };
@@ -76,7 +79,7 @@ fn killed_at_any_moment_it_leaves_an_artifact_that_parses() {
                 let JsonValue::Histogram(size) = &series.value else { panic!("{series:?}") };
                 assert_eq!(size.count(), counted);
             }
-            // The writer's own thread may have written between an event and its metrics.
+            // The writer thread may have written the file between an event and its metrics.
             assert!(counted == steps || counted + 1 == steps, "{counted} of {steps}");
         }
         let names = folder.names();

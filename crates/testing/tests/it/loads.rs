@@ -1,4 +1,4 @@
-//! Load with a seed: the same each time, at the rates and with the distributions that were asked for.
+//! Seeded load is reproducible, and has the requested rates and distributions.
 
 use proptest::prelude::*;
 use std::time::Duration;
@@ -9,53 +9,53 @@ fn second(number: u64) -> Duration {
 }
 
 fn arrivals(kind: u8, rate: f64) -> Arrivals {
-    let made = match kind {
+    let result = match kind {
         0 => Arrivals::constant(rate),
         1 => Arrivals::poisson(rate),
         2 => Arrivals::bursts(10, Duration::from_secs_f64(10.0 / rate)),
         _ => Arrivals::ramp(0.0, 2.0 * rate, second(10)),
     };
-    made.expect("a rate that there can be")
+    result.expect("a valid rate")
 }
 
 fn values(kind: u8) -> Values {
-    let made = match kind {
+    let result = match kind {
         0 => Values::exponential(1_000.0),
         1 => Values::log_normal(1_000.0, 0.7),
         2 => Values::uniform(5, 5_000),
         _ => Values::known([1, 2, 3]),
     };
-    made.expect("a distribution")
+    result.expect("a valid distribution")
 }
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn the_same_seed_gives_the_same_load_however_it_is_asked(
+    fn same_seed_gives_the_same_load_however_it_is_polled(
         seed: u64, kind in 0..4u8, content in 0..4u8, steps in prop::collection::vec(0..3_000u64, 1..20),
     ) {
         let load = || OpenLoop::new(seed, arrivals(kind, 100.0), values(content));
         let all: Vec<Operation> = load().take(400).collect();
-        let mut asked = load();
+        let mut polled = load();
         let (mut now, mut parts) = (Duration::ZERO, Vec::new());
         for step in steps {
             now += Duration::from_millis(step);
-            let due: Vec<Operation> = asked.due(now).take(400).collect();
-            prop_assert!(due.iter().all(|one| one.at <= now));
+            let due: Vec<Operation> = polled.due(now).take(400).collect();
+            prop_assert!(due.iter().all(|op| op.at <= now));
             parts.extend(due);
         }
         let shared = parts.len().min(all.len());
         prop_assert_eq!(&parts[..shared], &all[..shared]);
-        prop_assert!(all.windows(2).all(|pair| pair[0].at <= pair[1].at), "in the order of time");
-        prop_assert!(all.iter().zip(0..).all(|(one, number)| one.number == number));
+        prop_assert!(all.windows(2).all(|pair| pair[0].at <= pair[1].at), "arrivals are in time order");
+        prop_assert!(all.iter().zip(0..).all(|(op, number)| op.number == number));
         let other = OpenLoop::new(seed, arrivals((kind + 1) % 4, 50.0), values(content));
-        let contents = |load: OpenLoop| load.take(50).map(|one| one.value).collect::<Vec<_>>();
-        prop_assert_eq!(contents(other), contents(load()), "values do not hang on arrivals");
+        let contents = |load: OpenLoop| load.take(50).map(|op| op.value).collect::<Vec<_>>();
+        prop_assert_eq!(contents(other), contents(load()), "values do not depend on arrivals");
     }
 
     #[test]
-    fn a_client_does_the_same_whatever_others_do(seed: u64, number in 0..1_000u64) {
+    fn clients_are_independent(seed: u64, number in 0..1_000u64) {
         let load = ClosedLoop::new(seed, values(0), values(1));
         let alone: Vec<_> = load.client(number).take(20).collect();
         let (mut first, mut second) = (load.client(number), load.client(number + 1));
@@ -66,11 +66,11 @@ proptest! {
     #[test]
     fn no_setting_makes_a_generator_panic(a: f64, b: f64, ns: u64, low: u64, high: u64, seed: u64) {
         let span = Duration::from_nanos(ns);
-        let made = [Values::exponential(a), Values::log_normal(a, b), Values::uniform(low, high)];
+        let distributions = [Values::exponential(a), Values::log_normal(a, b), Values::uniform(low, high)];
         let arrivals = [
             Arrivals::constant(a), Arrivals::poisson(b), Arrivals::bursts(low, span), Arrivals::ramp(a, b, span),
         ];
-        for values in made.into_iter().flatten() {
+        for values in distributions.into_iter().flatten() {
             for arrivals in arrivals.iter().flatten() {
                 let count = OpenLoop::new(seed, arrivals.clone(), values.clone()).take(50).count();
                 prop_assert!(count <= 50);
@@ -79,19 +79,19 @@ proptest! {
     }
 }
 
-/// How many come in each of the first seconds.
+/// Returns the number of arrivals in each of the first `seconds` seconds.
 fn counts(load: OpenLoop, seconds: usize) -> Vec<u64> {
     let mut counts = vec![0; seconds];
-    for one in load.take_while(|one| one.at < second(seconds as u64)) {
-        counts[one.at.as_secs() as usize] += 1;
+    for op in load.take_while(|op| op.at < second(seconds as u64)) {
+        counts[op.at.as_secs() as usize] += 1;
     }
     counts
 }
 
 #[test]
-fn arrivals_come_at_their_rates() {
+fn arrivals_match_their_rates() {
     let load = |arrivals| OpenLoop::new(5, arrivals, Values::fixed(1));
-    // The last of each second stands on its end.
+    // An arrival exactly on a boundary counts towards the next second.
     assert_eq!(counts(load(Arrivals::constant(1_000.0).unwrap()), 3), [999, 1_000, 1_000]);
     let bursts = load(Arrivals::bursts(50, Duration::from_millis(300)).unwrap());
     assert_eq!(counts(bursts, 4), [150, 150, 150, 200]);
@@ -105,9 +105,10 @@ fn arrivals_come_at_their_rates() {
     assert_eq!(
         down[10..].iter().sum::<u64>(),
         1,
-        "the last stands on its end, and then it is over"
+        "only the last arrival, exactly at the end of the ramp, remains"
     );
-    // Poisson: mean and variance are the rate. Over 200 seconds the mean is off by 0.7 % of its root at most five times that.
+    // For Poisson arrivals, the mean and the variance both equal the rate. Over 200 seconds the
+    // mean has a standard error of 0.7, and five times that is allowed.
     let poisson = counts(load(Arrivals::poisson(100.0).unwrap()), 200);
     let mean = poisson.iter().sum::<u64>() as f64 / 200.0;
     let variance = poisson.iter().map(|n| (*n as f64 - mean).powi(2)).sum::<f64>() / 200.0;
@@ -115,9 +116,9 @@ fn arrivals_come_at_their_rates() {
 }
 
 #[test]
-fn values_have_the_quantiles_that_they_should() {
+fn values_have_the_expected_quantiles() {
     const COUNT: u64 = 100_000;
-    let near = |values: &Values, q: f64, expected: f64| {
+    let assert_quantile = |values: &Values, q: f64, expected: f64| {
         let found = Workload::draw(9, values, COUNT).quantile(q).unwrap() as f64;
         assert!(
             (found / expected - 1.0).abs() < 0.03,
@@ -125,36 +126,36 @@ fn values_have_the_quantiles_that_they_should() {
         );
     };
     let log_normal = Values::log_normal(1e6, 0.5).unwrap();
-    near(&log_normal, 0.5, 1e6);
-    // The normal distribution's quantiles at 84.13 % and 97.72 % are one and two deviations.
-    near(&log_normal, 0.841_344_7, 1e6 * 0.5f64.exp());
-    near(&log_normal, 0.977_249_9, 1e6 * 1f64.exp());
+    assert_quantile(&log_normal, 0.5, 1e6);
+    // The normal quantiles at 84.13% and 97.72% are one and two standard deviations.
+    assert_quantile(&log_normal, 0.841_344_7, 1e6 * 0.5f64.exp());
+    assert_quantile(&log_normal, 0.977_249_9, 1e6 * 1f64.exp());
     let exponential = Values::exponential(1e6).unwrap();
-    near(&exponential, 0.5, 1e6 * 2f64.ln());
-    near(&exponential, 0.99, 1e6 * 100f64.ln());
-    near(&Values::uniform(1_000_000, 3_000_000).unwrap(), 0.25, 1_500_000.0);
+    assert_quantile(&exponential, 0.5, 1e6 * 2f64.ln());
+    assert_quantile(&exponential, 0.99, 1e6 * 100f64.ln());
+    assert_quantile(&Values::uniform(1_000_000, 3_000_000).unwrap(), 0.25, 1_500_000.0);
     let known = Values::known([3, 1, 4, 1, 5]).unwrap();
     let drawn: Vec<u64> = Workload::draw(1, &known, 7).values().collect();
-    assert_eq!(drawn, [3, 1, 4, 1, 5, 3, 1], "in its order, and again");
+    assert_eq!(drawn, [3, 1, 4, 1, 5, 3, 1], "the values repeat in order");
 }
 
 #[test]
-fn settings_that_make_no_sense_are_refused() {
-    let said = |error: Option<tachometer::Error>| error.expect("refused").to_string();
+fn invalid_settings_are_rejected() {
+    let message = |error: Option<tachometer::Error>| error.expect("an error").to_string();
     let cases = [
-        (said(Values::exponential(0.0).err()), "the mean is 0"),
-        (said(Values::exponential(f64::NAN).err()), "the mean is NaN"),
-        (said(Values::log_normal(1.0, -1.0).err()), "sigma is -1"),
-        (said(Values::uniform(2, 1).err()), "2 to 1 must span"),
-        (said(Values::known([]).err()), "at least one value"),
-        (said(Arrivals::constant(0.0).err()), "0 per second is not between 0.000001"),
-        (said(Arrivals::poisson(f64::INFINITY).err()), "inf per second"),
-        (said(Arrivals::bursts(0, second(1)).err()), "at least one operation"),
-        (said(Arrivals::bursts(1, Duration::ZERO).err()), "the time between bursts is 0ns"),
-        (said(Arrivals::ramp(0.0, 0.0, second(1)).err()), "0 per second"),
+        (message(Values::exponential(0.0).err()), "the mean is 0"),
+        (message(Values::exponential(f64::NAN).err()), "the mean is NaN"),
+        (message(Values::log_normal(1.0, -1.0).err()), "sigma is -1"),
+        (message(Values::uniform(2, 1).err()), "2 to 1 must span"),
+        (message(Values::known([]).err()), "at least one value"),
+        (message(Arrivals::constant(0.0).err()), "0 per second is not between 0.000001"),
+        (message(Arrivals::poisson(f64::INFINITY).err()), "inf per second"),
+        (message(Arrivals::bursts(0, second(1)).err()), "at least one operation"),
+        (message(Arrivals::bursts(1, Duration::ZERO).err()), "the time between bursts is 0ns"),
+        (message(Arrivals::ramp(0.0, 0.0, second(1)).err()), "0 per second"),
     ];
-    for (said, part) in cases {
-        assert!(said.contains(part), "{said}");
+    for (error, expected) in cases {
+        assert!(error.contains(expected), "{error}");
     }
 }
 

@@ -1,4 +1,5 @@
-//! What tests are given: collectors, assertions, waits, load, networks, accuracy, and artifacts of runs.
+//! Tests of the test utilities: collectors, assertions, waits, load, networks, accuracy and run
+//! artifacts.
 
 #![cfg(target_os = "linux")]
 
@@ -15,13 +16,13 @@ mod waits;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// A folder of one test's own, removed at its end.
+/// A temporary directory for one test, which is removed on drop.
 struct Folder(PathBuf);
 
 impl Folder {
     fn new() -> Folder {
         static NUMBER: AtomicU64 = AtomicU64::new(0);
-        // Relaxed: only unique.
+        // Relaxed is enough, because the number only has to be unique.
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
         let name = format!("tachometer-testing-{}-{number}", std::process::id());
         let path = std::env::temp_dir().join(name);
@@ -33,9 +34,9 @@ impl Folder {
         self.0.join("run.json")
     }
 
-    /// The names of what is in it.
+    /// Returns the sorted names of the directory's entries.
     fn names(&self) -> Vec<String> {
-        let entries = std::fs::read_dir(&self.0).expect("it is there");
+        let entries = std::fs::read_dir(&self.0).expect("the directory exists");
         let name = |entry: std::io::Result<std::fs::DirEntry>| entry.expect("an entry").file_name();
         let mut names: Vec<String> =
             entries.map(|entry| name(entry).into_string().expect("UTF-8")).collect();
@@ -50,8 +51,8 @@ impl Drop for Folder {
     }
 }
 
-/// What a panic of `body` says, and the line of this file's callers that it names.
-fn panic_of(body: impl FnOnce()) -> String {
+/// Runs `body`, which must panic, and returns the panic message.
+fn panic_message(body: impl FnOnce()) -> String {
     let caught = std::panic::catch_unwind(std::panic::AssertUnwindSafe(body));
     let payload = caught.expect_err("it should have panicked");
     payload.downcast_ref::<String>().expect("a formatted message").clone()

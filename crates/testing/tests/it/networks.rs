@@ -1,4 +1,4 @@
-//! Networks with a seed: the same each time, with the shares and times that were asked for.
+//! Seeded networks are reproducible, and have the requested fault rates and delays.
 
 use proptest::prelude::*;
 use std::time::Duration;
@@ -8,7 +8,7 @@ fn ms(number: u64) -> Duration {
     Duration::from_millis(number)
 }
 
-/// What becomes of messages that are sent a millisecond apart.
+/// Returns the outcomes of messages sent one millisecond apart.
 fn fates(network: &Network, from: usize, to: usize, count: u64) -> Vec<Fate> {
     let mut link = network.link(from, to).unwrap();
     (0..count).map(|number| link.send(ms(number))).collect()
@@ -23,18 +23,20 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
     #[test]
-    fn the_same_seed_is_the_same_network(seed: u64, loss in 0.0..1.0f64, twice in 0.0..1.0f64, astray in 0.0..1.0f64) {
-        let network = || builder(seed).loss(loss).duplication(twice).reordering(astray).build().unwrap();
-        let (one, other) = (network(), network());
-        prop_assert_eq!(fates(&one, 0, 1, 100), fates(&other, 0, 1, 100));
-        // Two links that are used in turn do as if each was alone.
-        let (mut there, mut back) = (one.link(0, 1).unwrap(), one.link(1, 0).unwrap());
-        let mixed: Vec<Fate> = (0..100).map(|at| (back.send(ms(at)), there.send(ms(at))).1).collect();
+    fn same_seed_gives_the_same_network(
+        seed: u64, loss in 0.0..1.0f64, duplicated in 0.0..1.0f64, reordered in 0.0..1.0f64,
+    ) {
+        let network = || builder(seed).loss(loss).duplication(duplicated).reordering(reordered).build().unwrap();
+        let (first_network, other) = (network(), network());
+        prop_assert_eq!(fates(&first_network, 0, 1, 100), fates(&other, 0, 1, 100));
+        // Interleaving two links does not change the outcomes of either.
+        let (mut forward, mut back) = (first_network.link(0, 1).unwrap(), first_network.link(1, 0).unwrap());
+        let mixed: Vec<Fate> = (0..100).map(|at| (back.send(ms(at)), forward.send(ms(at))).1).collect();
         prop_assert_eq!(mixed, fates(&other, 0, 1, 100));
     }
 
     #[test]
-    fn messages_keep_their_order_unless_they_are_let_go_astray(seed: u64) {
+    fn messages_arrive_in_order_unless_reordering_is_set(seed: u64) {
         let arrivals = |network: Network| -> Vec<Duration> {
             let at = |fate| if let Fate::Delivered { at, .. } = fate { Some(at) } else { None };
             fates(&network, 2, 0, 300).into_iter().filter_map(at).collect()
@@ -45,7 +47,7 @@ proptest! {
     }
 
     #[test]
-    fn a_message_is_lost_or_not_whatever_else_is_set(seed: u64) {
+    fn losses_do_not_depend_on_other_settings(seed: u64) {
         let lost = |network: Network| {
             let is_lost = |fate: Fate| fate == Fate::Lost;
             fates(&network, 0, 2, 200).into_iter().map(is_lost).collect::<Vec<bool>>()
@@ -54,7 +56,7 @@ proptest! {
         let busy = builder(seed).loss(0.2).duplication(0.5).reordering(0.5).latency_ns(Values::fixed(1));
         prop_assert_eq!(&lost(busy.build().unwrap()), &few);
         let more = lost(builder(seed).loss(0.4).build().unwrap());
-        prop_assert!(few.iter().zip(&more).all(|(few, more)| !few || *more), "what was lost is lost still");
+        prop_assert!(few.iter().zip(&more).all(|(few, more)| !few || *more), "a higher loss rate only adds losses");
     }
 
     #[test]
@@ -63,23 +65,26 @@ proptest! {
         let network = builder.random_partitions(ms(900), ms(300), ms(60_000)).build().unwrap();
         let all = network.partitions();
         prop_assert!((15..100).contains(&all.len()), "{}", all.len());
-        for one in all {
-            prop_assert!((1..nodes).contains(&one.side.len()) && one.side.iter().all(|node| *node < nodes));
-            prop_assert!(one.side.is_sorted() && one.lasts == ms(300) && one.start < ms(60_000));
+        for partition in all {
+            let Partition { start, lasts, side } = partition;
+            prop_assert!((1..nodes).contains(&side.len()) && side.iter().all(|node| *node < nodes));
+            prop_assert!(side.is_sorted() && *lasts == ms(300) && *start < ms(60_000));
         }
         prop_assert!(all.windows(2).all(|pair| pair[0].start + pair[0].lasts <= pair[1].start));
     }
 }
 
 #[test]
-fn shares_are_what_was_asked_for() {
+fn loss_and_duplication_match_their_settings() {
     const COUNT: u64 = 20_000;
     let network = builder(8).loss(0.05).duplication(0.1).build().unwrap();
     let all = fates(&network, 0, 1, COUNT);
     let lost = all.iter().filter(|fate| **fate == Fate::Lost).count();
-    let twice = all.iter().filter(|fate| matches!(fate, Fate::Delivered { again: Some(_), .. }));
-    // 1,000 and 1,900, off by 31 and 41 on average; five times that is allowed.
-    assert!(lost.abs_diff(1_000) < 155 && twice.count().abs_diff(1_900) < 205, "{lost}");
+    let duplicated =
+        all.iter().filter(|fate| matches!(fate, Fate::Delivered { again: Some(_), .. }));
+    // The expected counts are 1,000 and 1,900, with standard deviations of 31 and 41. Five times
+    // that is allowed.
+    assert!(lost.abs_diff(1_000) < 155 && duplicated.count().abs_diff(1_900) < 205, "{lost}");
     for (at, fate) in all.iter().enumerate() {
         if let Fate::Delivered { at: first, again } = fate {
             assert!(*first > ms(at as u64) && again.is_none_or(|again| again > *first), "{fate:?}");
@@ -88,37 +93,44 @@ fn shares_are_what_was_asked_for() {
 }
 
 #[test]
-fn a_partition_separates_its_sides_for_its_time() {
+fn partition_separates_its_sides_while_it_lasts() {
     let partition = Partition { start: ms(100), lasts: ms(50), side: vec![2, 0, 2] };
     let network = Network::builder(1, 4).partition(partition).build().unwrap();
-    let is_cut = |from, to, at| {
+    let is_separated = |from, to, at| {
         let fate = network.link(from, to).unwrap().send(ms(at));
         assert_eq!(network.is_partitioned(from, to, ms(at)), fate == Fate::Partitioned);
         fate == Fate::Partitioned
     };
     for (from, to) in [(0, 1), (1, 0), (2, 3), (3, 0)] {
-        let cut = [99, 100, 149, 150].map(|at| is_cut(from, to, at));
-        assert_eq!(cut, [false, true, true, false], "{from} to {to}");
+        let separated = [99, 100, 149, 150].map(|at| is_separated(from, to, at));
+        assert_eq!(separated, [false, true, true, false], "{from} to {to}");
     }
-    assert!(!is_cut(0, 2, 120) && !is_cut(1, 3, 120), "on one side");
+    assert!(
+        !is_separated(0, 2, 120) && !is_separated(1, 3, 120),
+        "nodes on the same side stay connected"
+    );
 }
 
 #[test]
-fn settings_that_make_no_sense_are_refused() {
+fn invalid_settings_are_rejected() {
     let side = |side: &[usize]| Partition { start: ms(0), lasts: ms(1), side: side.to_vec() };
-    let said =
+    let build_error =
         |builder: tachometer::testing::NetworkBuilder| builder.build().unwrap_err().to_string();
     let three = || Network::builder(1, 3);
     let cases = [
-        (said(Network::builder(1, 0)), "nodes: 0 is not between 1 and 1024"),
-        (said(three().loss(1.5)), "loss: 1.5 is not between 0 and 1"),
-        (said(three().duplication(f64::NAN)), "duplication: NaN is not between 0 and 1"),
-        (said(three().partition(side(&[]))), "[] must contain some"),
-        (said(three().partition(side(&[0, 1, 2]))), "not all, of the nodes 0 to 2"),
-        (said(three().partition(side(&[3]))), "[3] must contain some"),
-        (said(three().random_partitions(ms(0), ms(1), ms(9))), "a nonzero interval"),
+        (build_error(Network::builder(1, 0)), "nodes: 0 is not between 1 and 1024"),
+        (build_error(three().loss(1.5)), "loss: 1.5 is not between 0 and 1"),
+        (build_error(three().duplication(f64::NAN)), "duplication: NaN is not between 0 and 1"),
+        (build_error(three().partition(side(&[]))), "[] must contain some"),
+        (build_error(three().partition(side(&[0, 1, 2]))), "not all, of the nodes 0 to 2"),
+        (build_error(three().partition(side(&[3]))), "[3] must contain some"),
+        (build_error(three().random_partitions(ms(0), ms(1), ms(9))), "a nonzero interval"),
         (
-            said(three().random_partitions(Duration::from_nanos(1), Duration::ZERO, ms(9_000))),
+            build_error(three().random_partitions(
+                Duration::from_nanos(1),
+                Duration::ZERO,
+                ms(9_000),
+            )),
             "the limit is 65536",
         ),
         (
@@ -126,7 +138,7 @@ fn settings_that_make_no_sense_are_refused() {
             "cannot link 0 to 3: the nodes are 0 to 2",
         ),
     ];
-    for (said, part) in cases {
-        assert!(said.contains(part), "{said}");
+    for (error, expected) in cases {
+        assert!(error.contains(expected), "{error}");
     }
 }

@@ -1,14 +1,14 @@
-//! The cost of measuring, as pairs of runs tell it.
+//! Measuring overhead from pairs of runs.
 
 use std::time::Duration;
 use tachometer::testing::{self, Overhead};
 
 #[test]
-fn pairs_alternate_and_their_median_does_not_mind_one_that_was_disturbed() {
+fn pairs_alternate_and_the_median_ignores_an_outlier() {
     let mut order = Vec::new();
     let mut times = [110, 100, 100, 105, 900, 100].into_iter();
-    let overhead = Overhead::measure(3, |is_with| {
-        order.push(is_with);
+    let overhead = Overhead::measure(3, |instrumented| {
+        order.push(instrumented);
         Duration::from_millis(times.next().unwrap())
     });
     assert_eq!(order, [true, false, false, true, true, false]);
@@ -19,5 +19,5 @@ fn pairs_alternate_and_their_median_does_not_mind_one_that_was_disturbed() {
     assert_eq!(Overhead::measure(0, |_| Duration::ZERO).pairs().len(), 1, "at least one");
     let (mut with, mut without) = (0, 0);
     assert_eq!(testing::overhead(4, || with += 1, || without += 1).pairs().len(), 4);
-    assert_eq!((with, without), (5, 5), "each once before, untimed");
+    assert_eq!((with, without), (5, 5), "each has one untimed warm-up run");
 }

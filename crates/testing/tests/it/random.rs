@@ -1,10 +1,10 @@
-//! What is drawn: the same in each run with a seed, and spread as it should be.
+//! Random draws are reproducible from a seed, and have the expected distributions.
 
 use tachometer::testing::Random;
 
-/// To the last bit: any other result would change every run that is to be repeated.
+/// Compares exact bits, because any difference would break the reproduction of earlier runs.
 #[test]
-fn what_is_drawn_stays_what_it_was() {
+fn draws_match_pinned_values() {
     let mut random = Random::stream(7, "pinned", 3);
     let drawn = [
         random.unit().to_bits(),
@@ -12,13 +12,13 @@ fn what_is_drawn_stays_what_it_was() {
         random.normal().to_bits(),
         random.below(1_000),
     ];
-    // As another program, in another language, has computed them.
+    // Computed by an independent implementation in another language.
     let expected = [0x3FE8_98A1_9702_6A56, 0x3FFA_CE3E_7564_6370, 0xBFDC_EB70_5CE6_DE35, 953];
     assert_eq!(drawn, expected);
 }
 
 #[test]
-fn draws_have_the_mean_and_spread_that_they_should() {
+fn draws_have_the_expected_mean_and_variance() {
     const DRAWS: usize = 200_000;
     let mut random = Random::new(3);
     let moments = |mut draw: Box<dyn FnMut() -> f64>| {
@@ -26,15 +26,16 @@ fn draws_have_the_mean_and_spread_that_they_should() {
         let mean = all.iter().sum::<f64>() / DRAWS as f64;
         (mean, all.iter().map(|x| (x - mean).powi(2)).sum::<f64>() / DRAWS as f64)
     };
-    // The mean is off by 1/447 of the deviation on average; five times that is allowed.
-    let mut one = random.clone();
-    let (mean, variance) = moments(Box::new(move || one.exponential()));
+    // The standard error of the mean is 1/447 of the standard deviation. Five times that is
+    // allowed.
+    let mut copy = random.clone();
+    let (mean, variance) = moments(Box::new(move || copy.exponential()));
     assert!((mean - 1.0).abs() < 0.012 && (variance - 1.0).abs() < 0.04, "{mean} {variance}");
-    let mut one = random.clone();
-    let (mean, variance) = moments(Box::new(move || one.normal()));
+    let mut copy = random.clone();
+    let (mean, variance) = moments(Box::new(move || copy.normal()));
     assert!(mean.abs() < 0.012 && (variance - 1.0).abs() < 0.02, "{mean} {variance}");
-    let mut one = random.clone();
-    let (mean, _) = moments(Box::new(move || one.below(11) as f64));
+    let mut copy = random.clone();
+    let (mean, _) = moments(Box::new(move || copy.below(11) as f64));
     assert!((mean - 5.0).abs() < 0.04, "{mean}");
     assert_eq!((random.below(0), random.below(1)), (0, 0));
     assert!(!random.chance(0.0) && random.chance(1.0));

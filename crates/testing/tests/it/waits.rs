@@ -1,24 +1,24 @@
-//! Waits: they end when it is so, and say what there was all along when it never is.
+//! Waits return once their condition holds, and list the observed values if they time out.
 
-use crate::panic_of;
+use crate::panic_message;
 use std::time::Duration;
 use tachometer::testing::{Collector, try_wait_until, wait_until};
 use tachometer::{Engine, Registry, Snapshot};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
-fn total(now: &Snapshot) -> u64 {
-    now.counter("done_total").unwrap_or(0)
+fn total(snapshot: &Snapshot) -> u64 {
+    snapshot.counter("done_total").unwrap_or(0)
 }
 
 #[test]
-fn an_engine_of_its_own_thread_is_waited_for() {
+fn wait_until_follows_a_running_engine() {
     let registry = Registry::new();
     let done = registry.counter("done_total", "Done.").unwrap();
     let builder = Engine::builder().registry(&registry).interval(Duration::from_millis(5));
     let engine = builder.start().unwrap();
     let worker = std::thread::spawn(move || (0..1_000).for_each(|_| done.inc()));
-    let met = wait_until(&engine, PATIENCE, "all is done", total, |done| *done == 1_000);
+    let met = wait_until(&engine, TIMEOUT, "all is done", total, |done| *done == 1_000);
     assert_eq!(met, 1_000);
     worker.join().unwrap();
     let waited =
@@ -28,47 +28,47 @@ fn an_engine_of_its_own_thread_is_waited_for() {
     let waited = waited.unwrap_err();
     assert!(waited.snapshots >= 1 && waited.left_out == 0, "{waited:?}");
     let values: Vec<&str> = waited.values.iter().map(|(_, value)| &**value).collect();
-    assert_eq!(values, ["1000"], "it was the same all along");
+    assert_eq!(values, ["1000"], "the value never changed");
     let text = waited.to_string();
     assert!(text.starts_with("timed out after 50ms and "), "{text}");
     assert!(text.ends_with(" s  1000\n  (unchanged after that)"), "{text}");
 }
 
 #[test]
-fn what_other_threads_record_is_waited_for_by_hand() {
+fn collector_waits_for_updates_from_other_threads() {
     let test = Collector::new();
     let done = test.registry().counter("done_total", "Done.").unwrap();
     let worker = std::thread::spawn(move || (0..500).for_each(|_| done.inc()));
-    test.wait_until(PATIENCE, "all is done", total, |done| *done == 500);
+    test.wait_until(TIMEOUT, "all is done", total, |done| *done == 500);
     worker.join().unwrap();
-    let said = panic_of(|| {
+    let message = panic_message(|| {
         test.wait_until(Duration::ZERO, "more is done", total, |done| *done > 500);
     });
     assert!(
-        said.starts_with(
+        message.starts_with(
             "timed out after 0ns and 1 snapshots waiting until more is done. Observed values:\n"
         ),
-        "{said}"
+        "{message}"
     );
 }
 
 #[test]
-fn the_clock_is_moved_until_it_is_so() {
+fn advance_until_moves_the_clock_until_the_condition_holds() {
     let test = Collector::new();
     let done = test.registry().counter("done_total", "Done.").unwrap();
     let second = Duration::from_secs(1);
     let hour = Duration::from_secs(3_600);
     let drive = |_| done.inc();
     test.advance_until(second, hour, "an hour has passed", drive, total, |done| *done == 3_601);
-    let said = panic_of(|| {
-        test.advance_until(second, 100 * second, "it stands still", drive, total, |done| {
+    let message = panic_message(|| {
+        test.advance_until(second, 100 * second, "the counter is zero", drive, total, |done| {
             *done == 0
         });
     });
-    let lines: Vec<&str> = said.lines().collect();
+    let lines: Vec<&str> = message.lines().collect();
     assert_eq!(
         lines[0],
-        "timed out after 100s and 101 snapshots waiting until it stands still. Observed values:"
+        "timed out after 100s and 101 snapshots waiting until the counter is zero. Observed values:"
     );
     assert_eq!(lines[1], "      0.000 s  3602");
     let half = tachometer::limits::MAX_WAITED_VALUES / 2;
