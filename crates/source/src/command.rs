@@ -10,7 +10,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use tachometer_engine::Error;
 
-/// Why this source is refused on other systems.
+/// The error message on systems other than Unix.
 const UNIX_ONLY: &str = "commands run in Unix process groups, which this system does not have; serve the output over HTTP instead";
 
 #[cfg(not(unix))]
@@ -45,7 +45,7 @@ pub struct CommandSource {
 
 #[derive(Clone, Debug)]
 enum Output {
-    Page(PageFormat),
+    Metrics(PageFormat),
     Mapped(Box<Mapping>),
 }
 
@@ -73,14 +73,14 @@ impl CommandSource {
             return Err(Error::InvalidSetting { setting: "command", reason });
         }
         let arguments = arguments.into_iter().map(Into::into).collect();
-        let output = Output::Page(PageFormat::Text);
+        let output = Output::Metrics(PageFormat::Text);
         Ok(CommandSource { name: name.into(), program, arguments, output })
     }
 
     /// Parses the output in the given format.
     #[must_use]
     pub fn format(mut self, format: PageFormat) -> CommandSource {
-        self.output = Output::Page(format);
+        self.output = Output::Metrics(format);
         self
     }
 
@@ -98,10 +98,10 @@ impl Source for CommandSource {
     }
 
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
-        let printed = run(&self.program, &self.arguments, limits)?;
+        let stdout = run(&self.program, &self.arguments, limits)?;
         match &self.output {
-            Output::Page(format) => format::read(*format, &printed, Some(limits)),
-            Output::Mapped(mapping) => mapping.read_within(&printed, Some(limits)),
+            Output::Metrics(format) => format::read(*format, &stdout, Some(limits)),
+            Output::Mapped(mapping) => mapping.read_within(&stdout, Some(limits)),
         }
     }
 }

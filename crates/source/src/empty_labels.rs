@@ -1,14 +1,15 @@
 //! Removes labels with an empty value from samples, and adds up series that differed only in those.
 //!
-//! `requests{user=""}` and `requests` are one series in the Prometheus data model, but some exporters report both. A series that
-//! is repeated with exactly the same labels is a duplicate: it is not added, and is reported when the samples are published.
+//! `requests{user=""}` and `requests` are one series in the Prometheus data model, but some
+//! exporters report both. A series that is repeated with exactly the same labels is a duplicate: it
+//! is not added, and is reported when the samples are published.
 
 use super::{Sample, SampleFamily, SampleKind, SampleValue, Samples};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 impl Samples {
-    /// See the [module](self).
+    /// Removes empty labels and merges series, as described in the [module documentation](self).
     pub(super) fn remove_empty_labels(&mut self) {
         let has_empty = |sample: &Sample| sample.labels.iter().any(|(_, value)| value.is_empty());
         for family in &mut self.families {
@@ -20,10 +21,10 @@ impl Samples {
 }
 
 fn normalize(family: &mut SampleFamily) {
-    let mut spellings = HashSet::new();
+    let mut original_labels = HashSet::new();
     let mut positions = HashMap::new();
     for mut sample in std::mem::take(&mut family.series) {
-        let is_duplicate = !spellings.insert(sample.labels.clone());
+        let is_duplicate = !original_labels.insert(sample.labels.clone());
         sample.labels.retain(|(_, value)| !value.is_empty());
         let at = *positions.entry(sample.labels.clone()).or_insert(family.series.len());
         let first = family.series.get_mut(at).filter(|_| !is_duplicate);
@@ -33,7 +34,8 @@ fn normalize(family: &mut SampleFamily) {
     }
 }
 
-/// Adds `more` to `total`. Returns `false`, and changes nothing, if they cannot be added, as quantiles cannot.
+/// Adds `more` to `total`. Returns `false`, and changes nothing, if they cannot be added, as
+/// quantiles cannot.
 fn add(kind: SampleKind, total: &mut SampleValue, more: &SampleValue) -> bool {
     match (total, more) {
         (SampleValue::Number(total), SampleValue::Number(more)) => {
@@ -49,9 +51,11 @@ fn add(kind: SampleKind, total: &mut SampleValue, more: &SampleValue) -> bool {
             if !total.buckets.iter().map(bound).eq(more.buckets.iter().map(bound)) {
                 return false;
             }
-            total.buckets.iter_mut().zip(&more.buckets).for_each(|(all, one)| all.1 += one.1);
+            for (sum, bucket) in total.buckets.iter_mut().zip(&more.buckets) {
+                sum.1 += bucket.1;
+            }
             total.count += more.count;
-            total.sum = total.sum.zip(more.sum).map(|(all, one)| all + one);
+            total.sum = total.sum.zip(more.sum).map(|(total, more)| total + more);
             true
         }
         _ => false,

@@ -1,4 +1,4 @@
-//! Why a poll gave nothing.
+//! The error type for failed polls.
 
 use std::fmt;
 use std::time::Duration;

@@ -1,4 +1,5 @@
-//! Splits samples into series that the engine has: a histogram with `le` buckets or a summary becomes several.
+//! Converts samples to engine series. A histogram with `le` buckets or a summary becomes several
+//! series.
 
 use super::{
     ClassicHistogram, NativeHistogram, Sample, SampleFamily, SampleKind, SampleValue, Samples,
@@ -9,69 +10,75 @@ use tachometer_engine::limits::MAX_HELP_BYTES;
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
 use tachometer_input::text::truncate;
 
-/// One series of the engine's.
+/// One engine series, derived from a sample.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Flat<'a> {
+pub(super) struct FlatSeries<'a> {
     pub(super) family: &'a SampleFamily,
     pub(super) labels: &'a [(String, String)],
-    /// What follows the family's name.
+    /// Appended to the family's name, such as `_bucket`.
     pub(super) suffix: &'static str,
-    /// `le` or `quantile`.
+    /// The `le` or `quantile` label, if any.
     pub(super) extra: Option<(&'static str, f64)>,
     pub(super) kind: Kind,
     pub(super) value: ExternalValue<'a>,
 }
 
-pub(super) fn flatten<'a>(samples: &'a Samples, mut each: impl FnMut(Flat<'a>)) {
+pub(super) fn flatten<'a>(samples: &'a Samples, mut visit: impl FnMut(FlatSeries<'a>)) {
     for family in &samples.families {
         for sample in &family.series {
-            one(family, sample, &mut each);
+            flatten_sample(family, sample, &mut visit);
         }
     }
 }
 
-fn one<'a>(family: &'a SampleFamily, sample: &'a Sample, each: &mut impl FnMut(Flat<'a>)) {
+fn flatten_sample<'a>(
+    family: &'a SampleFamily,
+    sample: &'a Sample,
+    visit: &mut impl FnMut(FlatSeries<'a>),
+) {
     use ExternalValue::Number;
     let labels = &sample.labels[..];
-    let mut give = |suffix, extra, kind, value| {
-        each(Flat { family, labels, suffix, extra, kind, value });
+    let mut emit = |suffix, extra, kind, value| {
+        visit(FlatSeries { family, labels, suffix, extra, kind, value });
     };
-    // What is in a gauge histogram may leave it again.
-    let (counts, count_suffix, sum_suffix) = match family.kind {
+    // The counts of a gauge histogram can decrease.
+    let (count_kind, count_suffix, sum_suffix) = match family.kind {
         SampleKind::GaugeHistogram => (Kind::Gauge, "_gcount", "_gsum"),
         _ => (Kind::FloatCounter, "_count", "_sum"),
     };
     match &sample.value {
         SampleValue::Malformed(_) => {}
-        SampleValue::Number(value) => give("", None, kind(family, *value), Number(*value)),
+        SampleValue::Number(value) => emit("", None, kind(family, *value), Number(*value)),
         SampleValue::Hdr(histogram) => {
             let kind = histogram.explicit().map_or(Kind::Histogram, |_| Kind::FloatHistogram);
-            give("", None, kind, ExternalValue::Histogram(histogram));
+            emit("", None, kind, ExternalValue::Histogram(histogram));
         }
         SampleValue::Classic(ClassicHistogram { buckets, count, sum }) => {
-            for &(le, below) in buckets {
-                give("_bucket", Some(("le", le)), counts, Number(below));
+            for &(le, cumulative) in buckets {
+                emit("_bucket", Some(("le", le)), count_kind, Number(cumulative));
             }
-            give(count_suffix, None, counts, Number(*count));
-            sum.iter().for_each(|&sum| give(sum_suffix, None, Kind::Gauge, Number(sum)));
+            emit(count_suffix, None, count_kind, Number(*count));
+            if let Some(sum) = *sum {
+                emit(sum_suffix, None, Kind::Gauge, Number(sum));
+            }
         }
         SampleValue::Native(NativeHistogram { classic, count, sum, .. }) => {
-            for &(le, below) in classic {
-                give("_bucket", Some(("le", le)), counts, Number(below));
+            for &(le, cumulative) in classic {
+                emit("_bucket", Some(("le", le)), count_kind, Number(cumulative));
             }
-            give("_count", None, counts, Number(*count));
-            give("_sum", None, Kind::Gauge, Number(*sum));
+            emit("_count", None, count_kind, Number(*count));
+            emit("_sum", None, Kind::Gauge, Number(*sum));
         }
         SampleValue::Summary(summary) => {
             for &(quantile, value) in &summary.quantiles {
-                give("", Some(("quantile", quantile)), Kind::Summary, Number(value));
+                emit("", Some(("quantile", quantile)), Kind::Summary, Number(value));
             }
             if let Some(count) = summary.count {
-                give("_count", None, Kind::FloatCounter, Number(count));
+                emit("_count", None, Kind::FloatCounter, Number(count));
             }
             if let Some(sum) = summary.sum {
                 let count = summary.count.unwrap_or(f64::NAN);
-                give("_sum", None, Kind::Gauge, ExternalValue::SummarySum { sum, count });
+                emit("_sum", None, Kind::Gauge, ExternalValue::SummarySum { sum, count });
             }
         }
     }
@@ -85,7 +92,7 @@ fn kind(family: &SampleFamily, value: f64) -> Kind {
     }
 }
 
-impl Flat<'_> {
+impl FlatSeries<'_> {
     pub(super) fn key(&self) -> SeriesKey<'_> {
         let bound = self.extra.map(|(_, bound)| bound);
         SeriesKey { name: &self.family.name, suffix: self.suffix, labels: self.labels, bound }
@@ -128,14 +135,15 @@ impl Flat<'_> {
     }
 }
 
-/// A name as Prometheus gives it to those who know no others: `http_requests` for `http.requests`.
-/// <https://prometheus.io/docs/instrumenting/escaping_schemes/>
-pub(super) fn valid_name(name: &str, colons: bool) -> String {
-    let fits = |at, c: char| {
+/// Replaces invalid characters with underscores, as Prometheus does for clients without UTF-8
+/// names: `http.requests` becomes `http_requests`. See
+/// <https://prometheus.io/docs/instrumenting/escaping_schemes/>.
+pub(super) fn valid_name(name: &str, allow_colons: bool) -> String {
+    let is_valid = |at, c: char| {
         c == '_'
             || c.is_ascii_alphabetic()
-            || (colons && c == ':')
+            || (allow_colons && c == ':')
             || (at > 0 && c.is_ascii_digit())
     };
-    name.char_indices().map(|(at, c)| if fits(at, c) { c } else { '_' }).collect()
+    name.char_indices().map(|(at, c)| if is_valid(at, c) { c } else { '_' }).collect()
 }

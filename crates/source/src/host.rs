@@ -1,4 +1,4 @@
-//! The source that reads CPU, memory, disk and network of the machine from `/proc`.
+//! A source that reads the machine's CPU, memory, disk and network usage from `/proc`.
 
 use super::{PollLimits, Sample, SampleKind, Samples, Source, SourceError};
 use std::collections::BTreeMap;
@@ -36,12 +36,13 @@ pub struct HostSource {
     root: PathBuf,
     disk: PathBuf,
     node_id: Option<String>,
-    /// CPU time at the poll before: in all, and idle.
-    last: Option<(f64, f64)>,
+    /// The total and idle CPU ticks at the previous poll.
+    last_cpu: Option<(f64, f64)>,
     traffic: Traffic,
 }
 
-/// Received and sent bytes, accumulated per interface so that the totals do not fall when one disappears or is reset.
+/// Received and sent bytes, accumulated per interface so that the totals do not fall when one
+/// disappears or is reset.
 #[derive(Clone, Debug, Default)]
 struct Traffic {
     interfaces: BTreeMap<String, [f64; 2]>,
@@ -49,7 +50,8 @@ struct Traffic {
 }
 
 impl Traffic {
-    /// Adds what the interfaces in the text of `/proc/net/dev` have gained. Returns `None` if there has never been an interface.
+    /// Adds each interface's increase since the last call, given the contents of `/proc/net/dev`.
+    /// Returns `None` if there has never been an interface.
     fn update(&mut self, devices: &str) -> Option<[f64; 2]> {
         let now: BTreeMap<_, _> = devices.lines().filter_map(interface).collect();
         for (name, counts) in &now {
@@ -71,10 +73,10 @@ impl HostSource {
             root: "/proc".into(),
             disk: "/".into(),
             node_id: None,
-            last: None,
+            last_cpu: None,
             traffic: Traffic::default(),
         };
-        source.begin();
+        source.reset_cpu_baseline();
         source
     }
 
@@ -82,7 +84,7 @@ impl HostSource {
     #[must_use]
     pub fn root(mut self, root: impl Into<PathBuf>) -> HostSource {
         self.root = root.into();
-        self.begin();
+        self.reset_cpu_baseline();
         self
     }
 
@@ -100,13 +102,13 @@ impl HostSource {
         self
     }
 
-    /// From here on the CPU's time counts.
-    fn begin(&mut self) {
-        self.last = self.text("stat", usize::MAX).ok().as_deref().and_then(cpu);
+    /// Starts measuring CPU usage from now.
+    fn reset_cpu_baseline(&mut self) {
+        self.last_cpu = self.read_file("stat", usize::MAX).ok().as_deref().and_then(cpu_ticks);
     }
 
-    /// The text of a file that is not longer than `limit`.
-    fn text(&self, file: &str, limit: usize) -> Result<String, SourceError> {
+    /// Reads a file of at most `limit` bytes under the procfs root.
+    fn read_file(&self, file: &str, limit: usize) -> Result<String, SourceError> {
         let path = self.root.join(file);
         match File::open(&path).and_then(|file| read_at_most(file, limit)) {
             Ok(None) => Err(SourceError::TooLarge { limit }),
@@ -128,7 +130,7 @@ impl Source for HostSource {
         let node = self.node_id.clone();
         let number = |value, direction: Option<&'static str>| {
             let node = node.iter().map(|node| ("node_id", &**node));
-            Sample::number(node.chain(direction.map(|way| ("direction", way))), value)
+            Sample::number(node.chain(direction.map(|direction| ("direction", direction))), value)
         };
         let mut gauge = |name: &str, help: &str, value: Option<f64>| {
             if let Some(value) = value {
@@ -136,20 +138,20 @@ impl Source for HostSource {
                 family.series.push(number(value, None));
             }
         };
-        // Without it this is no procfs.
-        let now = cpu(&self.text("stat", limits.bytes)?);
+        // Only `stat` is required: without it, the root is not a procfs.
+        let now = cpu_ticks(&self.read_file("stat", limits.bytes)?);
         let help = "The fraction of CPU time that was not idle since the previous poll.";
-        gauge("node_cpu_usage", help, busy(self.last, now));
-        self.last = now;
-        let memory = self.text("meminfo", limits.bytes).unwrap_or_default();
+        gauge("node_cpu_usage", help, cpu_usage(self.last_cpu, now));
+        self.last_cpu = now;
+        let memory = self.read_file("meminfo", limits.bytes).unwrap_or_default();
         let help = "The fraction of memory that is not available to programs.";
-        gauge("node_memory_usage", help, used(&memory));
+        gauge("node_memory_usage", help, memory_usage(&memory));
         let help = "The used fraction of the file system.";
-        gauge("node_disk_usage", help, full(&self.disk));
-        let uptime = self.text("uptime", limits.bytes).unwrap_or_default();
+        gauge("node_disk_usage", help, disk_usage(&self.disk));
+        let uptime = self.read_file("uptime", limits.bytes).unwrap_or_default();
         let help = "The time since the machine started.";
-        gauge("system_uptime_seconds", help, first(&uptime));
-        let devices = self.text("net/dev", limits.bytes).ok();
+        gauge("system_uptime_seconds", help, first_number(&uptime));
+        let devices = self.read_file("net/dev", limits.bytes).ok();
         if let Some([received, sent]) = devices.and_then(|text| self.traffic.update(&text)) {
             let help = "Bytes transferred by all network interfaces except loopback, by direction.";
             let family = samples.family("node_network_io_bytes_total", SampleKind::Counter, help);
@@ -164,55 +166,57 @@ impl Source for HostSource {
     }
 }
 
-fn first(text: &str) -> Option<f64> {
+fn first_number(text: &str) -> Option<f64> {
     text.split_whitespace().next()?.parse().ok()
 }
 
-/// All CPUs' time in ticks: in all, and idle or waiting for a disk.
-fn cpu(stat: &str) -> Option<(f64, f64)> {
+/// Returns the total and idle ticks of all CPUs. Idle time includes I/O wait.
+fn cpu_ticks(stat: &str) -> Option<(f64, f64)> {
     let line = stat.lines().find_map(|line| line.strip_prefix("cpu "))?;
     let ticks: Vec<f64> = line.split_whitespace().map_while(|word| word.parse().ok()).collect();
-    // What guests use is in user and nice already.
-    let all = ticks.iter().take(8).sum();
-    Some((all, ticks.get(3)? + ticks.get(4).unwrap_or(&0.0)))
+    // Skip the guest columns, which are already included in `user` and `nice`.
+    let total = ticks.iter().take(8).sum();
+    Some((total, ticks.get(3)? + ticks.get(4).unwrap_or(&0.0)))
 }
 
-/// The part of the time between two readings that was not idle; `None` if there was none.
-fn busy(then: Option<(f64, f64)>, now: Option<(f64, f64)>) -> Option<f64> {
-    let ((all_then, idle_then), (all, idle)) = (then?, now?);
-    let span = all - all_then;
-    // The kernel's idle time may step back a little.
-    (span > 0.0).then(|| (1.0 - (idle - idle_then) / span).clamp(0.0, 1.0))
+/// Returns the non-idle fraction of the time between two readings, or `None` if no time has passed.
+fn cpu_usage(before: Option<(f64, f64)>, now: Option<(f64, f64)>) -> Option<f64> {
+    let ((total_before, idle_before), (total, idle)) = (before?, now?);
+    let span = total - total_before;
+    // The kernel's idle time can decrease slightly.
+    (span > 0.0).then(|| (1.0 - (idle - idle_before) / span).clamp(0.0, 1.0))
 }
 
-fn used(meminfo: &str) -> Option<f64> {
-    let all = after(meminfo, "MemTotal:").filter(|all| *all > 0.0)?;
-    Some((1.0 - after(meminfo, "MemAvailable:")? / all).clamp(0.0, 1.0))
+fn memory_usage(meminfo: &str) -> Option<f64> {
+    let total = number_after(meminfo, "MemTotal:").filter(|total| *total > 0.0)?;
+    Some((1.0 - number_after(meminfo, "MemAvailable:")? / total).clamp(0.0, 1.0))
 }
 
-/// Parses a line of `/proc/net/dev` into a name and the received and sent bytes. Skips the loopback interface.
+/// Parses a line of `/proc/net/dev` into a name and the received and sent bytes. Skips the loopback
+/// interface.
 fn interface(line: &str) -> Option<(String, [f64; 2])> {
     let (name, numbers) = line.split_once(':').filter(|(name, _)| name.trim() != "lo")?;
     let mut numbers = numbers.split_whitespace().map(|word| word.parse::<f64>().ok());
     Some((name.trim().to_owned(), [numbers.next()??, numbers.nth(7)??]))
 }
 
-/// The first number behind `name` at the beginning of a line.
-fn after(text: &str, name: &str) -> Option<f64> {
-    first(text.lines().find_map(|line| line.strip_prefix(name))?)
+/// Returns the first number on the line that starts with `name`.
+fn number_after(text: &str, name: &str) -> Option<f64> {
+    first_number(text.lines().find_map(|line| line.strip_prefix(name))?)
 }
 
-/// The part of the file system of `path` that is full for whoever is not root: 0–1. `None` if it cannot be told.
+/// Returns the used fraction of the file system that contains `path`, as seen by unprivileged
+/// users, or `None` if it is unknown.
 #[cfg(unix)]
-fn full(path: &Path) -> Option<f64> {
-    let found = rustix::fs::statvfs(path).ok()?;
-    let used = found.f_blocks.saturating_sub(found.f_bfree) as f64;
-    // What is kept for root is neither used nor to be had.
-    let all = used + found.f_bavail as f64;
-    (all > 0.0).then_some(used / all)
+fn disk_usage(path: &Path) -> Option<f64> {
+    let stats = rustix::fs::statvfs(path).ok()?;
+    let used = stats.f_blocks.saturating_sub(stats.f_bfree) as f64;
+    // Blocks reserved for root count as neither used nor available.
+    let total = used + stats.f_bavail as f64;
+    (total > 0.0).then_some(used / total)
 }
 
 #[cfg(not(unix))]
-fn full(_: &Path) -> Option<f64> {
+fn disk_usage(_: &Path) -> Option<f64> {
     None
 }

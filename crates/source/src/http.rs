@@ -1,4 +1,4 @@
-//! A GET for a page: what the status, the encoding or the failure of an answer means for a poll.
+//! Fetches a response over HTTP, and maps its status, encoding or failure to the result of a poll.
 
 use super::{PollLimits, SourceError};
 use flate2::read::MultiGzDecoder;
@@ -9,15 +9,15 @@ use tachometer_net::client::{Client, Failure, Method, Options, Why};
 use tachometer_net::settings::Settings;
 use tachometer_net::url::Url;
 
-/// An answer: its type, and its body, unpacked.
-pub(super) struct Answer {
+/// The content type and decompressed body of a response.
+pub(super) struct Response {
     pub(super) content_type: String,
     pub(super) body: Vec<u8>,
 }
 
 pub(super) fn client(url: &str, settings: &Settings) -> Result<Client, Error> {
     if let Some(socket) = url.strip_prefix("unix:") {
-        // With a path as nginx has it, or the one that Prometheus asks for.
+        // The syntax is nginx's `unix:SOCKET:PATH`. The default path is the same as in Prometheus.
         let (socket, path) = socket.split_once(':').unwrap_or((socket, "/metrics"));
         return Client::at_socket(Path::new(socket), path, settings);
     }
@@ -29,7 +29,7 @@ pub(super) fn get(
     client: &Client,
     accept: &str,
     limits: &PollLimits,
-) -> Result<Answer, SourceError> {
+) -> Result<Response, SourceError> {
     let failed = |failure: Failure| {
         let reason = format!("{}: {}", client.origin(), failure.said);
         match failure.why {
@@ -40,8 +40,8 @@ pub(super) fn get(
         }
     };
     let headers = [("accept", accept), ("accept-encoding", "gzip")];
-    let mut answer = client.send(Method::GET, "", &headers, &[], limits.time).map_err(failed)?;
-    let status = answer.status();
+    let mut response = client.send(Method::GET, "", &headers, &[], limits.time).map_err(failed)?;
+    let status = response.status();
     let advice = match status {
         200 => None,
         300..=399 => Some("redirects are not followed; configure the final URL"),
@@ -56,9 +56,9 @@ pub(super) fn get(
     if let Some(advice) = advice {
         return Err(SourceError::Denied { status, advice });
     }
-    let text = |name| answer.header(name).unwrap_or_default().to_owned();
+    let text = |name| response.header(name).unwrap_or_default().to_owned();
     let (content_type, encoding) = (text("content-type"), text("content-encoding"));
-    let packed = match &*encoding.to_ascii_lowercase() {
+    let is_gzip = match &*encoding.to_ascii_lowercase() {
         "" | "identity" => false,
         "gzip" | "x-gzip" => true,
         other => {
@@ -66,11 +66,11 @@ pub(super) fn get(
             return Err(SourceError::malformed(reason));
         }
     };
-    let mut body = answer.body(limits.bytes).map_err(failed)?;
-    if packed {
-        let unpacked = read_at_most(MultiGzDecoder::new(&body[..]), limits.bytes)
+    let mut body = response.body(limits.bytes).map_err(failed)?;
+    if is_gzip {
+        let decompressed = read_at_most(MultiGzDecoder::new(&body[..]), limits.bytes)
             .map_err(|_| SourceError::malformed("the gzip response is corrupt or was cut off"))?;
-        body = unpacked.ok_or(SourceError::TooLarge { limit: limits.bytes })?;
+        body = decompressed.ok_or(SourceError::TooLarge { limit: limits.bytes })?;
     }
-    Ok(Answer { content_type, body })
+    Ok(Response { content_type, body })
 }

@@ -54,7 +54,8 @@ pub fn include<E: Display>(
         let mut encoder = match encoder.try_lock() {
             Ok(encoder) => encoder,
             Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
-            // A call that has not returned, and never will if it began before this process was forked.
+            // An earlier call has not returned. It never will if it began before this process was
+            // forked.
             Err(TryLockError::WouldBlock) => return publisher.interrupt(),
         };
         let (encode, page) = &mut *encoder;
@@ -73,8 +74,8 @@ pub fn include<E: Display>(
         };
         match problem {
             Some(problem) => {
-                let what = format!("series of an included registry are left out: {problem}");
-                condition.raise(Level::Warn, what);
+                let message = format!("series of an included registry are left out: {problem}");
+                condition.raise(Level::Warn, message);
             }
             None => condition.clear(),
         }
@@ -89,7 +90,9 @@ fn parse(page: &str) -> Result<Samples, String> {
 
 fn family(SampleFamily { name, kind, help, series, .. }: SampleFamily) -> CollectedFamily {
     let convert = |Sample { mut labels, value, .. }| {
-        labels.iter_mut().for_each(|(name, _)| *name = valid_name(name, false));
+        for (name, _) in &mut labels {
+            *name = valid_name(name, false);
+        }
         // `prometheus-client` writes labels in the order of a map, which can change.
         labels.sort_unstable();
         Some((labels, collected(kind, value)?))
@@ -115,7 +118,7 @@ fn collected(kind: SampleKind, value: SampleValue) -> Option<CollectedValue> {
             sum: summary.sum.unwrap_or(f64::NAN),
             count: summary.count.unwrap_or(0.0) as u64,
         },
-        // The first two do not occur in text.
+        // The text formats never produce `Hdr` or `Native` values.
         SampleValue::Hdr(_) | SampleValue::Native(_) | SampleValue::Malformed(_) => return None,
     })
 }

@@ -1,4 +1,4 @@
-//! Any JSON page over HTTP.
+//! A source that fetches arbitrary JSON over HTTP.
 
 use super::http;
 use super::{Mapping, PollLimits, Samples, Source, SourceError};
@@ -73,7 +73,7 @@ impl Source for JsonSource {
     /// Parses the response as JSON regardless of its `Content-Type`, which many servers set
     /// incorrectly.
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
-        let answer = http::get(&self.client, "application/json", limits)?;
-        self.mapping.read_within(&answer.body, Some(limits))
+        let response = http::get(&self.client, "application/json", limits)?;
+        self.mapping.read_within(&response.body, Some(limits))
     }
 }

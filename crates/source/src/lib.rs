@@ -90,7 +90,8 @@ impl<S: Source + ?Sized> Source for Box<S> {
     }
 }
 
-/// Creates a source that calls `poll`. See the documentation of `tachometer::source` for an example.
+/// Creates a source that calls `poll`. See the documentation of `tachometer::source` for an
+/// example.
 pub fn from_fn<F>(name: impl Into<String>, poll: F) -> FnSource<F>
 where
     F: FnMut(&PollLimits) -> Result<Samples, SourceError> + Send,

@@ -1,4 +1,4 @@
-//! Limits of sources. The released ones are in [`tachometer_limits`].
+//! Limits of sources. Those from earlier releases are in [`tachometer_limits`].
 
 /// The memory that a scrape response may use for each series that its source is allowed, in
 /// addition to [`MAX_INPUT_EXPANSION`](tachometer_input::limits::MAX_INPUT_EXPANSION).

@@ -1,4 +1,4 @@
-//! What is counted of sources: in the engine's registry, if the engine records its own metrics.
+//! Self-monitoring metrics for sources, recorded if the engine records its own metrics.
 
 use super::SourceError;
 use super::series::DropReason;
@@ -10,34 +10,36 @@ use tachometer_engine::{Counter, Family, Gauge, Histogram, LabelEnum as _, Preci
 use tachometer_input::text::truncate;
 use tachometer_limits::{MAX_SOURCES, SOURCE_SERIES_IDLE};
 
-/// Series of a family with one for each source: those that were removed are still there for a while.
-const SERIES: usize = 2 * MAX_SOURCES;
+/// The series limit for a family with one series per source. It is doubled because the series of
+/// removed sources take a while to expire.
+const MAX_SERIES: usize = 2 * MAX_SOURCES;
 
 tachometer_engine::bundle! {
-    /// What is recorded of sources.
+    /// Metrics about sources.
     pub(super) struct Sources("tachometer_source_") {
         "Sources":
-        /// Whether the last poll of a source gave its samples: 1 or 0.
-        up: Family<Gauge, 1> = "up", keys(["source"]), limit(SERIES), expire_after(SOURCE_SERIES_IDLE);
-        /// How long ago the last good samples of a source were read.
+        /// Whether the last poll of a source succeeded: 1 or 0.
+        up: Family<Gauge, 1> = "up", keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE);
+        /// Time since the last successful poll of a source.
         age: Family<Gauge, 1> = "age_seconds",
-            unit(Unit::Seconds), keys(["source"]), limit(SERIES), expire_after(SOURCE_SERIES_IDLE);
-        /// Series of a source that are shown now.
-        series: Family<Gauge, 1> = "series", keys(["source"]), limit(SERIES), expire_after(SOURCE_SERIES_IDLE);
-        /// Polling a source, from the question to the end of the answer.
+            unit(Unit::Seconds), keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE);
+        /// Series that a source currently exports.
+        series: Family<Gauge, 1> = "series", keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE);
+        /// Duration of a poll, from the request to the end of the response.
         duration: Family<Histogram, 1> = "poll_duration_seconds",
             unit(Unit::Nanoseconds), precision(Precision::One),
-            keys(["source"]), limit(SERIES), expire_after(SOURCE_SERIES_IDLE);
+            keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE);
         /// Polls of a source.
-        polls: Family<Counter, 1> = "polls_total", keys(["source"]), limit(SERIES), expire_after(SOURCE_SERIES_IDLE);
-        /// Polls that gave nothing, by reason.
+        polls: Family<Counter, 1> = "polls_total", keys(["source"]), limit(MAX_SERIES), expire_after(SOURCE_SERIES_IDLE);
+        /// Failed polls, by reason.
         failures: Family<Counter, 2> = "failures_total",
-            keys(["source", "reason"]), limit(SERIES * REASONS.len()), expire_after(SOURCE_SERIES_IDLE);
-        /// 1 while something is wrong with a source, in words: why its last poll failed, or which part of its page is left out.
-        problem: Family<Gauge, 2> = "problem", keys(["source", "problem"]), limit(SERIES);
-        /// Series of polls that could not be shown, and families that could not be read, by reason.
+            keys(["source", "reason"]), limit(MAX_SERIES * REASONS.len()), expire_after(SOURCE_SERIES_IDLE);
+        /// 1 while a source has the labelled problem: a failed poll or a partly invalid response.
+        problem: Family<Gauge, 2> = "problem", keys(["source", "problem"]), limit(MAX_SERIES);
+        /// Polled series that could not be exported and families that could not be parsed, by
+        /// reason.
         left_out: Family<Counter, 2> = "left_out_total",
-            keys(["source", "reason"]), limit(SERIES * DropReason::VALUES.len()), expire_after(SOURCE_SERIES_IDLE);
+            keys(["source", "reason"]), limit(MAX_SERIES * DropReason::VALUES.len()), expire_after(SOURCE_SERIES_IDLE);
     }
 }
 
@@ -46,9 +48,9 @@ pub fn own_declarations() -> Vec<Bundle> {
     vec![Sources::declaration()]
 }
 
-/// Those of one source. They go a while after it.
+/// The metrics of one source. They expire some time after the source is removed.
 #[derive(Debug, Default)]
-pub(super) struct OwnSource(Option<Handles>);
+pub(super) struct SourceMetrics(Option<Handles>);
 
 #[derive(Debug)]
 struct Handles {
@@ -58,15 +60,15 @@ struct Handles {
     duration: Histogram,
     polls: Counter,
     failures: Vec<(&'static str, Counter)>,
-    /// By [`DropReason`].
+    /// Indexed by [`DropReason`].
     left_out: Vec<Counter>,
     name: String,
     problems: Family<Gauge, 2>,
-    /// What is wrong now. The series lives as long as its handle.
+    /// The current problem. Its series exists as long as the handle does.
     problem: Mutex<Option<(String, Gauge)>>,
 }
 
-/// What [`SourceError::reason`] gives, and `receiver`.
+/// The values of [`SourceError::reason`], and `receiver`.
 const REASONS: [&str; 9] = [
     "timeout",
     "unreachable",
@@ -80,65 +82,73 @@ const REASONS: [&str; 9] = [
 ];
 pub(super) const RECEIVER: &str = "receiver";
 
-impl OwnSource {
-    /// Those of `source`, if the engine records its own metrics.
-    pub(super) fn new(own: Option<&Sources>, source: &str) -> OwnSource {
-        OwnSource(own.map(|own| Handles {
-            up: own.up.handle([source]),
-            age: own.age.handle([source]),
-            series: own.series.handle([source]),
-            duration: own.duration.handle([source]),
-            polls: own.polls.handle([source]),
-            failures: REASONS.map(|why| (why, own.failures.handle([source, why]))).into(),
-            left_out:
-                DropReason::VALUES.iter().map(|why| own.left_out.handle([source, why])).collect(),
-            name: source.to_owned(),
-            problems: own.problem.clone(),
-            problem: Mutex::default(),
+impl SourceMetrics {
+    /// Creates the handles for `source`. If `metrics` is `None`, nothing is recorded.
+    pub(super) fn new(metrics: Option<&Sources>, source: &str) -> SourceMetrics {
+        SourceMetrics(metrics.map(|metrics| {
+            Handles {
+                up: metrics.up.handle([source]),
+                age: metrics.age.handle([source]),
+                series: metrics.series.handle([source]),
+                duration: metrics.duration.handle([source]),
+                polls: metrics.polls.handle([source]),
+                failures: REASONS
+                    .map(|reason| (reason, metrics.failures.handle([source, reason])))
+                    .into(),
+                left_out: DropReason::VALUES
+                    .iter()
+                    .map(|reason| metrics.left_out.handle([source, reason]))
+                    .collect(),
+                name: source.to_owned(),
+                problems: metrics.problem.clone(),
+                problem: Mutex::default(),
+            }
         }))
     }
 
-    /// A poll is over, or its time.
-    pub(super) fn polled(&self, took: Duration, error: Option<&SourceError>) {
-        let Some(own) = &self.0 else { return };
-        own.duration.record_duration(took);
-        own.polls.inc();
+    /// Records a poll that completed or timed out.
+    pub(super) fn record_poll(&self, took: Duration, error: Option<&SourceError>) {
+        let Some(metrics) = &self.0 else { return };
+        metrics.duration.record_duration(took);
+        metrics.polls.inc();
         if let Some(error) = error {
-            self.failed(error.reason());
+            self.record_failure(error.reason());
         }
     }
 
-    /// Shows what is wrong now, if anything is.
-    pub(super) fn tell(&self, said: Option<&str>) {
-        let Some(own) = &self.0 else { return };
-        let mut problem = own.problem.lock().unwrap_or_else(PoisonError::into_inner);
-        if problem.as_ref().map(|(told, _)| told.as_str()) != said {
-            *problem = said.map(|said| {
-                let short = truncate(said, MAX_LABEL_VALUE_BYTES);
-                let gauge = own.problems.member([&own.name, short]);
+    /// Sets or clears the current problem.
+    pub(super) fn set_problem(&self, message: Option<&str>) {
+        let Some(metrics) = &self.0 else { return };
+        let mut problem = metrics.problem.lock().unwrap_or_else(PoisonError::into_inner);
+        if problem.as_ref().map(|(current, _)| current.as_str()) != message {
+            *problem = message.map(|message| {
+                let short = truncate(message, MAX_LABEL_VALUE_BYTES);
+                let gauge = metrics.problems.member([&metrics.name, short]);
                 gauge.set(1.0);
-                (said.to_owned(), gauge)
+                (message.to_owned(), gauge)
             });
         }
     }
 
-    pub(super) fn failed(&self, reason: &str) {
-        let Some(own) = &self.0 else { return };
-        if let Some((_, counter)) = own.failures.iter().find(|(known, _)| *known == reason) {
+    pub(super) fn record_failure(&self, reason: &str) {
+        let Some(metrics) = &self.0 else { return };
+        if let Some((_, counter)) = metrics.failures.iter().find(|(known, _)| *known == reason) {
             counter.inc();
         }
     }
 
-    pub(super) fn left_out(&self, series: impl Iterator<Item = u64>) {
-        let counters = self.0.iter().flat_map(|own| &own.left_out);
-        counters.zip(series).for_each(|(counter, series)| counter.add(series));
+    pub(super) fn record_left_out(&self, series: impl Iterator<Item = u64>) {
+        let counters = self.0.iter().flat_map(|metrics| &metrics.left_out);
+        for (counter, count) in counters.zip(series) {
+            counter.add(count);
+        }
     }
 
-    /// Before a generation. Without good samples yet there is no age.
-    pub(super) fn show(&self, up: bool, age: Option<Duration>, series: usize) {
-        let Some(own) = &self.0 else { return };
-        own.up.set(f64::from(u8::from(up)));
-        own.age.set(age.map_or(f64::NAN, |age| age.as_secs_f64()));
-        own.series.set(series as f64);
+    /// Updates the gauges before a snapshot. The age is NaN until a poll succeeds.
+    pub(super) fn set_gauges(&self, up: bool, age: Option<Duration>, series: usize) {
+        let Some(metrics) = &self.0 else { return };
+        metrics.up.set(f64::from(u8::from(up)));
+        metrics.age.set(age.map_or(f64::NAN, |age| age.as_secs_f64()));
+        metrics.series.set(series as f64);
     }
 }

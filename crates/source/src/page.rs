@@ -1,6 +1,6 @@
-//! Any Prometheus page over HTTP.
+//! A source that scrapes a Prometheus endpoint over HTTP.
 
-use super::http::{self, Answer};
+use super::http::{self, Response};
 use super::{PageFormat, PollLimits, Samples, Source, SourceError, format};
 use tachometer_engine::Error;
 use tachometer_net::client::Client;
@@ -28,8 +28,8 @@ pub struct PageSource {
     name: String,
     client: Client,
     formats: Vec<PageFormat>,
-    /// It has JSON, and not ours.
-    other_json: bool,
+    /// Whether the server has responded with JSON that is not a tachometer snapshot.
+    skip_json: bool,
 }
 
 /// A builder for a [`PageSource`].
@@ -42,7 +42,7 @@ pub struct PageSourceBuilder {
     formats: Vec<PageFormat>,
 }
 
-/// What is asked for, the best first.
+/// The default formats to request, in order of preference.
 const FORMATS: [PageFormat; 4] =
     [PageFormat::Json, PageFormat::Protobuf, PageFormat::OpenMetrics, PageFormat::Text];
 
@@ -66,22 +66,22 @@ impl PageSource {
     }
 
     fn accept(&self) -> String {
-        let wanted = self.formats.iter().filter(|&&f| !(self.other_json && f == PageFormat::Json));
-        let weighted = wanted.enumerate().map(|(at, format)| {
+        let formats = self.formats.iter().filter(|&&f| !(self.skip_json && f == PageFormat::Json));
+        let weighted = formats.enumerate().map(|(at, format)| {
             format!("{};q=0.{}", format.media_type(), 9_usize.saturating_sub(at).max(1))
         });
         weighted.collect::<Vec<_>>().join(",")
     }
 
-    fn read(&self, answer: &Answer, limits: &PollLimits) -> Result<Samples, SourceError> {
-        let Some(format) = PageFormat::of_content_type(&answer.content_type) else {
-            let kind: String = answer.content_type.chars().take(80).collect();
+    fn read(&self, response: &Response, limits: &PollLimits) -> Result<Samples, SourceError> {
+        let Some(format) = PageFormat::of_content_type(&response.content_type) else {
+            let kind: String = response.content_type.chars().take(80).collect();
             let reason = format!(
                 "the content type {kind:?} is none of the requested formats; check that this is the URL of the metrics"
             );
             return Err(SourceError::malformed(reason));
         };
-        format::read(format, &answer.body, Some(limits))
+        format::read(format, &response.body, Some(limits))
     }
 }
 
@@ -106,7 +106,7 @@ impl PageSourceBuilder {
             return Err(Error::InvalidSetting { setting: "formats", reason });
         }
         let client = http::client(&self.url, &self.http)?;
-        Ok(PageSource { name: self.name, client, formats: self.formats, other_json: false })
+        Ok(PageSource { name: self.name, client, formats: self.formats, skip_json: false })
     }
 }
 
@@ -116,18 +116,18 @@ impl Source for PageSource {
     }
 
     fn poll(&mut self, limits: &PollLimits) -> Result<Samples, SourceError> {
-        let began = std::time::Instant::now();
-        let answer = http::get(&self.client, &self.accept(), limits)?;
-        let read = self.read(&answer, limits);
-        let json = PageFormat::of_content_type(&answer.content_type) == Some(PageFormat::Json);
-        let others = self.formats.iter().any(|format| *format != PageFormat::Json);
-        if read.is_ok() || !json || !others || self.other_json {
+        let start = std::time::Instant::now();
+        let response = http::get(&self.client, &self.accept(), limits)?;
+        let read = self.read(&response, limits);
+        let is_json = PageFormat::of_content_type(&response.content_type) == Some(PageFormat::Json);
+        let has_other_formats = self.formats.iter().any(|format| *format != PageFormat::Json);
+        if read.is_ok() || !is_json || !has_other_formats || self.skip_json {
             return read;
         }
-        // JSON of another kind, which it should not be asked for any more.
-        self.other_json = true;
-        let left = PollLimits { time: limits.time.saturating_sub(began.elapsed()), ..*limits };
-        let answer = http::get(&self.client, &self.accept(), &left)?;
-        self.read(&answer, limits)
+        // The JSON is not a tachometer snapshot. Retry, and stop requesting JSON from this server.
+        self.skip_json = true;
+        let remaining = PollLimits { time: limits.time.saturating_sub(start.elapsed()), ..*limits };
+        let response = http::get(&self.client, &self.accept(), &remaining)?;
+        self.read(&response, limits)
     }
 }

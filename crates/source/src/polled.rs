@@ -1,11 +1,12 @@
-//! One source of a set: its polls, its status between them, and its series.
+//! One source in a set, with its polls, status and series.
 //!
-//! A poll has three steps. It begins ([`PolledSource::begin`]: from now on its time runs), the source is asked without any lock but the
-//! one that makes it one thread at a time, and it ends ([`PolledSource::end`]). Whoever looks in between ([`PolledSource::check`]) may find
-//! that its time is over: then the poll has failed, and what it still gives counts for nothing. The lock of the standing is held
-//! for each step, so a poll is told of once.
+//! A poll has three steps. [`PolledSource::begin`] starts the timeout. The source is then called,
+//! holding only the lock that prevents concurrent polls. Finally, [`PolledSource::end`] publishes
+//! the result. If [`PolledSource::check`] finds in the meantime that the timeout has expired, the
+//! poll fails and its late result is discarded. These three methods hold the state lock, so each
+//! poll is reported exactly once.
 
-use super::own::{OwnSource, Sources};
+use super::own::{SourceMetrics, Sources};
 use super::series::{DropReason, LeftOut, SourceSeries};
 use super::{PollSettings, Samples, Source, SourceError, SourceStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -20,44 +21,54 @@ use tachometer_net::retry::Backoff;
 pub(super) struct PolledSource {
     pub(super) name: String,
     pub(super) settings: PollSettings,
-    /// The source; held while it is polled.
-    pub(super) call: Mutex<Box<dyn Source>>,
-    standing: Mutex<Standing>,
-    pub(super) own: OwnSource,
+    /// Locked for the duration of a poll.
+    pub(super) source: Mutex<Box<dyn Source>>,
+    state: Mutex<State>,
+    pub(super) metrics: SourceMetrics,
     /// Whether the last poll's result is waiting for a snapshot.
-    is_unseen: AtomicBool,
+    awaits_snapshot: AtomicBool,
 }
 
 #[derive(Debug)]
-struct Standing {
-    /// When the poll began that is under way.
-    asked: Option<Moment>,
-    /// Its time is over: it has failed already.
-    hangs: bool,
-    /// It was removed: nothing counts any more.
+struct State {
+    /// When the poll in progress started.
+    started: Option<Moment>,
+    /// Whether the poll in progress has already been reported as timed out.
+    timed_out: bool,
+    /// Whether the source was removed. Later results are discarded.
     removed: bool,
     last_good: Option<Moment>,
-    /// As after the last poll: without what changes between polls.
+    /// The status after the last poll. Fields that change between polls are not kept current.
     status: SourceStatus,
     /// When the next poll is due, on the engine's monotonic clock.
     due: Duration,
     /// The source of the random offset of the schedule.
     jitter: Backoff,
-    shown: Option<SourceSeries>,
+    series: Option<SourceSeries>,
     /// The `up` series, if the other series outlive a failed poll.
     separate_up: Option<SourceSeries>,
-    /// `None` once it was removed, or if the caller reports problems.
+    /// `None` after the source is removed, or if the caller reports problems.
     condition: Option<Condition>,
 }
 
+/// The result of [`PolledSource::check`].
 #[derive(Debug, Default)]
-pub(super) struct Found {
-    /// The poll under way has no time left: when it began, how long that is, and the error.
-    pub(super) hangs: Option<(Moment, Duration, SourceError)>,
-    /// Its series have ended.
+pub(super) struct CheckResult {
+    /// The start, timeout and error of a poll that has just timed out.
+    pub(super) timed_out: Option<(Moment, Duration, SourceError)>,
+    /// Whether the source's series have just ended.
     pub(super) ended: bool,
-    /// When there is something to see again, on the engine's monotonic clock.
+    /// When to check again, on the engine's monotonic clock.
     pub(super) next: Option<Duration>,
+}
+
+/// The result of [`PolledSource::end`].
+pub(super) struct CompletedPoll {
+    pub(super) started: Moment,
+    pub(super) took: Duration,
+    pub(super) result: Result<Samples, SourceError>,
+    /// Whether this poll ended the source's series.
+    pub(super) ended: bool,
 }
 
 impl PolledSource {
@@ -65,41 +76,41 @@ impl PolledSource {
         source: Box<dyn Source>,
         settings: PollSettings,
         registry: &Registry,
-        own: Option<&Sources>,
+        metrics: Option<&Sources>,
         engine: &EngineHandle,
         reports: bool,
     ) -> PolledSource {
         let name = source.name().to_owned();
-        let shown = settings
+        let series = settings
             .shown
             .then(|| SourceSeries::new(registry, &name, &settings, source.is_distinct()));
         let interval = settings.interval;
         let is_separate = settings.up_metric && settings.stale_after.is_some();
-        let standing = Standing {
-            asked: None,
-            hangs: false,
+        let state = State {
+            started: None,
+            timed_out: false,
             removed: false,
             last_good: None,
             status: SourceStatus { name: name.clone(), stale: true, ..SourceStatus::default() },
             due: engine.now().elapsed,
             jitter: Backoff::new(interval, interval),
-            separate_up: shown.as_ref().filter(|_| is_separate).map(SourceSeries::for_up),
-            shown,
+            separate_up: series.as_ref().filter(|_| is_separate).map(SourceSeries::for_up),
+            series,
             condition: reports
                 .then(|| engine.condition(Part::Source, format!("source {name:?} has recovered"))),
         };
         PolledSource {
-            own: OwnSource::new(own, &name),
+            metrics: SourceMetrics::new(metrics, &name),
             name,
             settings,
-            call: Mutex::new(source),
-            standing: Mutex::new(standing),
-            is_unseen: AtomicBool::new(false),
+            source: Mutex::new(source),
+            state: Mutex::new(state),
+            awaits_snapshot: AtomicBool::new(false),
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Standing> {
-        self.standing.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// When the next poll is due, on the engine's monotonic clock.
@@ -107,38 +118,38 @@ impl PolledSource {
         self.lock().due
     }
 
-    pub(super) fn is_asked(&self) -> bool {
-        self.lock().asked.is_some()
+    pub(super) fn is_polling(&self) -> bool {
+        self.lock().started.is_some()
     }
 
     /// Whether no snapshot has been taken since the last poll changed the series.
-    pub(super) fn is_unseen(&self) -> bool {
-        self.is_unseen.load(Ordering::Relaxed)
+    pub(super) fn awaits_snapshot(&self) -> bool {
+        self.awaits_snapshot.load(Ordering::Relaxed)
     }
 
-    /// A poll begins; `false` if the source was removed.
+    /// Marks the start of a poll. Returns `false` if the source was removed.
     pub(super) fn begin(&self, now: Moment) -> bool {
-        let mut standing = self.lock();
-        if !standing.removed {
-            standing.asked = Some(now);
-            standing.hangs = false;
+        let mut state = self.lock();
+        if !state.removed {
+            state.started = Some(now);
+            state.timed_out = false;
         }
-        !standing.removed
+        !state.removed
     }
 
-    /// Completes the poll that began. Returns its start, duration and result, and whether it ended the series; or `None` if it
-    /// was already reported as timed out, or the source was removed. `steady` disables the random offset of the schedule.
+    /// Completes the poll in progress. Returns `None` if it was already reported as timed out, or
+    /// if the source was removed. `no_jitter` disables the random offset of the schedule.
     pub(super) fn end(
         &self,
         now: Moment,
         result: Result<Samples, SourceError>,
-        steady: bool,
-    ) -> Option<(Moment, Duration, Result<Samples, SourceError>, bool)> {
-        let mut standing = self.lock();
-        let asked = standing.asked.take()?;
-        let hung = std::mem::take(&mut standing.hangs);
-        let took = now.elapsed.saturating_sub(asked.elapsed);
-        if standing.removed {
+        no_jitter: bool,
+    ) -> Option<CompletedPoll> {
+        let mut state = self.lock();
+        let started = state.started.take()?;
+        let timed_out = std::mem::take(&mut state.timed_out);
+        let took = now.elapsed.saturating_sub(started.elapsed);
+        if state.removed {
             return None;
         }
         let limits = &self.settings.limits;
@@ -150,157 +161,161 @@ impl PolledSource {
             }
             result => result,
         };
-        standing.schedule(asked.elapsed, self.settings.interval, steady);
-        if hung {
+        state.schedule(started.elapsed, self.settings.interval, no_jitter);
+        if timed_out {
             return None;
         }
         let ended = match &mut result {
             Ok(samples) => {
                 samples.remove_empty_labels();
                 let oversized = samples.drop_oversized();
-                let left_out = standing.good(asked, samples, oversized, &self.settings);
-                self.own.left_out(left_out.counts.iter().map(|count| count.0));
+                let left_out = state.publish_success(started, samples, oversized, &self.settings);
+                self.metrics.record_left_out(left_out.counts.iter().map(|count| count.0));
                 false
             }
-            Err(_) => standing.failed(asked, &self.settings),
+            Err(_) => state.publish_failure(started, &self.settings),
         };
-        self.is_unseen.store(standing.shown.is_some(), Ordering::Relaxed);
-        standing.count(took, result.as_ref().err());
-        self.own.polled(took, result.as_ref().err());
+        self.awaits_snapshot.store(state.series.is_some(), Ordering::Relaxed);
+        state.record_poll(took, result.as_ref().err());
+        self.metrics.record_poll(took, result.as_ref().err());
         let problem = result.as_ref().map_or_else(Some, |samples| samples.malformed().next());
-        standing.status.problem = problem.map(ToString::to_string);
-        self.own.tell(standing.status.problem.as_deref());
-        standing.report();
-        Some((asked, took, result, ended))
+        state.status.problem = problem.map(ToString::to_string);
+        self.metrics.set_problem(state.status.problem.as_deref());
+        state.report();
+        Some(CompletedPoll { started, took, result, ended })
     }
 
-    /// Looks whether a poll's time or that of the series is over.
-    pub(super) fn check(&self, now: Duration) -> Found {
-        let mut standing = self.lock();
-        let mut found = Found::default();
-        if standing.removed {
-            return found;
+    /// Fails a poll that has timed out, and ends series that are stale.
+    pub(super) fn check(&self, now: Duration) -> CheckResult {
+        let mut state = self.lock();
+        let mut result = CheckResult::default();
+        if state.removed {
+            return result;
         }
-        if let Some(asked) = standing.asked.filter(|_| !standing.hangs) {
+        if let Some(started) = state.started.filter(|_| !state.timed_out) {
             let limit = self.settings.limits.time;
-            let end = asked.elapsed.saturating_add(limit);
+            let end = started.elapsed.saturating_add(limit);
             if now > end {
                 let error = SourceError::TimedOut { limit };
-                standing.hangs = true;
-                found.ended = standing.failed(asked, &self.settings);
-                self.is_unseen.store(standing.shown.is_some(), Ordering::Relaxed);
-                standing.count(limit, Some(&error));
-                self.own.polled(limit, Some(&error));
-                standing.status.problem = Some(error.to_string());
-                self.own.tell(standing.status.problem.as_deref());
-                standing.report();
-                found.hangs = Some((asked, limit, error));
+                state.timed_out = true;
+                result.ended = state.publish_failure(started, &self.settings);
+                self.awaits_snapshot.store(state.series.is_some(), Ordering::Relaxed);
+                state.record_poll(limit, Some(&error));
+                self.metrics.record_poll(limit, Some(&error));
+                state.status.problem = Some(error.to_string());
+                self.metrics.set_problem(state.status.problem.as_deref());
+                state.report();
+                result.timed_out = Some((started, limit, error));
             } else {
-                found.next = Some(end);
+                result.next = Some(end);
             }
         }
-        if let Some(good) = standing.last_good.filter(|_| !standing.status.stale) {
-            let end = good.elapsed.saturating_add(self.settings.stale());
+        if let Some(last_good) = state.last_good.filter(|_| !state.status.stale) {
+            let end = last_good.elapsed.saturating_add(self.settings.stale_timeout());
             if now > end {
-                standing.status.stale = true;
-                standing.shown.iter_mut().for_each(SourceSeries::interrupt);
-                found.ended = true;
+                state.status.stale = true;
+                if let Some(series) = &mut state.series {
+                    series.interrupt();
+                }
+                result.ended = true;
             } else {
-                found.next = Some(found.next.map_or(end, |other| other.min(end)));
+                result.next = Some(result.next.map_or(end, |other| other.min(end)));
             }
         }
-        found
+        result
     }
 
-    /// Before a generation.
-    pub(super) fn show(&self, now: Duration) {
-        let standing = self.lock();
-        self.is_unseen.store(false, Ordering::Relaxed);
-        if !standing.removed {
-            let age = standing.last_good.map(|good| now.saturating_sub(good.elapsed));
-            let series = standing.shown.as_ref().map_or(0, SourceSeries::len);
-            self.own.show(standing.status.up && !standing.hangs, age, series);
+    /// Updates the self-monitoring gauges before a snapshot.
+    pub(super) fn update_gauges(&self, now: Duration) {
+        let state = self.lock();
+        self.awaits_snapshot.store(false, Ordering::Relaxed);
+        if !state.removed {
+            let age = state.last_good.map(|good| now.saturating_sub(good.elapsed));
+            let series = state.series.as_ref().map_or(0, SourceSeries::len);
+            self.metrics.set_gauges(state.status.up && !state.timed_out, age, series);
         }
     }
 
-    /// Ends its series in a forked child, where nobody polls it.
+    /// Ends the series in a forked child, where the source is not polled.
     pub(super) fn end_in_child(&self) {
-        if let Ok(mut standing) = self.standing.try_lock() {
-            standing.end_series();
+        if let Ok(mut state) = self.state.try_lock() {
+            state.end_series();
         }
     }
 
-    /// Ends its series, for good. Returns whether there were any to end.
+    /// Ends the series permanently. Returns whether there were any to end.
     pub(super) fn remove(&self) -> bool {
-        let mut standing = self.lock();
-        (standing.removed, standing.condition) = (true, None);
-        standing.end_series()
+        let mut state = self.lock();
+        (state.removed, state.condition) = (true, None);
+        state.end_series()
     }
 
     pub(super) fn status(&self, now: Duration) -> SourceStatus {
-        let standing = self.lock();
+        let state = self.lock();
         SourceStatus {
-            up: standing.status.up && !standing.hangs,
-            age: standing.last_good.map(|good| now.saturating_sub(good.elapsed)),
-            series: standing.shown.as_ref().map_or(0, SourceSeries::len),
-            ..standing.status.clone()
+            up: state.status.up && !state.timed_out,
+            age: state.last_good.map(|good| now.saturating_sub(good.elapsed)),
+            series: state.series.as_ref().map_or(0, SourceSeries::len),
+            ..state.status.clone()
         }
     }
 }
 
-impl Standing {
-    /// Sets when the next poll is due, after one that started at `asked`. Polls keep their phase, whether or not they succeed.
-    fn schedule(&mut self, asked: Duration, interval: Duration, steady: bool) {
+impl State {
+    /// Schedules the next poll. Polls keep their phase, whether or not they succeed.
+    fn schedule(&mut self, started: Duration, interval: Duration, no_jitter: bool) {
         let next = self.due.saturating_add(interval);
-        self.due = if self.status.polls == 0 && !steady {
+        self.due = if self.status.polls == 0 && !no_jitter {
             // Spreads out sources that started together.
-            asked.saturating_add(self.jitter.part_of(interval))
-        } else if (self.due..next).contains(&asked) {
+            started.saturating_add(self.jitter.part_of(interval))
+        } else if (self.due..next).contains(&started) {
             next
         } else {
-            asked.saturating_add(interval)
+            started.saturating_add(interval)
         };
     }
 
     /// Ends all series, including `up`. Returns whether the source was not stale before.
     fn end_series(&mut self) -> bool {
-        self.shown.iter_mut().chain(&mut self.separate_up).for_each(SourceSeries::end);
+        for series in self.series.iter_mut().chain(&mut self.separate_up) {
+            series.end();
+        }
         !std::mem::replace(&mut self.status.stale, true)
     }
 
     /// Publishes a failed poll. Returns whether that ended the source's series.
-    fn failed(&mut self, asked: Moment, settings: &PollSettings) -> bool {
+    fn publish_failure(&mut self, started: Moment, settings: &PollSettings) -> bool {
         let ends = settings.stale_after.is_none();
-        let shown = if ends { &mut self.shown } else { &mut self.separate_up };
-        if let Some(shown) = shown {
-            shown.fail(asked.unix, settings.up_metric.then_some(false));
+        let series = if ends { &mut self.series } else { &mut self.separate_up };
+        if let Some(series) = series {
+            series.fail(started.unix, settings.up_metric.then_some(false));
         }
         ends && !std::mem::replace(&mut self.status.stale, true)
     }
 
-    fn good(
+    fn publish_success(
         &mut self,
-        asked: Moment,
+        started: Moment,
         samples: &Samples,
         oversized: u64,
         settings: &PollSettings,
     ) -> LeftOut {
         let mut up = settings.up_metric.then_some(true);
         if let Some(separate) = &mut self.separate_up {
-            separate.update(asked.unix, &Samples::new(), up.take());
+            separate.update(started.unix, &Samples::new(), up.take());
         }
-        let update = |shown: &mut SourceSeries| shown.update(asked.unix, samples, up);
-        let mut left_out = self.shown.as_mut().map_or_else(LeftOut::default, update);
-        let long = || "a name or label is too long, or there are too many labels".to_owned();
-        left_out.add(DropReason::Invalid, oversized, long);
+        let update = |series: &mut SourceSeries| series.update(started.unix, samples, up);
+        let mut left_out = self.series.as_mut().map_or_else(LeftOut::default, update);
+        let too_long = || "a name or label is too long, or there are too many labels".to_owned();
+        left_out.add(DropReason::Invalid, oversized, too_long);
         for error in samples.malformed() {
             left_out.add(DropReason::Malformed, 1, || error.to_string());
         }
-        self.last_good = Some(asked);
-        self.status.last_good = Some(asked.unix);
+        self.last_good = Some(started);
+        self.status.last_good = Some(started.unix);
         self.status.stale = false;
-        let some = left_out.counts.iter().filter_map(|(n, first)| Some((*n, first.clone()?)));
-        self.status.left_out = some.collect();
+        let reasons = left_out.counts.iter().filter_map(|(n, first)| Some((*n, first.clone()?)));
+        self.status.left_out = reasons.collect();
         left_out
     }
 
@@ -312,15 +327,15 @@ impl Standing {
             (Some(problem), _) => {
                 condition.raise(Level::Warn, format_args!("source {name:?}: {problem}"));
             }
-            (None, Some((count, why))) => {
-                let what = format!("source {name:?}: {count} series left out: {why}");
-                condition.raise(Level::Warn, what);
+            (None, Some((count, reason))) => {
+                let message = format!("source {name:?}: {count} series left out: {reason}");
+                condition.raise(Level::Warn, message);
             }
             (None, None) => condition.clear(),
         }
     }
 
-    fn count(&mut self, took: Duration, error: Option<&SourceError>) {
+    fn record_poll(&mut self, took: Duration, error: Option<&SourceError>) {
         let status = &mut self.status;
         status.polls += 1;
         status.failures += u64::from(error.is_some());

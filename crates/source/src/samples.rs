@@ -1,5 +1,5 @@
-//! The samples that a poll reads: one type for pages of every format, JSON, `/proc` and a host's own
-//! [`Source`](super::Source).
+//! The samples that a poll returns. The same types serve every scrape format, JSON, `/proc` and
+//! custom [`Source`](super::Source)s.
 
 use super::SourceError;
 use std::sync::Arc;
@@ -75,7 +75,7 @@ impl SampleKind {
         KINDS.iter().find(|(kind, _)| *kind == self).map_or("", |(_, name)| name)
     }
 
-    /// The type of this name; `untyped` is Prometheus's for unknown.
+    /// Returns the type with this name. Prometheus calls the unknown type `untyped`.
     pub(super) fn named(name: &str) -> Option<SampleKind> {
         let name = if name == "untyped" { "unknown" } else { name };
         KINDS.iter().find(|(_, other)| *other == name).map(|(kind, _)| *kind)
@@ -181,7 +181,7 @@ pub struct SummaryValue {
 }
 
 impl ClassicHistogram {
-    fn of(explicit: &tachometer_engine::ExplicitBuckets) -> ClassicHistogram {
+    fn from_explicit(explicit: &tachometer_engine::ExplicitBuckets) -> ClassicHistogram {
         let count = explicit.count() as f64;
         let counts = explicit.cumulative().iter().map(|count| *count as f64);
         let buckets = explicit.bounds().iter().copied().zip(counts).chain([(f64::INFINITY, count)]);
@@ -205,8 +205,8 @@ impl NativeHistogram {
 
 impl SampleFamily {
     pub(super) fn malformed(name: &str, error: SourceError) -> SampleFamily {
-        let none = Sample::new([("", ""); 0], SampleValue::Malformed(error));
-        SampleFamily { name: name.to_owned(), series: vec![none], ..SampleFamily::default() }
+        let placeholder = Sample::new([("", ""); 0], SampleValue::Malformed(error));
+        SampleFamily { name: name.to_owned(), series: vec![placeholder], ..SampleFamily::default() }
     }
 }
 
@@ -234,7 +234,7 @@ impl Samples {
         series.map(|series| series.value.weight()).sum()
     }
 
-    /// Why families are left out that could not be read.
+    /// Returns the errors of the families that could not be parsed.
     pub(super) fn malformed(&self) -> impl Iterator<Item = &SourceError> {
         let series = self.families.iter().flat_map(|family| &family.series);
         series.filter_map(|series| match &series.value {
@@ -255,7 +255,8 @@ impl Samples {
         self.families.last_mut().expect("pushed above")
     }
 
-    /// Drops series with names or labels beyond the limits, so that nobody has to keep them; returns how many.
+    /// Drops series whose names or labels exceed the limits, so that later stages do not store
+    /// them. Returns the number dropped.
     pub(super) fn drop_oversized(&mut self) -> u64 {
         let before = self.len();
         self.families.retain(|family| family.name.len() <= MAX_NAME_BYTES);
@@ -309,19 +310,20 @@ impl Sample {
 }
 
 impl SampleValue {
-    /// The value of a histogram from another engine. A metric's bounds are never freed, so a float histogram stays whole only if
-    /// its bounds fit in the limited store of received lists, which takes no negative ones.
+    /// Converts a histogram from another engine. A metric's bounds are never freed, so received
+    /// bounds go into a store of limited size, which rejects negative bounds. A float histogram
+    /// whose bounds do not fit becomes a classic histogram.
     fn received(mut histogram: HistogramSnapshot) -> SampleValue {
         if let Some(explicit) = histogram.explicit().cloned() {
             histogram.set_exported_bounds(explicit.bounds());
             if histogram.exported_bounds() == Buckets::Auto {
-                return SampleValue::Classic(ClassicHistogram::of(&explicit));
+                return SampleValue::Classic(ClassicHistogram::from_explicit(&explicit));
             }
         }
         SampleValue::Hdr(Arc::new(histogram))
     }
 
-    /// About the size of its buckets or quantiles.
+    /// Returns the approximate size of the buckets or quantiles.
     pub(super) fn heap_bytes(&self) -> usize {
         self.weight() * size_of::<(f64, f64)>()
     }

@@ -1,6 +1,7 @@
-//! Publishes the samples of a source as series of the engine, with the source's labels, `up` and the time of each poll.
+//! Publishes the samples of a source as series of the engine, with the source's labels, `up` and
+//! the time of each poll.
 
-use super::flat::{Flat, flatten, valid_name};
+use super::flat::{FlatSeries, flatten, valid_name};
 use super::{PollSettings, Samples};
 use std::time::Duration;
 use tachometer_engine::external::{
@@ -13,18 +14,19 @@ use tachometer_engine::{Buckets, Definition, Kind, LabelEnum as _, Precision, Re
 tachometer_engine::labels! {
     /// Why a series was left out.
     pub(super) enum DropReason("reason") {
-        /// The application or another source has the same series, or its name with another definition.
+        /// The application or another source has the same series, or its name with another
+        /// definition.
         Conflict = "conflict",
-        /// Its name or a label breaks a rule or a limit.
+        /// Its name or a label is invalid or exceeds a limit.
         Invalid = "invalid",
-        /// Its part of the page could not be parsed, while the rest could.
+        /// Its part of the response could not be parsed.
         Malformed = "malformed",
         /// The source reported it twice.
         Twice = "twice",
     }
 }
 
-/// How many series were left out, by reason, and what was wrong with the first.
+/// The number of dropped series and the first error, for each reason.
 #[derive(Clone, Debug, Default)]
 pub(super) struct LeftOut {
     pub(super) counts: [(u64, Option<String>); DropReason::VALUES.len()],
@@ -48,9 +50,9 @@ impl LeftOut {
 
 /// The label that names the source of a series.
 const SOURCE: &str = "source";
-/// The metric that says whether the last poll succeeded.
+/// The metric that reports whether the last poll succeeded.
 const UP: SeriesKey<'static> = SeriesKey::new("up", &[]);
-/// The key of [`SCRAPE_TIME`]. A page cannot have a sample with this suffix.
+/// The key of [`SCRAPE_TIME`]. The suffix keeps it distinct from every scraped sample.
 const TIME: SeriesKey<'static> = SeriesKey { suffix: "\0", ..SeriesKey::new(SCRAPE_TIME, &[]) };
 
 /// The series of one source.
@@ -62,16 +64,16 @@ pub(super) struct SourceSeries {
     has_up: bool,
 }
 
-/// What is known about a source apart from its samples.
+/// A source's state apart from its samples.
 #[derive(Debug)]
 struct Target {
     registry: Registry,
     name: String,
-    /// The labels that each of its series gets.
+    /// The labels added to each series.
     added: LabelPairs,
     /// The time of the last poll, in milliseconds since the Unix epoch.
     time_ms: Option<u64>,
-    /// Whether a history needs that time.
+    /// Whether a history needs the poll time.
     needs_time: bool,
 }
 
@@ -83,8 +85,8 @@ impl SourceSeries {
         distinct: bool,
     ) -> SourceSeries {
         let mut added = settings.labels.clone();
-        let known = added.iter().any(|(label, _)| label == SOURCE);
-        if settings.source_label.unwrap_or(!distinct) && !known {
+        let has_source_label = added.iter().any(|(label, _)| label == SOURCE);
+        if settings.source_label.unwrap_or(!distinct) && !has_source_label {
             added.push((SOURCE.to_owned(), name.to_owned()));
         }
         let (table, name) = (Table::new(registry, Origin::Scraped), name.to_owned());
@@ -93,7 +95,8 @@ impl SourceSeries {
         SourceSeries { table, target, has_up: false }
     }
 
-    /// Returns an empty set with the same labels, for an `up` that changes while these series do not.
+    /// Returns an empty set with the same labels, for an `up` that changes while these series do
+    /// not.
     pub(super) fn for_up(&self) -> SourceSeries {
         let Target { registry, name, added, .. } = &self.target;
         let settings = PollSettings { labels: added.clone(), ..PollSettings::new() };
@@ -102,11 +105,12 @@ impl SourceSeries {
 
     /// The number of series that came from the source itself.
     pub(super) fn len(&self) -> usize {
-        let own = [self.has_up && self.table.contains(UP), self.table.contains(TIME)];
-        self.table.len() - own.into_iter().map(usize::from).sum::<usize>()
+        let synthetic = [self.has_up && self.table.contains(UP), self.table.contains(TIME)];
+        self.table.len() - synthetic.into_iter().map(usize::from).sum::<usize>()
     }
 
-    /// Replaces all series by the `samples` of the poll that began at `time`, and by `up` if it is given.
+    /// Replaces all series by the `samples` of the poll that began at `time`, and by `up` if it is
+    /// given.
     pub(super) fn update(
         &mut self,
         time: Duration,
@@ -122,7 +126,8 @@ impl SourceSeries {
                 update.set(flat.key(), flat.kind, flat.value, describe);
             });
         });
-        // Without its time, the history uses the times of snapshots.
+        // If the poll time is rejected, the history falls back to snapshot times, so no series is
+        // lost.
         let mut lacks_time = self.target.needs_time && !self.table.contains(TIME);
         let mut left_out = LeftOut::default();
         for Refusal { name, cause, error } in refusals {
@@ -139,7 +144,8 @@ impl SourceSeries {
         left_out
     }
 
-    /// Publishes the failure of the poll that began at `time`. The next successful one resumes the series.
+    /// Publishes the failure of the poll that began at `time`. The next successful one resumes the
+    /// series.
     pub(super) fn fail(&mut self, time: Duration, up: Option<bool>) {
         self.target.begin_poll(time);
         self.has_up = up.is_some();
@@ -151,7 +157,7 @@ impl SourceSeries {
         self.table.interrupt(|_| ());
     }
 
-    /// Removes all series for good.
+    /// Removes all series permanently.
     pub(super) fn end(&mut self) {
         self.table.update(|_| ());
     }
@@ -160,7 +166,8 @@ impl SourceSeries {
 impl Target {
     fn begin_poll(&mut self, time: Duration) {
         let now = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        // The history tells polls apart by their times. A larger step back is a change of the clock.
+        // The history identifies polls by their times, so keep them increasing. A step back of a
+        // second or more is treated as a clock adjustment.
         let is_taken = |last: &u64| last.checked_sub(now).is_some_and(|behind| behind < 1_000);
         self.time_ms = Some(self.time_ms.filter(is_taken).map_or(now, |last| last + 1));
         self.needs_time = self.needs_time || needs_scrape_times(&self.registry);
@@ -192,19 +199,19 @@ impl Target {
         }
     }
 
-    /// The labels of a series, as the engine has them.
-    fn labels(&self, flat: &Flat<'_>) -> LabelPairs {
+    /// Returns the labels that a series has in the engine.
+    fn labels(&self, flat: &FlatSeries<'_>) -> LabelPairs {
         let labels = flat.labels.iter();
         let mut labels: Vec<_> =
             labels.map(|(name, value)| (valid_name(name, false), value.clone())).collect();
         labels.extend(flat.extra.map(|(name, bound)| (name.to_owned(), canonical_bound(bound))));
         for (name, value) in &self.added {
-            let mut other = name.clone();
-            while labels.iter().any(|(label, _)| *label == other) {
-                other.insert_str(0, "exported_");
+            let mut renamed = name.clone();
+            while labels.iter().any(|(label, _)| *label == renamed) {
+                renamed.insert_str(0, "exported_");
             }
-            if let Some(own) = labels.iter_mut().find(|(label, _)| label == name) {
-                own.0 = other;
+            if let Some(original) = labels.iter_mut().find(|(label, _)| label == name) {
+                original.0 = renamed;
             }
             labels.push((name.clone(), value.clone()));
         }

@@ -1,8 +1,8 @@
-//! A set of sources. Each is polled on its own thread, and one more thread finds polls and series whose time is over; with an
-//! engine that is driven by hand the caller does both.
+//! A set of sources. Each is polled on its own thread, and a watchdog thread detects timeouts and
+//! stale series. With a manual clock there are no threads, and the caller does both.
 
 use super::own::{self, RECEIVER};
-use super::polled::PolledSource;
+use super::polled::{CompletedPoll, PolledSource};
 use super::{PollSettings, Polled, Receiver, Source, SourceError, SourceStatus};
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -25,7 +25,7 @@ use tachometer_net::caller::Caller;
 #[must_use = "polling stops when the last clone is dropped"]
 pub struct Sources {
     shared: Arc<SourceSet>,
-    end: Arc<End>,
+    guard: Arc<StopGuard>,
 }
 
 /// A builder for [`Sources`].
@@ -38,7 +38,7 @@ pub struct SourcesBuilder {
 }
 
 pub(super) struct SourceSet {
-    /// Weak: sources must not keep an engine that everybody else has let go. One that is driven by hand has no threads here.
+    /// A weak handle, so that the sources do not keep the engine running.
     engine: EngineHandle,
     registry: Registry,
     entries: Mutex<Vec<Arc<PolledSource>>>,
@@ -46,15 +46,15 @@ pub(super) struct SourceSet {
     caller_reports: bool,
     /// `None` if the engine does not record its own metrics.
     own: Option<own::Sources>,
-    /// Looks for polls and series whose time is over.
-    watch: OnceLock<Caller>,
+    /// The thread that detects timeouts and stale series.
+    watchdog: OnceLock<Caller>,
 }
 
-/// Ends the threads with the last handle.
-struct End {
+/// Stops the threads when the last handle is dropped.
+struct StopGuard {
     shared: Arc<SourceSet>,
-    /// By the names of their sources.
-    callers: Mutex<Vec<(String, Caller)>>,
+    /// The polling threads, by source name.
+    workers: Mutex<Vec<(String, Caller)>>,
 }
 
 /// Returns a builder for sources whose failures are not reported as degraded monitoring. Use it if
@@ -88,8 +88,8 @@ impl SourcesBuilder {
     /// different definition.
     pub fn start(self, engine: &Engine) -> Result<Sources, Error> {
         if !engine.is_running() {
-            let why = "sources need a running engine; start one first";
-            return Err(Error::NotRunning(why));
+            let reason = "sources need a running engine; start one first";
+            return Err(Error::NotRunning(reason));
         }
         let shared = Arc::new(SourceSet {
             engine: engine.handle(),
@@ -98,20 +98,20 @@ impl SourcesBuilder {
             receivers: self.receivers,
             caller_reports: self.caller_reports,
             own: register_own_metrics(engine.registry(), own::Sources::register)?,
-            watch: OnceLock::new(),
+            watchdog: OnceLock::new(),
         });
-        let end = Arc::new(End { shared: shared.clone(), callers: Mutex::default() });
-        let sources = Sources { shared: shared.clone(), end };
+        let guard = Arc::new(StopGuard { shared: shared.clone(), workers: Mutex::default() });
+        let sources = Sources { shared: shared.clone(), guard };
         if !shared.engine.is_by_hand() {
-            let of_thread = shared.clone();
-            let look = move || of_thread.engine.there().map(|_| of_thread.check());
-            let watch = Caller::start("tachometer-sources", "start the sources' thread", look)?;
-            let _ = shared.watch.set(watch);
+            let set = shared.clone();
+            let check = move || set.engine.there().map(|_| set.check());
+            let watchdog = Caller::start("tachometer-sources", "start the sources' thread", check)?;
+            let _ = shared.watchdog.set(watchdog);
         }
         for (source, settings) in self.sources {
             sources.add(source, settings)?;
         }
-        add_collector_of(engine.registry(), &shared, SourceSet::show);
+        add_collector_of(engine.registry(), &shared, SourceSet::before_snapshot);
         Ok(sources)
     }
 }
@@ -174,10 +174,10 @@ impl Sources {
         if shared.engine.is_by_hand() {
             return Ok(());
         }
-        let of_thread = shared.clone();
-        let poll = move || of_thread.engine.there().map(|_| of_thread.poll_if_due(&entry));
+        let set = shared.clone();
+        let poll = move || set.engine.there().map(|_| set.poll_if_due(&entry));
         match Caller::start("tachometer-source", "start a source's thread", poll) {
-            Ok(caller) => lock(&self.end.callers).push((name, caller)),
+            Ok(worker) => lock(&self.guard.workers).push((name, worker)),
             Err(error) => {
                 lock(&shared.entries).retain(|entry| entry.name != name);
                 return Err(error);
@@ -201,12 +201,12 @@ impl Sources {
         };
         if let Some(entry) = &removed {
             if entry.remove() {
-                self.shared.ended(entry, self.shared.engine.now());
+                self.shared.notify_ended(entry, self.shared.engine.now());
             }
-            let mut callers = lock(&self.end.callers);
-            let at = callers.iter().position(|(of, _)| of == name);
-            let caller = at.map(|at| callers.swap_remove(at));
-            drop((callers, caller));
+            let mut workers = lock(&self.guard.workers);
+            let at = workers.iter().position(|(source_name, _)| source_name == name);
+            let worker = at.map(|at| workers.swap_remove(at));
+            drop((workers, worker));
         }
         removed.is_some()
     }
@@ -233,8 +233,9 @@ impl Sources {
         if self.shared.engine.is_by_hand() {
             let now = self.shared.engine.now().elapsed;
             let entries = self.shared.entries();
-            let due = entries.iter().filter(|entry| entry.due() <= now);
-            due.for_each(|entry| self.shared.poll(entry));
+            for entry in entries.iter().filter(|entry| entry.due() <= now) {
+                self.shared.poll(entry);
+            }
             self.shared.check();
         }
     }
@@ -242,78 +243,83 @@ impl Sources {
     /// Polls all sources immediately and sequentially, on the calling thread. Sources that are
     /// already being polled are skipped.
     pub fn poll_all(&self) {
-        self.shared.entries().iter().for_each(|entry| self.shared.poll(entry));
+        for entry in self.shared.entries() {
+            self.shared.poll(&entry);
+        }
         self.shared.check();
     }
 }
 
 impl SourceSet {
     fn entries(&self) -> Vec<Arc<PolledSource>> {
-        match self.engine.is_foreign() {
-            // A thread that the child does not have may hold the lock.
-            true => Vec::new(),
-            false => lock(&self.entries).clone(),
+        if self.engine.is_foreign() {
+            // In a forked child, the lock may be held by a thread that no longer exists.
+            return Vec::new();
         }
+        lock(&self.entries).clone()
     }
 
-    /// Polls one source, unless that is being done.
+    /// Polls one source, unless it is already being polled.
     fn poll(&self, entry: &PolledSource) {
-        let Ok(mut call) = entry.call.try_lock() else { return };
+        let Ok(mut source) = entry.source.try_lock() else { return };
         if !entry.begin(self.engine.now()) {
             return;
         }
-        self.wake_watch(entry);
+        self.wake_watchdog(entry);
         let limits = entry.settings.limits;
-        let result = catch_unwind(AssertUnwindSafe(|| call.poll(&limits)));
+        let result = catch_unwind(AssertUnwindSafe(|| source.poll(&limits)));
         let result = result.unwrap_or(Err(SourceError::Panicked));
-        let ended = entry.end(self.engine.now(), result, self.engine.is_by_hand());
-        self.wake_watch(entry);
-        if let Some((time, took, result, is_stale)) = ended {
+        let completed = entry.end(self.engine.now(), result, self.engine.is_by_hand());
+        self.wake_watchdog(entry);
+        if let Some(CompletedPoll { started: time, took, result, ended }) = completed {
             let polled = Polled { source: &entry.name, time, took, outcome: result.as_ref() };
-            self.each_receiver(entry, |receiver| receiver.polled(&polled));
-            if is_stale {
-                self.ended(entry, time);
+            self.notify_receivers(entry, |receiver| receiver.polled(&polled));
+            if ended {
+                self.notify_ended(entry, time);
             }
         }
     }
 
-    /// Looks for polls and series whose time is over; returns how long there is nothing to see.
+    /// Handles timeouts and stale series. Returns the time until the next check.
     fn check(&self) -> Duration {
         let now = self.engine.now();
         let mut next: Option<Duration> = None;
         for entry in self.entries() {
-            let found = entry.check(now.elapsed);
-            next = next.into_iter().chain(found.next).min();
-            if let Some((time, took, error)) = found.hangs {
+            let result = entry.check(now.elapsed);
+            next = next.into_iter().chain(result.next).min();
+            if let Some((time, took, error)) = result.timed_out {
                 let polled = Polled { source: &entry.name, time, took, outcome: Err(&error) };
-                self.each_receiver(&entry, |receiver| receiver.polled(&polled));
+                self.notify_receivers(&entry, |receiver| receiver.polled(&polled));
             }
-            if found.ended {
-                self.ended(&entry, now);
+            if result.ended {
+                self.notify_ended(&entry, now);
             }
         }
-        // What ends at a moment is over only after it.
-        next.map_or(LONG, |at| at.saturating_sub(now.elapsed) + Duration::from_millis(1)).min(LONG)
+        // A deadline expires only after it has passed, so wake up 1 ms later.
+        next.map_or(MAX_SLEEP, |at| at.saturating_sub(now.elapsed) + Duration::from_millis(1))
+            .min(MAX_SLEEP)
     }
 
-    fn ended(&self, entry: &PolledSource, now: Moment) {
-        self.each_receiver(entry, |receiver| receiver.ended(&entry.name, now));
+    fn notify_ended(&self, entry: &PolledSource, now: Moment) {
+        self.notify_receivers(entry, |receiver| receiver.ended(&entry.name, now));
     }
 
-    fn each_receiver(&self, entry: &PolledSource, call: impl Fn(&dyn Receiver)) {
+    fn notify_receivers(&self, entry: &PolledSource, call: impl Fn(&dyn Receiver)) {
         for receiver in &self.receivers {
             if catch_unwind(AssertUnwindSafe(|| call(&**receiver))).is_err() {
-                entry.own.failed(RECEIVER);
+                entry.metrics.record_failure(RECEIVER);
             }
         }
     }
 
-    /// Before a generation.
-    fn show(&self) {
+    fn before_snapshot(&self) {
         if self.engine.is_foreign() {
-            // Nobody polls them here. A lock that a thread of the parent's held stays locked.
+            // Sources are not polled in a forked child. Do not block: a lock held at the time of
+            // the fork is never released.
             if let Ok(entries) = self.entries.try_lock() {
-                entries.iter().for_each(|entry| entry.end_in_child());
+                for entry in entries.iter() {
+                    entry.end_in_child();
+                }
             }
             return;
         }
@@ -321,60 +327,63 @@ impl SourceSet {
             self.check();
         }
         let now = self.engine.now().elapsed;
-        self.entries().iter().for_each(|entry| entry.show(now));
+        for entry in self.entries() {
+            entry.update_gauges(now);
+        }
     }
 
-    /// Polls a source if it is due; returns how long it is not.
+    /// Polls a source if it is due. Returns the time until the next poll.
     fn poll_if_due(&self, entry: &PolledSource) -> Duration {
-        let left = || entry.due().saturating_sub(self.engine.now().elapsed).min(LONG);
-        if left().is_zero() {
-            if entry.is_unseen()
-                && entry.settings.interval >= self.engine.interval().min(SHORTEST_STORED)
+        let until_due = || entry.due().saturating_sub(self.engine.now().elapsed).min(MAX_SLEEP);
+        if until_due().is_zero() {
+            if entry.awaits_snapshot()
+                && entry.settings.interval >= self.engine.interval().min(MIN_STORED_INTERVAL)
                 && needs_scrape_times(&self.registry)
             {
                 // The history would otherwise miss the previous poll.
                 self.engine.refresh();
             }
             self.poll(entry);
-            // Somebody else may be polling it: then it is due until that is over.
-            if entry.is_asked() {
-                return BUSY;
+            // If another thread is polling the source, it stays due until that poll ends.
+            if entry.is_polling() {
+                return BUSY_RETRY;
             }
         }
-        left()
+        until_due()
     }
 
-    /// Has the watching thread look again when a time of `entry` may be over.
-    fn wake_watch(&self, entry: &PolledSource) {
-        if let Some(watch) = self.watch.get() {
+    /// Wakes the watchdog by the time that `entry` can time out or become stale.
+    fn wake_watchdog(&self, entry: &PolledSource) {
+        if let Some(watchdog) = self.watchdog.get() {
             let settings = &entry.settings;
-            let within = settings.limits.time.min(settings.stale());
-            watch.call_within(within + Duration::from_millis(1));
+            let within = settings.limits.time.min(settings.stale_timeout());
+            watchdog.call_within(within + Duration::from_millis(1));
         }
     }
 }
 
-/// How long a thread waits at most before it looks whether the engine is still there.
-const LONG: Duration = Duration::from_secs(3_600);
-/// The shortest interval at which a source causes extra snapshots, so that the history has each of its polls.
-const SHORTEST_STORED: Duration = Duration::from_secs(1);
-/// How long a thread waits for another one that polls its source.
-const BUSY: Duration = Duration::from_millis(5);
+/// The longest that a thread sleeps before it checks whether the engine still exists.
+const MAX_SLEEP: Duration = Duration::from_secs(3_600);
+/// The shortest interval at which a source causes extra snapshots, so that the history has each of
+/// its polls.
+const MIN_STORED_INTERVAL: Duration = Duration::from_secs(1);
+/// How long to wait before retrying a source that another thread is polling.
+const BUSY_RETRY: Duration = Duration::from_millis(5);
 
-fn lock<T>(all: &Mutex<Vec<T>>) -> MutexGuard<'_, Vec<T>> {
-    all.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock<T>(list: &Mutex<Vec<T>>) -> MutexGuard<'_, Vec<T>> {
+    list.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-impl Drop for End {
+impl Drop for StopGuard {
     fn drop(&mut self) {
-        // Of a child of this process there are none.
+        // In a forked child, `entries` is empty.
         for entry in self.shared.entries() {
             if entry.remove() {
-                self.shared.ended(&entry, self.shared.engine.now());
+                self.shared.notify_ended(&entry, self.shared.engine.now());
             }
         }
-        if let Some(watch) = self.shared.watch.get() {
-            watch.end();
+        if let Some(watchdog) = self.shared.watchdog.get() {
+            watchdog.end();
         }
     }
 }

@@ -1,4 +1,4 @@
-//! How a source is polled, and how much it may give.
+//! Polling settings and limits.
 
 use std::time::Duration;
 use tachometer_engine::Error;
@@ -114,8 +114,8 @@ impl PollSettings {
         up_metric(wanted: bool) => up_metric;
     }
 
-    /// After how long without a good poll the series end.
-    pub(super) fn stale(&self) -> Duration {
+    /// Returns how long the series last without a successful poll.
+    pub(super) fn stale_timeout(&self) -> Duration {
         self.stale_after.unwrap_or_else(|| {
             self.interval
                 .saturating_mul(SOURCE_STALE_INTERVALS)
@@ -130,20 +130,20 @@ pub fn check_settings(settings: &PollSettings, name: &str) -> Result<(), Error> 
     let spans = [
         ("interval", settings.interval),
         ("time_limit", settings.limits.time),
-        ("stale_after", settings.stale()),
+        ("stale_after", settings.stale_timeout()),
     ];
     for (setting, span) in spans {
-        let wrong = match span {
+        let violation = match span {
             _ if span < MIN_SOURCE_TIME => format!("below {MIN_SOURCE_TIME:?}"),
             _ if span > MAX_SOURCE_TIME => format!("above {MAX_SOURCE_TIME:?}"),
             _ => continue,
         };
-        return invalid(setting, format!("{span:?} for source {name:?} is {wrong}"));
+        return invalid(setting, format!("{span:?} for source {name:?} is {violation}"));
     }
-    for (setting, most) in
+    for (setting, limit) in
         [("max_bytes", settings.limits.bytes), ("max_series", settings.limits.series)]
     {
-        if most == 0 {
+        if limit == 0 {
             let reason = format!("the limit for source {name:?} must be greater than 0");
             return invalid(setting, reason);
         }

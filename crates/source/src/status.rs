@@ -1,4 +1,4 @@
-//! How a source does.
+//! The status of a source.
 
 use super::SourceError;
 use std::time::Duration;
@@ -13,7 +13,8 @@ pub struct SourceStatus {
     /// hangs past its timeout.
     pub up: bool,
     /// Whether the source's series have ended because a poll failed, or because
-    /// [`stale_after`](crate::PollSettings::stale_after) has passed. This is also `true` before the first successful poll.
+    /// [`stale_after`](crate::PollSettings::stale_after) has passed. This is also `true` before the
+    /// first successful poll.
     pub stale: bool,
     /// The time elapsed since the last successful poll, or `None` if there has been none.
     pub age: Option<Duration>,

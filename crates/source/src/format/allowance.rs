@@ -1,11 +1,12 @@
-//! Bounds the memory of the samples that one page expands to.
+//! Limits the memory used by the samples parsed from one response.
 
 use crate::limits::SOURCE_SERIES_BYTES;
 use crate::{PollLimits, SourceError};
 use tachometer_input::limits::MAX_DECODED_BYTES;
 use tachometer_input::{Allowance, Exceeded};
 
-/// The allowance for a page of a poll with `limits`. Without a poll, no limit of series applies.
+/// Returns the memory allowance for parsing `page`. `limits` is `None` outside a poll, where the
+/// number of series is not limited.
 pub(crate) fn allowance(page: &[u8], limits: Option<&PollLimits>) -> Allowance {
     let extra = match limits {
         Some(limits) => limits.series.saturating_mul(SOURCE_SERIES_BYTES),
@@ -14,7 +15,7 @@ pub(crate) fn allowance(page: &[u8], limits: Option<&PollLimits>) -> Allowance {
     Allowance::for_input(page.len(), extra)
 }
 
-/// The error for a page that exceeds its allowance.
+/// Returns the error for a response that exceeds its allowance.
 pub(crate) fn exceeded(error: Exceeded) -> SourceError {
     SourceError::failed(format!("{error}; expose fewer series or labels, or raise `max_series`"))
 }

@@ -1,4 +1,5 @@
-//! Builds families line by line: finds the family of each sample, and joins the parts of histograms and summaries.
+//! Builds families line by line: finds the family of each sample, and joins the parts of histograms
+//! and summaries.
 
 use super::super::{
     ClassicHistogram, Sample, SampleFamily, SampleKind, SampleValue, Samples, SourceError,
@@ -12,12 +13,12 @@ type Labels = Vec<(String, String)>;
 #[derive(Debug, Default)]
 pub(super) struct Families {
     open_metrics: bool,
-    /// The first type that the page gives each name, wherever it stands.
-    told: HashMap<String, SampleKind>,
-    all: Vec<Draft>,
-    /// By the name that `# TYPE` gave, or a sample.
+    /// The first type declared for each name, anywhere in the input.
+    declared_kinds: HashMap<String, SampleKind>,
+    drafts: Vec<Draft>,
+    /// Indexes into `drafts`, by the name in a `# TYPE` line or a sample.
     by_name: HashMap<String, usize>,
-    /// The family of the last sample: the next one is of it, too, most often.
+    /// The family of the previous sample. The next sample usually belongs to it too.
     last: usize,
 }
 
@@ -30,7 +31,7 @@ struct Draft {
     /// Index of a histogram's or summary's series by its labels, without `le` and `quantile`.
     by_labels: HashMap<Labels, usize>,
     created: Vec<(Labels, f64)>,
-    /// What is wrong with its first line that could not be read.
+    /// The error from the family's first invalid line.
     malformed: Option<SourceError>,
 }
 
@@ -39,12 +40,12 @@ impl Families {
         Families { open_metrics, ..Families::default() }
     }
 
-    /// The size of the families, without their series and texts.
+    /// Returns the size of the families, excluding their series and strings.
     pub(super) fn bytes(&self) -> usize {
-        self.all.len() * (size_of::<Draft>() + size_of::<(String, usize)>())
+        self.drafts.len() * (size_of::<Draft>() + size_of::<(String, usize)>())
     }
 
-    /// The family of this name, which may be new.
+    /// Returns the index of the family `name`, adding it if necessary.
     fn family(&mut self, name: &str) -> usize {
         if let Some(&at) = self.by_name.get(name) {
             return at;
@@ -53,58 +54,60 @@ impl Families {
     }
 
     fn add(&mut self, name: &str) -> usize {
-        self.by_name.insert(name.to_owned(), self.all.len());
-        let kind = self.told.get(name).copied().unwrap_or_default();
+        self.by_name.insert(name.to_owned(), self.drafts.len());
+        let kind = self.declared_kinds.get(name).copied().unwrap_or_default();
         let family = SampleFamily { name: name.to_owned(), kind, ..SampleFamily::default() };
-        self.all.push(Draft { family, ..Draft::default() });
-        self.all.len() - 1
+        self.drafts.push(Draft { family, ..Draft::default() });
+        self.drafts.len() - 1
     }
 
-    /// Keeps a type for samples that stand before it, as Prometheus does.
-    pub(super) fn tell(&mut self, name: &str, kind: SampleKind) {
-        self.told.entry(name.to_owned()).or_insert(kind);
+    /// Records a type before the samples are parsed. As in Prometheus, it also applies to samples
+    /// that precede the `# TYPE` line.
+    pub(super) fn declare_kind(&mut self, name: &str, kind: SampleKind) {
+        self.declared_kinds.entry(name.to_owned()).or_insert(kind);
     }
 
-    /// The samples that follow are of this type. Those of another type under the same name stay what they are.
-    pub(super) fn kind(&mut self, name: &str, kind: SampleKind) {
+    /// Sets the type of the following samples. Earlier samples with the same name keep their type.
+    pub(super) fn set_kind(&mut self, name: &str, kind: SampleKind) {
         self.last = self.family(name);
-        let Draft { family, suffixed, .. } = &self.all[self.last];
+        let Draft { family, suffixed, .. } = &self.drafts[self.last];
         if !(family.series.is_empty() && suffixed.is_empty()) && family.kind != kind {
             self.last = self.add(name);
         }
-        self.all[self.last].family.kind = kind;
+        self.drafts[self.last].family.kind = kind;
     }
 
-    /// Leaves out the family of `name`, a line of which could not be read.
-    pub(super) fn leave_out(&mut self, name: &str, error: SourceError) {
-        let at = self.known(Some(name)).or_else(|| {
+    /// Marks the family of `name` as malformed because one of its lines is invalid.
+    pub(super) fn mark_malformed(&mut self, name: &str, error: SourceError) {
+        let at = self.find_family(Some(name)).or_else(|| {
             let stems = SUFFIXES.iter().filter_map(|suffix| name.strip_suffix(suffix));
             let mut stems = stems.filter_map(|stem| self.by_name.get(stem).copied());
-            stems.find(|&at| self.open_metrics || self.all[at].family.kind.has_parts())
+            stems.find(|&at| self.open_metrics || self.drafts[at].family.kind.has_parts())
         });
         let at = at.unwrap_or_else(|| self.add(name));
-        self.all[at].malformed.get_or_insert(error);
+        self.drafts[at].malformed.get_or_insert(error);
     }
 
     pub(super) fn help(&mut self, name: &str, help: String) {
         let at = self.family(name);
-        self.all[at].family.help = help;
+        self.drafts[at].family.help = help;
     }
 
     pub(super) fn unit(&mut self, name: &str, unit: &str) {
         let at = self.family(name);
-        self.all[at].family.unit = unit.to_owned();
+        self.drafts[at].family.unit = unit.to_owned();
     }
 
     pub(super) fn sample(&mut self, mut line: Line<'_>) -> Result<(), String> {
-        // Most often it is of the family of the last one; then its own name comes first, and then without what a type adds.
+        // Try the previous sample's family first, then the full name, then the name without each
+        // suffix.
         for suffix in [None, Some("")].into_iter().chain(SUFFIXES.map(Some)) {
             let stem = suffix.and_then(|suffix| line.name.strip_suffix(suffix));
-            let at = if suffix.is_none() { Some(self.last) } else { self.known(stem) };
-            let Some((at, draft)) = at.and_then(|at| Some((at, self.all.get_mut(at)?))) else {
+            let at = if suffix.is_none() { Some(self.last) } else { self.find_family(stem) };
+            let Some((at, draft)) = at.and_then(|at| Some((at, self.drafts.get_mut(at)?))) else {
                 continue;
             };
-            match draft.take(line, self.open_metrics)? {
+            match draft.try_add(line, self.open_metrics)? {
                 Some(other) => line = other,
                 None => {
                     self.last = at;
@@ -112,27 +115,28 @@ impl Families {
                 }
             }
         }
-        // A family whose type does not go with a sample of its name leaves it to one of another type.
-        self.last = match self.known(Some(&line.name)) {
-            Some(at) if !self.all[at].family.kind.has_parts() => at,
+        // A histogram or summary cannot hold a plain sample with its own name, so such a sample
+        // starts an untyped family.
+        self.last = match self.find_family(Some(&line.name)) {
+            Some(at) if !self.drafts[at].family.kind.has_parts() => at,
             _ => {
                 let at = self.add(&line.name);
-                self.all[at].family.kind = SampleKind::Unknown;
+                self.drafts[at].family.kind = SampleKind::Unknown;
                 at
             }
         };
-        self.all[self.last].take(line, self.open_metrics).map(drop)
+        self.drafts[self.last].try_add(line, self.open_metrics).map(drop)
     }
 
-    fn known(&mut self, name: Option<&str>) -> Option<usize> {
+    fn find_family(&mut self, name: Option<&str>) -> Option<usize> {
         let name = name?;
-        let is_told = self.told.contains_key(name);
-        self.by_name.get(name).copied().or_else(|| is_told.then(|| self.add(name)))
+        let is_declared = self.declared_kinds.contains_key(name);
+        self.by_name.get(name).copied().or_else(|| is_declared.then(|| self.add(name)))
     }
 
     pub(super) fn finish(self) -> Samples {
-        let all = self.all.into_iter().flat_map(Draft::finish).flatten();
-        Samples { families: all.filter(|family| !family.series.is_empty()).collect() }
+        let drafts = self.drafts.into_iter().flat_map(Draft::finish).flatten();
+        Samples { families: drafts.filter(|family| !family.series.is_empty()).collect() }
     }
 }
 
@@ -140,15 +144,19 @@ const SUFFIXES: [&str; 8] =
     ["_bucket", "_count", "_sum", "_total", "_created", "_info", "_gcount", "_gsum"];
 
 impl SampleKind {
-    /// Whether its series have several samples each.
+    /// Returns whether each series consists of several samples.
     fn has_parts(self) -> bool {
         matches!(self, SampleKind::Histogram | SampleKind::GaugeHistogram | SampleKind::Summary)
     }
 }
 
 impl Draft {
-    /// Adds a line, or gives it back if it is of another family.
-    fn take<'a>(&mut self, line: Line<'a>, open_metrics: bool) -> Result<Option<Line<'a>>, String> {
+    /// Adds a line, or returns it if it belongs to another family.
+    fn try_add<'a>(
+        &mut self,
+        line: Line<'a>,
+        open_metrics: bool,
+    ) -> Result<Option<Line<'a>>, String> {
         use SampleKind::{Counter, GaugeHistogram, Histogram, Info, Summary};
         let Some(suffix) = line.name.strip_prefix(self.family.name.as_str()) else {
             return Ok(Some(line));
@@ -157,13 +165,13 @@ impl Draft {
             line.labels.iter().any(|(label, value)| label == name && !value.is_empty())
         };
         match (self.family.kind, suffix) {
-            (Histogram | GaugeHistogram, "_bucket") if has("le") => self.pair("le", line)?,
-            (Summary, "") if has("quantile") => self.pair("quantile", line)?,
+            (Histogram | GaugeHistogram, "_bucket") if has("le") => self.add_bound("le", line)?,
+            (Summary, "") if has("quantile") => self.add_bound("quantile", line)?,
             (Histogram | Summary, "_count") | (GaugeHistogram, "_gcount") => {
-                self.whole(line.labels, line.time_ms).set(true, line.value);
+                self.series_mut(line.labels, line.time_ms).set_count(line.value);
             }
             (Histogram | Summary, "_sum") | (GaugeHistogram, "_gsum") => {
-                self.whole(line.labels, line.time_ms).set(false, line.value);
+                self.series_mut(line.labels, line.time_ms).set_sum(line.value);
             }
             (Counter | Histogram | Summary, "_created") if open_metrics => {
                 self.created.push((line.labels, line.value));
@@ -176,7 +184,8 @@ impl Draft {
                 let sample = Sample::new(line.labels, SampleValue::Number(line.value));
                 let series =
                     if suffix.is_empty() { &mut self.family.series } else { &mut self.suffixed };
-                // Many families have one series, and the first push would make room for four.
+                // Many families have one series, and the first push would allocate capacity for
+                // four.
                 if series.is_empty() {
                     series.reserve_exact(1);
                 }
@@ -188,7 +197,7 @@ impl Draft {
     }
 
     /// Adds a bucket or a quantile, whose bound is the label `name`.
-    fn pair(&mut self, name: &str, line: Line<'_>) -> Result<(), String> {
+    fn add_bound(&mut self, name: &str, line: Line<'_>) -> Result<(), String> {
         let Line { mut labels, value, time_ms, .. } = line;
         let at = labels.iter().position(|(label, _)| label == name);
         let bound = at.map(|at| labels.remove(at).1).unwrap_or_default();
@@ -196,21 +205,21 @@ impl Draft {
         if bound.is_nan() {
             return Err(format!("{name} is NaN"));
         }
-        self.whole(labels, time_ms).push(bound, value);
+        self.series_mut(labels, time_ms).push(bound, value);
         Ok(())
     }
 
-    /// The series of `labels` that is put together.
-    fn whole(&mut self, labels: Labels, time_ms: Option<i64>) -> &mut SampleValue {
+    /// Returns the histogram or summary with `labels`, adding it if necessary.
+    fn series_mut(&mut self, labels: Labels, time_ms: Option<i64>) -> &mut SampleValue {
         let SampleFamily { kind, series, .. } = &mut self.family;
-        let newest = series.last().is_some_and(|last| last.labels == labels);
+        let is_last = series.last().is_some_and(|last| last.labels == labels);
         let at = match self.by_labels.get(&labels) {
-            _ if newest => series.len() - 1,
+            _ if is_last => series.len() - 1,
             Some(&at) => at,
             None => {
                 let value = match kind {
                     SampleKind::Summary => SampleValue::Summary(SummaryValue::default()),
-                    // No count yet: see `complete`.
+                    // NaN marks a missing count, which `complete` fills in.
                     _ => SampleValue::Classic(ClassicHistogram {
                         count: f64::NAN,
                         ..ClassicHistogram::default()
@@ -257,12 +266,18 @@ impl Draft {
 }
 
 impl SampleValue {
-    fn set(&mut self, count: bool, value: f64) {
+    fn set_count(&mut self, count: f64) {
         match self {
-            SampleValue::Classic(histogram) if count => histogram.count = value,
-            SampleValue::Classic(histogram) => histogram.sum = Some(value),
-            SampleValue::Summary(summary) if count => summary.count = Some(value),
-            SampleValue::Summary(summary) => summary.sum = Some(value),
+            SampleValue::Classic(histogram) => histogram.count = count,
+            SampleValue::Summary(summary) => summary.count = Some(count),
+            _ => {}
+        }
+    }
+
+    fn set_sum(&mut self, sum: f64) {
+        match self {
+            SampleValue::Classic(histogram) => histogram.sum = Some(sum),
+            SampleValue::Summary(summary) => summary.sum = Some(sum),
             _ => {}
         }
     }
@@ -276,11 +291,11 @@ impl SampleValue {
     }
 }
 
-/// Puts buckets in order; what is not said is what the rest says.
+/// Sorts the buckets, and derives a missing count or `+Inf` bucket from the other values.
 pub(crate) fn complete(histogram: &mut ClassicHistogram) {
     let buckets = &mut histogram.buckets;
     buckets.sort_by(|a, b| a.0.total_cmp(&b.0));
-    // Of a bound that is there twice, the first holds.
+    // If a bound is repeated, keep its first bucket.
     buckets.dedup_by(|later, first| later.0 == first.0);
     if histogram.count.is_nan() {
         histogram.count = buckets.last().map_or(0.0, |bucket| bucket.1);

@@ -1,11 +1,11 @@
-//! One line with a sample: `name{label="value",…} value [time] [# exemplar]`.
+//! Parses a sample line: `name{label="value",…} value [time] [# exemplar]`.
 
 use std::borrow::Cow;
 
 #[derive(Debug, PartialEq)]
 pub(super) struct Line<'a> {
     pub(super) name: Cow<'a, str>,
-    /// In the order of their names; those without a value are as good as absent.
+    /// Sorted by name. A label with an empty value is equivalent to a missing one.
     pub(super) labels: Vec<(String, String)>,
     pub(super) value: f64,
     pub(super) time_ms: Option<i64>,
@@ -15,53 +15,50 @@ struct Cursor<'a> {
     rest: &'a str,
 }
 
-/// Reads a line that is neither empty nor a comment.
-///
-/// # Errors
-/// What is wrong.
+/// Parses a line that is neither empty nor a comment.
 pub(super) fn parse(line: &str, open_metrics: bool) -> Result<Line<'_>, String> {
     let mut cursor = Cursor { rest: line };
     let mut name = cursor.name(|byte| byte == b':').map(Cow::Borrowed);
     let mut labels = Vec::new();
-    cursor.space();
-    if cursor.take('{') {
+    cursor.skip_blanks();
+    if cursor.eat('{') {
         cursor.labels(&mut name, &mut labels)?;
-        cursor.space();
+        cursor.skip_blanks();
     }
     let name = name.ok_or_else(|| format!("expected a metric name, found {}", cursor.found()))?;
     let value = number(cursor.word()?)?;
-    cursor.space();
+    cursor.skip_blanks();
     let mut time_ms = None;
     if !cursor.rest.is_empty() && !cursor.rest.starts_with('#') {
         time_ms = Some(time(cursor.word()?, open_metrics)?);
-        cursor.space();
+        cursor.skip_blanks();
     }
-    if open_metrics && cursor.take('#') {
+    if open_metrics && cursor.eat('#') {
         exemplar(&mut cursor)?;
     }
-    match cursor.rest.is_empty() {
-        true => Ok(Line { name, labels, value, time_ms }),
-        false => Err(format!("expected the end of the line, found {}", cursor.found())),
+    if !cursor.rest.is_empty() {
+        return Err(format!("expected the end of the line, found {}", cursor.found()));
     }
+    Ok(Line { name, labels, value, time_ms })
 }
 
-/// The metric that a comment is about, whose name stands in quotes if it has other characters, and what is said of it.
-pub(super) fn subject(comment: &str) -> Option<(Cow<'_, str>, &str)> {
+/// Splits the body of a metadata comment into the metric name, which may be quoted, and the rest.
+pub(super) fn split_metric_name(comment: &str) -> Option<(Cow<'_, str>, &str)> {
     let mut cursor = Cursor { rest: comment };
-    cursor.space();
-    let quoted = cursor.take('"');
+    cursor.skip_blanks();
+    let quoted = cursor.eat('"');
     let name = if quoted { cursor.quoted().ok()? } else { Cow::Borrowed(cursor.word().ok()?) };
-    cursor.space();
+    cursor.skip_blanks();
     (!name.is_empty()).then_some((name, cursor.rest))
 }
 
 impl<'a> Cursor<'a> {
-    fn space(&mut self) {
+    fn skip_blanks(&mut self) {
         self.rest = self.rest.trim_start_matches([' ', '\t']);
     }
 
-    fn take(&mut self, wanted: char) -> bool {
-        match self.rest.strip_prefix(wanted) {
+    fn eat(&mut self, expected: char) -> bool {
+        match self.rest.strip_prefix(expected) {
             Some(rest) => {
                 self.rest = rest;
                 true
@@ -70,29 +67,29 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// What there is, for a message.
+    /// Describes the remaining input for an error message.
     fn found(&self) -> String {
         match self.rest {
             "" => "the end of the line".to_owned(),
-            rest => shown(rest, 20),
+            rest => excerpt(rest, 20),
         }
     }
 
-    /// A name without quotes.
-    fn name(&mut self, also: impl Fn(u8) -> bool) -> Option<&'a str> {
-        let fits = |(at, byte): (usize, u8)| {
+    /// Parses an unquoted name.
+    fn name(&mut self, is_also_valid: impl Fn(u8) -> bool) -> Option<&'a str> {
+        let is_valid = |(at, byte): (usize, u8)| {
             byte == b'_'
                 || byte.is_ascii_alphabetic()
-                || also(byte)
+                || is_also_valid(byte)
                 || (at > 0 && byte.is_ascii_digit())
         };
-        let end = self.rest.bytes().enumerate().position(|found| !fits(found));
+        let end = self.rest.bytes().enumerate().position(|found| !is_valid(found));
         let (name, rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));
         self.rest = rest;
         (!name.is_empty()).then_some(name)
     }
 
-    /// What stands up to the next space.
+    /// Consumes the text up to the next blank.
     fn word(&mut self) -> Result<&'a str, String> {
         let end = self.rest.find([' ', '\t']).unwrap_or(self.rest.len());
         let (word, rest) = self.rest.split_at(end);
@@ -103,7 +100,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// A text in quotes, the first of which was taken.
+    /// Parses a quoted string whose opening quote has been consumed.
     fn quoted(&mut self) -> Result<Cow<'a, str>, String> {
         let mut is_escaped = false;
         let end = self.rest.bytes().position(|byte| {
@@ -114,37 +111,32 @@ impl<'a> Cursor<'a> {
         let end = end.ok_or("a quoted string is not closed on its line")?;
         let (text, rest) = self.rest.split_at(end);
         self.rest = &rest[1..];
-        Ok(match text.contains('\\') {
-            true => Cow::Owned(unescaped(text, true)),
-            false => Cow::Borrowed(text),
-        })
+        Ok(if text.contains('\\') { Cow::Owned(unescape(text, true)) } else { Cow::Borrowed(text) })
     }
 
-    /// Labels up to `}`, and the name, which may stand among them, in quotes.
+    /// Parses labels up to `}`. A quoted metric name may appear among them.
     fn labels(
         &mut self,
         name: &mut Option<Cow<'a, str>>,
         labels: &mut Vec<(String, String)>,
     ) -> Result<(), String> {
         loop {
-            self.space();
-            if self.take('}') {
+            self.skip_blanks();
+            if self.eat('}') {
                 break;
             }
-            let quoted = self.take('"');
-            let label = match quoted {
-                true => self.quoted()?,
-                false => match self.name(|_| false) {
-                    Some(label) => Cow::Borrowed(label),
-                    None => {
-                        return Err(format!("expected a label or '}}', found {}", self.found()));
-                    }
-                },
+            let quoted = self.eat('"');
+            let label = if quoted {
+                self.quoted()?
+            } else if let Some(label) = self.name(|_| false) {
+                Cow::Borrowed(label)
+            } else {
+                return Err(format!("expected a label or '}}', found {}", self.found()));
             };
-            self.space();
-            if self.take('=') {
-                self.space();
-                if !self.take('"') {
+            self.skip_blanks();
+            if self.eat('=') {
+                self.skip_blanks();
+                if !self.eat('"') {
                     let found = self.found();
                     return Err(format!("expected '\"' after {label}=, found {found}"));
                 }
@@ -158,8 +150,8 @@ impl<'a> Cursor<'a> {
             } else {
                 return Err(format!("expected '=' after label {label:?}, found {}", self.found()));
             }
-            self.space();
-            if !self.take(',') && !self.rest.starts_with('}') {
+            self.skip_blanks();
+            if !self.eat(',') && !self.rest.starts_with('}') {
                 return Err(format!("expected ',' or '}}', found {}", self.found()));
             }
         }
@@ -171,54 +163,53 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// Checks what follows `#`; nobody keeps it.
+/// Validates and discards the exemplar after `#`.
 fn exemplar(cursor: &mut Cursor<'_>) -> Result<(), String> {
-    cursor.space();
-    if !cursor.take('{') {
+    cursor.skip_blanks();
+    if !cursor.eat('{') {
         return Err(format!("expected '{{' of an exemplar after '#', found {}", cursor.found()));
     }
-    // A name in quotes has no place in an exemplar.
+    // Pass a placeholder name so that a quoted metric name is rejected.
     cursor.labels(&mut Some(Cow::Borrowed("")), &mut Vec::new())?;
-    cursor.space();
+    cursor.skip_blanks();
     number(cursor.word()?)?;
-    cursor.space();
+    cursor.skip_blanks();
     if !cursor.rest.is_empty() {
         time(cursor.word()?, true)?;
-        cursor.space();
+        cursor.skip_blanks();
     }
     Ok(())
 }
 
-/// A number as Prometheus writes and reads it.
+/// Parses a number in Prometheus syntax.
 pub(super) fn number(word: &str) -> Result<f64, String> {
-    // What Rust's own parser takes beyond that are words.
-    let sane = word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte));
-    let value = word.parse().ok().filter(|_| sane);
-    value.ok_or_else(|| format!("expected a number, found {}", shown(word, 40)))
+    // Allow only digits, signs, points and letters. Letters occur in exponents, `Inf` and `NaN`.
+    let is_plain = word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-.".contains(&byte));
+    let value = word.parse().ok().filter(|_| is_plain);
+    value.ok_or_else(|| format!("expected a number, found {}", excerpt(word, 40)))
 }
 
-/// A time: milliseconds, in OpenMetrics seconds.
+/// Parses a timestamp into milliseconds. OpenMetrics writes seconds, and the text format
+/// milliseconds.
 fn time(word: &str, open_metrics: bool) -> Result<i64, String> {
-    let ms = match open_metrics {
-        false => word.parse().ok(),
-        // Far beyond any time, and well within what the type holds.
-        true => number(word)
-            .ok()
-            .map(|s| (s * 1e3).round())
-            .filter(|ms| ms.abs() < 1e18)
-            .map(|ms| ms as i64),
+    let ms = if open_metrics {
+        let ms = number(word).ok().map(|seconds| (seconds * 1e3).round());
+        // The limit is far beyond any real timestamp, and fits in an `i64`.
+        ms.filter(|ms| ms.abs() < 1e18).map(|ms| ms as i64)
+    } else {
+        word.parse().ok()
     };
-    ms.ok_or_else(|| format!("expected a timestamp, found {}", shown(word, 40)))
+    ms.ok_or_else(|| format!("expected a timestamp, found {}", excerpt(word, 40)))
 }
 
-/// The beginning of a text, for a message.
-pub(crate) fn shown(text: &str, characters: usize) -> String {
+/// Quotes the start of `text` for an error message.
+pub(crate) fn excerpt(text: &str, characters: usize) -> String {
     format!("{:?}", text.chars().take(characters).collect::<String>())
 }
 
-/// Without backslashes: one and `n` is the end of a line; quotes are escaped in labels and OpenMetrics. Prometheus leaves what
-/// it does not know as it stands.
-pub(super) fn unescaped(text: &str, quotes: bool) -> String {
+/// Resolves the escapes `\n` and `\\`, and also `\"` if `quotes` is set, as in label values and
+/// OpenMetrics. Like Prometheus, it leaves unknown escapes unchanged.
+pub(super) fn unescape(text: &str, quotes: bool) -> String {
     let mut out = String::with_capacity(text.len());
     let mut rest = text.chars();
     while let Some(next) = rest.next() {

@@ -1,7 +1,8 @@
-//! Readers of what pages say: Prometheus's text, OpenMetrics, Prometheus's protobuf, and tachometer's JSON.
+//! Parsers for scrape responses: Prometheus text and protobuf, OpenMetrics, and tachometer's JSON.
 //!
-//! They take what Prometheus takes. What it would refuse costs the family that it stands in, and is told with line and reason. What
-//! they are given may be anything: they never panic, and use memory in proportion to the page.
+//! They accept everything that Prometheus accepts. Invalid input drops only the family that
+//! contains it, and is reported with its line and reason. The input is untrusted: the parsers never
+//! panic, and their memory use is proportional to its size.
 
 mod allowance;
 mod families;
@@ -11,14 +12,16 @@ mod text;
 
 pub(super) use allowance::{allowance, exceeded};
 pub(super) use families::complete;
-pub(super) use line::shown;
+pub(super) use line::excerpt;
 
 use super::{PollLimits, Samples, SourceError};
 
-/// Reads what can be read of a page.
+/// Parses a response, keeping the valid families if others are malformed.
 ///
 /// # Errors
-/// The page is none, was cut off, or has nothing that can be read; or it expands beyond its allowance.
+///
+/// Returns an error if the response is not in the given format, is truncated, has only malformed
+/// families, or exceeds its memory allowance.
 pub(super) fn read(
     format: PageFormat,
     page: &[u8],
@@ -33,8 +36,8 @@ pub(super) fn read(
             .map_err(|error| SourceError::malformed(error.to_string()))?,
     };
     samples.remove_empty_labels();
-    let is_bad = samples.malformed().count() == samples.len();
-    let error = samples.malformed().next().filter(|_| is_bad).cloned();
+    let all_malformed = samples.malformed().count() == samples.len();
+    let error = samples.malformed().next().filter(|_| all_malformed).cloned();
     error.map_or(Ok(samples), Err)
 }
 
@@ -55,7 +58,7 @@ pub enum PageFormat {
 }
 
 impl PageFormat {
-    /// What a request asks for it by.
+    /// Returns the media type for the `Accept` header.
     pub(super) fn media_type(self) -> &'static str {
         match self {
             PageFormat::Text => "text/plain;version=0.0.4",
@@ -88,7 +91,8 @@ impl PageFormat {
             values.next().map(|(_, value)| value.trim().trim_matches('"').to_owned())
         };
         match &*kind {
-            // The last is what servers call a file whose ending they do not know, as `node.prom`.
+            // Servers use `application/octet-stream` for files with an unknown extension, such as
+            // `node.prom`.
             "" | "text/plain" | "application/octet-stream" => Some(PageFormat::Text),
             "application/openmetrics-text" => Some(PageFormat::OpenMetrics),
             "application/json" => Some(PageFormat::Json),
@@ -96,8 +100,9 @@ impl PageFormat {
                 let message = parameter("proto");
                 let delimited =
                     parameter("encoding").is_none_or(|encoding| encoding == "delimited");
-                let ours = message.is_none_or(|name| name == "io.prometheus.client.MetricFamily");
-                (ours && delimited).then_some(PageFormat::Protobuf)
+                let is_metric_family =
+                    message.is_none_or(|name| name == "io.prometheus.client.MetricFamily");
+                (is_metric_family && delimited).then_some(PageFormat::Protobuf)
             }
             _ => None,
         }

@@ -1,4 +1,5 @@
-//! Prometheus's protobuf: messages `io.prometheus.client.MetricFamily`, each after its length.
+//! Parses Prometheus's protobuf format: length-delimited `io.prometheus.client.MetricFamily`
+//! messages.
 
 use super::super::{
     ClassicHistogram, NativeHistogram, Sample, SampleFamily, SampleKind, SampleValue, Samples,
@@ -9,25 +10,27 @@ use super::families::complete;
 use tachometer_export::fields::{Fields, Value, delimited};
 use tachometer_input::Allowance;
 
-/// The most memory that a byte of a histogram or summary becomes while it is read: a delta, and then a bucket.
+/// The maximum memory used per input byte while parsing a histogram or summary. One byte can become
+/// a delta and then a bucket.
 const BUCKET_EXPANSION: usize = 24;
 
 pub(super) fn parse(mut page: &[u8], allowance: &Allowance) -> Result<Samples, SourceError> {
     let mut samples = Samples::new();
     while !page.is_empty() {
         let number = samples.families.len() + 1;
-        let wrong =
+        let malformed_error =
             |reason: String| SourceError::malformed(format!("metric family {number}: {reason}"));
-        let family = family(delimited(&mut page).map_err(wrong)?, allowance);
-        // This also ends the page if the family exceeded the allowance.
+        let family = family(delimited(&mut page).map_err(malformed_error)?, allowance);
+        // If the family exceeded the allowance, this fails too and stops the parse.
         allowance.take(size_of::<SampleFamily>() + size_of::<Sample>()).map_err(exceeded)?;
-        let family = family.unwrap_or_else(|reason| SampleFamily::malformed("", wrong(reason)));
+        let family =
+            family.unwrap_or_else(|reason| SampleFamily::malformed("", malformed_error(reason)));
         samples.families.push(family);
     }
     Ok(samples)
 }
 
-/// Reads the fields of a message by their numbers, in their order; others are passed over.
+/// Matches the fields of a message by number, in input order. Unknown fields are skipped.
 macro_rules! read {
     ($message:expr, $field:ident { $($number:pat $(if $is:expr)? => $read:expr,)* }) => {
         let mut fields = Fields::of($message);
@@ -44,7 +47,7 @@ macro_rules! read {
 
 fn family(bytes: &[u8], allowance: &Allowance) -> Result<SampleFamily, String> {
     let mut family = SampleFamily::default();
-    // The enum's first value is what a missing field means.
+    // A missing enum field has the value 0.
     let (mut kind, mut metrics) = (0, Vec::new());
     read!(bytes, field {
         1 => family.name = field.text()?,
@@ -70,13 +73,13 @@ fn family(bytes: &[u8], allowance: &Allowance) -> Result<SampleFamily, String> {
     };
     family.series.reserve_exact(metrics.len());
     for metric in metrics {
-        let read = metric_of(metric, family.kind, allowance);
+        let read = parse_metric(metric, family.kind, allowance);
         family.series.push(read.map_err(|reason| format!("{}: {reason}", family.name))?);
     }
     Ok(family)
 }
 
-fn metric_of(bytes: &[u8], kind: SampleKind, allowance: &Allowance) -> Result<Sample, String> {
+fn parse_metric(bytes: &[u8], kind: SampleKind, allowance: &Allowance) -> Result<Sample, String> {
     let mut labels = Vec::new();
     let (mut value, mut time_ms, mut created) = (None, None, None);
     let is_histogram = matches!(kind, SampleKind::Histogram | SampleKind::GaugeHistogram);
@@ -117,7 +120,7 @@ fn label(bytes: &[u8]) -> Result<(String, String), String> {
     Ok((name, value))
 }
 
-/// Of a counter, a gauge, or what has no type.
+/// Parses the value of a counter, gauge or untyped metric.
 fn scalar(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, String> {
     let mut value = 0.0;
     read!(bytes, field {
@@ -157,7 +160,7 @@ fn pair(bytes: &[u8]) -> Result<(f64, f64), String> {
     Ok(pair)
 }
 
-/// A bound and how many values are up to it.
+/// Parses a bucket into its upper bound and cumulative count.
 fn bucket(bytes: &[u8]) -> Result<(f64, f64), String> {
     let (mut bound, mut count) = (0.0, 0.0);
     read!(bytes, field {
@@ -171,7 +174,8 @@ fn bucket(bytes: &[u8]) -> Result<(f64, f64), String> {
     Ok((bound, count))
 }
 
-/// Buckets as spans of neighbours, and what is in them: differences of whole numbers, or floats.
+/// Native buckets as encoded: spans of adjacent buckets, with either integer deltas or float
+/// counts.
 #[derive(Debug, Default)]
 struct Buckets {
     spans: Vec<(i64, u64)>,
@@ -201,7 +205,7 @@ fn histogram(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, Str
         14 => field.doubles(&mut positive.counts)?,
         15 => *created = Some(timestamp(field.bytes()?)?),
     });
-    // A float histogram says so by a count that is not zero.
+    // A positive float count marks a float histogram.
     native.count = count.1.filter(|float| *float > 0.0).unwrap_or(count.0);
     native.zero_count = zeros.1.filter(|float| *float > 0.0).unwrap_or(zeros.0);
     let mut classic = ClassicHistogram {
@@ -210,13 +214,13 @@ fn histogram(bytes: &[u8], created: &mut Option<f64>) -> Result<SampleValue, Str
         buckets: std::mem::take(&mut native.classic),
     };
     complete(&mut classic);
-    // As Prometheus tells them apart.
+    // Prometheus uses the same test.
     let is_native = !(positive.spans.is_empty() && negative.spans.is_empty())
         || native.zero_threshold > 0.0
         || native.zero_count > 0.0;
     if !is_native {
         if classic.buckets.is_empty() {
-            // Of a histogram without bounds, the one that is always there.
+            // Every classic histogram has an implicit `+Inf` bucket.
             classic.buckets.push((f64::INFINITY, classic.count));
         }
         return Ok(SampleValue::Classic(classic));
@@ -242,26 +246,26 @@ fn span(field: Value<'_>) -> Result<(i64, u64), String> {
 impl Buckets {
     fn read(self) -> Result<Vec<(i32, f64)>, String> {
         let Buckets { spans, deltas, counts } = self;
-        let given = deltas.len().max(counts.len());
-        let mut out = Vec::with_capacity(given);
-        let (mut index, mut count, mut taken) = (0i64, 0i64, 0);
+        let available = deltas.len().max(counts.len());
+        let mut out = Vec::with_capacity(available);
+        let (mut index, mut count, mut consumed) = (0i64, 0i64, 0);
         for (at, (offset, len)) in spans.into_iter().enumerate() {
             if at > 0 && offset < 0 {
                 return Err("bucket spans overlap".to_owned());
             }
             index = index.saturating_add(offset);
             for _ in 0..len {
-                if taken == given {
+                if consumed == available {
                     return Err("there are fewer buckets than their spans declare".to_owned());
                 }
-                let value = match deltas.get(taken) {
+                let value = match deltas.get(consumed) {
                     Some(delta) => {
                         count = count.saturating_add(*delta);
                         count as f64
                     }
-                    None => counts[taken],
+                    None => counts[consumed],
                 };
-                taken += 1;
+                consumed += 1;
                 if value < 0.0 {
                     return Err(format!("bucket {index} has the negative count {value}"));
                 }
@@ -272,9 +276,9 @@ impl Buckets {
                 index = index.saturating_add(1);
             }
         }
-        match taken == given {
-            true => Ok(out),
-            false => Err("there are more buckets than their spans declare".to_owned()),
+        if consumed != available {
+            return Err("there are more buckets than their spans declare".to_owned());
         }
+        Ok(out)
     }
 }

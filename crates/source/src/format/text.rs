@@ -1,15 +1,15 @@
-//! Text pages: Prometheus's 0.0.4 and OpenMetrics 1.0.
+//! Parses the Prometheus 0.0.4 and OpenMetrics 1.0 text formats.
 
 use super::super::{PollLimits, Sample, SampleKind, Samples, SourceError};
 use super::allowance::{allowance, exceeded};
 use super::families::Families;
-use super::line::{self, shown, subject, unescaped};
+use super::line::{self, excerpt, split_metric_name, unescape};
 use std::borrow::Cow;
 use tachometer_input::text::utf8;
 
 const BLANK: [char; 2] = [' ', '\t'];
 
-/// Reads a page. In OpenMetrics it has to end with `# EOF`: one that was cut off does not.
+/// Parses a text response. OpenMetrics must end with `# EOF`, which detects truncation.
 pub(super) fn parse(
     page: &[u8],
     open_metrics: bool,
@@ -21,7 +21,7 @@ pub(super) fn parse(
     };
     let page = utf8(page);
     let text = String::from_utf8_lossy(&page);
-    let is_sound = matches!(text, Cow::Borrowed(_));
+    let is_utf8 = matches!(text, Cow::Borrowed(_));
     let lines =
         || text.split('\n').map(|line| line.trim_end_matches('\r').trim_start_matches(BLANK));
     let allowance = allowance(&page, limits);
@@ -34,78 +34,82 @@ pub(super) fn parse(
     };
     let mut families = Families::new(open_metrics);
     for comment in lines().filter_map(|line| line.strip_prefix('#')) {
-        if let Some(("TYPE", said)) = parts(comment)
-            && let Ok((name, kind)) = type_of(said)
+        if let Some(("TYPE", body)) = split_keyword(comment)
+            && let Ok((name, kind)) = parse_type(body)
         {
-            families.tell(&name, kind);
+            families.declare_kind(&name, kind);
         }
     }
-    let mut ended = false;
-    let mut last = 1;
+    let mut saw_eof = false;
+    let mut line_number = 1;
     for (at, line) in lines().enumerate().filter(|(_, line)| !line.is_empty()) {
-        last = at + 1;
-        if ended {
-            return Err(malformed(last, "unexpected text after # EOF"));
+        line_number = at + 1;
+        if saw_eof {
+            return Err(malformed(line_number, "unexpected text after # EOF"));
         }
-        // Each label has an equals sign. They are counted before they are parsed, because one line can have millions.
+        // Each label has an equals sign. They are counted before they are parsed, because one line
+        // can have millions.
         let labels = line.bytes().filter(|byte| *byte == b'=').count();
         let bytes = size_of::<Sample>() + labels * size_of::<(String, String)>() + line.len();
         allowance.take(bytes).map_err(too_large)?;
         let before = families.bytes();
         let read = match line.strip_prefix('#') {
             Some(comment) if open_metrics && comment.trim_end() == " EOF" => {
-                ended = true;
+                saw_eof = true;
                 Ok(())
             }
-            Some(comment) => about(&mut families, comment, open_metrics),
-            None if !is_sound && line.contains(char::REPLACEMENT_CHARACTER) => {
+            Some(comment) => apply_comment(&mut families, comment, open_metrics),
+            None if !is_utf8 && line.contains(char::REPLACEMENT_CHARACTER) => {
                 Err("the text is not valid UTF-8".to_owned())
             }
             None => line::parse(line, open_metrics).and_then(|line| families.sample(line)),
         };
         if let Err(reason) = read {
-            let comment = line.strip_prefix('#').and_then(parts).and_then(|part| subject(part.1));
+            let comment = line
+                .strip_prefix('#')
+                .and_then(split_keyword)
+                .and_then(|part| split_metric_name(part.1));
             let name = comment.map(|comment| comment.0);
             let first = || line.split(['{', ' ', '\t']).next().unwrap_or_default().into();
             let name = name.unwrap_or_else(first);
-            families.leave_out(&name, malformed(last, &reason));
+            families.mark_malformed(&name, malformed(line_number, &reason));
         }
         allowance.take(families.bytes() - before).map_err(too_large)?;
     }
-    if open_metrics && !ended {
+    if open_metrics && !saw_eof {
         return Err(malformed(
-            last,
+            line_number,
             "the text does not end with # EOF, so it may have been cut off",
         ));
     }
     Ok(families.finish())
 }
 
-/// What a comment tells, as `TYPE`, and the rest of it.
-fn parts(comment: &str) -> Option<(&str, &str)> {
+/// Splits a comment into its keyword, such as `TYPE`, and its body.
+fn split_keyword(comment: &str) -> Option<(&str, &str)> {
     comment.trim_start_matches(BLANK).split_once(BLANK)
 }
 
-fn type_of(said: &str) -> Result<(Cow<'_, str>, SampleKind), String> {
-    let (name, kind) = subject(said).ok_or("expected a metric name after TYPE")?;
+fn parse_type(body: &str) -> Result<(Cow<'_, str>, SampleKind), String> {
+    let (name, kind) = split_metric_name(body).ok_or("expected a metric name after TYPE")?;
     let kind = kind.trim_matches(BLANK).to_ascii_lowercase();
     let known = SampleKind::named(&kind);
-    Ok((name, known.ok_or_else(|| format!("{} is not a metric type", shown(&kind, 40)))?))
+    Ok((name, known.ok_or_else(|| format!("{} is not a metric type", excerpt(&kind, 40)))?))
 }
 
-fn about(families: &mut Families, comment: &str, open_metrics: bool) -> Result<(), String> {
-    match parts(comment) {
-        Some(("TYPE", said)) => {
-            let (name, kind) = type_of(said)?;
-            families.kind(&name, kind);
+fn apply_comment(families: &mut Families, comment: &str, open_metrics: bool) -> Result<(), String> {
+    match split_keyword(comment) {
+        Some(("TYPE", body)) => {
+            let (name, kind) = parse_type(body)?;
+            families.set_kind(&name, kind);
         }
-        Some((what @ ("HELP" | "UNIT"), said)) => {
-            let name = subject(said);
-            let (name, said) =
-                name.ok_or_else(|| format!("expected a metric name after {what}"))?;
-            match what {
-                "HELP" => families.help(&name, unescaped(said, open_metrics)),
-                _ if open_metrics => families.unit(&name, said.trim_matches(BLANK)),
+        Some((keyword @ ("HELP" | "UNIT"), body)) => {
+            let name = split_metric_name(body);
+            let (name, body) =
+                name.ok_or_else(|| format!("expected a metric name after {keyword}"))?;
+            match keyword {
+                "HELP" => families.help(&name, unescape(body, open_metrics)),
+                _ if open_metrics => families.unit(&name, body.trim_matches(BLANK)),
                 _ => {}
             }
         }

@@ -1,4 +1,4 @@
-//! Series from JSON of any shape: which fields are which metrics.
+//! Maps the fields of an arbitrary JSON document to metrics.
 
 mod path;
 mod value;
@@ -52,14 +52,14 @@ use tachometer_limits::MAX_MAPPING_METRICS;
 /// `[{"quantile": 0.99, "value": 0.2}, …]`. In both, `count` and `sum` are optional.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Mapping {
-    metrics: Vec<Ready>,
+    metrics: Vec<CompiledMetric>,
 }
 
 /// One metric of a [`Mapping`].
 #[derive(Clone, Debug, PartialEq)]
 #[must_use = "the metric has no effect until it is passed to `Mapping::new`"]
 pub struct MetricMapping {
-    /// Without series.
+    /// The metric's metadata. It has no series.
     family: SampleFamily,
     path: String,
     labels: Vec<(String, String)>,
@@ -68,9 +68,9 @@ pub struct MetricMapping {
     optional: bool,
 }
 
-/// A metric whose paths have been read.
+/// A validated metric with parsed paths.
 #[derive(Clone, Debug, PartialEq)]
-struct Ready {
+struct CompiledMetric {
     metric: MetricMapping,
     path: Path,
     labels: Vec<(String, Path)>,
@@ -120,42 +120,42 @@ impl MetricMapping {
         optional(optional: bool) => optional;
     }
 
-    fn ready(self) -> Result<Ready, Error> {
-        let wrong = |reason: String| Error::InvalidSetting {
+    fn compile(self) -> Result<CompiledMetric, Error> {
+        let invalid = |reason: String| Error::InvalidSetting {
             setting: "mapping",
             reason: format!("{}: {reason}", self.family.name),
         };
         tachometer_engine::naming::check_metric_name(&self.family.name)?;
         if self.labels.len() + self.label_paths.len() > MAX_LABELS {
-            return Err(wrong(format!("it has more than {MAX_LABELS} labels")));
+            return Err(invalid(format!("it has more than {MAX_LABELS} labels")));
         }
         if !self.scale.is_finite() || self.scale == 0.0 {
-            return Err(wrong(format!(
+            return Err(invalid(format!(
                 "its scale is {}; use a finite number other than 0",
                 self.scale
             )));
         }
-        let path = Path::parse(&self.path).map_err(wrong)?;
+        let path = Path::parse(&self.path).map_err(invalid)?;
         let names: Vec<&String> =
             self.labels.iter().chain(&self.label_paths).map(|(name, _)| name).collect();
         for (at, name) in names.iter().enumerate() {
             tachometer_engine::naming::check_label_name(name, tachometer_engine::Kind::Histogram)?;
             if names[..at].contains(name) {
-                return Err(wrong(format!("label {name:?} occurs twice")));
+                return Err(invalid(format!("label {name:?} occurs twice")));
             }
         }
         let mut labels = Vec::new();
         for (name, text) in &self.label_paths {
-            let label = Path::parse(text).map_err(wrong)?;
+            let label = Path::parse(text).map_err(invalid)?;
             if !path.0.starts_with(label.split().0) {
-                return Err(wrong(format!(
+                return Err(invalid(format!(
                     "label {name:?} is read from {text:?}, which must match the metric's path {:?} up to its last [*]",
                     self.path
                 )));
             }
             labels.push((name.clone(), label));
         }
-        Ok(Ready { metric: self, path, labels })
+        Ok(CompiledMetric { metric: self, path, labels })
     }
 }
 
@@ -167,7 +167,7 @@ impl Mapping {
     /// Returns an error if a name, path, label or scale is invalid, or if there are no metrics or
     /// more than [`MAX_MAPPING_METRICS`].
     pub fn new(metrics: impl IntoIterator<Item = MetricMapping>) -> Result<Mapping, Error> {
-        let metrics = metrics.into_iter().map(MetricMapping::ready);
+        let metrics = metrics.into_iter().map(MetricMapping::compile);
         let metrics = metrics.take(MAX_MAPPING_METRICS + 1).collect::<Result<Vec<_>, _>>()?;
         if metrics.is_empty() || metrics.len() > MAX_MAPPING_METRICS {
             let reason = format!("a mapping must have 1 to {MAX_MAPPING_METRICS} metrics");
@@ -186,7 +186,7 @@ impl Mapping {
         self.read_within(page, None)
     }
 
-    /// Reads the page of a poll with `limits`.
+    /// Like [`Mapping::read`], but applies the `limits` of a poll.
     pub(super) fn read_within(
         &self,
         page: &[u8],
@@ -204,24 +204,24 @@ impl Mapping {
     }
 }
 
-impl Ready {
-    fn read(&self, page: Json<'_>, allowance: &Allowance) -> Result<SampleFamily, String> {
+impl CompiledMetric {
+    fn read(&self, root: Json<'_>, allowance: &Allowance) -> Result<SampleFamily, String> {
         let mut family = self.metric.family.clone();
         let mut lookups = vec![None; self.labels.len()];
-        walk(&self.path.0, page, &mut Vec::new(), &mut |value, matches| {
+        walk(&self.path.0, root, &mut Vec::new(), &mut |value, matches| {
             let read = value::read(value, family.kind, self.metric.scale)
                 .map_err(|reason| format!("{}{reason}", self.path.at(matches)))?;
             let Some(value) = read else { return Ok(()) };
             allowance.take(size_of::<Sample>() + value.heap_bytes())?;
             let mut labels = self.metric.labels.clone();
             for ((name, path), last) in self.labels.iter().zip(&mut lookups) {
-                labels.extend(label(page, path, matches, last)?.map(|text| (name.clone(), text)));
+                labels.extend(label(root, path, matches, last)?.map(|text| (name.clone(), text)));
             }
             labels.iter().try_for_each(|(name, value)| allowance.take_label(name, value))?;
             family.series.push(Sample::new(labels, value));
             Ok(())
         })?;
-        if family.series.is_empty() && self.path.everywheres() == 0 && !self.metric.optional {
+        if family.series.is_empty() && self.path.wildcard_count() == 0 && !self.metric.optional {
             let path = self.path.at(&[]);
             return Err(format!("{path}: the value for {} is missing", family.name));
         }
@@ -229,28 +229,29 @@ impl Ready {
     }
 }
 
-/// The value of a label for a series that was found at `matches`; `None` if there is none.
+/// Returns a label's value for the series found at `matches`, or `None` if it is missing or empty.
 ///
-/// `last` is where the previous lookup started and what it found: neighbouring series often share a label, and a lookup is linear.
+/// `last` caches the start and result of the previous lookup, because lookups take linear time and
+/// adjacent series often share a label.
 fn label<'a>(
-    page: Json<'a>,
+    root: Json<'a>,
     path: &Path,
     matches: &[Match<'a>],
     last: &mut Option<(Json<'a>, Option<Json<'a>>)>,
 ) -> Result<Option<String>, String> {
     let (_, rest) = path.split();
-    // Each `[*]` of the label's path is one of the metric's.
-    let one = path.everywheres().checked_sub(1).and_then(|at| matches.get(at));
-    let start = match one {
-        Some(one) if rest.is_empty() => {
-            return Ok(match &one.step {
+    // Each `[*]` in the label's path is also in the metric's path.
+    let wildcard = path.wildcard_count().checked_sub(1).and_then(|at| matches.get(at));
+    let start = match wildcard {
+        Some(wildcard) if rest.is_empty() => {
+            return Ok(match &wildcard.step {
                 Step::Key(key) => Some(key.clone()),
                 Step::Index(index) => Some(index.to_string()),
                 Step::Each => None,
             });
         }
-        Some(one) => one.value,
-        None => page,
+        Some(wildcard) => wildcard.value,
+        None => root,
     };
     let cached = last.filter(|(from, _)| from.is_same(start));
     let (_, found) = *last.insert(cached.unwrap_or_else(|| (start, follow(start, rest))));
@@ -258,7 +259,7 @@ fn label<'a>(
         None | Some(Value::Null) => Ok(None),
         Some(Value::String(text)) => Ok(Some(text.to_owned()).filter(|text| !text.is_empty())),
         Some(Value::Number(number)) => Ok(Some(number.to_string())),
-        Some(Value::Bool(truth)) => Ok(Some(truth.to_string())),
+        Some(Value::Bool(flag)) => Ok(Some(flag.to_string())),
         Some(_) => {
             Err(format!("{}: expected a string, found a list or an object", path.at(matches)))
         }

@@ -15,7 +15,7 @@ pub(super) enum Step {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Path(pub(super) Vec<Step>);
 
-/// The member or element that a `[*]` stands for.
+/// The member or element that a `[*]` matched.
 #[derive(Clone, Debug)]
 pub(super) struct Match<'a> {
     /// Its key or index.
@@ -24,43 +24,44 @@ pub(super) struct Match<'a> {
 }
 
 impl Path {
-    /// # Errors
-    /// What is wrong.
+    /// Parses a path. The error describes the invalid syntax and its position.
     pub(super) fn parse(text: &str) -> Result<Path, String> {
         let mut steps = Vec::new();
-        // The root may be named, as in JSONPath.
+        // As in JSONPath, a leading `$` denotes the root.
         let mut rest = text.strip_prefix('$').unwrap_or(text);
         while !rest.is_empty() {
             let at = text.len() - rest.len();
-            let wrong = |what: &str| format!("{text:?}, at byte {at}: {what}");
+            let syntax_error = |reason: &str| format!("{text:?}, at byte {at}: {reason}");
             let step;
             (step, rest) = if let Some(quoted) = rest.strip_prefix("[\"") {
                 let end = quoted.split_once("\"]");
-                let (key, behind) = end.ok_or_else(|| wrong("a name in [\"…\"] is not closed"))?;
-                (Step::Key(key.to_owned()), behind)
+                let (key, remainder) =
+                    end.ok_or_else(|| syntax_error("a name in [\"…\"] is not closed"))?;
+                (Step::Key(key.to_owned()), remainder)
             } else if let Some(inside) = rest.strip_prefix('[') {
-                let (index, behind) =
-                    inside.split_once(']').ok_or_else(|| wrong("'[' has no matching ']'"))?;
-                let number = |_| wrong("expected an index, '*' or a quoted name inside []");
+                let (index, remainder) = inside
+                    .split_once(']')
+                    .ok_or_else(|| syntax_error("'[' has no matching ']'"))?;
+                let number = |_| syntax_error("expected an index, '*' or a quoted name inside []");
                 match index {
-                    "*" => (Step::Each, behind),
-                    index => (Step::Index(index.parse().map_err(number)?), behind),
+                    "*" => (Step::Each, remainder),
+                    index => (Step::Index(index.parse().map_err(number)?), remainder),
                 }
             } else {
                 let named = match rest.strip_prefix('.') {
                     Some(named) => named,
-                    // Only the first may go without.
+                    // Only the first name may omit the dot.
                     None if steps.is_empty() => rest,
-                    None => return Err(wrong("expected '.' or '['")),
+                    None => return Err(syntax_error("expected '.' or '['")),
                 };
                 let end = named.find(['.', '[', ']']).unwrap_or(named.len());
-                let (name, behind) = named.split_at(end);
-                if name.is_empty() || behind.starts_with(']') {
-                    let what = "expected a name; write a name with special characters as [\"…\"]";
-                    return Err(wrong(what));
+                let (name, remainder) = named.split_at(end);
+                if name.is_empty() || remainder.starts_with(']') {
+                    let reason = "expected a name; write a name with special characters as [\"…\"]";
+                    return Err(syntax_error(reason));
                 }
                 let step = if name == "*" { Step::Each } else { Step::Key(name.to_owned()) };
-                (step, behind)
+                (step, remainder)
             };
             steps.push(step);
             if steps.len() > MAX_MAPPING_STEPS {
@@ -70,24 +71,24 @@ impl Path {
         Ok(Path(steps))
     }
 
-    pub(super) fn everywheres(&self) -> usize {
+    pub(super) fn wildcard_count(&self) -> usize {
         self.0.iter().filter(|step| **step == Step::Each).count()
     }
 
-    /// The steps up to the last `[*]`, with it, and those behind.
+    /// Splits the steps after the last `[*]`.
     pub(super) fn split(&self) -> (&[Step], &[Step]) {
         let last = self.0.iter().rposition(|step| *step == Step::Each);
         self.0.split_at(last.map_or(0, |at| at + 1))
     }
 
-    /// This path with `matches` in the place of each `[*]`.
+    /// Formats the path, replacing each `[*]` with its match.
     pub(super) fn at(&self, matches: &[Match<'_>]) -> String {
         let mut out = String::new();
         let mut matches = matches.iter();
         for step in &self.0 {
-            let one = if *step == Step::Each { matches.next() } else { None };
+            let matched = if *step == Step::Each { matches.next() } else { None };
             // Writing to a string does not fail.
-            let _ = write!(out, "{}", one.map_or(step, |one| &one.step));
+            let _ = write!(out, "{}", matched.map_or(step, |matched| &matched.step));
         }
         match out.strip_prefix('.') {
             Some(out) => out.to_owned(),
@@ -97,35 +98,35 @@ impl Path {
     }
 }
 
-/// Calls `each` with every value that is there behind `steps`, and what each `[*]` stood for.
+/// Calls `on_match` with every value that `steps` leads to, and with the match of each `[*]`.
 pub(super) fn walk<'a>(
     steps: &[Step],
     value: Json<'a>,
     matches: &mut Vec<Match<'a>>,
-    each: &mut impl FnMut(Json<'a>, &[Match<'a>]) -> Result<(), String>,
+    on_match: &mut impl FnMut(Json<'a>, &[Match<'a>]) -> Result<(), String>,
 ) -> Result<(), String> {
-    let Some((step, rest)) = steps.split_first() else { return each(value, matches) };
+    let Some((step, rest)) = steps.split_first() else { return on_match(value, matches) };
     if *step != Step::Each {
-        return down(value, step).map_or(Ok(()), |value| walk(rest, value, matches, each));
+        return child(value, step).map_or(Ok(()), |value| walk(rest, value, matches, on_match));
     }
     let mut visit = |step, value| {
         matches.push(Match { step, value });
-        let walked = walk(rest, value, matches, each);
+        let walked = walk(rest, value, matches, on_match);
         matches.pop();
         walked
     };
     match value.value() {
-        Value::Array(all) => {
-            all.enumerate().try_for_each(|(at, value)| visit(Step::Index(at), value))
+        Value::Array(children) => {
+            children.enumerate().try_for_each(|(at, value)| visit(Step::Index(at), value))
         }
-        Value::Object(all) => {
-            all.members().try_for_each(|(key, value)| visit(Step::Key(key.to_owned()), value))
+        Value::Object(children) => {
+            children.members().try_for_each(|(key, value)| visit(Step::Key(key.to_owned()), value))
         }
         _ => Ok(()),
     }
 }
 
-fn down<'a>(value: Json<'a>, step: &Step) -> Option<Json<'a>> {
+fn child<'a>(value: Json<'a>, step: &Step) -> Option<Json<'a>> {
     match step {
         Step::Key(key) => value.get(key),
         Step::Index(index) => value.as_array()?.nth(*index),
@@ -133,9 +134,9 @@ fn down<'a>(value: Json<'a>, step: &Step) -> Option<Json<'a>> {
     }
 }
 
-/// The value behind `steps`, none of which is `[*]`.
+/// Returns the value that `steps` leads to. The steps must not contain `[*]`.
 pub(super) fn follow<'a>(value: Json<'a>, steps: &[Step]) -> Option<Json<'a>> {
-    steps.iter().try_fold(value, down)
+    steps.iter().try_fold(value, child)
 }
 
 impl fmt::Display for Step {
@@ -156,7 +157,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn paths_are_read_or_refused() {
+    fn parses_valid_paths_and_rejects_invalid_ones() {
         let key = |name: &str| Step::Key(name.to_owned());
         for (text, steps) in [
             ("", vec![]),
@@ -169,7 +170,7 @@ mod tests {
         ] {
             assert_eq!(Path::parse(text), Ok(Path(steps)), "{text}");
         }
-        for (text, said) in [
+        for (text, expected) in [
             ("a..b", "a name"),
             ("a.", "a name"),
             ("a[", "no matching ']'"),
@@ -180,7 +181,7 @@ mod tests {
             (&"a.".repeat(40), "steps"),
         ] {
             let error = Path::parse(text).unwrap_err();
-            assert!(error.contains(said), "{text}: {error}");
+            assert!(error.contains(expected), "{text}: {error}");
         }
     }
 }

@@ -1,10 +1,11 @@
-//! Values in JSON as samples have them.
+//! Converts JSON values to sample values.
 
 use super::super::{ClassicHistogram, SampleKind, SampleValue, SummaryValue};
-use crate::format::{complete, shown};
+use crate::format::{complete, excerpt};
 use tachometer_input::json::{Json, Value};
 
-/// The value of a metric; `None` for what is as good as absent. An error begins with what follows the path.
+/// Converts a metric's value. Returns `None` for `null`. The caller prefixes an error with the path
+/// of the value.
 pub(super) fn read(
     value: Json<'_>,
     kind: SampleKind,
@@ -42,23 +43,23 @@ fn expected(found: String) -> String {
     format!(": expected a number, found {found}")
 }
 
-/// A number, or what is there instead.
+/// Converts a value to a number. The error describes what was found instead.
 fn number(value: Json<'_>) -> Result<f64, String> {
     match value.value() {
         Value::Number(number) => number.as_f64().ok_or_else(|| number.to_string()),
-        Value::Bool(truth) => Ok(f64::from(u8::from(truth))),
-        Value::String(text) => number_in(text),
+        Value::Bool(flag) => Ok(f64::from(u8::from(flag))),
+        Value::String(text) => parse_number(text),
         Value::Null => Err("null".to_owned()),
         Value::Array(_) => Err("a list".to_owned()),
         Value::Object(_) => Err("an object".to_owned()),
     }
 }
 
-fn number_in(text: &str) -> Result<f64, String> {
-    text.trim().parse().map_err(|_| shown(text, 40))
+fn parse_number(text: &str) -> Result<f64, String> {
+    text.trim().parse().map_err(|_| excerpt(text, 40))
 }
 
-/// A number of an object, which may be missing.
+/// Reads an optional numeric member of an object.
 fn field(value: Json<'_>, name: &str) -> Result<Option<f64>, String> {
     let Some(object) = value.as_object() else {
         return Err(": expected an object with the parts of a distribution".to_owned());
@@ -71,34 +72,34 @@ fn field(value: Json<'_>, name: &str) -> Result<Option<f64>, String> {
     }
 }
 
-/// Bounds with counts, or quantiles with values.
+/// Reads pairs of a bound and a count, or of a quantile and a value.
 fn pairs(
     value: Json<'_>,
     name: &str,
     first: &str,
     second: &str,
 ) -> Result<Vec<(f64, f64)>, String> {
-    let pair = |at: String, one: Option<Result<f64, String>>, two: Option<Json<'_>>| {
-        let (Some(one), Some(two)) = (one, two) else {
+    let pair = |at: String, bound: Option<Result<f64, String>>, value: Option<Json<'_>>| {
+        let (Some(bound), Some(value)) = (bound, value) else {
             return Err(format!(
                 ".{name}[{at}]: expected two numbers, or an object with {first:?} and {second:?}"
             ));
         };
-        let wrong = |found| format!(".{name}[{at}]{}", expected(found));
-        match one.map_err(wrong)? {
-            bound if bound.is_nan() => Err(wrong("NaN".to_owned())),
-            bound => Ok((bound, number(two).map_err(wrong)?)),
+        let invalid = |found| format!(".{name}[{at}]{}", expected(found));
+        match bound.map_err(invalid)? {
+            bound if bound.is_nan() => Err(invalid("NaN".to_owned())),
+            bound => Ok((bound, number(value).map_err(invalid)?)),
         }
     };
     let element = |(at, value): (usize, Json<'_>)| match value.as_array() {
-        Some(mut two) => pair(at.to_string(), two.next().map(number), two.next()),
+        Some(mut items) => pair(at.to_string(), items.next().map(number), items.next()),
         None => pair(at.to_string(), value.get(first).map(number), value.get(second)),
     };
-    let member = |(key, value)| pair(format!("{key:?}"), Some(number_in(key)), Some(value));
+    let member = |(key, value)| pair(format!("{key:?}"), Some(parse_number(key)), Some(value));
     match value.get(name).map(Json::value) {
         None | Some(Value::Null) => Ok(Vec::new()),
-        Some(Value::Object(all)) => all.members().map(member).collect(),
-        Some(Value::Array(all)) => all.enumerate().map(element).collect(),
+        Some(Value::Object(items)) => items.members().map(member).collect(),
+        Some(Value::Array(items)) => items.enumerate().map(element).collect(),
         Some(_) => Err(format!(".{name}: expected a list or an object")),
     }
 }

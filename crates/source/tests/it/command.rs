@@ -1,4 +1,4 @@
-//! What programs print, and what becomes of those that do not end.
+//! Tests of `CommandSource`: output, failures and timeouts.
 
 use std::fs;
 use std::path::Path;
@@ -15,7 +15,7 @@ fn limits(time: Duration) -> PollLimits {
     limits
 }
 
-/// A script is a program like any other; a source itself has no shell.
+/// Runs a script through `/bin/sh`, because the source itself uses no shell.
 fn script(text: &str) -> CommandSource {
     CommandSource::new("script", "/bin/sh", ["-c", text]).unwrap()
 }
@@ -24,68 +24,69 @@ fn poll(text: &str, time: Duration) -> Result<Samples, SourceError> {
     script(text).poll(&limits(time))
 }
 
-const LONG: Duration = Duration::from_secs(60);
+const LONG_TIMEOUT: Duration = Duration::from_secs(60);
 
 #[test]
-fn what_is_printed_is_read() {
+fn parses_command_output() {
     let text = "echo talking >&2; echo '# TYPE a gauge'; echo 'a{b=\"c\"} 2'";
-    let samples = poll(text, LONG).unwrap();
+    let samples = poll(text, LONG_TIMEOUT).unwrap();
     assert_eq!(samples.families[0].kind, SampleKind::Gauge);
     assert_eq!(samples.get("a", &[("b", "c")]).and_then(Sample::as_number), Some(2.0));
     let mapping = Mapping::new([MetricMapping::new("a", SampleKind::Gauge, "x.y")]).unwrap();
     let mut json = script("echo '{\"x\":{\"y\":3}}'").mapping(mapping);
-    let samples = json.poll(&limits(LONG)).unwrap();
+    let samples = json.poll(&limits(LONG_TIMEOUT)).unwrap();
     assert_eq!(samples.get("a", &[]).and_then(Sample::as_number), Some(3.0));
-    // Arguments are handed on as they are.
+    // Arguments are passed without expansion.
     let mut echo = CommandSource::new("echo", "/bin/echo", ["a{b=\"$HOME *\"}", "1"]).unwrap();
-    assert!(echo.poll(&limits(LONG)).unwrap().get("a", &[("b", "$HOME *")]).is_some());
-    // More on the error output than a pipe holds.
-    assert!(poll("head -c 300000 /dev/zero >&2; echo 'a 1'", LONG).is_ok());
+    assert!(echo.poll(&limits(LONG_TIMEOUT)).unwrap().get("a", &[("b", "$HOME *")]).is_some());
+    // Writing more to stderr than a pipe holds does not block the command.
+    assert!(poll("head -c 300000 /dev/zero >&2; echo 'a 1'", LONG_TIMEOUT).is_ok());
 }
 
 #[test]
-fn what_goes_wrong_is_said() {
-    let failed = |text| poll(text, LONG).unwrap_err();
+fn errors_describe_the_failure() {
+    let failed = |text| poll(text, LONG_TIMEOUT).unwrap_err();
     let error = failed("echo 'a 1'; echo first >&2; echo no such disk >&2; exit 3");
-    let said = error.to_string();
-    assert!(said.contains("3") && said.ends_with(": no such disk"), "{said}");
+    let message = error.to_string();
+    assert!(message.contains("3") && message.ends_with(": no such disk"), "{message}");
     assert_eq!(error.reason(), "failed");
     assert!(failed("kill -9 $$").to_string().contains("signal: 9"));
     let error = failed("echo; echo 'b c'");
     assert!(matches!(error, SourceError::Malformed { line: Some(2), .. }), "{error}");
-    let mut limits = limits(LONG);
+    let mut limits = limits(LONG_TIMEOUT);
     limits.bytes = 100_000;
     let error = script("cat /dev/zero").poll(&limits).unwrap_err();
     assert_eq!(error, SourceError::TooLarge { limit: 100_000 });
-    let nothing: [&str; 0] = [];
-    let mut missing = CommandSource::new("missing", "/no/such/program", nothing).unwrap();
+    let no_arguments: [&str; 0] = [];
+    let mut missing = CommandSource::new("missing", "/no/such/program", no_arguments).unwrap();
     let error = missing.poll(&limits).unwrap_err();
     assert!(
         matches!(&error, SourceError::Unreachable { reason } if reason.contains("/no/such")),
         "{error}"
     );
     for relative in ["", "echo", "./echo"] {
-        let error = CommandSource::new("r", relative, nothing).unwrap_err().to_string();
+        let error = CommandSource::new("r", relative, no_arguments).unwrap_err().to_string();
         assert!(error.contains("absolute"), "{error}");
     }
 }
 
 #[test]
-fn one_that_does_not_end_is_killed_with_all_that_it_started() {
+fn timeout_kills_the_process_group() {
     let folder = Path::new(env!("CARGO_TARGET_TMPDIR"));
     let file = folder.join(format!("command-{}", std::process::id()));
     let text = format!("sleep 3600 & echo $! > {0}.part; mv {0}.part {0}; wait", file.display());
-    // Long enough for the file to be there.
+    // The timeout leaves the script time to write the file.
     let error = poll(&text, Duration::from_secs(3)).unwrap_err();
     assert_eq!(error, SourceError::TimedOut { limit: Duration::from_secs(3) });
     let child = fs::read_to_string(&file).unwrap().trim().to_owned();
-    // A zombie, for somebody else to bury, is dead.
-    wait_until("the end of what it started", || {
+    // A zombie is dead, even if it has not been reaped.
+    wait_until("the background process to exit", || {
         let stat = fs::read_to_string(format!("/proc/{child}/stat"));
         stat.map_or(true, |stat| stat.contains(") Z ") || !stat.contains("(sleep)"))
     });
     fs::remove_file(&file).unwrap();
-    // It has closed its output, and does not end; or it has ended, and somebody else holds the output.
+    // The first command closes stdout but keeps running. The second exits, but its child keeps
+    // stdout open.
     for text in ["exec >&-; sleep 3600", "(sleep 3600 &)"] {
         let error = poll(text, Duration::from_millis(300)).unwrap_err();
         assert!(matches!(error, SourceError::TimedOut { .. }), "{text}: {error}");

@@ -1,4 +1,4 @@
-//! Sources that an operator sets.
+//! Tests of sources defined in a configuration file.
 
 use tachometer::config::Config;
 use tachometer::{Engine, Registry};
@@ -10,9 +10,9 @@ fn error(text: &str) -> String {
 }
 
 #[test]
-fn what_cannot_be_is_told_with_its_line_and_key() {
+fn configuration_errors_name_the_line_and_key() {
     let json = "[sources.a]\ntype = \"json\"\nurl = \"http://h/\"\n";
-    for (text, said) in [
+    for (text, expected) in [
         ("[sources.a]\nurl = \"http://h/\"", "`type`"),
         ("[sources.a]\ntype = \"hosts\"", "`host`"),
         ("[sources.a]\ntype = \"page\"", "no `url`"),
@@ -27,14 +27,14 @@ fn what_cannot_be_is_told_with_its_line_and_key() {
         (&format!("{json}[sources.a.metrics.x]\npath = \"a\"\nscale = 0.0"), "scale"),
         (&format!("{json}[sources.a.metrics.x]\npaht = \"a\""), "unknown field `paht`"),
     ] {
-        let said_then = error(text);
-        assert!(said_then.contains(said), "{text}\n{said_then}");
-        assert!(said_then.contains("line "), "{text}\n{said_then}");
+        let message = error(text);
+        assert!(message.contains(expected), "{text}\n{message}");
+        assert!(message.contains("line "), "{text}\n{message}");
     }
 }
 
 #[test]
-fn sources_of_a_configuration_run() {
+fn configured_sources_are_polled() {
     let fake = Fake::answering("127.0.0.1:0", |_, stream| {
         say(
             stream,
@@ -46,25 +46,25 @@ fn sources_of_a_configuration_run() {
          [sources.api]\ntype = \"json\"\nurl = \"http://{}/status?key=hunter2\"\nbearer_token = \"hunter3\"\n\
          [sources.api.metrics.y_seconds]\npath = \"x[*].y\"\nscale = 0.001\nlabel_paths = {{ at = \"x[*]\" }}\n\
          [sources.api.labels]\nzone = \"b\"\n\
-         [sources.said]\ntype = \"command\"\ncommand = [\"/bin/echo\", \"said 3\"]\nsource_label = false\n",
+         [sources.printed]\ntype = \"command\"\ncommand = [\"/bin/echo\", \"printed 3\"]\nsource_label = false\n",
         fake.address
     );
     let config = Config::parse(&text).unwrap();
-    let said = format!("{} {config:?}", config.description());
-    assert!(!said.contains("hunter"), "{said}");
+    let description = format!("{} {config:?}", config.description());
+    assert!(!description.contains("hunter"), "{description}");
     assert!(
-        said.contains("source machine: host, every 100ms")
-            && said.contains("source said: command /bin/echo")
+        description.contains("source machine: host, every 100ms")
+            && description.contains("source printed: command /bin/echo")
     );
     let engine = Engine::builder().registry(&Registry::new()).start().unwrap();
     let sources = config.sources().unwrap().unwrap().start(&engine).unwrap();
-    assert_eq!(sources.names(), ["api", "machine", "said"]);
+    assert_eq!(sources.names(), ["api", "machine", "printed"]);
     let labels = [("at", "0"), ("source", "api"), ("zone", "b")];
-    wait_until("the series of all three", || {
+    wait_until("series from all three sources", || {
         let now = engine.refresh();
         now.gauge_with("y_seconds", &labels) == Ok(0.025)
             && now.gauge_with("node_memory_usage", &[("node_id", "n1")]).is_ok()
-            && now.gauge("said") == Ok(3.0)
+            && now.gauge("printed") == Ok(3.0)
     });
     assert!(Config::parse("").unwrap().sources().unwrap().is_none());
 }

@@ -1,11 +1,11 @@
 //! Series of a source that differ only in labels with an empty value are one series.
 
-use crate::Stand;
+use crate::Fixture;
 use tachometer::source::{PageFormat, Sample, SampleKind, SampleValue, Samples, from_fn};
 use tachometer::{Encoder as _, JsonEncoder, JsonSnapshot};
 
 #[test]
-fn both_forms_in_a_text_response_are_added_up() {
+fn text_series_that_differ_in_empty_labels_are_summed() {
     let text = "\
         # TYPE calls_total counter\n\
         calls_total{user=\"\"} 1\ncalls_total{user=\"a\"} 2\ncalls_total 4\n\
@@ -25,9 +25,9 @@ fn both_forms_in_a_text_response_are_added_up() {
 }
 
 #[test]
-fn both_forms_of_a_custom_source_are_added_up_and_a_duplicate_is_not() {
-    let stand = Stand::new(true);
-    stand.add(from_fn("s", |_| {
+fn custom_source_sums_empty_label_variants_but_not_duplicates() {
+    let fixture = Fixture::new(true);
+    fixture.add(from_fn("s", |_| {
         let mut samples = Samples::new();
         samples.family("calls_total", SampleKind::Counter, "Calls.").series.extend([
             Sample::number([("user", "")], 1.0),
@@ -36,22 +36,22 @@ fn both_forms_of_a_custom_source_are_added_up_and_a_duplicate_is_not() {
         ]);
         Ok(samples)
     }));
-    stand.after(0);
-    let now = stand.engine.refresh();
+    fixture.advance(0);
+    let now = fixture.engine.refresh();
     assert_eq!((now.select("calls_total", &[]).count(), now.counter("calls_total")), (1, Ok(3)));
     let left_out = now.counter_with("tachometer_source_left_out_total", &[("reason", "twice")]);
     assert_eq!(left_out, Ok(1));
 }
 
 #[test]
-fn a_json_snapshot_of_an_earlier_release_with_both_forms_opens() {
-    let stand = Stand::new(false);
+fn old_json_snapshot_with_empty_label_variants_opens() {
+    let fixture = Fixture::new(false);
     for (user, value) in [("", 1), ("EMPTY", 2)] {
-        let metric = |name| stand.registry.metric(name, "Help.").label("user", user);
+        let metric = |name| fixture.registry.metric(name, "Help.").label("user", user);
         metric("calls_total").counter().unwrap().add(value);
         metric("size").histogram().unwrap().record(value);
     }
-    let json = String::from_utf8(JsonEncoder::new().to_vec(&stand.engine.refresh())).unwrap();
+    let json = String::from_utf8(JsonEncoder::new().to_vec(&fixture.engine.refresh())).unwrap();
     let json = json.replace("EMPTY", "");
     let snapshot = JsonSnapshot::parse(json.as_bytes()).unwrap();
     assert!(snapshot.families.iter().all(|family| family.series.len() == 2));

@@ -1,4 +1,4 @@
-//! Pages that are short, but expand.
+//! Tests of small responses that expand to a lot of memory.
 
 use tachometer::source::{
     CommandSource, Mapping, MetricMapping, PageFormat, PollLimits, SampleKind, Samples, Source,
@@ -9,13 +9,13 @@ use tachometer::source::{
 fn poll(
     name: &str,
     page: &[u8],
-    reads: impl FnOnce(CommandSource) -> CommandSource,
+    configure: impl FnOnce(CommandSource) -> CommandSource,
 ) -> Result<Samples, SourceError> {
     let path = format!("{}/expansion-{name}-{}", env!("CARGO_TARGET_TMPDIR"), std::process::id());
     std::fs::write(&path, page).unwrap();
     let mut limits = PollLimits::default();
     (limits.series, limits.time) = (1_000, std::time::Duration::from_secs(600));
-    let samples = reads(CommandSource::new("page", "/bin/cat", [&path]).unwrap()).poll(&limits);
+    let samples = configure(CommandSource::new("page", "/bin/cat", [&path]).unwrap()).poll(&limits);
     std::fs::remove_file(path).unwrap();
     samples
 }
@@ -26,7 +26,7 @@ fn assert_expands(result: Result<Samples, SourceError>) {
 }
 
 #[test]
-fn a_text_page_is_abandoned_before_all_its_series_are_built() {
+fn text_parsing_stops_at_the_memory_allowance() {
     let result = poll("lines", "a 1\n".repeat(500_000).as_bytes(), |source| source);
     assert_eq!(result.map(drop), Err(SourceError::TooManySeries { series: 500_000, limit: 1_000 }));
     let help: String = (0..200_000).map(|at| format!("# HELP m{at} x\n")).collect();
@@ -34,7 +34,7 @@ fn a_text_page_is_abandoned_before_all_its_series_are_built() {
 }
 
 #[test]
-fn a_protobuf_page_of_empty_families_is_refused() {
+fn protobuf_with_many_empty_families_is_rejected() {
     assert_expands(poll("empty", &[0; 1 << 20], |source| source.format(PageFormat::Protobuf)));
 }
 
@@ -44,7 +44,7 @@ fn mapping() -> Mapping {
 }
 
 #[test]
-fn a_label_that_a_mapping_repeats_is_bounded() {
+fn repeated_mapping_label_counts_against_the_allowance() {
     let page = format!(r#"{{"name":"{}","all":[{}0]}}"#, "x".repeat(500_000), "0,".repeat(100_000));
     assert_expands(poll("label", page.as_bytes(), |source| source.mapping(mapping())));
 }

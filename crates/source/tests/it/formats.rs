@@ -1,4 +1,5 @@
-//! Every format: what the encoders write is read back, the same; pages of others; and what is wrong with a page is said.
+//! Tests of every format: round trips through the encoders, output of other exporters, and parse
+//! errors.
 
 mod lines;
 
@@ -28,13 +29,13 @@ fn same(left: f64, right: f64) -> bool {
     left == right || (left.is_nan() && right.is_nan())
 }
 
-/// What was divided here, and written in all of its digits there, may differ in the last one.
+/// Compares with a tolerance, because dividing and parsing a decimal can differ in the last digit.
 fn close(left: f64, right: f64) -> bool {
     same(left, right) || (left - right).abs() <= 4.0 * f64::EPSILON * left.abs()
 }
 
-/// All that a snapshot has is in what is read of its page, with the same values, and nothing else.
-fn check(format: PageFormat, snapshot: &Snapshot) {
+/// Asserts that encoding and parsing `snapshot` yields exactly its series and values.
+fn assert_round_trip(format: PageFormat, snapshot: &Snapshot) {
     let page = encoded(format, snapshot);
     let samples = Samples::parse(format, &page)
         .unwrap_or_else(|error| panic!("{format:?}: {error}\n{}", String::from_utf8_lossy(&page)));
@@ -45,20 +46,22 @@ fn check(format: PageFormat, snapshot: &Snapshot) {
             series.labels.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
         expected += 1;
         let families = samples.families.iter().filter(|family| family.name == *name);
-        let found = families.flat_map(|family| family.series.iter().map(move |one| (family, one)));
-        let mut found = found.filter(|(_, one)| {
-            let own = one.labels.iter().map(|(k, v)| (k.as_str(), v.as_str()));
-            own.eq(labels.iter().copied())
+        let found =
+            families.flat_map(|family| family.series.iter().map(move |sample| (family, sample)));
+        let mut found = found.filter(|(_, sample)| {
+            let sample_labels = sample.labels.iter().map(|(k, v)| (k.as_str(), v.as_str()));
+            sample_labels.eq(labels.iter().copied())
         });
-        let (family, one) = found.next().unwrap_or_else(|| panic!("{format:?}: {name} {labels:?}"));
+        let (family, sample) =
+            found.next().unwrap_or_else(|| panic!("{format:?}: {name} {labels:?}"));
         assert!(found.next().is_none(), "{format:?}: {name} {labels:?} twice");
         assert_eq!(family.help, series.definition.help, "{name}");
         let divisor = series.definition.unit.divisor() as f64;
-        match (series.value, &one.value) {
+        match (series.value, &sample.value) {
             (Value::Counter(count), SampleValue::Number(value)) => {
-                // OpenMetrics has no counter without the suffix.
-                let told = format != PageFormat::OpenMetrics || name.ends_with("_total");
-                let kind = if told { SampleKind::Counter } else { SampleKind::Unknown };
+                // OpenMetrics requires the `_total` suffix on counters.
+                let is_typed = format != PageFormat::OpenMetrics || name.ends_with("_total");
+                let kind = if is_typed { SampleKind::Counter } else { SampleKind::Unknown };
                 assert_eq!(family.kind, kind, "{name}");
                 assert!(close(count as f64 / divisor, *value), "{format:?}: {name} {value}");
             }
@@ -66,18 +69,21 @@ fn check(format: PageFormat, snapshot: &Snapshot) {
                 assert_eq!(family.kind, SampleKind::Gauge, "{name}");
                 assert!(same(count as f64, *value), "{format:?}: {name} {value}");
             }
-            (Value::Gauge(was), SampleValue::Number(value)) => {
-                assert!(same(was / divisor, *value), "{format:?}: {name} {was} {value}");
+            (Value::Gauge(recorded), SampleValue::Number(value)) => {
+                assert!(same(recorded / divisor, *value), "{format:?}: {name} {recorded} {value}");
             }
-            (Value::Histogram(was), SampleValue::Hdr(read)) => assert_eq!(**was, **read),
-            (Value::Histogram(was), SampleValue::Classic(read)) => {
-                assert_eq!((format == PageFormat::Json, was.count() as f64), (false, read.count));
-                assert!(close(was.sum_exported(), read.sum.unwrap()), "{name}");
+            (Value::Histogram(recorded), SampleValue::Hdr(read)) => assert_eq!(**recorded, **read),
+            (Value::Histogram(recorded), SampleValue::Classic(read)) => {
+                assert_eq!(
+                    (format == PageFormat::Json, recorded.count() as f64),
+                    (false, read.count)
+                );
+                assert!(close(recorded.sum_exported(), read.sum.unwrap()), "{name}");
                 assert_eq!(read.buckets.last(), Some(&(f64::INFINITY, read.count)), "{name}");
                 assert!(read.buckets.is_sorted(), "{name}");
             }
-            (Value::Histogram(was), SampleValue::Native(read)) => {
-                assert_eq!((format, was.count() as f64), (PageFormat::Protobuf, read.count));
+            (Value::Histogram(recorded), SampleValue::Native(read)) => {
+                assert_eq!((format, recorded.count() as f64), (PageFormat::Protobuf, read.count));
                 let buckets = read.positive.iter().map(|bucket| bucket.1).sum::<f64>();
                 assert_eq!(buckets + read.zero_count, read.count, "{name}");
                 assert_eq!(read.classic.last(), Some(&(f64::INFINITY, read.count)), "{name}");
@@ -89,21 +95,21 @@ fn check(format: PageFormat, snapshot: &Snapshot) {
 }
 
 #[test]
-fn what_the_encoders_write_is_read_back() {
+fn encoder_output_round_trips() {
     let registry = odd_registry();
     registry.info("build_info", "Built.", [("version", "1.2 \"beta\"\n")]).unwrap();
     let engine = by_hand(&registry);
     let snapshot = engine.refresh();
     for format in FORMATS {
-        check(format, &snapshot);
+        assert_round_trip(format, &snapshot);
     }
-    check(PageFormat::Text, &by_hand(&Registry::new()).refresh());
+    assert_round_trip(PageFormat::Text, &by_hand(&Registry::new()).refresh());
 }
 
 proptest! {
     #![proptest_config(ProptestConfig { cases: 48, failure_persistence: None, ..ProptestConfig::default() })]
     #[test]
-    fn whatever_is_recorded_is_read_back(
+    fn arbitrary_values_round_trip(
         counts in prop::collection::vec((any::<u64>(), any::<i64>(), any::<f64>()), 1..6),
         labels in prop::collection::vec((0..ODD.len(), "[^\\x00]{0,6}"), 1..6),
         values in prop::collection::vec(any::<u64>(), 0..60),
@@ -120,17 +126,19 @@ proptest! {
             metric("ratio_of", "A ratio.").gauge().unwrap().set(gauge);
             let wait = metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
             let wait = wait.histogram().unwrap();
-            values.iter().for_each(|value| wait.record(value >> (value % 64)));
+            for value in &values {
+                wait.record(value >> (value % 64));
+            }
         }
         let engine = by_hand(&registry);
         let snapshot = engine.refresh();
         for format in FORMATS {
-            check(format, &snapshot);
+            assert_round_trip(format, &snapshot);
         }
     }
 
     #[test]
-    fn no_bytes_make_a_reader_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
+    fn arbitrary_bytes_do_not_panic(bytes in prop::collection::vec(any::<u8>(), 0..200)) {
         for format in FORMATS {
             let _ = Samples::parse(format, &bytes);
         }
@@ -141,14 +149,13 @@ fn text(page: &str) -> Result<Samples, SourceError> {
     Samples::parse(PageFormat::Text, page.as_bytes())
 }
 
-fn open(page: &str) -> Result<Samples, SourceError> {
+fn open_metrics(page: &str) -> Result<Samples, SourceError> {
     Samples::parse(PageFormat::OpenMetrics, page.as_bytes())
 }
 
-/// What other programs write.
 #[test]
-fn pages_of_others_are_read_as_prometheus_does() {
-    // Types behind others, without help, parts in any order, no count.
+fn third_party_output_is_parsed_like_prometheus() {
+    // The input has late `TYPE` lines, no help, unordered histogram parts and a missing count.
     let page = "\
         # a comment\n#\n# NOTE nothing\n\n\
         requests_total 3\n\
@@ -185,7 +192,7 @@ fn pages_of_others_are_read_as_prometheus_does() {
     };
     assert_eq!((rpc.count, rpc.sum, rpc.quantiles.len()), (Some(7.0), None, 2));
     assert_eq!(samples.weight(), 1 + 5 + 4 + 4);
-    // OpenMetrics: names without suffixes, creation, exemplars.
+    // OpenMetrics adds family names without suffixes, `_created` samples and exemplars.
     let page = "\
         # TYPE sent counter\n# UNIT sent bytes\n# HELP sent Bytes \\\"sent\\\".\n\
         sent_total{a=\"b\"} 4 1700000000.25 # {trace_id=\"x\"} 1 1700000000\n\
@@ -194,7 +201,7 @@ fn pages_of_others_are_read_as_prometheus_does() {
         # TYPE role stateset\nrole{role=\"leader\"} 1\nrole{role=\"follower\"} 0\n\
         # TYPE queue gaugehistogram\nqueue_bucket{le=\"+Inf\"} 2\nqueue_gcount 2\nqueue_gsum 3\n\
         # EOF\n";
-    let samples = open(page).unwrap();
+    let samples = open_metrics(page).unwrap();
     let sent = &samples.families[0];
     assert_eq!((&*sent.name, &*sent.unit, &*sent.help), ("sent_total", "bytes", "Bytes \"sent\"."));
     assert_eq!(sent.series[0].created, Some(1_600_000_000.5));
@@ -210,30 +217,30 @@ fn pages_of_others_are_read_as_prometheus_does() {
     assert_eq!((queue.count, queue.sum), (2.0, Some(3.0)));
 }
 
-/// As Prometheus stores them.
+/// The expected families are those that Prometheus stores.
 #[test]
-fn a_type_may_stand_anywhere_and_a_name_may_have_two() {
+fn type_lines_may_follow_samples_or_change_the_type() {
     let page = "a 1\nw_sum 2\nw_count 1\n# TYPE a counter\n# TYPE w histogram\n\
         # TYPE a gauge\na{b=\"c\"} 2.5\n# TYPE \"http requests\" counter\n{\"http requests\"} 3\n";
     let samples = text(page).unwrap();
     let families = samples.families.iter();
     let families: Vec<_> = families.map(|family| (&*family.name, family.kind)).collect();
-    let wanted = [
+    let expected = [
         ("a", SampleKind::Counter),
         ("w", SampleKind::Histogram),
         ("a", SampleKind::Gauge),
         ("http requests", SampleKind::Counter),
     ];
-    assert_eq!((families, samples.len()), (wanted.to_vec(), 4));
+    assert_eq!((families, samples.len()), (expected.to_vec(), 4));
 }
 
-/// As people and Windows save a page that a server hands out as a file.
+/// Static files can come from editors that use other encodings and line endings.
 #[test]
-fn pages_are_read_in_any_encoding_that_they_name() {
+fn byte_order_marks_and_line_endings_are_accepted() {
     let page = "# TYPE a_total counter\r\na_total{city=\"Zürich\"} 1.5\r\n";
     let units: Vec<u16> = page.encode_utf16().collect();
-    let bytes = |mark: &[u8], of: fn(u16) -> [u8; 2]| {
-        [mark, &units.iter().copied().flat_map(of).collect::<Vec<u8>>()].concat()
+    let bytes = |mark: &[u8], encode: fn(u16) -> [u8; 2]| {
+        [mark, &units.iter().copied().flat_map(encode).collect::<Vec<u8>>()].concat()
     };
     for saved in [
         ["\u{feff}", page].concat().into_bytes(),
@@ -250,12 +257,12 @@ fn pages_are_read_in_any_encoding_that_they_name() {
 }
 
 #[test]
-fn what_is_wrong_is_said_with_its_line() {
+fn parse_errors_name_the_line() {
     let line = |read: Result<Samples, SourceError>| match read.unwrap_err() {
         SourceError::Malformed { line: Some(line), reason } => (line, reason),
         other => panic!("{other}"),
     };
-    for (page, at, said) in [
+    for (page, at, expected) in [
         ("a 1\n\nb", 3, "expected a value"),
         ("a 1\n# TYPE a counters\n", 2, "not a metric type"),
         ("a{b=\"c\",} 1\na{b=\"c\" 1\n", 2, "',' or '}'"),
@@ -264,21 +271,21 @@ fn what_is_wrong_is_said_with_its_line() {
         ("<html><body>Not found</body></html>", 1, "a metric name"),
     ] {
         let (found, reason) = line(text(page));
-        assert!(found == at && reason.contains(said), "{page}: {found} {reason}");
+        assert!(found == at && reason.contains(expected), "{page}: {found} {reason}");
     }
     let (at, reason) = line(Samples::parse(PageFormat::Text, b"a 1\nb{c=\"\xff\"} 1"));
     assert!(at == 2 && reason.contains("UTF-8"), "{reason}");
-    let (at, reason) = line(open("a 1\n"));
+    let (at, reason) = line(open_metrics("a 1\n"));
     assert!(at == 1 && reason.contains("cut off"), "{reason}");
-    let (at, reason) = line(open("# EOF\na 1\n"));
+    let (at, reason) = line(open_metrics("# EOF\na 1\n"));
     assert!(at == 2 && reason.contains("after # EOF"), "{reason}");
-    for (bytes, said) in [
+    for (bytes, expected) in [
         (&[5u8, 1][..], "remain"),
         (&[2, 0x0a, 0][..], "metric family 1: it has no name"),
         (&[4, 0x0a, 1, b'a', 0x18][..], "in the middle of a number"),
     ] {
         let error = Samples::parse(PageFormat::Protobuf, bytes).unwrap_err().to_string();
-        assert!(error.contains(said), "{bytes:?}: {error}");
+        assert!(error.contains(expected), "{bytes:?}: {error}");
     }
     assert!(Samples::parse(PageFormat::Json, b"{}").is_err());
 }

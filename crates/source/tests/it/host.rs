@@ -1,13 +1,13 @@
-//! The machine from `/proc`: a tree that was written, and the real one.
+//! Tests of `HostSource`, with a fake procfs and the real one.
 
-use crate::Stand;
+use crate::Fixture;
 use std::fs;
 use std::path::PathBuf;
 use tachometer::source::{
     HostSource, PollLimits, PollSettings, Sample, Samples, Source, SourceError,
 };
 
-fn tree(name: &str) -> PathBuf {
+fn fake_procfs(name: &str) -> PathBuf {
     let root =
         PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(format!("{name}-{}", std::process::id()));
     fs::create_dir_all(root.join("net")).unwrap();
@@ -26,10 +26,11 @@ fn number(samples: &Samples, name: &str) -> Option<f64> {
 }
 
 #[test]
-fn a_written_tree_is_read() {
-    let root = tree("host");
+fn reads_a_fake_procfs() {
+    let root = fake_procfs("host");
     let mut host = HostSource::new("host").root(&root).node_id("n1");
-    // Half of what passed since it was made was idle. What guests use is in the first number already.
+    // Half of the ticks since the source was created are idle. Guest time is already in the first
+    // column.
     fs::write(root.join("stat"), "cpu  150 0 150 750 150 0 0 0 60 0\ncpu0 1 2 3 4\n").unwrap();
     let samples = host.poll(&PollLimits::default()).unwrap();
     assert_eq!(number(&samples, "node_cpu_usage"), Some(0.5));
@@ -41,12 +42,12 @@ fn a_written_tree_is_read() {
         samples.get("node_network_io_bytes_total", &labels).and_then(Sample::as_number)
     };
     assert_eq!((bytes("received"), bytes("sent")), (Some(71.0), Some(32.0)));
-    // What is not there has no series; without the first file it is no procfs.
+    // A missing file omits its series. Only a missing `stat` fails the poll.
     fs::remove_file(root.join("meminfo")).unwrap();
     let samples = host.poll(&PollLimits::default()).unwrap();
     assert_eq!(number(&samples, "node_memory_usage"), None);
     assert_eq!(number(&samples, "node_cpu_usage"), None, "no time has passed");
-    // The kernel's idle time may step back a little.
+    // The kernel's idle time can decrease slightly.
     fs::write(root.join("stat"), "cpu  200 0 150 740 150 0 0 0 0 0\n").unwrap();
     let samples = host.poll(&PollLimits::default()).unwrap();
     assert_eq!(number(&samples, "node_cpu_usage"), Some(1.0));
@@ -59,17 +60,16 @@ fn a_written_tree_is_read() {
     fs::remove_dir_all(&root).unwrap();
 }
 
-/// The rows of the catalogue, on a page of the engine.
 #[test]
-fn this_machine_is_on_the_page() {
-    let stand = Stand::new(false);
-    stand.sources.add(HostSource::new("host").node_id("n1"), PollSettings::new()).unwrap();
+fn exports_the_catalogue_metrics_of_this_machine() {
+    let fixture = Fixture::new(false);
+    fixture.sources.add(HostSource::new("host").node_id("n1"), PollSettings::new()).unwrap();
     // The kernel counts in hundredths of a second.
     test_support::loopback::wait_until("time to pass", || {
-        stand.sources.poll_all();
-        stand.page().contains("node_cpu_usage{node_id=\"n1\"} ")
+        fixture.sources.poll_all();
+        fixture.page().contains("node_cpu_usage{node_id=\"n1\"} ")
     });
-    let page = stand.page();
+    let page = fixture.page();
     for series in [
         "node_memory_usage{node_id=\"n1\"} 0.",
         "node_disk_usage{node_id=\"n1\"} 0.",
@@ -84,7 +84,7 @@ fn this_machine_is_on_the_page() {
 
 #[test]
 fn network_bytes_do_not_fall_when_an_interface_disappears() {
-    let root = tree("interfaces");
+    let root = fake_procfs("interfaces");
     let mut host = HostSource::new("host").root(&root);
     let mut received = |interfaces: &[(&str, u64)]| {
         let line = |(name, bytes): &(&str, u64)| format!("{name}: {bytes} 0 0 0 0 0 0 0 1 0\n");

@@ -1,7 +1,7 @@
-//! Servers that hang, trickle, never end, pack bombs, or answer something else: an error each, in time, and nobody else is held
-//! up.
+//! Tests with servers that hang, trickle, flood, or send compression bombs or invalid responses.
+//! Each causes an error within the limits, and does not affect other sources.
 
-use crate::Stand;
+use crate::Fixture;
 use flate2::{Compression, write::GzEncoder};
 use std::io::Write as _;
 use std::net::{SocketAddr, TcpStream};
@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use tachometer::source::{PageSource, PollLimits, PollSettings, Samples, Source, SourceError};
 use test_support::push::fake::{Fake, say};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const LONG_TIMEOUT: Duration = Duration::from_secs(60);
 
 fn poll(address: SocketAddr, time: Duration, bytes: usize) -> Result<Samples, SourceError> {
     let mut limits = PollLimits::default();
@@ -17,24 +17,24 @@ fn poll(address: SocketAddr, time: Duration, bytes: usize) -> Result<Samples, So
     PageSource::new("s", format!("http://{address}/metrics")).unwrap().poll(&limits)
 }
 
-fn server(answer: impl Fn(&mut TcpStream) + Send + Sync + 'static) -> Fake {
-    Fake::answering("127.0.0.1:0", move |_, stream| answer(stream))
+fn server(response: impl Fn(&mut TcpStream) + Send + Sync + 'static) -> Fake {
+    Fake::answering("127.0.0.1:0", move |_, stream| response(stream))
 }
 
 const HEAD: &str = "HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nConnection: close\r\n";
 
 #[test]
-fn what_is_no_page_is_an_error_that_says_why() {
-    let packed = |text: &[u8]| {
+fn invalid_responses_have_descriptive_errors() {
+    let compress = |text: &[u8]| {
         let mut gzip = GzEncoder::new(Vec::new(), Compression::fast());
         gzip.write_all(text).unwrap();
         gzip.finish().unwrap()
     };
-    let bomb = packed(&vec![b'#'; 10 << 20]);
-    let head = |more: &str| format!("{HEAD}{more}\r\n").into_bytes();
-    let with = |more: &str, body: &[u8]| [&head(more)[..], body].concat();
+    let bomb = compress(&vec![b'#'; 10 << 20]);
+    let head = |headers: &str| format!("{HEAD}{headers}\r\n").into_bytes();
+    let with = |headers: &str, body: &[u8]| [&head(headers)[..], body].concat();
     let status = |line: &str| format!("HTTP/1.1 {line}\r\nContent-Length: 0\r\n\r\n").into_bytes();
-    for (answer, reason, word) in [
+    for (response, reason, expected) in [
         (with("", b"up{ 1\n"), "malformed", "line 1"),
         (with("", b"\xff\xfe"), "malformed", "UTF-8"),
         (with("", &[b'#'; 2 << 20]), "too_large", "1048576 bytes"),
@@ -60,27 +60,27 @@ fn what_is_no_page_is_an_error_that_says_why() {
         (status("404 No"), "denied", "URL"),
         (status("500 Oops"), "denied", "internal error"),
     ] {
-        let shown = String::from_utf8_lossy(&answer[..answer.len().min(90)]).into_owned();
+        let excerpt = String::from_utf8_lossy(&response[..response.len().min(90)]).into_owned();
         let fake = server(move |stream| {
-            let _ = stream.write_all(&answer);
+            let _ = stream.write_all(&response);
         });
-        let error = poll(fake.address, PATIENCE, 1 << 20).unwrap_err();
-        assert_eq!(error.reason(), reason, "{shown}: {error}");
-        assert!(error.to_string().contains(word), "{shown}: {error}");
+        let error = poll(fake.address, LONG_TIMEOUT, 1 << 20).unwrap_err();
+        assert_eq!(error.reason(), reason, "{excerpt}: {error}");
+        assert!(error.to_string().contains(expected), "{excerpt}: {error}");
     }
 }
 
 #[test]
-fn one_that_never_ends_ends_at_its_limit() {
-    // It hangs before the first byte, within the head, within the body; it trickles, which is as bad.
-    let says = ["", "HTTP/1.1 200 OK\r\nX", &format!("{HEAD}\r\nup "), &format!("{HEAD}\r\n")];
-    for (at, said) in says.into_iter().enumerate() {
-        let said = said.to_owned();
+fn endless_responses_stop_at_the_time_or_size_limit() {
+    // The server hangs before the first byte, in the head or in the body, or trickles the body.
+    let prefixes = ["", "HTTP/1.1 200 OK\r\nX", &format!("{HEAD}\r\nup "), &format!("{HEAD}\r\n")];
+    for (at, prefix) in prefixes.into_iter().enumerate() {
+        let prefix = prefix.to_owned();
         let fake = server(move |stream| {
-            say(stream, &said);
-            let began = Instant::now();
-            // Longer than anybody should listen.
-            while began.elapsed() < PATIENCE && (at < 3 || stream.write_all(b"#").is_ok()) {
+            say(stream, &prefix);
+            let start = Instant::now();
+            // Keep the connection open for much longer than the client's timeout.
+            while start.elapsed() < LONG_TIMEOUT && (at < 3 || stream.write_all(b"#").is_ok()) {
                 std::thread::sleep(Duration::from_millis(10));
                 if at < 3 && stream.peek(&mut [0]).is_ok_and(|read| read == 0) {
                     break;
@@ -91,30 +91,30 @@ fn one_that_never_ends_ends_at_its_limit() {
         let error = poll(fake.address, limit, 1 << 20).unwrap_err();
         assert_eq!(error, SourceError::TimedOut { limit }, "{at}");
     }
-    // A hundred megabytes, and more.
+    // This response never ends.
     let flood = server(|stream| {
         say(stream, &format!("{HEAD}\r\n"));
         while stream.write_all(&[b'#'; 1 << 16]).is_ok() {}
     });
-    let error = poll(flood.address, PATIENCE, 16 << 20).unwrap_err();
+    let error = poll(flood.address, LONG_TIMEOUT, 16 << 20).unwrap_err();
     assert_eq!(error, SourceError::TooLarge { limit: 16 << 20 });
 }
 
 #[test]
-fn a_good_one_beside_bad_ones_is_read() {
+fn failing_sources_do_not_affect_a_healthy_one() {
     let good = server(|stream| say(stream, &format!("{HEAD}\r\nup 1\n")));
     let flood = server(|stream| {
         say(stream, &format!("{HEAD}\r\n"));
         while stream.write_all(&[b'#'; 1 << 16]).is_ok() {}
     });
     let garbage = server(|stream| say(stream, "garbage"));
-    let stand = Stand::new(true);
+    let fixture = Fixture::new(true);
     for (name, fake) in [("flood", &flood), ("garbage", &garbage), ("good", &good)] {
         let source = PageSource::new(name, format!("http://{}/", fake.address)).unwrap();
-        stand.sources.add(source, PollSettings::new().max_bytes(1 << 20)).unwrap();
+        fixture.sources.add(source, PollSettings::new().max_bytes(1 << 20)).unwrap();
     }
-    stand.after(0);
-    let now = stand.engine.refresh();
+    fixture.advance(0);
+    let now = fixture.engine.refresh();
     assert_eq!(now.gauge_with("up", &[("source", "good")]), Ok(1.0));
     let failed = |source, reason| {
         let labels = [("source", source), ("reason", reason)];

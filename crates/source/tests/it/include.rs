@@ -1,4 +1,4 @@
-//! `include` with the real `prometheus` and `prometheus-client` crates: our page has the series of theirs.
+//! Tests of `include` with the real `prometheus` and `prometheus-client` crates.
 
 use prometheus::{CounterVec, Gauge, HistogramOpts, HistogramVec, IntCounter, Opts};
 use prometheus_client::encoding::text::encode;
@@ -12,13 +12,15 @@ use test_support::{by_hand, page_of};
 
 type Series = (String, SampleKind, Vec<(String, String)>, SampleValue);
 
-/// Every series with its type, and with sums rounded to a billionth.
+/// Returns every series with its type, with sums rounded to a billionth.
 fn series(format: PageFormat, page: &str) -> Vec<Series> {
     let mut all = Vec::new();
     for family in Samples::parse(format, page.as_bytes()).unwrap().families {
         for mut sample in family.series {
             match &mut sample.value {
-                SampleValue::Classic(it) => it.sum = it.sum.map(|sum| (sum * 1e9).round()),
+                SampleValue::Classic(histogram) => {
+                    histogram.sum = histogram.sum.map(|sum| (sum * 1e9).round())
+                }
                 SampleValue::Number(number) => *number = (*number * 1e9).round(),
                 _ => {}
             }
@@ -32,8 +34,8 @@ fn series(format: PageFormat, page: &str) -> Vec<Series> {
     all
 }
 
-/// An engine that includes the text in the mutex, or fails to if there is none.
-fn including(registry: &Registry) -> (Engine, Arc<Mutex<Option<&'static str>>>) {
+/// Returns an engine that includes the text in the mutex. Encoding fails while that is `None`.
+fn engine_with_include(registry: &Registry) -> (Engine, Arc<Mutex<Option<&'static str>>>) {
     let text = Arc::new(Mutex::new(Some("")));
     let read = text.clone();
     source::include(registry, move |page| {
@@ -44,42 +46,42 @@ fn including(registry: &Registry) -> (Engine, Arc<Mutex<Option<&'static str>>>) 
 
 #[test]
 fn prometheus_keeps_its_types_and_buckets() {
-    let (theirs, registry) = (prometheus::Registry::new(), Registry::new());
+    let (external, registry) = (prometheus::Registry::new(), Registry::new());
     let histogram = |name: &str, bounds: &[f64]| {
         let options = HistogramOpts::new(name, "Help.").buckets(bounds.to_vec());
         let histogram = HistogramVec::new(options, &["kind"]).unwrap();
-        theirs.register(Box::new(histogram.clone())).unwrap();
+        external.register(Box::new(histogram.clone())).unwrap();
         histogram
     };
     let latency = histogram("latency_seconds", &[1e-5, 0.25, 1.0, 1.004, 60.0]);
     let sizes = histogram("size", &prometheus::exponential_buckets(1e3, 1e3, 5).unwrap());
-    let whole = IntCounter::new("jobs", "Help.").unwrap();
+    let integer = IntCounter::new("jobs", "Help.").unwrap();
     let float = CounterVec::new(Opts::new("power_total", "Help."), &["kind"]).unwrap();
     let level = Gauge::new("level", "Help.").unwrap();
-    theirs.register(Box::new(whole.clone())).unwrap();
-    theirs.register(Box::new(float.clone())).unwrap();
-    theirs.register(Box::new(level.clone())).unwrap();
-    let gathered = theirs.clone();
+    external.register(Box::new(integer.clone())).unwrap();
+    external.register(Box::new(float.clone())).unwrap();
+    external.register(Box::new(level.clone())).unwrap();
+    let gathered = external.clone();
     let encoder = prometheus::TextEncoder::new;
     source::include(&registry, move |page| encoder().encode_utf8(&gathered.gather(), page));
     let engine = by_hand(&registry);
     let values = [1.0, 1.002, 0.0, 1e-5, 0.3, 61.0, 0.25, 1.0041, 7200.0, 2e-6];
     for (round, value) in values.into_iter().enumerate() {
         let kind = [["a"], ["b \"\n"]][round % 2];
-        // Several buckets between two snapshots, too.
+        // Update several buckets between two snapshots.
         for value in &values[round / 2..=round] {
             latency.with_label_values(&kind).observe(*value);
         }
         sizes.with_label_values(&kind).observe((value * 1e12).round());
         float.with_label_values(&kind).inc_by(value);
-        whole.inc();
+        integer.inc();
         level.set(-value);
         match round {
             5 => latency.remove_label_values(&["a"]).unwrap(),
-            7 => whole.reset(),
+            7 => integer.reset(),
             _ => {}
         }
-        let expected = encoder().encode_to_string(&theirs.gather()).unwrap();
+        let expected = encoder().encode_to_string(&external.gather()).unwrap();
         let page = page_of(&engine);
         assert_eq!(series(PageFormat::Text, &page), series(PageFormat::Text, &expected), "{page}");
     }
@@ -88,16 +90,16 @@ fn prometheus_keeps_its_types_and_buckets() {
 
 #[test]
 fn prometheus_client_keeps_its_types_and_buckets() {
-    let mut theirs = prometheus_client::registry::Registry::with_prefix("node");
+    let mut external = prometheus_client::registry::Registry::with_prefix("node");
     let votes = Family::<Vec<(&str, &str)>, counter::Counter>::default();
     let height = gauge::Gauge::<i64>::default();
     let rounds = histogram::Histogram::new([0.0, 0.5, 1.0, 2.0]);
-    theirs.register("votes", "Votes", votes.clone());
-    theirs.register("height", "Height", height.clone());
-    theirs.register("round_seconds", "Rounds", rounds.clone());
-    theirs.register("build", "Build", Info::new(vec![("version", "1.2")]));
-    let (theirs, registry) = (Arc::new(theirs), Registry::new());
-    let encoded = theirs.clone();
+    external.register("votes", "Votes", votes.clone());
+    external.register("height", "Height", height.clone());
+    external.register("round_seconds", "Rounds", rounds.clone());
+    external.register("build", "Build", Info::new(vec![("version", "1.2")]));
+    let (external, registry) = (Arc::new(external), Registry::new());
+    let encoded = external.clone();
     source::include(&registry, move |page| encode(page, &encoded));
     let engine = by_hand(&registry);
     for value in [0.75, 1.002, 0.0, 9.0] {
@@ -105,9 +107,9 @@ fn prometheus_client_keeps_its_types_and_buckets() {
         height.dec();
         rounds.observe(value);
         let mut expected = String::new();
-        encode(&mut expected, &theirs).unwrap();
-        let ours = series(PageFormat::Text, &page_of(&engine));
-        assert_eq!(ours, series(PageFormat::OpenMetrics, &expected));
+        encode(&mut expected, &external).unwrap();
+        let exported = series(PageFormat::Text, &page_of(&engine));
+        assert_eq!(exported, series(PageFormat::OpenMetrics, &expected));
     }
     let now = engine.refresh();
     assert_eq!(now.counter("node_votes_total"), Ok(4));
@@ -118,7 +120,7 @@ fn prometheus_client_keeps_its_types_and_buckets() {
 
 #[test]
 fn negative_and_large_values_keep_their_types() {
-    let (engine, text) = including(&Registry::new());
+    let (engine, text) = engine_with_include(&Registry::new());
     *text.lock().unwrap() = Some(
         "# TYPE score histogram\nscore_bucket{le=\"-10\"} 1\nscore_bucket{le=\"+Inf\"} 3\nscore_sum -7.5\nscore_count 3\n\
          # TYPE stake counter\nstake 20000000000.5\n\
@@ -135,14 +137,14 @@ fn negative_and_large_values_keep_their_types() {
 }
 
 #[test]
-fn a_conflict_or_a_failure_costs_only_the_affected_series() {
+fn conflict_or_failure_drops_only_the_affected_series() {
     let registry = Registry::new();
     registry.counter("own_total", "Ours.").unwrap().add(5);
     source::include(&registry.scope([("shard", "1")]).unwrap(), |page| {
         page.push_str("other 1\n");
         Ok::<_, Infallible>(())
     });
-    let (engine, text) = including(&registry);
+    let (engine, text) = engine_with_include(&registry);
     *text.lock().unwrap() = Some("# TYPE own_total counter\nown_total 9\nbroken{ 1\nlevel 2\n");
     let now = engine.refresh();
     assert_eq!((now.counter("own_total"), now.gauge("level")), (Ok(5), Ok(2.0)));
@@ -162,11 +164,15 @@ fn a_conflict_or_a_failure_degrades_monitoring() {
     for (page, expected) in cases {
         let registry = Registry::new();
         registry.counter("own_total", "Ours.").unwrap();
-        let (engine, text) = including(&registry);
+        let (engine, text) = engine_with_include(&registry);
         let reports = |page| {
             *text.lock().unwrap() = page;
             engine.refresh();
-            engine.handle().degradations().iter().any(|one| one.what.starts_with(expected))
+            engine
+                .handle()
+                .degradations()
+                .iter()
+                .any(|degradation| degradation.what.starts_with(expected))
         };
         assert_eq!([Some(""), page, Some("")].map(reports), [false, true, false], "{page:?}");
     }

@@ -1,7 +1,7 @@
-//! Counters and histograms that return after a failure are not counted twice.
+//! Counters and histograms that resume after a failure are not counted twice.
 
-use crate::Stand;
-use crate::set::fed;
+use crate::Fixture;
+use crate::set::settable_source;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
@@ -20,9 +20,9 @@ fn page(count: u64) -> String {
     )
 }
 
-/// The same from another engine, whose histogram stays whole when it is polled.
+/// Like [`page`], but from another engine, so the histogram is not split into bucket series.
 fn samples(count: u64) -> Samples {
-    let peer = Stand::new(false);
+    let peer = Fixture::new(false);
     peer.registry.counter("n_total", "Events.").unwrap().add(count);
     peer.registry.histogram("h", "Sizes.").unwrap().record_n(7, count);
     Samples::parse(PageFormat::Json, &JsonEncoder::new().to_vec(&peer.engine.refresh())).unwrap()
@@ -30,32 +30,32 @@ fn samples(count: u64) -> Samples {
 
 /// One snapshot for each of the `counts` of a source. `None` is a failed poll.
 fn polled(counts: &[Option<u64>], settings: PollSettings) -> Vec<Arc<Snapshot>> {
-    let (stand, (next, source)) = (Stand::new(false), fed("a"));
-    stand.sources.add(source, settings.interval(Duration::from_secs(1))).unwrap();
+    let (fixture, (next, source)) = (Fixture::new(false), settable_source("a"));
+    fixture.sources.add(source, settings.interval(Duration::from_secs(1))).unwrap();
     let poll = |count: &Option<u64>| {
         *next.lock().unwrap() = count.map(samples);
-        stand.after(10);
-        stand.engine.refresh()
+        fixture.advance(10);
+        fixture.engine.refresh()
     };
     counts.iter().map(poll).collect()
 }
 
-/// The same for an included registry, with a snapshot every second.
-fn included(stand: &Stand, counts: &[Option<u64>]) -> Vec<Arc<Snapshot>> {
+/// Like [`polled`], but for an included registry, with a snapshot every second.
+fn included(fixture: &Fixture, counts: &[Option<u64>]) -> Vec<Arc<Snapshot>> {
     let next = Arc::new(Mutex::new(None));
     let read = next.clone();
-    source::include(&stand.registry, move |text| {
+    source::include(&fixture.registry, move |text| {
         read.lock().unwrap().map(|count| text.push_str(&page(count))).ok_or("on purpose")
     });
     let take = |count: &Option<u64>| {
         *next.lock().unwrap() = *count;
-        stand.after(1);
-        stand.engine.refresh()
+        fixture.advance(1);
+        fixture.engine.refresh()
     };
     counts.iter().map(take).collect()
 }
 
-/// What a push target is sent if it takes one snapshot in `every`, and the last.
+/// Returns the snapshots sent to a push target that takes one in `every`, and the last.
 fn pushed(all: &[Arc<Snapshot>], every: usize) -> Vec<Arc<Snapshot>> {
     let (mut gone, mut outgoing, mut sent) = (Gone::default(), Outgoing::default(), Vec::new());
     for (at, now) in all.iter().enumerate() {
@@ -88,7 +88,7 @@ fn statsd_totals(sent: &[Arc<Snapshot>]) -> [f64; 2] {
     totals
 }
 
-/// The same for a receiver of OTLP deltas.
+/// Like [`statsd_totals`], but for a receiver of OTLP deltas.
 fn otlp_totals(sent: &[Arc<Snapshot>]) -> [f64; 2] {
     let (mut encoder, mut totals) = (OtlpEncoder::json().temporality(Temporality::Delta), [0.0; 2]);
     for snapshot in sent {
@@ -104,7 +104,7 @@ fn otlp_totals(sent: &[Arc<Snapshot>]) -> [f64; 2] {
 }
 
 #[test]
-fn deltas_add_up_to_what_was_counted() {
+fn deltas_sum_to_the_source_total() {
     let cases: [(&[_], _); 3] = [
         (&[Some(100), None, Some(110), Some(120)], 120.0),
         (&[Some(100), Some(102), None, None, Some(110), None, Some(110), None, Some(130)], 130.0),
@@ -113,14 +113,14 @@ fn deltas_add_up_to_what_was_counted() {
     ];
     for (counts, total) in cases {
         let expiring = PollSettings::new().stale_after(Duration::from_secs(5));
-        let ways = [
+        let variants = [
             ("polled", polled(counts, PollSettings::new())),
             ("stale_after", polled(counts, expiring)),
-            ("included", included(&Stand::new(false), counts)),
+            ("included", included(&Fixture::new(false), counts)),
         ];
-        for (way, all) in ways {
+        for (variant, all) in variants {
             for every in 1..=counts.len() {
-                let (sent, case) = (pushed(&all, every), format!("{way}, {counts:?}, {every}"));
+                let (sent, case) = (pushed(&all, every), format!("{variant}, {counts:?}, {every}"));
                 assert_eq!(statsd_totals(&sent), [total; 2], "StatsD: {case}");
                 assert_eq!(otlp_totals(&sent), [total; 2], "OTLP: {case}");
             }
@@ -136,11 +136,11 @@ fn a_cumulative_target_gets_the_value_of_the_source() {
 }
 
 #[test]
-fn an_included_counter_does_not_increase_by_returning() {
-    let stand = Stand::new(false);
-    let history = History::builder().start(&stand.engine).unwrap();
+fn resumed_included_counter_has_no_increase() {
+    let fixture = Fixture::new(false);
+    let history = History::builder().start(&fixture.engine).unwrap();
     let counts = [vec![Some(1_000); 20], vec![None, Some(1_000), Some(1_000)]].concat();
-    let now_ms = included(&stand, &counts).pop().unwrap().unix_time().as_millis() as i64;
+    let now_ms = included(&fixture, &counts).pop().unwrap().unix_time().as_millis() as i64;
     for query in ["increase(n_total[10s])", "histogram_count(increase(h[10s]))"] {
         let answer = Query::parse(query).unwrap().instant(&history, now_ms, &Settings::default());
         let Answer::Vector(samples) = answer.unwrap() else { panic!("{query} is not a vector") };

@@ -1,9 +1,10 @@
-//! What is read from elsewhere: sets of sources and their series, every format of a page, real servers, and those that mean no
-//! good.
+//! Integration tests of sources: polling, published series, formats, and real and misbehaving
+//! servers.
 
 mod command;
 mod config;
 mod empty_labels;
+mod expansion;
 mod formats;
 mod host;
 mod hostile;
@@ -20,34 +21,34 @@ use std::time::Duration;
 use tachometer::source::{PollSettings, Receiver, Sample, SampleKind, Samples, Source, Sources};
 use tachometer::{Engine, ManualClock, Registry};
 
-/// An engine driven by hand, with a set of sources.
-struct Stand {
+/// An engine with a manual clock and a set of sources.
+struct Fixture {
     registry: Registry,
     clock: ManualClock,
     engine: Engine,
     sources: Sources,
 }
 
-impl Stand {
-    fn new(own_metrics: bool) -> Stand {
-        Stand::telling(own_metrics, |_: &tachometer::source::Polled<'_>| {})
+impl Fixture {
+    fn new(own_metrics: bool) -> Fixture {
+        Fixture::with_receiver(own_metrics, |_: &tachometer::source::Polled<'_>| {})
     }
 
-    fn telling(own_metrics: bool, receiver: impl Receiver + 'static) -> Stand {
+    fn with_receiver(own_metrics: bool, receiver: impl Receiver + 'static) -> Fixture {
         let registry = Registry::new();
         let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
         let builder = Engine::builder().registry(&registry).manual(&clock);
         let engine = builder.own_metrics(own_metrics).start().unwrap();
         let sources = Sources::builder().receiver(receiver).start(&engine).unwrap();
-        Stand { registry, clock, engine, sources }
+        Fixture { registry, clock, engine, sources }
     }
 
     fn add(&self, source: impl Source + 'static) {
         self.sources.add(source, PollSettings::new()).unwrap();
     }
 
-    /// Moves on, and polls what is due.
-    fn after(&self, seconds: u64) {
+    /// Advances the clock and polls the sources that are due.
+    fn advance(&self, seconds: u64) {
         self.clock.advance(Duration::from_secs(seconds));
         self.sources.poll_due();
     }
@@ -57,10 +58,9 @@ impl Stand {
     }
 }
 
-/// One gauge.
+/// Returns samples with one gauge, `level`.
 fn level(value: f64) -> Samples {
     let mut samples = Samples::new();
     samples.family("level", SampleKind::Gauge, "A level.").series.push(Sample::number([], value));
     samples
 }
-mod expansion;

@@ -1,4 +1,4 @@
-//! What a mapping finds in JSON, and what it says of a path that leads nowhere.
+//! Tests of JSON mappings and their errors.
 
 use tachometer::source::{Mapping, MetricMapping, SampleKind, SampleValue};
 
@@ -6,9 +6,9 @@ fn read(metric: MetricMapping, page: &str) -> Result<Vec<String>, String> {
     let mapping = Mapping::new([metric]).map_err(|error| error.to_string())?;
     let samples = mapping.read(page.as_bytes()).map_err(|error| error.to_string())?;
     let series = samples.families.iter().flat_map(|family| &family.series);
-    let shown = series.map(|one| {
-        let labels = one.labels.iter().map(|(name, value)| format!("{name}={value} "));
-        let value = match &one.value {
+    let formatted = series.map(|sample| {
+        let labels = sample.labels.iter().map(|(name, value)| format!("{name}={value} "));
+        let value = match &sample.value {
             SampleValue::Number(value) => value.to_string(),
             SampleValue::Classic(h) => format!("{} {:?} {:?}", h.count, h.sum, h.buckets),
             SampleValue::Summary(s) => format!("{:?} {:?} {:?}", s.count, s.sum, s.quantiles),
@@ -16,7 +16,7 @@ fn read(metric: MetricMapping, page: &str) -> Result<Vec<String>, String> {
         };
         labels.collect::<String>() + &value
     });
-    Ok(shown.collect())
+    Ok(formatted.collect())
 }
 
 fn gauge(path: &str) -> MetricMapping {
@@ -24,7 +24,7 @@ fn gauge(path: &str) -> MetricMapping {
 }
 
 #[test]
-fn numbers_and_labels_are_where_paths_lead() {
+fn paths_select_values_and_labels() {
     let page = r#"{"zone":"b","nodes":[{"id":"n1","cpu":"0.5"},{"id":7,"cpu":true},{"cpu":null},{"cpu":2}]}"#;
     let metric = gauge("nodes[*].cpu").label("k", "v").label_path("id", "nodes[*].id");
     let metric = metric.label_path("zone", "zone").label_path("at", "nodes[*]").scale(2.0);
@@ -36,8 +36,9 @@ fn numbers_and_labels_are_where_paths_lead() {
 }
 
 #[test]
-fn distributions_come_in_several_shapes() {
-    let of = |kind, page: &str| read(MetricMapping::new("x", kind, "d").scale(0.5), page).unwrap();
+fn distributions_accept_several_json_shapes() {
+    let read_as =
+        |kind, page: &str| read(MetricMapping::new("x", kind, "d").scale(0.5), page).unwrap();
     for buckets in [
         r#"{"1":3,"+Inf":4}"#,
         "[[1,3],[\"+Inf\",4]]",
@@ -46,18 +47,18 @@ fn distributions_come_in_several_shapes() {
     ] {
         let page = format!(r#"{{"d":{{"count":4,"sum":6,"buckets":{buckets}}}}}"#);
         assert_eq!(
-            of(SampleKind::Histogram, &page),
+            read_as(SampleKind::Histogram, &page),
             ["4 Some(3.0) [(0.5, 3.0), (inf, 4.0)]"],
             "{buckets}"
         );
     }
     let page = r#"{"d":{"quantiles":{"0.99":8,"0.5":2}}}"#;
-    assert_eq!(of(SampleKind::Summary, page), ["None None [(0.5, 1.0), (0.99, 4.0)]"]);
+    assert_eq!(read_as(SampleKind::Summary, page), ["None None [(0.5, 1.0), (0.99, 4.0)]"]);
 }
 
 #[test]
-fn what_is_wrong_is_said_with_its_path() {
-    for (path, page, said) in [
+fn mapping_errors_name_the_path() {
+    for (path, page, expected) in [
         ("a.b", r#"{"a":{}}"#, "a.b: the value for"),
         ("a[*].b", r#"{"a":[{"b":1},{"b":"x"}]}"#, "a[1].b: expected a number, found \"x\""),
         ("a", r#"{"a":[]}"#, "a: expected a number, found a list"),
@@ -68,7 +69,7 @@ fn what_is_wrong_is_said_with_its_path() {
         ("a..b", "{}", "a name"),
     ] {
         let error = read(gauge(path), page).unwrap_err();
-        assert!(error.contains(said), "{path}: {error}");
+        assert!(error.contains(expected), "{path}: {error}");
     }
     assert_eq!(read(gauge("a.b").optional(true), r#"{"a":{}}"#).unwrap(), Vec::<String>::new());
     assert_eq!(read(gauge("a[*].b"), r#"{"a":[]}"#).unwrap(), Vec::<String>::new());
@@ -77,10 +78,10 @@ fn what_is_wrong_is_said_with_its_path() {
     assert!(histogram(r#"{"a":{"buckets":[1]}}"#).contains("a.buckets[0]"));
     assert!(histogram(r#"{"a":{"buckets":{"x":1}}}"#).contains("a.buckets[\"x\"]"));
     assert!(histogram(r#"{"a":3}"#).contains("expected an object"));
-    let refused = |metric: MetricMapping| read(metric, "{}").unwrap_err();
-    assert!(refused(gauge("a[*].b").label_path("c", "x[*].c")).contains("up to its last [*]"));
-    assert!(refused(gauge("a").label("c", "1").label_path("c", "c")).contains("twice"));
-    assert!(refused(gauge("a").scale(f64::NAN)).contains("scale"));
-    assert!(refused(MetricMapping::new("a b", SampleKind::Gauge, "a")).contains("a b"));
+    let error = |metric: MetricMapping| read(metric, "{}").unwrap_err();
+    assert!(error(gauge("a[*].b").label_path("c", "x[*].c")).contains("up to its last [*]"));
+    assert!(error(gauge("a").label("c", "1").label_path("c", "c")).contains("twice"));
+    assert!(error(gauge("a").scale(f64::NAN)).contains("scale"));
+    assert!(error(MetricMapping::new("a b", SampleKind::Gauge, "a")).contains("a b"));
     assert!(Mapping::new([]).is_err());
 }

@@ -1,6 +1,6 @@
-//! Pages over HTTP: another engine's listener in all of its formats, into an engine here.
+//! Tests of HTTP sources, including scrapes of another engine in every format.
 
-use crate::Stand;
+use crate::Fixture;
 use std::sync::{Arc, Mutex};
 use tachometer::source::{
     JsonSource, Mapping, MetricMapping, PageFormat, PageSource, PollLimits, PollSettings, Sample,
@@ -23,8 +23,10 @@ fn node() -> Node {
     registry.gauge("level", "A level.").unwrap().set(2.5);
     let wait = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
     let wait = wait.histogram().unwrap();
-    (1..5_000u64).for_each(|i| wait.record(i * i * 311));
-    // Enough for it to be packed.
+    for i in 1..5_000u64 {
+        wait.record(i * i * 311);
+    }
+    // Add enough series for the response to be compressed.
     for at in 0..200 {
         registry.metric("many", "Many.").label("at", at.to_string()).gauge().unwrap().set(1.0);
     }
@@ -48,7 +50,7 @@ fn another_engine_is_read_in_every_format() {
         [PageFormat::Text, PageFormat::OpenMetrics, PageFormat::Protobuf, PageFormat::Json]
     {
         let mut source = PageSource::builder("node", node.url()).formats([format]).build().unwrap();
-        // Twice, over one connection.
+        // The second poll reuses the connection.
         for _ in 0..2 {
             let samples = source.poll(&PollLimits::default()).unwrap();
             let number = |name, labels: &[_]| samples.get(name, labels).and_then(Sample::as_number);
@@ -67,28 +69,28 @@ fn another_engine_is_read_in_every_format() {
 }
 
 #[test]
-fn its_series_are_series_here_and_its_histograms_lose_nothing() {
+fn scraping_another_engine_preserves_series_and_histograms() {
     let node = node();
-    let stand = Stand::new(false);
+    let fixture = Fixture::new(false);
     let source = PageSource::new("node", node.url()).unwrap();
-    stand.sources.add(source, PollSettings::new().label("zone", "b")).unwrap();
-    stand.after(0);
-    assert_eq!(stand.sources.status()[0].error, None);
-    let (here, there) = (stand.engine.refresh(), node.engine.snapshot());
-    assert_eq!(here.len(), there.len());
-    assert_eq!(here.histogram("wait_seconds").unwrap(), there.histogram("wait_seconds").unwrap());
+    fixture.sources.add(source, PollSettings::new().label("zone", "b")).unwrap();
+    fixture.advance(0);
+    assert_eq!(fixture.sources.status()[0].error, None);
+    let (local, remote) = (fixture.engine.refresh(), node.engine.snapshot());
+    assert_eq!(local.len(), remote.len());
+    assert_eq!(local.histogram("wait_seconds").unwrap(), remote.histogram("wait_seconds").unwrap());
     let labels = [("peer", "a"), ("source", "node"), ("zone", "b")];
-    assert_eq!(here.counter_with("sent_total", &labels), Ok(7));
-    // Its page is what it would be there, but for the labels.
-    let page = stand.page();
+    assert_eq!(local.counter_with("sent_total", &labels), Ok(7));
+    // Apart from the added labels, the output matches that of the scraped engine.
+    let page = fixture.page();
     assert!(page.contains("# TYPE wait_seconds histogram\n"), "{page}");
     let Node { listener, .. } = node;
     drop(listener);
-    stand.after(15);
-    assert_eq!(stand.sources.status()[0].error.as_ref().unwrap().reason(), "unreachable");
+    fixture.advance(15);
+    assert_eq!(fixture.sources.status()[0].error.as_ref().unwrap().reason(), "unreachable");
 }
 
-fn answer(kind: &str, body: &str) -> String {
+fn response(kind: &str, body: &str) -> String {
     let length = body.len();
     format!(
         "HTTP/1.1 200 OK\r\nContent-Type: {kind}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{body}"
@@ -96,10 +98,10 @@ fn answer(kind: &str, body: &str) -> String {
 }
 
 #[test]
-fn one_with_json_of_its_own_is_asked_for_something_else() {
+fn unrelated_json_falls_back_to_another_format() {
     let fake = Fake::answering("127.0.0.1:0", |at, stream| match at {
-        0 => say(stream, &answer("application/json", "{\"hello\":1}")),
-        _ => say(stream, &answer("text/plain", "up 1\n")),
+        0 => say(stream, &response("application/json", "{\"hello\":1}")),
+        _ => say(stream, &response("text/plain", "up 1\n")),
     });
     let mut source = PageSource::new("s", format!("http://{}/metrics", fake.address)).unwrap();
     for _ in 0..2 {
@@ -107,19 +109,20 @@ fn one_with_json_of_its_own_is_asked_for_something_else() {
         assert_eq!(samples.get("up", &[]).and_then(Sample::as_number), Some(1.0));
     }
     let requests = fake.requests();
-    assert_eq!(requests.len(), 3, "it is not asked for JSON again");
-    let accepts: Vec<_> = requests.iter().map(|one| one.header("accept").unwrap()).collect();
+    assert_eq!(requests.len(), 3, "JSON is requested only once");
+    let accepts: Vec<_> =
+        requests.iter().map(|request| request.header("accept").unwrap()).collect();
     assert!(accepts[0].starts_with("application/json;q=0.9,application/vnd.google.protobuf"));
     assert!(!accepts[1].contains("json") && !accepts[2].contains("json"), "{accepts:?}");
     assert_eq!(requests[0].header("accept-encoding"), Some("gzip"));
 }
 
 #[test]
-fn the_api_of_a_service_is_read_by_a_mapping() {
+fn json_source_applies_its_mapping() {
     let body = r#"{"packets":{"processed":1200,"dropped":"3"},"connections":[1,2],
         "latency":{"count":4,"sum":0.5,"buckets":{"0.1":1,"+Inf":4}}}"#;
     let fake =
-        Fake::answering("127.0.0.1:0", move |_, stream| say(stream, &answer("text/html", body)));
+        Fake::answering("127.0.0.1:0", move |_, stream| say(stream, &response("text/html", body)));
     let metric = MetricMapping::new;
     let mapping = Mapping::new([
         metric("betanet_packets_processed_total", SampleKind::Counter, "packets.processed"),
@@ -133,11 +136,11 @@ fn the_api_of_a_service_is_read_by_a_mapping() {
     let source =
         JsonSource::builder("mixnet", url, mapping).bearer_token("hunter3").build().unwrap();
     assert!(!format!("{source:?}").contains("hunter"), "{source:?}");
-    let stand = Stand::new(false);
-    stand.add(source);
-    stand.after(0);
-    assert_eq!(stand.sources.status()[0].error, None);
-    let page = stand.page();
+    let fixture = Fixture::new(false);
+    fixture.add(source);
+    fixture.advance(0);
+    assert_eq!(fixture.sources.status()[0].error, None);
+    let page = fixture.page();
     for line in [
         "betanet_packets_processed_total{source=\"mixnet\"} 1200",
         "betanet_packets_dropped_total{source=\"mixnet\"} 3",
@@ -152,40 +155,41 @@ fn the_api_of_a_service_is_read_by_a_mapping() {
 }
 
 #[test]
-fn settings_that_make_no_sense_are_refused() {
-    let of = |url: &str| PageSource::builder("s", url);
+fn invalid_http_settings_are_rejected() {
+    let builder = |url: &str| PageSource::builder("s", url);
     let json = || Mapping::new([MetricMapping::new("a", SampleKind::Gauge, "a")]).unwrap();
-    for (error, word) in [
-        (of("localhost").build().unwrap_err(), "scheme"),
-        (of("http://u:p@h/").build().unwrap_err(), "credentials"),
-        (of("http://h/").header("a b", "c").build().unwrap_err(), "a b"),
-        (of("http://h/").header("Host", "c").build().unwrap_err(), "sets this header itself"),
-        (of("http://h/").formats([]).build().unwrap_err(), "format"),
-        (of("http://h/").ca_file("/x").build().unwrap_err(), "https://"),
+    for (error, expected) in [
+        (builder("localhost").build().unwrap_err(), "scheme"),
+        (builder("http://u:p@h/").build().unwrap_err(), "credentials"),
+        (builder("http://h/").header("a b", "c").build().unwrap_err(), "a b"),
+        (builder("http://h/").header("Host", "c").build().unwrap_err(), "sets this header itself"),
+        (builder("http://h/").formats([]).build().unwrap_err(), "format"),
+        (builder("http://h/").ca_file("/x").build().unwrap_err(), "https://"),
         (JsonSource::builder("s", "ftp://h/", json()).build().unwrap_err(), "scheme"),
     ] {
-        assert!(error.to_string().contains(word), "{word}: {error}");
+        assert!(error.to_string().contains(expected), "{expected}: {error}");
     }
-    let fine = of("http://h/").basic_auth("u", "hunter2").build().unwrap();
-    assert!(!format!("{fine:?}").contains("hunter2"));
+    let valid = builder("http://h/").basic_auth("u", "hunter2").build().unwrap();
+    assert!(!format!("{valid:?}").contains("hunter2"));
 }
 
-/// A line that cannot be read costs its family, and where an operator looks there is why.
 #[test]
-fn a_bad_line_costs_its_family_and_is_told() {
+fn invalid_line_drops_its_family_and_is_reported() {
     let page = Arc::new(Mutex::new(""));
     let served = page.clone();
     let fake = Fake::answering("127.0.0.1:0", move |_, stream| {
-        say(stream, &answer("text/plain", *served.lock().unwrap()))
+        say(stream, &response("text/plain", *served.lock().unwrap()))
     });
-    let stand = Stand::new(true);
-    stand.add(PageSource::new("node", format!("http://{}/", fake.address)).unwrap());
+    let fixture = Fixture::new(true);
+    fixture.add(PageSource::new("node", format!("http://{}/", fake.address)).unwrap());
     let read = |text| {
         *page.lock().unwrap() = text;
-        stand.after(60);
-        // What is no more is gone two generations later.
-        (0..3).for_each(|_| drop(stand.engine.refresh()));
-        stand.page()
+        fixture.advance(60);
+        // A removed series disappears two snapshots later.
+        for _ in 0..3 {
+            fixture.engine.refresh();
+        }
+        fixture.page()
     };
     let now = read(
         "# TYPE requests_total counter\nrequests_total 5\nbackup{of=\"a\"} 3\nbackup age 5\nqueue 7\n\
@@ -201,7 +205,7 @@ fn a_bad_line_costs_its_family_and_is_told() {
         assert!(now.lines().any(|found| found == line), "{line}\n{now}");
     }
     assert!(!now.contains("\nbackup") && !now.contains("\nwait"), "{now}");
-    let status = stand.sources.status().remove(0);
+    let status = fixture.sources.status().remove(0);
     let left_out = (2, "line 4: expected a number, found \"age\"".to_owned());
     assert_eq!((status.up, status.left_out), (true, vec![left_out]));
     assert!(read("up\n").contains("problem=\"line 1: expected a value"));

@@ -1,6 +1,6 @@
-//! Real Prometheus's own page, in every format that it has.
+//! Scrapes a real Prometheus server in every format that it supports.
 
-use crate::Stand;
+use crate::Fixture;
 use tachometer::source::{
     PageFormat, PageSource, PollLimits, PollSettings, SampleKind, SampleValue, Source,
 };
@@ -8,7 +8,7 @@ use test_support::prometheus::server::Prometheus;
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn the_page_of_real_prometheus_is_read_in_every_format() {
+fn scrapes_real_prometheus_in_every_format() {
     let prometheus = Prometheus::with(None, &[]);
     let url = format!("http://{}/metrics", prometheus.address());
     let mut names: Vec<Vec<String>> = Vec::new();
@@ -31,18 +31,18 @@ fn the_page_of_real_prometheus_is_read_in_every_format() {
         assert!(samples.len() > 100, "{format:?}: {}", samples.len());
         let mut found: Vec<_> = samples.families.iter().map(|family| family.name.clone()).collect();
         found.sort();
-        // What it shows of its own handler depends on who asked before.
+        // The metrics of its HTTP handler depend on earlier requests.
         found.retain(|name| !name.starts_with("promhttp") && !name.contains("_http_"));
         names.push(found);
     }
     assert_eq!(names[0], names[1]);
     assert_eq!(names[0], names[2]);
-    // Into an engine, whatever it likes best.
-    let stand = Stand::new(false);
-    stand.sources.add(PageSource::new("p", url).unwrap(), PollSettings::new()).unwrap();
-    stand.after(0);
-    let status = stand.sources.status().remove(0);
+    // Scrape into an engine, with the format that the server prefers.
+    let fixture = Fixture::new(false);
+    fixture.sources.add(PageSource::new("p", url).unwrap(), PollSettings::new()).unwrap();
+    fixture.advance(0);
+    let status = fixture.sources.status().remove(0);
     assert_eq!((status.error, status.left_out), (None, Vec::new()));
-    let goroutines = stand.engine.refresh().gauge("go_goroutines").unwrap();
+    let goroutines = fixture.engine.refresh().gauge("go_goroutines").unwrap();
     assert!(goroutines > 1.0);
 }

@@ -1,7 +1,7 @@
 //! Scraped series have the times, staleness, types and bounds that they have in Prometheus.
 
-use crate::Stand;
-use crate::set::fed;
+use crate::Fixture;
+use crate::set::settable_source;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings, Source};
@@ -11,16 +11,16 @@ use tachometer::{
     ProtobufEncoder, StatsdEncoder, Unit,
 };
 
-/// When a [`Stand`] starts, in seconds.
+/// The start time of a [`Fixture`], in seconds.
 const START: f64 = 1_700_000_000.0;
 
 /// A source whose response the test sets.
 struct Target(Arc<Mutex<Option<Samples>>>);
 
 impl Target {
-    fn new(stand: &Stand, name: &str, settings: PollSettings) -> Target {
-        let (next, source) = fed(name);
-        stand.sources.add(source, settings).unwrap();
+    fn new(fixture: &Fixture, name: &str, settings: PollSettings) -> Target {
+        let (next, source) = settable_source(name);
+        fixture.sources.add(source, settings).unwrap();
         Target(next)
     }
 
@@ -32,7 +32,7 @@ impl Target {
         self.serve(&format!("# TYPE n_total counter\nn_total {value}\n"));
     }
 
-    fn relay(&self, other: &Stand) {
+    fn relay(&self, other: &Fixture) {
         let page = JsonEncoder::new().to_vec(&other.engine.refresh());
         *self.0.lock().unwrap() = Some(Samples::parse(PageFormat::Json, &page).unwrap());
     }
@@ -46,15 +46,15 @@ fn every(seconds: u64) -> PollSettings {
     PollSettings::new().interval(Duration::from_secs(seconds))
 }
 
-/// Polls what is due, takes a snapshot 300 ms later, and moves on to the next second.
-fn second(stand: &Stand) {
-    stand.sources.poll_due();
-    stand.clock.advance(Duration::from_millis(300));
-    stand.engine.refresh();
-    stand.clock.advance(Duration::from_millis(700));
+/// Polls the sources that are due, takes a snapshot 300 ms later, and advances to the next second.
+fn run_one_second(fixture: &Fixture) {
+    fixture.sources.poll_due();
+    fixture.clock.advance(Duration::from_millis(300));
+    fixture.engine.refresh();
+    fixture.clock.advance(Duration::from_millis(700));
 }
 
-/// The value of `query` so many seconds after the start.
+/// Evaluates `query` at `seconds` after the start.
 fn at(history: &dyn Source, seconds: f64, query: &str) -> Option<f64> {
     let time_ms = ((START + seconds) * 1e3).round() as i64;
     let answer = Query::parse(query).unwrap().instant(history, time_ms, &Settings::default());
@@ -73,16 +73,16 @@ fn assert_near(found: Option<f64>, expected: f64) {
 
 #[test]
 fn each_scrape_is_one_sample_at_its_own_time() {
-    let stand = Stand::new(false);
-    let history = History::builder().start(&stand.engine).unwrap();
-    // It has the target's label, but is not scraped.
-    let _local = stand.registry.metric("local", "Local.").label("source", "a").gauge().unwrap();
-    let a = Target::new(&stand, "a", every(5));
-    let unlabeled = Target::new(&stand, "b", every(3).source_label(false));
+    let fixture = Fixture::new(false);
+    let history = History::builder().start(&fixture.engine).unwrap();
+    // This series has the target's label, but is not scraped.
+    let _local = fixture.registry.metric("local", "Local.").label("source", "a").gauge().unwrap();
+    let a = Target::new(&fixture, "a", every(5));
+    let unlabeled = Target::new(&fixture, "b", every(3).source_label(false));
     for time in 0..=62 {
         a.count(20 * time);
         unlabeled.serve("steady 1\n");
-        second(&stand);
+        run_one_second(&fixture);
     }
     for time in [40.1, 42.0, 44.9, 60.0, 62.3, 62.9] {
         assert_near(at(&history, time, "irate(n_total[20s])"), 20.0);
@@ -110,18 +110,19 @@ fn coarser_tiers_and_a_reopened_history_keep_the_scrape_times() {
         assert_near(at(history, 395.0, "count_over_time(local[14s])"), 14.0);
     };
     {
-        let stand = Stand::new(false);
-        let history = tiers().start(&stand.engine).unwrap();
-        let local = stand.registry.metric("local", "Local.").label("source", "a").gauge().unwrap();
-        let target = Target::new(&stand, "a", every(7));
+        let fixture = Fixture::new(false);
+        let history = tiers().start(&fixture.engine).unwrap();
+        let local =
+            fixture.registry.metric("local", "Local.").label("source", "a").gauge().unwrap();
+        let target = Target::new(&fixture, "a", every(7));
         for time in 0..400 {
             local.set(f64::from(time));
             target.count(20 * time);
-            second(&stand);
+            run_one_second(&fixture);
         }
         check(&history);
         history.sync(test_support::loopback::PATIENCE).unwrap();
-        stand.engine.stop();
+        fixture.engine.stop();
     }
     check(&tiers().open().unwrap());
     std::fs::remove_dir_all(&directory).unwrap();
@@ -129,13 +130,13 @@ fn coarser_tiers_and_a_reopened_history_keep_the_scrape_times() {
 
 #[test]
 fn a_rare_scrape_stays_within_the_lookback() {
-    let stand = Stand::new(false);
-    let history = History::builder().start(&stand.engine).unwrap();
-    Target::new(&stand, "a", every(3_600)).serve("backup_age 7\n");
+    let fixture = Fixture::new(false);
+    let history = History::builder().start(&fixture.engine).unwrap();
+    Target::new(&fixture, "a", every(3_600)).serve("backup_age 7\n");
     for _ in 0..120 {
-        stand.sources.poll_due();
-        stand.engine.refresh();
-        stand.clock.advance(Duration::from_secs(10));
+        fixture.sources.poll_due();
+        fixture.engine.refresh();
+        fixture.clock.advance(Duration::from_secs(10));
     }
     for time in [1.0, 299.0, 301.0, 700.0, 1_195.0] {
         assert_eq!(at(&history, time, "backup_age"), Some(7.0), "at {time}");
@@ -144,21 +145,22 @@ fn a_rare_scrape_stays_within_the_lookback() {
 
 #[test]
 fn series_end_and_up_falls_at_the_first_failed_scrape() {
-    let stand = Stand::new(false);
-    let history = History::builder().start(&stand.engine).unwrap();
+    let fixture = Fixture::new(false);
+    let history = History::builder().start(&fixture.engine).unwrap();
     let settings = |job| every(5).label("job", job).up_metric(true);
-    let plain = Target::new(&stand, "a", settings("plain"));
-    let kept = Target::new(&stand, "b", settings("kept").stale_after(Duration::from_secs(12)));
+    let plain = Target::new(&fixture, "a", settings("plain"));
+    let kept = Target::new(&fixture, "b", settings("kept").stale_after(Duration::from_secs(12)));
     for time in 0..70 {
         for target in [&plain, &kept] {
             if (8..62).contains(&time) { target.fail() } else { target.serve("leader 1\n") }
         }
-        second(&stand);
+        run_one_second(&fixture);
         if time == 10 {
-            let now = stand.engine.snapshot();
+            let now = fixture.engine.snapshot();
             assert_eq!(now.gauge_with("up", &[("job", "plain")]), Ok(0.0));
             assert!(now.gauge_with("leader", &[("job", "plain")]).is_err());
-            let status = stand.sources.status().into_iter().map(|one| (one.stale, one.series));
+            let status =
+                fixture.sources.status().into_iter().map(|status| (status.stale, status.series));
             assert_eq!(status.collect::<Vec<_>>(), [(true, 0), (false, 1)]);
         }
     }
@@ -172,18 +174,18 @@ fn series_end_and_up_falls_at_the_first_failed_scrape() {
     assert_eq!(at(&history, 69.0, "count_over_time(leader{job='kept'}[2m])"), Some(3.0));
     assert_eq!(at(&history, 17.0, "timestamp(leader{job='kept'})"), Some(START + 5.0));
     assert_eq!(at(&history, 18.0, "leader{job='kept'}"), None);
-    stand.sources.remove("a");
-    stand.sources.remove("b");
-    assert!(stand.engine.refresh().is_empty());
+    fixture.sources.remove("a");
+    fixture.sources.remove("b");
+    assert!(fixture.engine.refresh().is_empty());
 }
 
 #[test]
 fn a_histogram_has_its_scrape_times_and_continues_after_a_failed_scrape() {
-    let (peer, stand) = (Stand::new(false), Stand::new(false));
+    let (peer, fixture) = (Fixture::new(false), Fixture::new(false));
     let sizes = peer.registry.histogram("size", "Sizes.").unwrap();
     sizes.record_n(7, 10_000);
-    let history = History::builder().start(&stand.engine).unwrap();
-    let target = Target::new(&stand, "a", every(5));
+    let history = History::builder().start(&fixture.engine).unwrap();
+    let target = Target::new(&fixture, "a", every(5));
     for time in 0..=62 {
         sizes.record_n(7, 20);
         if time == 45 {
@@ -191,7 +193,7 @@ fn a_histogram_has_its_scrape_times_and_continues_after_a_failed_scrape() {
         } else {
             target.relay(&peer)
         }
-        second(&stand);
+        run_one_second(&fixture);
     }
     for time in [32.0, 40.1, 57.0, 63.0] {
         assert_near(at(&history, time, "histogram_count(rate(size[30s]))"), 20.0);
@@ -214,15 +216,15 @@ fn a_counter_stays_a_counter_whatever_its_values() {
         &[("3", "4"), ("NaN", "100000000000000000000"), ("-1", "5")],
     ];
     for values in cases {
-        let stand = Stand::new(false);
-        let (a, b) = (Target::new(&stand, "a", every(1)), Target::new(&stand, "b", every(1)));
-        for (of_a, of_b) in values {
-            a.count(of_a);
-            b.count(of_b);
-            stand.after(1);
-            let (page, now) = (stand.page(), stand.engine.refresh());
+        let fixture = Fixture::new(false);
+        let (a, b) = (Target::new(&fixture, "a", every(1)), Target::new(&fixture, "b", every(1)));
+        for (value_a, value_b) in values {
+            a.count(value_a);
+            b.count(value_b);
+            fixture.advance(1);
+            let (page, now) = (fixture.page(), fixture.engine.refresh());
             let lines = format!(
-                "# TYPE n_total counter\nn_total{{source=\"a\"}} {of_a}\nn_total{{source=\"b\"}} {of_b}\n"
+                "# TYPE n_total counter\nn_total{{source=\"a\"}} {value_a}\nn_total{{source=\"b\"}} {value_b}\n"
             );
             assert!(page.contains(&lines), "{lines}\n{page}");
             for (format, page) in [
@@ -231,11 +233,12 @@ fn a_counter_stays_a_counter_whatever_its_values() {
             ] {
                 let read = Samples::parse(format, &page).unwrap();
                 // OpenMetrics forbids these values in a counter.
-                let is_untyped = format == PageFormat::OpenMetrics && ["NaN", "-1"].contains(of_a);
+                let is_untyped =
+                    format == PageFormat::OpenMetrics && ["NaN", "-1"].contains(value_a);
                 let kind = if is_untyped { "unknown" } else { "counter" };
                 assert_eq!(read.families[0].kind.name(), kind);
                 let value = read.get("n_total", &[("source", "b")]).unwrap().as_number();
-                assert_eq!(value, of_b.parse().ok());
+                assert_eq!(value, value_b.parse().ok());
             }
             let influx = String::from_utf8(InfluxEncoder::new().to_vec(&now)).unwrap();
             assert!(influx.contains("value=") && !influx.contains("i "), "{influx}");
@@ -245,14 +248,14 @@ fn a_counter_stays_a_counter_whatever_its_values() {
 
 #[test]
 fn deltas_continue_across_a_counters_first_fraction() {
-    let stand = Stand::new(false);
-    let history = History::builder().start(&stand.engine).unwrap();
-    let target = Target::new(&stand, "a", every(1));
+    let fixture = Fixture::new(false);
+    let history = History::builder().start(&fixture.engine).unwrap();
+    let target = Target::new(&fixture, "a", every(1));
     let mut statsd = StatsdEncoder::new();
     let mut snapshot = |value| {
         target.count(value);
-        stand.after(1);
-        let now = stand.engine.refresh();
+        fixture.advance(1);
+        let now = fixture.engine.refresh();
         let sent = String::from_utf8(statsd.to_vec(&now)).unwrap();
         statsd.acknowledge(&now);
         (sent, now)
@@ -267,30 +270,30 @@ fn deltas_continue_across_a_counters_first_fraction() {
 
 #[test]
 fn a_fraction_in_one_of_the_applications_counters_is_reported() {
-    let stand = Stand::new(false);
-    stand.registry.counter("n_total", "Local.").unwrap().add(1);
-    let target = Target::new(&stand, "a", every(1));
+    let fixture = Fixture::new(false);
+    fixture.registry.counter("n_total", "Local.").unwrap().add(1);
+    let target = Target::new(&fixture, "a", every(1));
     for (value, total) in [(3.0, 4), (3.5, 1), (3.75, 1)] {
         target.count(value);
-        stand.after(1);
-        assert_eq!(stand.engine.refresh().counter("n_total"), Ok(total));
+        fixture.advance(1);
+        assert_eq!(fixture.engine.refresh().counter("n_total"), Ok(total));
     }
-    assert_eq!(stand.sources.status()[0].left_out.len(), 1);
+    assert_eq!(fixture.sources.status()[0].left_out.len(), 1);
 }
 
 #[test]
 fn histograms_keep_the_bounds_of_all_targets() {
-    let stand = Stand::new(false);
-    let history = History::builder().start(&stand.engine).unwrap();
+    let fixture = Fixture::new(false);
+    let history = History::builder().start(&fixture.engine).unwrap();
     for (name, bounds, buckets) in [("a", &[0.3], 2), ("b", &[0.7], 6)] {
-        let peer = Stand::new(false);
+        let peer = Fixture::new(false);
         let metric = peer.registry.metric("slo_seconds", "Latency.").unit(Unit::Nanoseconds);
         metric.buckets(Buckets::Fixed(bounds)).histogram().unwrap().record(500_000_000);
-        Target::new(&stand, name, every(60)).relay(&peer);
-        stand.after(1);
-        assert_eq!(stand.page().matches("slo_seconds_bucket").count(), buckets);
+        Target::new(&fixture, name, every(60)).relay(&peer);
+        fixture.advance(1);
+        assert_eq!(fixture.page().matches("slo_seconds_bucket").count(), buckets);
     }
-    let page = stand.page();
+    let page = fixture.page();
     for (source, le, count) in [("a", 0.3, 0), ("a", 0.7, 1), ("b", 0.7, 1)] {
         let series = format!("slo_seconds_bucket{{source=\"{source}\",le=\"{le}\"}}");
         assert!(page.contains(&format!("{series} {count}\n")), "{series}\n{page}");
@@ -301,7 +304,7 @@ fn histograms_keep_the_bounds_of_all_targets() {
 #[test]
 fn a_peer_cannot_send_unlimited_lists_of_bounds() {
     let warnings = test_support::process::stderr_of(|| {
-        let peer = Stand::new(false);
+        let peer = Fixture::new(false);
         peer.registry.metric("size", "Sizes.").buckets(Buckets::Fixed(&[0.5])).histogram().unwrap();
         let page = String::from_utf8(JsonEncoder::new().to_vec(&peer.engine.refresh())).unwrap();
         let limit = tachometer::limits::MAX_RECEIVED_BUCKET_LISTS;
@@ -309,12 +312,14 @@ fn a_peer_cannot_send_unlimited_lists_of_bounds() {
             let page = page.replace("[0.5]", &format!("[{bound}]"));
             Samples::parse(PageFormat::Json, page.as_bytes()).unwrap()
         };
-        (0..limit).for_each(|bound| drop(samples(bound)));
+        for bound in 0..limit {
+            samples(bound);
+        }
         for (bound, expected) in [(limit - 1, 1), (limit, Buckets::COUNT.len())] {
-            let stand = Stand::new(false);
-            *Target::new(&stand, "a", every(1)).0.lock().unwrap() = Some(samples(bound));
-            stand.after(0);
-            assert_eq!(stand.page().matches("size_bucket").count(), expected + 1);
+            let fixture = Fixture::new(false);
+            *Target::new(&fixture, "a", every(1)).0.lock().unwrap() = Some(samples(bound));
+            fixture.advance(0);
+            assert_eq!(fixture.page().matches("size_bucket").count(), expected + 1);
         }
     });
     assert!(warnings.is_none_or(|text| text.contains("bucket bounds")));
@@ -330,29 +335,33 @@ fn samples_keep_their_names() {
         # TYPE about info\nabout{v=\"1\"} 1\n\
         # TYPE queue gaugehistogram\nqueue_bucket{le=\"+Inf\"} 2\nqueue_gcount 2\nqueue_gsum 3\n\
         # EOF\n";
-    let stand = Stand::new(false);
+    let fixture = Fixture::new(false);
     let samples = Samples::parse(PageFormat::OpenMetrics, page.as_bytes()).unwrap();
-    *Target::new(&stand, "a", every(1)).0.lock().unwrap() = Some(samples);
-    stand.after(0);
-    let now = stand.engine.refresh();
+    *Target::new(&fixture, "a", every(1)).0.lock().unwrap() = Some(samples);
+    fixture.advance(0);
+    let now = fixture.engine.refresh();
     let lines = page.lines().filter(|line| !line.starts_with('#'));
     let mut names: Vec<_> = lines.map(|line| line.split([' ', '{']).next().unwrap()).collect();
     names.sort_unstable();
-    assert_eq!(now.series().map(|it| it.definition.name.as_str()).collect::<Vec<_>>(), names);
+    assert_eq!(
+        now.series().map(|series| series.definition.name.as_str()).collect::<Vec<_>>(),
+        names
+    );
     assert_eq!(["both_total", "both"].map(|name| now.counter(name)), [Ok(3), Ok(4)]);
 }
 
 #[test]
 fn float_histograms_of_peers_keep_their_detail_or_their_own_bounds() {
-    let stand = Stand::new(false);
+    let fixture = Fixture::new(false);
     let relay = |name, bound| {
-        let peer = Stand::new(false);
+        let peer = Fixture::new(false);
         let metric = peer.registry.metric("slo_seconds", "Latency.");
         metric.float_histogram(&[bound]).unwrap().record(0.49);
-        Target::new(&stand, name, every(1)).relay(&peer);
-        // The second poll is that of the sources whose series had to change their form.
-        (0..2).for_each(|_| stand.after(1));
-        stand.engine.refresh()
+        Target::new(&fixture, name, every(1)).relay(&peer);
+        // Sources whose series had to change representation publish them in the second poll.
+        fixture.advance(1);
+        fixture.advance(1);
+        fixture.engine.refresh()
     };
     relay("a", 0.3);
     let both = relay("b", 0.3).histogram("slo_seconds").unwrap();
@@ -363,5 +372,5 @@ fn float_histograms_of_peers_keep_their_detail_or_their_own_bounds() {
     assert_eq!([below("a", "0.3"), below("a", "0.7"), below("c", "0.7")], [Some(0), None, Some(1)]);
     assert_eq!(now.counter("slo_seconds_count"), Ok(3));
     assert_eq!(relay("d", -1.0).counter("slo_seconds_count"), Ok(4));
-    assert!(stand.sources.status().iter().all(|source| source.left_out.is_empty()));
+    assert!(fixture.sources.status().iter().all(|source| source.left_out.is_empty()));
 }

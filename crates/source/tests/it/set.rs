@@ -1,6 +1,6 @@
-//! Sets of sources by hand, at a clock that the test moves: what becomes of samples, and what is told of polls.
+//! Tests of source sets with a manual clock: how samples are published and polls are reported.
 
-use crate::{Stand, level};
+use crate::{Fixture, level};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -12,73 +12,73 @@ use tachometer::source::{
 use tachometer::{HistogramSnapshot, Moment, Value};
 use tachometer_engine::runtime::EngineExt as _;
 
-/// A source that gives what it was given last; `Err` as long as that is nothing.
-pub(crate) fn fed(
+/// Returns a source that yields the samples in the mutex, or fails while that is `None`.
+pub(crate) fn settable_source(
     name: &str,
 ) -> (Arc<Mutex<Option<Samples>>>, impl tachometer::source::Source + 'static) {
     let next = Arc::new(Mutex::new(None));
-    let given = next.clone();
+    let current = next.clone();
     let source = from_fn(name, move |_| {
-        given.lock().unwrap().clone().ok_or_else(|| SourceError::failed("it has nothing"))
+        current.lock().unwrap().clone().ok_or_else(|| SourceError::failed("no samples"))
     });
     (next, source)
 }
 
 #[test]
-fn samples_are_series_until_nobody_gives_them_any_more() {
-    let stand = Stand::new(false);
-    let (next, source) = fed("tank");
-    stand.sources.add(source, PollSettings::new().stale_after(Duration::from_secs(45))).unwrap();
+fn series_follow_the_lifecycle_of_their_source() {
+    let fixture = Fixture::new(false);
+    let (next, source) = settable_source("tank");
+    fixture.sources.add(source, PollSettings::new().stale_after(Duration::from_secs(45))).unwrap();
     *next.lock().unwrap() = Some(level(7.5));
-    stand.after(0);
-    let now = stand.engine.refresh();
+    fixture.advance(0);
+    let now = fixture.engine.refresh();
     assert_eq!(now.gauge_with("level", &[("source", "tank")]), Ok(7.5));
-    // Not due, so not polled.
+    // The source is not polled before it is due.
     *next.lock().unwrap() = Some(level(8.0));
-    stand.after(14);
-    assert_eq!(stand.engine.refresh().gauge("level"), Ok(7.5));
-    stand.after(1);
-    assert_eq!(stand.engine.refresh().gauge("level"), Ok(8.0));
-    // It fails: its series stay for `stale_after` after the last good poll, and end.
+    fixture.advance(14);
+    assert_eq!(fixture.engine.refresh().gauge("level"), Ok(7.5));
+    fixture.advance(1);
+    assert_eq!(fixture.engine.refresh().gauge("level"), Ok(8.0));
+    // When polls fail, the series last for `stale_after` from the last successful poll.
     *next.lock().unwrap() = None;
     for _ in 0..9 {
-        stand.after(5);
-        assert_eq!(stand.engine.refresh().gauge("level"), Ok(8.0));
+        fixture.advance(5);
+        assert_eq!(fixture.engine.refresh().gauge("level"), Ok(8.0));
     }
-    let status = stand.sources.status().remove(0);
+    let status = fixture.sources.status().remove(0);
     assert!(!status.up && !status.stale && status.failures > 1, "{status:?}");
     assert_eq!(status.age, Some(Duration::from_secs(45)));
-    stand.clock.advance(Duration::from_secs(1));
-    assert!(stand.engine.refresh().is_empty());
-    assert!(stand.sources.status()[0].stale);
-    // It comes back.
+    fixture.clock.advance(Duration::from_secs(1));
+    assert!(fixture.engine.refresh().is_empty());
+    assert!(fixture.sources.status()[0].stale);
+    // The source recovers.
     *next.lock().unwrap() = Some(level(9.0));
-    stand.after(120);
-    assert_eq!(stand.engine.refresh().gauge("level"), Ok(9.0));
-    // One series goes, another comes.
+    fixture.advance(120);
+    assert_eq!(fixture.engine.refresh().gauge("level"), Ok(9.0));
+    // One series replaces another.
     let mut other = Samples::new();
     let family = other.family("other", SampleKind::Unknown, "");
     family.series.push(Sample::number([("a", "1"), ("source", "its own")], 1.0));
     *next.lock().unwrap() = Some(other);
-    stand.after(15);
-    let now = stand.engine.refresh();
+    fixture.advance(15);
+    let now = fixture.engine.refresh();
     assert!(now.gauge("level").is_err());
     let labels = [("a", "1"), ("exported_source", "its own"), ("source", "tank")];
     assert_eq!(now.gauge_with("other", &labels), Ok(1.0));
-    // It is removed, or the set goes.
-    assert!(stand.sources.remove("tank") && !stand.sources.remove("tank"));
-    assert!(stand.engine.refresh().is_empty());
-    let (next, source) = fed("again");
-    stand.add(source);
+    // Removing the source or dropping the set ends the series.
+    assert!(fixture.sources.remove("tank") && !fixture.sources.remove("tank"));
+    assert!(fixture.engine.refresh().is_empty());
+    let (next, source) = settable_source("again");
+    fixture.add(source);
     *next.lock().unwrap() = Some(level(1.0));
-    stand.after(0);
-    assert_eq!(stand.engine.refresh().len(), 1);
-    let Stand { engine, sources, .. } = stand;
+    fixture.advance(0);
+    assert_eq!(fixture.engine.refresh().len(), 1);
+    let Fixture { engine, sources, .. } = fixture;
     drop(sources);
     assert!(engine.refresh().is_empty());
 }
 
-fn counted(value: f64) -> Samples {
+fn samples_of_each_kind(value: f64) -> Samples {
     let mut samples = Samples::new();
     let mut add = |name: &str, kind, value| {
         samples.family(name, kind, "Help.").series.push(Sample::new([("k", "v")], value));
@@ -96,13 +96,13 @@ fn counted(value: f64) -> Samples {
 }
 
 #[test]
-fn each_kind_of_sample_is_what_the_table_says() {
-    let stand = Stand::new(false);
-    let (next, source) = fed("s");
-    stand.add(source);
-    *next.lock().unwrap() = Some(counted(4.0));
-    stand.after(0);
-    let page = stand.page();
+fn each_sample_kind_is_exported_as_documented() {
+    let fixture = Fixture::new(false);
+    let (next, source) = settable_source("s");
+    fixture.add(source);
+    *next.lock().unwrap() = Some(samples_of_each_kind(4.0));
+    fixture.advance(0);
+    let page = fixture.page();
     for line in [
         "# TYPE sent_total counter",
         "sent_total{k=\"v\",source=\"s\"} 4",
@@ -122,79 +122,81 @@ fn each_kind_of_sample_is_what_the_table_says() {
 }
 
 #[test]
-fn what_falls_begins_anew() {
-    let stand = Stand::new(false);
-    let (next, source) = fed("s");
-    stand.add(source);
+fn decreasing_counter_is_a_reset() {
+    let fixture = Fixture::new(false);
+    let (next, source) = settable_source("s");
+    fixture.add(source);
     let created = |snapshot: &tachometer::Snapshot, name: &str| {
         snapshot.select(name, &[]).next().map(|series| series.created).unwrap()
     };
-    *next.lock().unwrap() = Some(counted(10.0));
-    stand.after(0);
-    let first = stand.engine.refresh();
-    *next.lock().unwrap() = Some(counted(14.0));
-    stand.after(15);
-    let second = stand.engine.refresh();
+    *next.lock().unwrap() = Some(samples_of_each_kind(10.0));
+    fixture.advance(0);
+    let first = fixture.engine.refresh();
+    *next.lock().unwrap() = Some(samples_of_each_kind(14.0));
+    fixture.advance(15);
+    let second = fixture.engine.refresh();
     assert_eq!(second.since(&first).counter("sent_total"), Ok(4));
     assert_eq!(created(&second, "sent_total"), created(&first, "sent_total"));
-    *next.lock().unwrap() = Some(counted(3.0));
-    stand.after(15);
-    let third = stand.engine.refresh();
+    *next.lock().unwrap() = Some(samples_of_each_kind(3.0));
+    fixture.advance(15);
+    let third = fixture.engine.refresh();
     assert_eq!(third.counter("sent_total"), Ok(3));
-    assert_eq!(third.since(&second).counter("sent_total"), Ok(3), "a series of its own");
+    assert_eq!(third.since(&second).counter("sent_total"), Ok(3), "the reset starts a new series");
     assert!(created(&third, "sent_total") > created(&second, "sent_total"));
     assert_eq!(created(&third, "wait_seconds_sum"), created(&first, "wait_seconds_sum"));
 }
 
 #[test]
-fn histograms_of_another_engine_are_histograms_here() {
-    let there = Stand::new(false);
-    let wait = there.registry.metric("wait_seconds", "Waited.");
+fn hdr_histograms_from_another_engine_are_preserved() {
+    let peer = Fixture::new(false);
+    let wait = peer.registry.metric("wait_seconds", "Waited.");
     let wait = wait.unit(tachometer::Unit::Nanoseconds).histogram().unwrap();
-    (1..1_000u64).for_each(|i| wait.record(i * i * 1_000));
-    let theirs = there.engine.refresh().histogram("wait_seconds").unwrap();
+    for i in 1..1_000u64 {
+        wait.record(i * i * 1_000);
+    }
+    let original = peer.engine.refresh().histogram("wait_seconds").unwrap();
     let samples_of = |histogram: &Arc<HistogramSnapshot>| {
         let mut samples = Samples::new();
         let family = samples.family("wait_seconds", SampleKind::Histogram, "Waited.");
         family.series.push(Sample::new([("k", "v")], SampleValue::Hdr(histogram.clone())));
         samples
     };
-    let stand = Stand::new(false);
-    let (next, source) = fed("s");
-    stand.add(source);
-    *next.lock().unwrap() = Some(samples_of(&theirs));
-    stand.after(0);
-    let first = stand.engine.refresh();
-    assert_eq!(first.histogram("wait_seconds").unwrap(), theirs);
-    assert!(stand.page().contains("wait_seconds_bucket{k=\"v\",source=\"s\",le=\"0.1\"} 316"));
+    let fixture = Fixture::new(false);
+    let (next, source) = settable_source("s");
+    fixture.add(source);
+    *next.lock().unwrap() = Some(samples_of(&original));
+    fixture.advance(0);
+    let first = fixture.engine.refresh();
+    assert_eq!(first.histogram("wait_seconds").unwrap(), original);
+    assert!(fixture.page().contains("wait_seconds_bucket{k=\"v\",source=\"s\",le=\"0.1\"} 316"));
     wait.record_n(5, 20);
-    let more = there.engine.refresh().histogram("wait_seconds").unwrap();
+    let more = peer.engine.refresh().histogram("wait_seconds").unwrap();
     *next.lock().unwrap() = Some(samples_of(&more));
-    stand.after(15);
-    let second = stand.engine.refresh();
+    fixture.advance(15);
+    let second = fixture.engine.refresh();
     let delta = second.since(&first).histogram("wait_seconds").unwrap();
     assert_eq!((delta.count(), delta.sum()), (20, 100));
-    // It was started anew there.
-    let again = Stand::new(false);
-    let fresh = again.registry.metric("wait_seconds", "Waited.");
+    // The peer restarts.
+    let restarted = Fixture::new(false);
+    let fresh = restarted.registry.metric("wait_seconds", "Waited.");
     fresh.unit(tachometer::Unit::Nanoseconds).histogram().unwrap().record(7);
-    let fresh = again.engine.refresh().histogram("wait_seconds").unwrap();
+    let fresh = restarted.engine.refresh().histogram("wait_seconds").unwrap();
     *next.lock().unwrap() = Some(samples_of(&fresh));
-    stand.after(15);
-    let third = stand.engine.refresh();
+    fixture.advance(15);
+    let third = fixture.engine.refresh();
     assert_eq!(third.since(&second).histogram("wait_seconds").unwrap().count(), 1);
     assert!(
-        third.series().all(|one| matches!(one.value, Value::Histogram(h) if h.max() == Some(7)))
+        third.series().all(|item| matches!(item.value, Value::Histogram(h) if h.max() == Some(7)))
     );
 }
 
 #[test]
-fn what_cannot_be_shown_is_left_out_counted_and_told() {
-    let stand = Stand::new(true);
-    stand.registry.counter("mine_total", "Mine.").unwrap();
-    let (next, source) = fed("s");
+fn rejected_series_are_counted_and_reported() {
+    let fixture = Fixture::new(true);
+    fixture.registry.counter("mine_total", "Mine.").unwrap();
+    let (next, source) = settable_source("s");
     let settings = PollSettings::new().source_label(false);
-    stand.sources.add(source, settings).unwrap();
+    fixture.sources.add(source, settings).unwrap();
     let mut samples = Samples::new();
     let mut add = |name: &str, kind, labels: Vec<(&str, String)>, value: f64| {
         let sample = Sample::new(labels, SampleValue::Number(value));
@@ -207,44 +209,46 @@ fn what_cannot_be_shown_is_left_out_counted_and_told() {
     add("", SampleKind::Gauge, vec![], 1.0);
     add("long", SampleKind::Gauge, vec![("a", "x".repeat(MAX_LABEL_VALUE_BYTES + 1))], 1.0);
     *next.lock().unwrap() = Some(samples);
-    stand.after(0);
-    assert_eq!(stand.engine.refresh().gauge("good"), Ok(1.0));
-    let page = stand.page();
+    fixture.advance(0);
+    assert_eq!(fixture.engine.refresh().gauge("good"), Ok(1.0));
+    let page = fixture.page();
     for (reason, count) in [("conflict", 2), ("invalid", 2), ("twice", 1)] {
         let line =
             format!("tachometer_source_left_out_total{{reason=\"{reason}\",source=\"s\"}} {count}");
         assert!(page.contains(&line), "{line}\n{page}");
     }
     assert!(page.contains("tachometer_source_series{source=\"s\"} 1\n"), "{page}");
-    let status = stand.sources.status().remove(0);
+    let status = fixture.sources.status().remove(0);
     assert_eq!((status.up, status.series, status.left_out.len()), (true, 1, 3), "{status:?}");
-    assert!(status.left_out.iter().any(|(count, why)| *count == 2 && why.contains("mine_total")));
-    // More series than it may have: it has failed as a whole.
+    assert!(
+        status.left_out.iter().any(|(count, reason)| *count == 2 && reason.contains("mine_total"))
+    );
+    // Exceeding the series limit fails the whole poll.
     let mut many = Samples::new();
     let series = (0..=DEFAULT_SOURCE_SERIES).map(|_| Sample::number([], 1.0));
     many.family("many", SampleKind::Gauge, "").series.extend(series);
     *next.lock().unwrap() = Some(many);
-    stand.after(15);
-    let error = stand.sources.status().remove(0).error.unwrap();
+    fixture.advance(15);
+    let error = fixture.sources.status().remove(0).error.unwrap();
     let (series, limit) = (DEFAULT_SOURCE_SERIES + 1, DEFAULT_SOURCE_SERIES);
     assert_eq!(error, SourceError::TooManySeries { series, limit });
 }
 
-/// Counters of energy, costs and minutes, and what a program may give that is no count at all.
+/// Covers fractional counters, and values that are not valid counts.
 #[test]
 fn counters_have_the_values_that_prometheus_stores() {
-    let stand = Stand::new(false);
-    let (next, source) = fed("s");
-    stand.sources.add(source, PollSettings::new().source_label(false)).unwrap();
+    let fixture = Fixture::new(false);
+    let (next, source) = settable_source("s");
+    fixture.sources.add(source, PollSettings::new().source_label(false)).unwrap();
     let read = |page: &str| {
         *next.lock().unwrap() = Some(Samples::parse(PageFormat::Text, page.as_bytes()).unwrap());
-        stand.after(15);
-        stand.page()
+        fixture.advance(15);
+        fixture.page()
     };
-    let has = |page: &str, lines: &[&str]| {
-        lines
-            .iter()
-            .for_each(|line| assert!(page.lines().any(|one| one == *line), "{line}\n{page}"));
+    let assert_lines = |page: &str, lines: &[&str]| {
+        for line in lines {
+            assert!(page.lines().any(|found| found == *line), "{line}\n{page}");
+        }
     };
     let page = read(
         "# TYPE cost_total counter\ncost_total{for=\"a\"} 12\ncost_total{for=\"b\"} 3\n\
@@ -253,30 +257,36 @@ fn counters_have_the_values_that_prometheus_stores() {
          odd_total{of=\"inf\"} +Inf\nodd_total{of=\"big\"} 1e20\n\
          # TYPE \"http.requests\" counter\n{\"http.requests\",\"a.b\"=\"c\"} 4\n",
     );
-    has(&page, &["# TYPE cost_total counter", "cost_total{for=\"a\"} 12"]);
-    has(&page, &["# TYPE busy_seconds_total counter", "busy_seconds_total 0.25"]);
-    has(&page, &["odd_total{of=\"below\"} -1", "odd_total{of=\"nan\"} NaN"]);
-    has(&page, &["odd_total{of=\"inf\"} +Inf", "odd_total{of=\"big\"} 100000000000000000000"]);
-    has(&page, &["http_requests{a_b=\"c\"} 4"]);
-    // One has a fraction from now on.
+    assert_lines(&page, &["# TYPE cost_total counter", "cost_total{for=\"a\"} 12"]);
+    assert_lines(&page, &["# TYPE busy_seconds_total counter", "busy_seconds_total 0.25"]);
+    assert_lines(&page, &["odd_total{of=\"below\"} -1", "odd_total{of=\"nan\"} NaN"]);
+    assert_lines(
+        &page,
+        &["odd_total{of=\"inf\"} +Inf", "odd_total{of=\"big\"} 100000000000000000000"],
+    );
+    assert_lines(&page, &["http_requests{a_b=\"c\"} 4"]);
+    // One series becomes fractional.
     let cost = "# TYPE cost_total counter\ncost_total{for=\"b\"} 3\ncost_total{for=\"a\"} ";
-    has(
+    assert_lines(
         &read(&format!("{cost}12.95\n")),
         &["cost_total{for=\"a\"} 12.95", "cost_total{for=\"b\"} 3"],
     );
-    has(&read(&format!("{cost}13\n")), &["cost_total{for=\"a\"} 13", "cost_total{for=\"b\"} 3"]);
-    assert_eq!(stand.sources.status().remove(0).left_out, []);
+    assert_lines(
+        &read(&format!("{cost}13\n")),
+        &["cost_total{for=\"a\"} 13", "cost_total{for=\"b\"} 3"],
+    );
+    assert_eq!(fixture.sources.status().remove(0).left_out, []);
 }
 
 #[test]
-fn sources_are_series_of_their_own() {
-    let stand = Stand::new(true);
-    let (next, source) = fed("s");
-    stand.add(source);
+fn sources_have_self_monitoring_metrics() {
+    let fixture = Fixture::new(true);
+    let (next, source) = settable_source("s");
+    fixture.add(source);
     *next.lock().unwrap() = Some(level(1.0));
-    stand.after(0);
-    stand.clock.advance(Duration::from_secs(4));
-    let page = stand.page();
+    fixture.advance(0);
+    fixture.clock.advance(Duration::from_secs(4));
+    let page = fixture.page();
     for line in [
         "tachometer_source_up{source=\"s\"} 1",
         "tachometer_source_age_seconds{source=\"s\"} 4",
@@ -287,42 +297,42 @@ fn sources_are_series_of_their_own() {
         assert!(page.lines().any(|found| found == line), "{line}\n{page}");
     }
     *next.lock().unwrap() = None;
-    stand.after(11);
-    stand.add(from_fn("mad", |_| panic!("mad")));
-    stand.after(0);
-    let page = stand.page();
+    fixture.advance(11);
+    fixture.add(from_fn("faulty", |_| panic!("faulty")));
+    fixture.advance(0);
+    let page = fixture.page();
     for line in [
         "tachometer_source_up{source=\"s\"} 0",
         "tachometer_source_age_seconds{source=\"s\"} 15",
         "tachometer_source_failures_total{reason=\"failed\",source=\"s\"} 1",
-        "tachometer_source_failures_total{reason=\"panicked\",source=\"mad\"} 1",
-        "tachometer_source_age_seconds{source=\"mad\"} NaN",
+        "tachometer_source_failures_total{reason=\"panicked\",source=\"faulty\"} 1",
+        "tachometer_source_age_seconds{source=\"faulty\"} NaN",
     ] {
         assert!(page.lines().any(|found| found == line), "{line}\n{page}");
     }
-    // They go a while after their source.
-    stand.sources.remove("mad");
+    // The metrics expire some time after their source is removed.
+    fixture.sources.remove("faulty");
     for _ in 0..4 {
-        stand.clock.advance(Duration::from_secs(61));
-        stand.engine.refresh();
+        fixture.clock.advance(Duration::from_secs(61));
+        fixture.engine.refresh();
     }
-    assert!(!stand.page().contains("source=\"mad\""));
-    assert!(stand.page().contains("tachometer_source_up{source=\"s\"} 0"));
+    assert!(!fixture.page().contains("source=\"faulty\""));
+    assert!(fixture.page().contains("tachometer_source_up{source=\"s\"} 0"));
 }
 
 #[test]
 fn a_failing_source_is_polled_at_its_interval() {
-    let stand = Stand::new(false);
+    let fixture = Fixture::new(false);
     let polls = Arc::new(AtomicU64::new(0));
     let counted = polls.clone();
-    stand.add(from_fn("s", move |_| {
+    fixture.add(from_fn("s", move |_| {
         counted.fetch_add(1, Ordering::Relaxed);
         Err(SourceError::failed("no"))
     }));
     let mut at = Vec::new();
     for second in 0..100 {
         let before = polls.load(Ordering::Relaxed);
-        stand.after(u64::from(second > 0));
+        fixture.advance(u64::from(second > 0));
         if polls.load(Ordering::Relaxed) > before {
             at.push(second);
         }
@@ -330,11 +340,11 @@ fn a_failing_source_is_polled_at_its_interval() {
     assert_eq!(at, [0, 15, 30, 45, 60, 75, 90]);
 }
 
-/// What it was told, in words.
+/// A receiver that logs each call as text.
 #[derive(Clone, Default)]
-struct Told(Arc<Mutex<Vec<String>>>);
+struct EventLog(Arc<Mutex<Vec<String>>>);
 
-impl Receiver for Told {
+impl Receiver for EventLog {
     fn polled(&self, polled: &Polled<'_>) {
         let outcome = match polled.outcome {
             Ok(samples) => format!("{} series", samples.len()),
@@ -351,43 +361,47 @@ impl Receiver for Told {
 }
 
 #[test]
-fn receivers_get_what_was_read_and_what_became_of_it() {
-    let told = Told::default();
-    let stand = Stand::telling(false, told.clone());
-    let (next, source) = fed("s");
-    stand.sources.add(source, PollSettings::new().shown(false)).unwrap();
+fn receivers_get_poll_results_and_end_events() {
+    let events = EventLog::default();
+    let fixture = Fixture::with_receiver(false, events.clone());
+    let (next, source) = settable_source("s");
+    fixture.sources.add(source, PollSettings::new().shown(false)).unwrap();
     *next.lock().unwrap() = Some(level(1.0));
-    stand.after(0);
-    assert!(stand.engine.refresh().is_empty(), "they are not shown");
+    fixture.advance(0);
+    assert!(fixture.engine.refresh().is_empty(), "the samples are not exported");
     *next.lock().unwrap() = None;
-    stand.after(15);
-    stand.after(31);
-    stand.sources.poll_all();
+    fixture.advance(15);
+    fixture.advance(31);
+    fixture.sources.poll_all();
     *next.lock().unwrap() = Some(level(1.0));
-    stand.after(100);
-    stand.sources.remove("s");
-    let told = told.0.lock().unwrap().clone();
-    let nothing = "s it has nothing";
-    let wanted = [
+    fixture.advance(100);
+    fixture.sources.remove("s");
+    let events = events.0.lock().unwrap().clone();
+    let failure = "s no samples";
+    let expected = [
         "0 s 1 series".to_owned(),
-        format!("15 {nothing}"),
+        format!("15 {failure}"),
         "15 s ended".to_owned(),
-        format!("46 {nothing}"),
-        format!("46 {nothing}"),
+        format!("46 {failure}"),
+        format!("46 {failure}"),
         "146 s 1 series".to_owned(),
         "146 s ended".to_owned(),
     ];
-    assert_eq!(told, wanted);
+    assert_eq!(events, expected);
 }
 
 #[test]
-fn settings_that_make_no_sense_are_refused() {
-    let stand = Stand::new(false);
-    let refused = |name: &str, settings: PollSettings| {
-        stand.sources.add(from_fn(name, |_| Ok(Samples::new())), settings).unwrap_err().to_string()
+fn invalid_poll_settings_are_rejected() {
+    let fixture = Fixture::new(false);
+    let error_for = |name: &str, settings: PollSettings| {
+        fixture
+            .sources
+            .add(from_fn(name, |_| Ok(Samples::new())), settings)
+            .unwrap_err()
+            .to_string()
     };
     let new = PollSettings::new;
-    for (name, settings, word) in [
+    for (name, settings, expected) in [
         ("", new(), "1 to 128 bytes"),
         (&"x".repeat(200), new(), "1 to 128 bytes"),
         ("a", new().interval(Duration::ZERO), "interval"),
@@ -398,29 +412,29 @@ fn settings_that_make_no_sense_are_refused() {
         ("a", new().max_series(0), "max_series"),
         ("a", new().label("b c", "d"), "b c"),
     ] {
-        let error = refused(name, settings);
-        assert!(error.contains(word), "{word}: {error}");
+        let error = error_for(name, settings);
+        assert!(error.contains(expected), "{expected}: {error}");
     }
-    stand.add(from_fn("a", |_| Ok(Samples::new())));
-    assert!(refused("a", new()).contains("is used twice"));
+    fixture.add(from_fn("a", |_| Ok(Samples::new())));
+    assert!(error_for("a", new()).contains("is used twice"));
 }
 
 #[test]
 fn a_source_degrades_monitoring_until_it_recovers_or_is_removed() {
-    let stand = Stand::new(false);
+    let fixture = Fixture::new(false);
     let problems = || -> Vec<_> {
-        stand.engine.handle().degradations().into_iter().map(|one| one.what).collect()
+        fixture.engine.handle().degradations().into_iter().map(|item| item.what).collect()
     };
-    let (next, source) = fed("tank");
-    stand.add(source);
-    stand.sources.poll_all();
+    let (next, source) = settable_source("tank");
+    fixture.add(source);
+    fixture.sources.poll_all();
     let [failed] = &problems()[..] else { panic!("one problem") };
     assert!(
         failed.starts_with("source \"tank\": ") && failed.contains("it has nothing"),
         "{failed}"
     );
     *next.lock().unwrap() = Some(level(1.0));
-    stand.sources.poll_all();
+    fixture.sources.poll_all();
     assert_eq!(problems(), [""; 0]);
     let (mut samples, long) = (Samples::new(), "x".repeat(MAX_LABEL_VALUE_BYTES + 1));
     samples
@@ -428,8 +442,8 @@ fn a_source_degrades_monitoring_until_it_recovers_or_is_removed() {
         .series
         .push(Sample::number([("a", &*long)], 1.0));
     *next.lock().unwrap() = Some(samples);
-    stand.sources.poll_all();
+    fixture.sources.poll_all();
     assert!(problems()[0].starts_with("source \"tank\": 1 series left out: "), "{:?}", problems());
-    stand.sources.remove("tank");
+    fixture.sources.remove("tank");
     assert_eq!(problems(), [""; 0]);
 }

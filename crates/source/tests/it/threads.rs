@@ -1,4 +1,5 @@
-//! Sets of sources with threads: one that hangs holds up no other, and costs no second thread.
+//! Tests of source sets with threads. A hung source does not delay the others or use a second
+//! thread.
 
 use crate::level;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,36 +18,36 @@ fn engine() -> (Registry, Engine) {
     (registry, engine)
 }
 
-/// A source that says when it is polled, and returns when it is let.
-fn held(name: &str) -> (Inbox<()>, Sender<()>, impl Source + 'static) {
+/// Returns a source that signals each poll, and then blocks until it is released.
+fn blocking_source(name: &str) -> (Inbox<()>, Sender<()>, impl Source + 'static) {
     let (polled, polls) = mpsc::channel();
-    let (let_go, wait) = mpsc::channel::<()>();
+    let (release, wait) = mpsc::channel::<()>();
     let source = from_fn(name, move |_| {
         let _ = polled.send(());
-        // Whoever lets it go for ever drops the sender.
+        // Dropping the sender releases all future polls.
         let _ = wait.recv();
         Ok(level(1.0))
     });
-    (polls, let_go, source)
+    (polls, release, source)
 }
 
 #[test]
-fn one_that_hangs_holds_up_no_other_and_is_not_asked_twice() {
+fn hung_source_does_not_block_others_and_is_not_polled_again() {
     let (_registry, engine) = engine();
-    let told = Arc::new(Mutex::new(Vec::new()));
-    let tell = told.clone();
+    let outcomes = Arc::new(Mutex::new(Vec::new()));
+    let recorded = outcomes.clone();
     let receiver = move |polled: &Polled<'_>| {
         if polled.source == "hangs" {
-            tell.lock().unwrap().push(polled.outcome.is_ok());
+            recorded.lock().unwrap().push(polled.outcome.is_ok());
         }
     };
-    let (polls, let_go, hangs) = held("hangs");
+    let (polls, release, hung) = blocking_source("hangs");
     let settings = || PollSettings::new().interval(SHORT);
-    let quick = Arc::new(AtomicU64::new(0));
+    let healthy_polls = Arc::new(AtomicU64::new(0));
     let mut builder = Sources::builder().receiver(receiver);
-    builder = builder.source(hangs, settings().time_limit(Duration::from_millis(30)));
+    builder = builder.source(hung, settings().time_limit(Duration::from_millis(30)));
     for name in ["a", "b", "c"] {
-        let count = quick.clone();
+        let count = healthy_polls.clone();
         let source = from_fn(name, move |_| {
             count.fetch_add(1, Ordering::Relaxed);
             Ok(level(2.0))
@@ -55,68 +56,69 @@ fn one_that_hangs_holds_up_no_other_and_is_not_asked_twice() {
     }
     let sources = builder.start(&engine).unwrap();
     polls.recv().unwrap();
-    let of_hung = || sources.status().into_iter().find(|status| status.name == "hangs").unwrap();
-    // Its time is over although it has not returned, and the others go on.
-    wait_until("the failure", || of_hung().error.is_some());
-    let before = quick.load(Ordering::Relaxed);
-    wait_until("polls of the others", || quick.load(Ordering::Relaxed) > before + 30);
-    let status = of_hung();
+    let hung_status =
+        || sources.status().into_iter().find(|status| status.name == "hangs").unwrap();
+    // The poll times out without returning, and the other sources continue.
+    wait_until("the failure", || hung_status().error.is_some());
+    let before = healthy_polls.load(Ordering::Relaxed);
+    wait_until("polls of the others", || healthy_polls.load(Ordering::Relaxed) > before + 30);
+    let status = hung_status();
     let limit = Duration::from_millis(30);
     assert_eq!(status.error, Some(SourceError::TimedOut { limit }));
     assert_eq!((status.up, status.polls, status.failures), (false, 1, 1));
-    assert!(polls.try_recv().is_err(), "it was not asked again");
-    wait_until("the series of the failure", || {
+    assert!(polls.try_recv().is_err(), "the hung source was not polled again");
+    wait_until("the failure metrics", || {
         let now = engine.snapshot();
         let labels = [("source", "hangs"), ("reason", "timeout")];
         now.counter_with("tachometer_source_failures_total", &labels) == Ok(1)
             && now.gauge_with("tachometer_source_up", &[("source", "a")]) == Ok(1.0)
     });
-    assert_eq!(*told.lock().unwrap(), [false], "told once");
-    // What it gave then came too late; from now on it answers at once.
-    drop(let_go);
-    wait_until("it to be well", || of_hung().up);
-    assert!(told.lock().unwrap().iter().filter(|good| !**good).count() >= 1);
+    assert_eq!(*outcomes.lock().unwrap(), [false], "the timeout is reported once");
+    // The late result is discarded. Subsequent polls return immediately.
+    drop(release);
+    wait_until("the source to recover", || hung_status().up);
+    assert!(outcomes.lock().unwrap().iter().filter(|good| !**good).count() >= 1);
     wait_until("its series", || {
         engine.snapshot().gauge_with("level", &[("source", "hangs")]) == Ok(1.0)
     });
 }
 
 #[test]
-fn one_that_hangs_for_good_does_not_keep_the_set_from_going() {
+fn hung_source_does_not_block_removal_or_drop() {
     let (_registry, engine) = engine();
-    let (polls, let_go, hangs) = held("hangs");
-    let sources = Sources::builder().source(hangs, PollSettings::new()).start(&engine).unwrap();
+    let (polls, release, hung) = blocking_source("hangs");
+    let sources = Sources::builder().source(hung, PollSettings::new()).start(&engine).unwrap();
     polls.recv().unwrap();
     assert!(sources.remove("hangs"));
-    let (again, _kept, other) = held("hangs");
+    let (other_polls, _kept, other) = blocking_source("hangs");
     sources.add(other, PollSettings::new()).unwrap();
-    again.recv().unwrap();
+    other_polls.recv().unwrap();
     drop(sources);
-    drop(let_go);
-    assert!(engine.refresh().gauge("level").is_err(), "what it still gives counts for nothing");
+    drop(release);
+    assert!(engine.refresh().gauge("level").is_err(), "the late result is discarded");
 }
 
 #[test]
-fn they_are_polled_by_themselves_and_end_when_time_is_over() {
+fn sources_are_polled_in_the_background_and_become_stale() {
     let (_registry, engine) = engine();
-    let well = Arc::new(AtomicU64::new(1));
-    let asked = well.clone();
-    let source = from_fn("s", move |_| match asked.load(Ordering::Relaxed) {
+    let reading = Arc::new(AtomicU64::new(1));
+    let current = reading.clone();
+    let source = from_fn("s", move |_| match current.load(Ordering::Relaxed) {
         0 => Err(SourceError::failed("no")),
         value => Ok(level(value as f64)),
     });
     let settings = PollSettings::new().interval(SHORT).stale_after(Duration::from_millis(200));
     let sources = Sources::builder().source(source, settings).start(&engine).unwrap();
-    let shown = |wanted: Option<f64>| {
-        wait_until("the series", || engine.snapshot().gauge("level").ok() == wanted);
+    let wait_for_level = |expected: Option<f64>| {
+        wait_until("the series", || engine.snapshot().gauge("level").ok() == expected);
     };
-    shown(Some(1.0));
-    well.store(2, Ordering::Relaxed);
-    shown(Some(2.0));
-    well.store(0, Ordering::Relaxed);
-    shown(None);
+    wait_for_level(Some(1.0));
+    reading.store(2, Ordering::Relaxed);
+    wait_for_level(Some(2.0));
+    reading.store(0, Ordering::Relaxed);
+    wait_for_level(None);
     assert!(sources.status()[0].stale);
-    well.store(3, Ordering::Relaxed);
-    shown(Some(3.0));
+    reading.store(3, Ordering::Relaxed);
+    wait_for_level(Some(3.0));
     engine.stop();
 }

@@ -1,8 +1,8 @@
-//! Lines of text pages, one by one.
+//! Tests of individual lines in the text formats.
 
 use tachometer::source::{PageFormat, Sample, Samples};
 
-/// Name and sample of a page with one line.
+/// Parses a single line into its name and sample.
 fn read(text: &str) -> Result<(String, Sample), String> {
     let page = format!("{text}\n# EOF\n");
     let samples = Samples::parse(PageFormat::OpenMetrics, page.as_bytes());
@@ -16,7 +16,7 @@ fn line(text: &str) -> (String, Sample) {
 }
 
 #[test]
-fn lines_that_prometheus_takes() {
+fn accepts_lines_that_prometheus_accepts() {
     for (text, name, labels, value) in [
         ("up 1", "up", &[][..], 1.0),
         ("a:b{} -2.5e3", "a:b", &[], -2500.0),
@@ -38,8 +38,8 @@ fn lines_that_prometheus_takes() {
 }
 
 #[test]
-fn what_is_wrong_is_said() {
-    for (text, said) in [
+fn invalid_lines_have_descriptive_errors() {
+    for (text, expected) in [
         ("{} 1", "a metric name"),
         ("1up 1", "a metric name"),
         ("up", "the end of the line"),
@@ -60,6 +60,6 @@ fn what_is_wrong_is_said() {
         ("up{a=\"{,}# 7\"} 0x", "a number"),
     ] {
         let error = read(text).unwrap_err();
-        assert!(error.contains(said), "{text}: {error}");
+        assert!(error.contains(expected), "{text}: {error}");
     }
 }
