@@ -19,10 +19,10 @@ pub(super) struct CheckedTarget {
 }
 
 impl CheckedTarget {
-    /// The labels that every series gets, given those that the engine adds.
+    /// Returns the labels to add to every series, given those that the engine adds.
     pub(super) fn labels(&self, engine: &Labels) -> Labels {
         let mut labels = self.settings.labels.clone();
-        if self.settings.says_instance {
+        if self.settings.adds_instance {
             add_instance(&mut labels, engine);
         }
         labels.retain(|label| !label.1.is_empty());
@@ -32,19 +32,20 @@ impl CheckedTarget {
 
     /// Creates the target's client and reads its files.
     pub(super) fn transport(&self, lookup: Option<Arc<Lookup>>) -> Result<Transport, Error> {
-        Transport::new(&self.destination, lookup).map_err(|error| of_target(error, &self.name))
+        Transport::new(&self.destination, lookup)
+            .map_err(|error| with_target_name(error, &self.name))
     }
 }
 
 /// Returns an error if a setting of the target called `name` is invalid, without connecting to it.
 /// With `read_files`, its certificates and credentials are read too.
 pub fn check_target(target: Target, name: &str, read_files: bool) -> Result<(), Error> {
-    let target = target.plan(name)?;
+    let target = target.validate(name)?;
     if read_files { target.transport(None).map(drop) } else { Ok(()) }
 }
 
 /// Adds the target's name to an error.
-pub(super) fn of_target(mut error: Error, name: &str) -> Error {
+pub(super) fn with_target_name(mut error: Error, name: &str) -> Error {
     if let Error::InvalidSetting { reason: text, .. } | Error::Io { attempt: text, .. } = &mut error
     {
         text.insert_str(0, &format!("push target {name:?}: "));
@@ -53,17 +54,17 @@ pub(super) fn of_target(mut error: Error, name: &str) -> Error {
 }
 
 pub(super) struct Destination {
-    pub(super) way: Way,
+    pub(super) route: Route,
     pub(super) http: settings::Settings,
-    /// The query of the URL as it was given, whose values may be tokens.
+    /// The query of the URL as configured. Its values may be tokens.
     pub(super) secret_query: String,
 }
 
-pub(super) enum Way {
+pub(super) enum Route {
     Http(Method, Url),
     #[cfg(feature = "grpc")]
     Grpc(Url),
     Lines(Authority),
-    /// With the maximum size of a datagram.
+    /// The address and the maximum datagram size.
     Datagrams(Authority, usize),
 }

@@ -8,12 +8,12 @@ use tachometer_export::end_of_lines;
 use tachometer_limits::{PUSH_DATAGRAMS_AT_ONCE, PUSH_DATAGRAMS_PAUSE};
 use tachometer_net::client::{Deadline, Dialer, Failure, Why};
 
-/// Sends `lines` in datagrams of at most `most` bytes. They go in short bursts, because UDP does not
-/// report a full receive buffer.
+/// Sends `lines` in datagrams of at most `max_bytes`. They are sent in short bursts, because UDP
+/// does not report a full receive buffer.
 pub(super) fn send(
     dialer: &Dialer,
     lines: &[u8],
-    most: usize,
+    max_bytes: usize,
     deadline: Deadline,
 ) -> Result<Outcome, Failure> {
     let socket = connect(&dialer.addresses(deadline)?)?;
@@ -26,7 +26,8 @@ pub(super) fn send(
                     return Err(ErrorKind::ConnectionAborted.into());
                 }
                 if sent < lines.len() {
-                    sent += socket.send(&lines[sent..][..whole_lines(&lines[sent..], most)])?;
+                    sent += socket
+                        .send(&lines[sent..][..whole_lines_len(&lines[sent..], max_bytes)])?;
                 }
             }
             if sent == lines.len() {
@@ -42,32 +43,33 @@ pub(super) fn send(
         Why::Closed => Outcome::Failed(own::Failure::Partial, failure.said),
         _ => failure.into(),
     };
-    Ok(Outcome::CutOff(sent, Box::new(outcome)))
+    Ok(Outcome::PartlySent(sent, Box::new(outcome)))
 }
 
 /// Returns a socket for the first address that has a route.
 fn connect(addresses: &[SocketAddr]) -> Result<UdpSocket, Failure> {
-    let mut last = String::new();
+    let mut last_error = String::new();
     for address in addresses {
-        let any = match address {
+        let local = match address {
             SocketAddr::V4(_) => SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0)),
             SocketAddr::V6(_) => SocketAddr::from((Ipv6Addr::UNSPECIFIED, 0)),
         };
-        match UdpSocket::bind(any).and_then(|socket| socket.connect(address).map(|()| socket)) {
+        match UdpSocket::bind(local).and_then(|socket| socket.connect(address).map(|()| socket)) {
             Ok(socket) => return Ok(socket),
-            Err(error) => last = format!("{address}: {error}"),
+            Err(error) => last_error = format!("{address}: {error}"),
         }
     }
-    Err(Failure::new(Why::Connect, format!("cannot connect to {last}")))
+    Err(Failure::new(Why::Connect, format!("cannot connect to {last_error}")))
 }
 
-/// Returns the length of the whole lines that fit in `most` bytes, or of the first if none does.
-pub(super) fn whole_lines(lines: &[u8], most: usize) -> usize {
-    if lines.len() <= most {
+/// Returns the length of the whole lines that fit in `max_bytes`, or of the first line if none
+/// fits.
+pub(super) fn whole_lines_len(lines: &[u8], max_bytes: usize) -> usize {
+    if lines.len() <= max_bytes {
         return lines.len();
     }
-    // With the last line's end.
-    (end_of_lines(lines, most - 1) + 1).min(lines.len())
+    // Include the final newline.
+    (end_of_lines(lines, max_bytes - 1) + 1).min(lines.len())
 }
 
 #[cfg(test)]
@@ -75,13 +77,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn datagrams_end_where_lines_do() {
-        assert_eq!(whole_lines(b"a:1\nb:2\nc:3\n", 100), 12);
-        assert_eq!(whole_lines(b"a:1\nb:2\nc:3\n", 11), 8);
-        assert_eq!(whole_lines(b"a:1\nb:2\nc:3\n", 4), 4);
-        assert_eq!(whole_lines(b"a:1\nb:2\nc:3\n", 3), 4);
-        assert_eq!(whole_lines(b"abcdef", 3), 6);
-        // A negative gauge of StatsD stays with the zero before it.
-        assert_eq!(whole_lines(b"a:1|c\nb:0|g\nb:-5|g\n", 13), 6);
+    fn datagrams_end_at_line_boundaries() {
+        assert_eq!(whole_lines_len(b"a:1\nb:2\nc:3\n", 100), 12);
+        assert_eq!(whole_lines_len(b"a:1\nb:2\nc:3\n", 11), 8);
+        assert_eq!(whole_lines_len(b"a:1\nb:2\nc:3\n", 4), 4);
+        assert_eq!(whole_lines_len(b"a:1\nb:2\nc:3\n", 3), 4);
+        assert_eq!(whole_lines_len(b"abcdef", 3), 6);
+        // A negative StatsD gauge stays in the same datagram as the zero that precedes it.
+        assert_eq!(whole_lines_len(b"a:1|c\nb:0|g\nb:-5|g\n", 13), 6);
     }
 }

@@ -1,11 +1,11 @@
-//! Targets by format: what each needs beside an address, and the options that it alone has.
+//! Constructors and options for each push format.
 
 use super::otlp::OtlpProtocol;
 use super::protocol::{Page, Protocol};
 #[cfg(feature = "remote-write")]
 use super::remote_write::RemoteWrite;
 use super::statsd::Statsd;
-use super::target::{Address, Method, Place, Target};
+use super::target::{Address, Method, Target, UrlKind};
 use tachometer_engine::Error;
 use tachometer_export::{GraphiteEncoder, InfluxEncoder, OtlpEncoder, StatsdEncoder, Temporality};
 #[cfg(feature = "remote-write")]
@@ -16,20 +16,20 @@ use tachometer_net::secret::Credential;
 use tachometer_net::settings::Scheme;
 use tachometer_net::url::{Url, form};
 
-/// What makes the payloads, until the target's settings are all known.
+/// A target's format. It becomes a [`Protocol`] once all settings are known.
 #[derive(Debug)]
 pub(super) enum Format {
-    /// Made by whoever made the target.
-    Given(Box<dyn Protocol>),
-    Otlp(Otlp),
-    Statsd(Dialect),
+    /// A protocol supplied by the target's constructor.
+    Custom(Box<dyn Protocol>),
+    Otlp(OtlpOptions),
+    Statsd(StatsdOptions),
     #[cfg(feature = "remote-write")]
-    RemoteWrite(Remote),
+    RemoteWrite(RemoteWriteOptions),
 }
 
 /// Settings of an [`OtlpEncoder`].
 #[derive(Debug, Default)]
-pub(super) struct Otlp {
+pub(super) struct OtlpOptions {
     json: bool,
     temporality: Temporality,
     resource: Vec<(String, String)>,
@@ -38,36 +38,35 @@ pub(super) struct Otlp {
 
 /// Settings of a [`StatsdEncoder`].
 #[derive(Debug, Default)]
-pub(super) struct Dialect {
+pub(super) struct StatsdOptions {
     plain: bool,
     whole_counters: bool,
 }
 
-/// Settings of a [`RemoteWriteEncoder`], and of what is sent of it.
+/// Settings of a [`RemoteWriteEncoder`] and its protocol.
 #[cfg(feature = "remote-write")]
 #[derive(Debug)]
-pub(super) struct Remote {
+pub(super) struct RemoteWriteOptions {
     version: RemoteWriteVersion,
     classic: bool,
-    ends: bool,
+    end_series: bool,
 }
 
 impl Format {
-    /// # Errors
-    /// The setting that is wrong, and what is wrong with it.
+    /// Creates the protocol. The error holds the name of the invalid setting and the reason.
     pub(super) fn protocol(
         self,
         #[cfg_attr(not(feature = "remote-write"), expect(unused_variables))] gzip: bool,
-        at: &Address,
+        address: &Address,
     ) -> Result<Box<dyn Protocol>, (&'static str, String)> {
         Ok(match self {
-            Format::Given(protocol) => protocol,
-            Format::Statsd(Dialect { plain, whole_counters }) => {
+            Format::Custom(protocol) => protocol,
+            Format::Statsd(StatsdOptions { plain, whole_counters }) => {
                 let encoder = if plain { StatsdEncoder::plain() } else { StatsdEncoder::new() };
                 let mut encoder = if whole_counters { encoder.whole_counters() } else { encoder };
-                if let Address::Datagrams(_, bytes) = at {
-                    let wrong = |error: Error| ("datagram_bytes", error.to_string());
-                    encoder = encoder.datagram_bytes(*bytes).map_err(wrong)?;
+                if let Address::Datagrams(_, bytes) = address {
+                    let invalid = |error: Error| ("datagram_bytes", error.to_string());
+                    encoder = encoder.datagram_bytes(*bytes).map_err(invalid)?;
                 }
                 Box::new(Statsd::new(encoder))
             }
@@ -76,12 +75,14 @@ impl Format {
                 return Err(("gzip", "remote write is always compressed with Snappy".to_owned()));
             }
             #[cfg(feature = "remote-write")]
-            Format::RemoteWrite(Remote { version, classic, ends }) => {
+            Format::RemoteWrite(RemoteWriteOptions { version, classic, end_series }) => {
                 let encoder = RemoteWriteEncoder::new(version).classic_histograms(classic);
-                Box::new(RemoteWrite::new(encoder, ends))
+                Box::new(RemoteWrite::new(encoder, end_series))
             }
             #[cfg(feature = "grpc")]
-            Format::Otlp(Otlp { json: true, .. }) if matches!(at, Address::Web(_, Place::Grpc)) => {
+            Format::Otlp(OtlpOptions { json: true, .. })
+                if matches!(address, Address::Url(_, UrlKind::Grpc)) =>
+            {
                 return Err(("json", "OTLP over gRPC supports only protobuf".to_owned()));
             }
             Format::Otlp(settings) => {
@@ -96,23 +97,23 @@ impl Format {
     }
 }
 
-impl Otlp {
+impl OtlpOptions {
     fn encoder(self) -> Result<OtlpEncoder, (&'static str, String)> {
-        let wrong = |error: Error| ("resource", error.to_string());
+        let invalid = |error: Error| ("resource", error.to_string());
         let encoder = if self.json { OtlpEncoder::json() } else { OtlpEncoder::protobuf() };
         let mut encoder = encoder.temporality(self.temporality);
         let instance = instance();
         if !instance.is_empty() {
-            encoder = encoder.resource("service.instance.id", &instance).map_err(wrong)?;
+            encoder = encoder.resource("service.instance.id", &instance).map_err(invalid)?;
         }
         for (key, value) in self.resource {
-            encoder = encoder.resource(&key, &value).map_err(wrong)?;
+            encoder = encoder.resource(&key, &value).map_err(invalid)?;
         }
         Ok(encoder)
     }
 }
 
-/// Where under a server's URL a format is taken.
+/// The path, query and method of a format's endpoint, relative to the server's URL.
 #[derive(Clone, Debug)]
 pub(super) struct Endpoint {
     path: &'static str,
@@ -125,11 +126,12 @@ impl Endpoint {
         Endpoint { path, query: form(parameters.iter().copied()), method: Method::Post }
     }
 
-    /// The URL of the endpoint at the server at `base`, which may have a path in front of it.
+    /// Appends the endpoint to `base`, which may have a path prefix.
     ///
     /// # Errors
-    /// The endpoint is there already.
-    pub(super) fn at(&self, mut base: Url) -> Result<Url, String> {
+    ///
+    /// Returns an error if `base` already ends with the endpoint's path.
+    pub(super) fn url(&self, mut base: Url) -> Result<Url, String> {
         base.path.truncate(base.path.trim_end_matches('/').len());
         if base.path.ends_with(self.path) {
             return Err(format!(
@@ -179,12 +181,12 @@ impl Target {
     ///     .gzip(true);
     /// ```
     pub fn otlp(url: impl Into<String>) -> Target {
-        let place = Place::Endpoint(Endpoint::new("/v1/metrics", &[]));
-        Self::otlp_at(url, place)
+        let url_kind = UrlKind::Endpoint(Endpoint::new("/v1/metrics", &[]));
+        Self::otlp_at(url, url_kind)
     }
 
-    pub(super) fn otlp_at(url: impl Into<String>, place: Place) -> Target {
-        Self::web(url, place, Format::Otlp(Otlp::default())).with_otel_defaults()
+    pub(super) fn otlp_at(url: impl Into<String>, url_kind: UrlKind) -> Target {
+        Self::from_url(url, url_kind, Format::Otlp(OtlpOptions::default())).with_otel_defaults()
     }
 
     /// Creates a target that pushes to `url` with Prometheus remote write. Requires the
@@ -215,8 +217,13 @@ impl Target {
     /// ```
     #[cfg(feature = "remote-write")]
     pub fn remote_write(url: impl Into<String>) -> Target {
-        let remote = Remote { version: RemoteWriteVersion::V1, classic: false, ends: true };
-        Self::web(url, Place::Page(Method::Post), Format::RemoteWrite(remote)).with_instance()
+        let remote = RemoteWriteOptions {
+            version: RemoteWriteVersion::V1,
+            classic: false,
+            end_series: true,
+        };
+        Self::from_url(url, UrlKind::Exact(Method::Post), Format::RemoteWrite(remote))
+            .with_instance()
     }
 
     /// Creates a target that pushes OTLP over gRPC to the receiver at `url`. Requires the `grpc`
@@ -233,7 +240,8 @@ impl Target {
     ///   the request is retried, no sooner than the receiver specifies.
     /// - `RESOURCE_EXHAUSTED`: the request is retried only if the receiver specifies a delay in
     ///   `RetryInfo`.
-    /// - `UNAUTHENTICATED` or `PERMISSION_DENIED`: the request is retried only if credentials come from a file.
+    /// - `UNAUTHENTICATED` or `PERMISSION_DENIED`: the request is retried only if credentials
+    ///   come from a file.
     /// - Any other status: the request is dropped.
     ///
     /// [Headers](Target::header) are sent as metadata, and [`gzip`](Target::gzip) enables message
@@ -253,7 +261,7 @@ impl Target {
     /// ```
     #[cfg(feature = "grpc")]
     pub fn otlp_grpc(url: impl Into<String>) -> Target {
-        Self::otlp_at(url, Place::Grpc)
+        Self::otlp_at(url, UrlKind::Grpc)
     }
 
     /// Creates a target that pushes the InfluxDB line protocol to `database` on an InfluxDB 1.x or
@@ -275,8 +283,8 @@ impl Target {
     }
 
     fn influx_at(url: impl Into<String>, endpoint: Endpoint) -> Target {
-        let format = Format::Given(Box::new(Page::new(InfluxEncoder::new())));
-        Self::web(url, Place::Endpoint(endpoint), format).gzip(true).with_instance()
+        let format = Format::Custom(Box::new(Page::new(InfluxEncoder::new())));
+        Self::from_url(url, UrlKind::Endpoint(endpoint), format).gzip(true).with_instance()
     }
 
     /// Creates a target that sends Graphite's tagged plaintext format to the Carbon server at
@@ -296,8 +304,8 @@ impl Target {
     /// the data is included in later datagrams. Nothing is counted twice. Data is lost if the
     /// network drops a datagram or no server is listening.
     pub fn statsd(address: impl Into<String>) -> Target {
-        let at = Address::Datagrams(address.into(), DEFAULT_PUSH_DATAGRAM_BYTES);
-        Self::of(at, Format::Statsd(Dialect::default()))
+        let address = Address::Datagrams(address.into(), DEFAULT_PUSH_DATAGRAM_BYTES);
+        Self::new(address, Format::Statsd(StatsdOptions::default()))
     }
 
     /// Like [`Target::statsd`], but for Telegraf's `statsd` input.
@@ -306,19 +314,20 @@ impl Target {
     /// Counters are sent as [whole numbers](StatsdEncoder::whole_counters), because Telegraf
     /// truncates fractions.
     pub fn telegraf(address: impl Into<String>) -> Target {
-        let at = Address::Datagrams(address.into(), DEFAULT_PUSH_DATAGRAM_BYTES);
-        Self::of(at, Format::Statsd(Dialect { plain: false, whole_counters: true }))
+        let address = Address::Datagrams(address.into(), DEFAULT_PUSH_DATAGRAM_BYTES);
+        Self::new(address, Format::Statsd(StatsdOptions { plain: false, whole_counters: true }))
     }
 }
 
-/// Methods that set an option of one format, and are refused with others when the pusher starts.
+/// Defines setters for options of one format. Using one with another format fails when the pusher
+/// starts.
 macro_rules! options {
     ($format:ident, $only:literal: $($(#[$doc:meta])* $name:ident($($value:ident: $type:ty),*) => |$options:ident| $set:expr;)+) => { $(
         $(#[$doc])*
         pub fn $name(mut self, $($value: $type),*) -> Target {
             match &mut self.format {
                 Format::$format($options) => $set,
-                _ => self.misused = Some((stringify!($name), $only)),
+                _ => self.unsupported_setting = Some((stringify!($name), $only)),
             }
             self
         }
@@ -349,7 +358,7 @@ impl Target {
         /// Instant queries stop returning a series once it is stale. Set this to `false` for a
         /// short-lived job whose final values should stay visible for the receiver's five-minute
         /// lookback period.
-        end_series(end: bool) => |remote| remote.ends = end;
+        end_series(end: bool) => |remote| remote.end_series = end;
     }
 
     /// Sets whether remote write and [OTLP](Target::otlp) send histograms with the explicit bounds
@@ -361,7 +370,7 @@ impl Target {
             #[cfg(feature = "remote-write")]
             Format::RemoteWrite(remote) => remote.classic = classic,
             _ => {
-                self.misused = Some((
+                self.unsupported_setting = Some((
                     "classic_histograms",
                     "only remote write and OTLP targets have this setting",
                 ))
@@ -373,19 +382,19 @@ impl Target {
     options! { Statsd, "only StatsD targets have this setting":
         /// Sends plain [StatsD](Target::statsd), which has no tags. Labels are appended to the
         /// metric name.
-        plain() => |dialect| dialect.plain = true;
+        plain() => |statsd| statsd.plain = true;
     }
 
     /// Sets the [InfluxDB 2](Target::influx_v2) API token, which is sent in the `Authorization`
     /// header. The token never appears in log or error messages.
     pub fn token(mut self, token: &str) -> Target {
-        match &self.at {
-            Address::Web(_, Place::Endpoint(endpoint)) if endpoint.path == "/api/v2/write" => {
+        match &self.address {
+            Address::Url(_, UrlKind::Endpoint(endpoint)) if endpoint.path == "/api/v2/write" => {
                 self.http.authorize(Scheme::Token("Token"), Credential::text(token));
                 self
             }
             _ => {
-                self.misused = Some((
+                self.unsupported_setting = Some((
                     "token",
                     "only InfluxDB 2 targets have this setting; use `bearer_token` or `header`",
                 ));
@@ -400,8 +409,8 @@ impl Target {
     /// milliseconds per megabyte, and reduces payloads to about a tenth of their size on the wire
     /// and in the spool.
     pub fn gzip(mut self, gzip: bool) -> Target {
-        if !matches!(self.at, Address::Web(..)) {
-            self.misused = Some(("gzip", "only HTTP targets have this setting"));
+        if !matches!(self.address, Address::Url(..)) {
+            self.unsupported_setting = Some(("gzip", "only HTTP targets have this setting"));
         }
         self.settings.gzip = gzip;
         self

@@ -1,6 +1,7 @@
-//! The state of one target: when it is due, its spool, the attempt under way, and its results.
+//! The state of one target: its schedule, spool, attempt in progress and results.
 //!
-//! The worker steps each lane. A lane never waits and is independent of the others. Time is an argument.
+//! The worker drives each lane and passes in the current time. A lane never blocks and is
+//! independent of the others.
 
 mod answers;
 mod conditions;
@@ -20,95 +21,110 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{Cursor, Gone, Outgoing, Tracked};
+use tachometer_engine::naming::Labels;
 use tachometer_engine::runtime::{EngineHandle, unix_now};
 use tachometer_limits::{MAX_PUSH_GONE_SERIES, MAX_PUSH_RETRY_AFTER};
 use tachometer_net::retry::{Backoff, retry_after};
 
 pub(super) struct Lane {
     sender: Sender,
-    plan: CheckedTarget,
+    target: CheckedTarget,
     spool: Spool,
     /// `None` if the engine does not record its own metrics.
-    own: Option<own::Target>,
+    metrics: Option<own::TargetMetrics>,
     backoff: Backoff,
-    /// When the next snapshot is prepared; `None` once the last one was.
+    /// When to prepare the next snapshot. `None` after the final one.
     due: Option<Instant>,
-    /// A snapshot to be prepared once the payloads before it are settled.
-    owed: Option<Arc<Snapshot>>,
-    /// The last snapshot, until [`Protocol::finish`] was called with it.
+    /// A snapshot to prepare once the earlier payloads are settled.
+    deferred: Option<Arc<Snapshot>>,
+    /// The final snapshot, until it has been passed to [`Protocol::finish`].
     last: Option<Arc<Snapshot>>,
     outgoing: Outgoing,
-    /// What went and is to be in the next payloads.
+    /// Ended series to include in the next payloads.
     gone: Gone,
     /// The limit of `gone`, which grows with the snapshots.
     gone_limit: usize,
-    /// At the last snapshot that was prepared, unless a payload was lost since.
+    /// The position of the last prepared snapshot. It is reset when a payload is lost.
     sent: Cursor,
-    /// What went and is in payloads that wait for an answer: by page, where one replaces another.
-    said: VecDeque<Gone>,
-    /// Whether the last snapshot that was prepared left a series for the next one.
-    owes_series: bool,
-    /// The generation of the last snapshot that was prepared, or that was there before the first.
+    /// Ended series in payloads that await a response, with one entry per prepared snapshot.
+    gone_in_flight: VecDeque<Gone>,
+    /// Whether the last prepared snapshot deferred a series to the next one.
+    has_deferred_series: bool,
+    /// The generation of the last prepared snapshot, or initially of the engine's latest.
     prepared: u64,
-    /// Payloads that were made of it.
+    /// The number of payloads made from that snapshot.
     parts: usize,
     /// When the attempt in progress began.
     attempt: Option<Instant>,
-    /// No attempt before then.
+    /// The earliest time of the next attempt.
     retry_at: Option<Instant>,
-    /// Whether it was the server that asked for the pause.
-    asked_to_wait: bool,
-    /// Whether it was logged that the target needs payloads in another form.
+    /// Whether the server requested the current delay.
+    has_retry_after: bool,
+    /// Whether a fallback to another format has been logged.
     logged_fallback: bool,
     conditions: Conditions,
     pub(super) status: TargetStatus,
 }
 
+/// The state of the engine when the pusher starts.
+#[derive(Clone, Copy)]
+pub(super) struct Start<'a> {
+    pub(super) engine: &'a EngineHandle,
+    /// The labels that the engine adds to every series.
+    pub(super) labels: &'a Labels,
+    /// The generation of the latest snapshot. Only later ones are pushed.
+    pub(super) generation: u64,
+    pub(super) now: Instant,
+}
+
 impl Lane {
     pub(super) fn new(
         sender: Sender,
-        plan: CheckedTarget,
-        (spool, own): (Spool, Option<own::Target>),
-        (outgoing, prepared): (Outgoing, u64),
-        engine: &EngineHandle,
-        now: Instant,
+        target: CheckedTarget,
+        spool: Spool,
+        metrics: Option<own::TargetMetrics>,
+        start: Start<'_>,
     ) -> Lane {
-        let backoff = Backoff::new(plan.settings.retry.0, plan.settings.retry.1);
-        let due = now.checked_add(plan.settings.every);
-        let status = TargetStatus { name: plan.name.clone(), ..TargetStatus::default() };
+        let Start { engine, labels, generation: prepared, now } = start;
+        let outgoing = Outgoing::new(target.labels(labels));
+        let backoff = Backoff::new(target.settings.retry.0, target.settings.retry.1);
+        let due = now.checked_add(target.settings.interval);
+        let status = TargetStatus { name: target.name.clone(), ..TargetStatus::default() };
         let mut lane = Lane {
             sender,
-            conditions: Conditions::new(engine, &plan.name),
-            plan,
+            conditions: Conditions::new(engine, &target.name),
+            target,
             spool,
-            own,
+            metrics,
             backoff,
             due,
-            owed: None,
+            deferred: None,
             last: None,
             outgoing,
             gone: Gone::default(),
             gone_limit: MAX_PUSH_GONE_SERIES,
             sent: Cursor::new(Tracked::Scalars),
-            said: VecDeque::new(),
-            owes_series: false,
+            gone_in_flight: VecDeque::new(),
+            has_deferred_series: false,
             prepared,
             parts: 0,
             attempt: None,
             retry_at: None,
-            asked_to_wait: false,
+            has_retry_after: false,
             logged_fallback: false,
             status,
         };
-        lane.spool.shrink().into_iter().for_each(|(_, why)| lane.drop_counted(why));
-        lane.observe();
+        for (_, reason) in lane.spool.shrink() {
+            lane.count_drop(reason);
+        }
+        lane.update_status();
         lane
     }
 
-    /// When it is to be stepped although nothing happened.
-    pub(super) fn next_moment(&self) -> Option<Instant> {
-        let work = self.retry_at.filter(|_| self.spool.first().is_some());
-        [work, self.due].into_iter().flatten().min()
+    /// Returns when the lane next needs to run if no event arrives.
+    pub(super) fn next_wakeup(&self) -> Option<Instant> {
+        let retry = self.retry_at.filter(|_| self.spool.first().is_some());
+        [retry, self.due].into_iter().flatten().min()
     }
 
     fn is_ready(&self, now: Instant) -> bool {
@@ -119,56 +135,61 @@ impl Lane {
 
     /// Whether everything was delivered.
     pub(super) fn is_done(&self) -> bool {
-        self.spool.len() == 0 && self.owed.is_none() && self.last.is_none()
+        self.spool.len() == 0 && self.deferred.is_none() && self.last.is_none()
     }
 
-    /// If it is time for another snapshot, prepares the `latest`, with what went since the one before.
+    /// If a push is due, prepares the `latest` snapshot and the series that ended since the
+    /// previous one.
     pub(super) fn tick(&mut self, now: Instant, latest: impl FnOnce() -> (Arc<Snapshot>, Gone)) {
         let Some(due) = self.due.filter(|due| *due <= now) else { return };
-        // Ticks that were missed are not made up for.
-        let behind =
-            now.saturating_duration_since(due).as_nanos() / self.plan.settings.every.as_nanos();
-        let steps = u32::try_from(behind).unwrap_or(u32::MAX).saturating_add(1);
-        self.due = self.plan.settings.every.checked_mul(steps).and_then(|by| due.checked_add(by));
-        self.offer(latest());
+        // Missed ticks are skipped.
+        let missed = now.saturating_duration_since(due).as_nanos()
+            / self.target.settings.interval.as_nanos();
+        let steps = u32::try_from(missed).unwrap_or(u32::MAX).saturating_add(1);
+        self.due =
+            self.target.settings.interval.checked_mul(steps).and_then(|by| due.checked_add(by));
+        let (snapshot, gone) = latest();
+        self.offer(snapshot, gone);
     }
 
-    /// The last snapshot: no others follow, and there is no pause any more but one that the server asked for.
-    pub(super) fn finish(&mut self, (last, gone): (Arc<Snapshot>, Gone)) {
+    /// Queues the final snapshot. Cancels the current backoff, unless the server requested it.
+    pub(super) fn finish(&mut self, last: Arc<Snapshot>, gone: Gone) {
         self.due = None;
         self.backoff.reset();
-        if !self.asked_to_wait {
+        if !self.has_retry_after {
             self.retry_at = None;
         }
         self.last = Some(last.clone());
-        self.offer((last, gone));
-        self.proceed();
+        self.offer(last, gone);
+        self.prepare_deferred();
     }
 
-    /// Prepares what could not be prepared before.
-    fn proceed(&mut self) {
-        if !self.spool.has_own()
-            && let Some(owed) = self.owed.take()
+    /// Prepares the deferred snapshot and the final payloads, once nothing holds them back.
+    fn prepare_deferred(&mut self) {
+        if !self.spool.has_local_entries()
+            && let Some(deferred) = self.deferred.take()
         {
-            self.prepare(&owed);
+            self.prepare(&deferred);
         }
-        if self.owed.is_none()
+        if self.deferred.is_none()
             && let Some(last) = self.last.take()
         {
-            self.payloads(|protocol, payloads| protocol.finish(&last, payloads));
+            self.enqueue_payloads(|protocol, payloads| protocol.finish(&last, payloads));
         }
     }
 
-    fn offer(&mut self, (snapshot, gone): (Arc<Snapshot>, Gone)) {
+    fn offer(&mut self, snapshot: Arc<Snapshot>, gone: Gone) {
         self.gone_limit = self.gone_limit.max(snapshot.len()).max(gone.required_limit());
         self.gone.join(gone, self.gone_limit);
         let left_out = std::mem::take(&mut self.gone.left_out);
-        (0..left_out).for_each(|_| self.drop_counted(Loss::Gone));
-        if snapshot.generation() <= self.prepared && !self.owes_series {
+        for _ in 0..left_out {
+            self.count_drop(Loss::Gone);
+        }
+        if snapshot.generation() <= self.prepared && !self.has_deferred_series {
             return;
         }
-        if self.plan.protocol.waits() && self.spool.has_own() {
-            self.owed = Some(snapshot);
+        if self.target.protocol.waits() && self.spool.has_local_entries() {
+            self.deferred = Some(snapshot);
         } else {
             self.prepare(&snapshot);
         }
@@ -177,45 +198,51 @@ impl Lane {
     fn prepare(&mut self, snapshot: &Arc<Snapshot>) {
         self.prepared = snapshot.generation();
         self.parts = 0;
-        let replaces = self.plan.settings.replaces;
-        // A page takes the place of those that are not being sent, and says what they would have said. Else all is answered.
-        let stay = usize::from(replaces && self.spool.is_sending_own());
-        let given_way = self.said.split_off(stay.min(self.said.len()));
-        given_way.into_iter().rev().filter(|_| replaces).for_each(|said| self.say_again(said));
+        let supersedes = self.target.settings.supersedes;
+        // A superseding payload replaces those that are not in flight, so it takes over their ended
+        // series. For other targets, all earlier entries are already settled.
+        let in_flight = usize::from(supersedes && self.spool.is_sending_local_entry());
+        let superseded = self.gone_in_flight.split_off(in_flight.min(self.gone_in_flight.len()));
+        if supersedes {
+            for gone in superseded.into_iter().rev() {
+                self.requeue_gone(gone);
+            }
+        }
         let (mut gone, end) = (std::mem::take(&mut self.gone), self.last.is_some());
         gone.omit_sent(&self.sent);
         self.sent.advance(snapshot);
-        let (snapshot, owes_series) = self.outgoing.of(snapshot, &gone, end);
-        self.owes_series = owes_series;
-        // Other protocols say it once, with the time of this snapshot.
-        if self.plan.protocol.waits() || replaces {
-            self.said.push_back(gone);
+        let (snapshot, has_deferred_series) = self.outgoing.of(snapshot, &gone, end);
+        self.has_deferred_series = has_deferred_series;
+        // Other protocols send ended series only once, with the time of this snapshot.
+        if self.target.protocol.waits() || supersedes {
+            self.gone_in_flight.push_back(gone);
         }
-        self.payloads(|protocol, payloads| protocol.prepare(&snapshot, payloads));
+        self.enqueue_payloads(|protocol, payloads| protocol.prepare(&snapshot, payloads));
     }
 
-    fn payloads(&mut self, make: impl FnOnce(&mut dyn Protocol, &mut Vec<Payload>)) {
+    fn enqueue_payloads(&mut self, make: impl FnOnce(&mut dyn Protocol, &mut Vec<Payload>)) {
         let mut payloads = Vec::new();
-        let protocol = &mut *self.plan.protocol;
+        let protocol = &mut *self.target.protocol;
         let make = AssertUnwindSafe(|| make(protocol, &mut payloads));
         if catch_unwind(make).is_err() {
             self.conditions.lost("its protocol panicked");
-            return self.failed(Failure::Panic, "its protocol panicked".to_owned());
+            return self.record_failure(Failure::Panic, "its protocol panicked".to_owned());
         }
         for mut payload in payloads {
-            if self.plan.settings.gzip {
-                gzip::pack(&mut payload);
+            if self.target.settings.gzip {
+                gzip::compress(&mut payload);
             }
             let part = Part { generation: self.prepared, index: self.parts };
             self.parts += 1;
-            for (part, why) in self.spool.push(payload, part) {
-                match why == Loss::Full && self.plan.settings.replaces {
-                    true => self.drop_counted(Loss::Superseded),
-                    false => self.give_up(part, why),
+            for (part, reason) in self.spool.push(payload, part) {
+                if reason == Loss::Full && self.target.settings.supersedes {
+                    self.count_drop(Loss::Superseded);
+                } else {
+                    self.discard(part, reason);
                 }
             }
         }
-        self.observe();
+        self.update_status();
     }
 
     /// Starts an attempt if one is due.
@@ -223,135 +250,144 @@ impl Lane {
         if let Some(entry) = self.spool.first().filter(|_| self.is_ready(now)) {
             self.sender.send(entry.payload.clone());
             (self.attempt, self.retry_at) = (Some(now), None);
-            (self.spool.sending, self.asked_to_wait) = (true, false);
+            (self.spool.sending, self.has_retry_after) = (true, false);
         }
     }
 
     /// Ends the attempt in progress.
     pub(super) fn settle(&mut self, outcome: Outcome, now: Instant) {
-        if let (Some(began), Some(own)) = (self.attempt.take(), &self.own) {
-            own.duration.record_duration(began.elapsed());
+        if let (Some(started), Some(metrics)) = (self.attempt.take(), &self.metrics) {
+            metrics.duration.record_duration(started.elapsed());
         }
         self.spool.sending = false;
         match outcome {
-            Outcome::Answered(response) => {
-                if !self.answered(&response) {
-                    let asked = response.answer().header("retry-after");
-                    let asked = asked.filter(|_| matches!(response.status, 429 | 503));
-                    self.pause(asked.and_then(|asked| retry_after(asked, unix_now())), now);
+            Outcome::Responded(response) => {
+                if !self.handle_response(&response) {
+                    let header = response.answer().header("retry-after");
+                    let header = header.filter(|_| matches!(response.status, 429 | 503));
+                    self.back_off(header.and_then(|header| retry_after(header, unix_now())), now);
                 }
             }
-            Outcome::Later(why, asked) => {
-                self.will_retry(Failure::Status, why);
-                self.pause(asked, now);
+            Outcome::Retry(reason, delay) => {
+                self.record_retry(Failure::Status, reason);
+                self.back_off(delay, now);
             }
             #[cfg(feature = "grpc")]
-            Outcome::Refused(why) => {
-                self.refused(why);
+            Outcome::Refused(reason) => {
+                self.record_refusal(reason);
                 // The server is reachable.
                 self.backoff.reset();
-                self.pop_lost(Loss::Refused);
+                self.discard_first(Loss::Refused);
             }
-            Outcome::CutOff(sent, failure) => {
-                // What the system accepted must not be sent twice.
-                self.spool.cut(sent);
+            Outcome::PartlySent(sent, failure) => {
+                // Datagrams that the operating system accepted must not be sent twice.
+                self.spool.trim_first(sent);
                 self.backoff.reset();
                 return self.settle(*failure, now);
             }
-            Outcome::Failed(failure, why) => {
-                self.will_retry(failure, why);
-                self.pause(None, now);
+            Outcome::Failed(failure, reason) => {
+                self.record_retry(failure, reason);
+                self.back_off(None, now);
             }
         }
-        self.proceed();
-        self.observe();
+        self.prepare_deferred();
+        self.update_status();
     }
 
-    fn pause(&mut self, asked: Option<Duration>, now: Instant) {
-        let pause = self.backoff.pause();
-        self.asked_to_wait = asked.is_some();
-        let pause = asked.map_or(pause, |asked| asked.min(MAX_PUSH_RETRY_AFTER).max(pause));
-        self.retry_at = now.checked_add(pause);
+    /// Schedules a retry after the backoff, or after the server's `requested` delay if that is
+    /// longer.
+    fn back_off(&mut self, requested: Option<Duration>, now: Instant) {
+        let backoff = self.backoff.pause();
+        self.has_retry_after = requested.is_some();
+        let delay = requested.map_or(backoff, |delay| delay.min(MAX_PUSH_RETRY_AFTER).max(backoff));
+        self.retry_at = now.checked_add(delay);
     }
 
-    fn pop_lost(&mut self, why: Loss) {
+    fn discard_first(&mut self, reason: Loss) {
         if let Some(entry) = self.spool.pop() {
-            self.give_up(entry.part, why);
+            self.discard(entry.part, reason);
         }
     }
 
-    /// `part` is `None` if an earlier process prepared it.
-    fn give_up(&mut self, part: Option<Part>, why: Loss) {
-        self.drop_counted(why);
+    /// Accounts for a lost payload. `part` is `None` if an earlier process prepared it.
+    fn discard(&mut self, part: Option<Part>, reason: Loss) {
+        self.count_drop(reason);
         let Some(part) = part else { return };
         self.sent = Cursor::new(Tracked::Scalars);
-        // Of what did arrive, the next one has no more.
-        let lost = self.said.pop_front().unwrap_or_default();
-        self.say_again(lost);
-        let protocol = &mut self.plan.protocol;
+        // Requeue all of the snapshot's ended series. Parts that were already delivered add
+        // nothing to the next payload.
+        let lost = self.gone_in_flight.pop_front().unwrap_or_default();
+        self.requeue_gone(lost);
+        let protocol = &mut self.target.protocol;
         if catch_unwind(AssertUnwindSafe(|| protocol.lost(part))).is_err() {
-            self.failed(Failure::Panic, "its protocol panicked".to_owned());
+            self.record_failure(Failure::Panic, "its protocol panicked".to_owned());
         }
     }
 
-    /// The next payloads have what was `said`, before what went since.
-    fn say_again(&mut self, said: Gone) {
-        let since = std::mem::replace(&mut self.gone, said);
+    /// Queues `gone` for the next payloads, ahead of the series that have ended since.
+    fn requeue_gone(&mut self, gone: Gone) {
+        let since = std::mem::replace(&mut self.gone, gone);
         self.gone.join(since, self.gone_limit);
     }
 
-    fn drop_counted(&mut self, why: Loss) {
+    fn count_drop(&mut self, reason: Loss) {
         self.status.dropped += 1;
-        self.conditions.dropped(why);
-        self.own.iter().for_each(|own| own.dropped.at(why).inc());
-    }
-
-    fn failed(&mut self, failure: Failure, why: String) {
-        self.own.iter().for_each(|own| own.failures.at(failure).inc());
-        self.status.last_error = Some(why);
-    }
-
-    fn will_retry(&mut self, failure: Failure, why: String) {
-        self.conditions.failed(&why);
-        self.failed(failure, why);
-    }
-
-    /// The target will never accept the payload.
-    fn refused(&mut self, why: String) {
-        self.conditions.lost(&why);
-        self.failed(Failure::Refused, why);
-    }
-
-    /// Brings the gauges up to date.
-    fn observe(&mut self) {
-        if std::mem::take(&mut self.spool.is_damaged) {
-            self.drop_counted(Loss::Damaged);
+        self.conditions.dropped(reason);
+        if let Some(metrics) = &self.metrics {
+            metrics.dropped.at(reason).inc();
         }
-        self.status.spool_error = self.spool.trouble();
+    }
+
+    fn record_failure(&mut self, failure: Failure, reason: String) {
+        if let Some(metrics) = &self.metrics {
+            metrics.failures.at(failure).inc();
+        }
+        self.status.last_error = Some(reason);
+    }
+
+    fn record_retry(&mut self, failure: Failure, reason: String) {
+        self.conditions.failed(&reason);
+        self.record_failure(failure, reason);
+    }
+
+    /// Records that the target permanently rejected the payload.
+    fn record_refusal(&mut self, reason: String) {
+        self.conditions.lost(&reason);
+        self.record_failure(Failure::Refused, reason);
+    }
+
+    /// Copies the spool's state to the status and the metrics.
+    fn update_status(&mut self) {
+        if std::mem::take(&mut self.spool.is_damaged) {
+            self.count_drop(Loss::Damaged);
+        }
+        self.status.spool_error = self.spool.file_error();
         let failures = std::mem::take(&mut self.spool.file_failures);
         if failures > 0 {
-            self.own.iter().for_each(|own| own.failures.at(Failure::Spool).add(failures));
+            if let Some(metrics) = &self.metrics {
+                metrics.failures.at(Failure::Spool).add(failures);
+            }
             self.status.last_error = Some("its spool file could not be written".to_owned());
         }
         let (waiting, bytes) = (self.spool.len(), self.spool.bytes());
-        if let Some(own) = &self.own {
-            own.spool_entries.set(waiting as f64);
-            own.spool_bytes.set(bytes as f64);
+        if let Some(metrics) = &self.metrics {
+            metrics.spool_entries.set(waiting as f64);
+            metrics.spool_bytes.set(bytes as f64);
         }
         (self.status.waiting, self.status.waiting_bytes) = (waiting, bytes);
     }
 
-    /// Ends what is under way and closes the spool.
+    /// Aborts the attempt in progress and closes the spool.
     pub(super) fn close(mut self) -> TargetStatus {
-        let waiting = (self.spool.len() + usize::from(self.owed.is_some()), self.spool.bytes());
+        let waiting = (self.spool.len() + usize::from(self.deferred.is_some()), self.spool.bytes());
         self.spool.sending = false;
         for entry in self.spool.close() {
-            self.give_up(entry.part, Loss::Shutdown);
+            self.discard(entry.part, Loss::Shutdown);
         }
-        if self.owed.take().is_some() {
-            self.drop_counted(Loss::Shutdown);
+        if self.deferred.take().is_some() {
+            self.count_drop(Loss::Shutdown);
         }
-        self.observe();
+        self.update_status();
         (self.status.waiting, self.status.waiting_bytes) = waiting;
         self.status
     }

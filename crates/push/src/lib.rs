@@ -42,7 +42,7 @@ pub use spool::record as spool_format;
 pub use status::{Flush, TargetStatus};
 pub use target::{Method, Target};
 
-use lane::Lane;
+use lane::{Lane, Start};
 use sender::Sender;
 use spool::Spool;
 use std::collections::HashMap;
@@ -50,19 +50,18 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, mpsc};
 use std::time::{Duration, Instant};
-use tachometer_engine::columns::Outgoing;
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{EngineHandle, OwnThread, Subscriber, register_own_metrics};
 use tachometer_engine::{Engine, Error, Snapshot};
 use tachometer_limits::{DEFAULT_PUSH_FLUSH_LIMIT, MAX_PUSH_TARGETS};
 use tachometer_net::client::Lookup;
-use worker::{Event, Handover, Seen, Worker};
+use worker::{Event, Pending, Shared, Worker};
 
 /// Pushes an engine's snapshots to targets in the background. Requires the `push` feature.
 ///
 /// Each [`Target`] has its own interval, timeout, retry backoff and bounded spool. A target cannot
-/// delay the aggregator or a recording thread. Targets that share a server connect in turn, so one that
-/// cannot connect delays the next by up to two seconds.
+/// delay the aggregator or a recording thread. Targets that share a server connect in turn, so one
+/// that cannot connect delays the next by up to two seconds.
 ///
 /// The pusher sends the engine's latest snapshot, and does not send it again if the engine's
 /// interval is longer than the target's.
@@ -137,9 +136,9 @@ pub struct Pusher(Arc<Running>);
 struct Running {
     engine: EngineHandle,
     events: mpsc::Sender<Event>,
-    shared: Arc<Handover>,
+    shared: Arc<Shared>,
     thread: OwnThread<Flush>,
-    /// Set by whoever stops first.
+    /// Set by the first call to `stop`.
     flush: OnceLock<Flush>,
 }
 
@@ -191,19 +190,19 @@ impl Running {
             // A protocol that stops its own pusher cannot wait for it.
             return Flush::default();
         }
-        let ask = || {
-            // Made here, so that a slow snapshot delays the caller and not the targets.
-            self.shared.see(self.engine.refresh());
-            // Fails only if the other end, and so the thread, is gone.
+        let request_stop = || {
+            // Take the snapshot here, so that a slow one delays the caller and not the targets.
+            self.shared.offer(self.engine.refresh());
+            // This fails only if the thread has already exited.
             let _ = self.events.send(Event::Stop);
         };
-        self.flush.get_or_init(|| self.thread.stop(ask).unwrap_or_default()).clone()
+        self.flush.get_or_init(|| self.thread.stop(request_stop).unwrap_or_default()).clone()
     }
 }
 
 impl Subscriber for Running {
     fn published(&self, _: &Snapshot) {
-        self.shared.see(self.engine.latest());
+        self.shared.offer(self.engine.latest());
     }
 
     fn finish(&self, _: Duration) {
@@ -235,8 +234,8 @@ impl PusherBuilder {
     /// application's service discovery.
     ///
     /// `find` may block. It runs on a separate thread, with at most one call in progress per
-    /// target. It is called again after any failure, or when its result is 30 s old. Proxy environment variables
-    /// are ignored if a resolver is set.
+    /// target. It is called again after any failure, or when its result is 30 s old. Proxy
+    /// environment variables are ignored if a resolver is set.
     pub fn resolver(
         mut self,
         find: impl Fn(&str, u16) -> io::Result<Vec<SocketAddr>> + Send + Sync + 'static,
@@ -290,43 +289,39 @@ impl PusherBuilder {
         }
         let now = Instant::now();
         let (latest, labels) = (self.engine.latest(), self.engine.labels());
+        let start =
+            Start { engine: &self.engine, labels: &labels, generation: latest.generation(), now };
         let (mut lanes, (events, received)) = (Vec::new(), mpsc::channel());
         let mut orders = HashMap::<_, order::Order>::new();
         for (number, (name, target)) in self.targets.into_iter().enumerate() {
-            let plan = target.plan(&name)?;
-            let transport = plan.transport(self.lookup.clone())?;
-            let spool = match &plan.settings.file {
-                None => Spool::in_memory(plan.settings.spool),
+            let target = target.validate(&name)?;
+            let transport = target.transport(self.lookup.clone())?;
+            let spool = match &target.settings.spool_file {
+                None => Spool::in_memory(target.settings.spool),
                 Some(path) => {
-                    Spool::in_file(plan.settings.spool, path, &self.engine).map_err(|reason| {
+                    Spool::in_file(target.settings.spool, path, &self.engine).map_err(|reason| {
                         let reason = format!("push target {name:?}: {}: {reason}", path.display());
                         Error::InvalidSetting { setting: "spool_file", reason }
                     })?
                 }
             };
-            let own = register_own_metrics(&self.registry, |own| {
-                own::Target::register(&own.scope([("target", &*name)])?)
+            let metrics = register_own_metrics(&self.registry, |registry| {
+                own::TargetMetrics::register(&registry.scope([("target", &*name)])?)
             })?;
-            let outgoing = Outgoing::new(plan.labels(&labels));
-            let order = match &plan.destination.way {
-                checked::Way::Http(_, url) => {
+            let order = match &target.destination.route {
+                checked::Route::Http(_, url) => {
                     let server = (url.authority.host.clone(), url.authority.port);
                     orders.entry(server).or_default().clone()
                 }
                 _ => order::Order::default(),
             };
-            lanes.push(Lane::new(
-                Sender::start(transport, order, plan.settings.time_limit, number, events.clone())?,
-                plan,
-                (spool, own),
-                (outgoing, latest.generation()),
-                &self.engine,
-                now,
-            ));
+            let timeout = target.settings.time_limit;
+            let sender = Sender::start(transport, order, timeout, number, events.clone())?;
+            lanes.push(Lane::new(sender, target, spool, metrics, start));
         }
         let status = lanes.iter().map(|lane| lane.status.clone()).collect();
-        let (status, seen) = (Mutex::new(status), Mutex::new(Seen::of(lanes.len(), latest)));
-        let shared = Arc::new(Handover { status, seen });
+        let (status, pending) = (Mutex::new(status), Mutex::new(Pending::new(lanes.len(), latest)));
+        let shared = Arc::new(Shared { status, pending });
         let worker = Worker {
             events: received,
             lanes,
@@ -338,8 +333,8 @@ impl PusherBuilder {
         let running = Arc::new(Running { engine, events, shared, thread, flush });
         let subscriber = Arc::downgrade(&running);
         running.engine.finish_with(subscriber);
-        // One that was made in the meantime.
-        running.shared.see(running.engine.latest());
+        // Pick up a snapshot that was published before the subscription began.
+        running.shared.offer(running.engine.latest());
         Ok(Pusher(running))
     }
 }

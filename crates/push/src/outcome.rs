@@ -10,15 +10,15 @@ use tachometer_net::secret::Redactor;
 #[derive(Debug)]
 pub(super) enum Outcome {
     /// The server responded with a status.
-    Answered(Response),
+    Responded(Response),
     /// The server may accept the payload later. Holds the reason and the requested delay.
-    Later(String, Option<Duration>),
+    Retry(String, Option<Duration>),
     /// The server will never accept the payload.
     #[cfg(feature = "grpc")]
     Refused(String),
     Failed(Failure, String),
     /// The attempt failed after this many bytes had been sent as datagrams.
-    CutOff(usize, Box<Outcome>),
+    PartlySent(usize, Box<Outcome>),
 }
 
 #[derive(Debug, Default)]
@@ -38,13 +38,13 @@ impl Response {
 }
 
 impl Outcome {
-    /// Delivery to a target that has no status codes.
+    /// Returns the successful outcome for a target that has no status codes.
     pub(super) fn delivered() -> Outcome {
-        Outcome::Answered(Response { status: 200, ..Response::default() })
+        Outcome::Responded(Response { status: 200, ..Response::default() })
     }
 
     pub(super) fn is_success(&self) -> bool {
-        matches!(self, Outcome::Answered(response) if response.answer().is_success())
+        matches!(self, Outcome::Responded(response) if response.answer().is_success())
     }
 }
 

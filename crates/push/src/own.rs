@@ -1,31 +1,31 @@
-//! What the pusher counts about itself: in the engine's registry, if the engine records its own metrics.
+//! Self-monitoring metrics for the pusher, recorded if the engine records its own metrics.
 
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::runtime::in_scope;
 use tachometer_engine::{Counter, EnumFamily, Gauge, Histogram, Unit};
 
 tachometer_engine::labels! {
-    /// Why an attempt failed. After `Refused`, `Spool` and `Panic` it is not made again.
+    /// Why an attempt failed. `Refused`, `Spool` and `Panic` do not cause a retry.
     pub(super) enum Failure("reason") {
-        /// The host's name gave no address.
+        /// The hostname did not resolve.
         Resolve = "resolve",
-        /// No address took the connection.
+        /// No address accepted the connection.
         Connect = "connect",
-        /// The TLS session did not come about, or broke: a certificate that nobody vouches for, no TLS at all.
+        /// The TLS handshake or session failed, for example because of an untrusted certificate.
         Tls = "tls",
-        /// It was not over within the time limit.
+        /// The attempt timed out.
         Timeout = "timeout",
-        /// The connection broke before there was an answer.
+        /// The connection closed before a response arrived.
         Closed = "closed",
-        /// The answer is not one.
+        /// The response is invalid.
         Malformed = "malformed",
         /// 429 or 5xx, or rejected credentials that come from a file.
         Status = "status",
-        /// 3xx or another 4xx: the same again would get the same answer.
+        /// 3xx or another 4xx. A retry would get the same response.
         Refused = "refused",
-        /// A datagram in the middle of others was refused. The rest is tried again.
+        /// Only some of the datagrams were sent. The rest are retried.
         Partial = "partial",
-        /// The spool's file could not be written.
+        /// The spool file could not be written.
         Spool = "spool",
         /// The protocol panicked.
         Panic = "panic",
@@ -33,49 +33,49 @@ tachometer_engine::labels! {
 }
 
 tachometer_engine::labels! {
-    /// Why a payload was given up.
+    /// Why a payload was dropped.
     pub(super) enum Loss("reason") {
-        /// It was the oldest in a spool that was full.
+        /// It was the oldest in a full spool.
         Full = "full",
-        /// A later page, which says all that it said, took its place.
+        /// A later payload with the same series replaced it.
         Superseded = "superseded",
-        /// It alone is larger than the spool.
+        /// It is larger than the whole spool.
         TooLarge = "too_large",
-        /// The target will not take it.
+        /// The target permanently rejected it.
         Refused = "refused",
         /// The pusher stopped before it was delivered, and the spool is in memory.
         Shutdown = "shutdown",
-        /// It is what a series had when it went, and too many had gone while the target was away.
+        /// Too many series ended while the target was unavailable, so a final value was dropped.
         Gone = "gone",
-        /// It was in a part of the spool's file that was damaged: counted once for each such file.
+        /// It was in a corrupt part of the spool file. This is counted once per file.
         Damaged = "damaged",
     }
 }
 
 tachometer_engine::bundle! {
-    /// What the pusher records of a target.
-    pub(super) struct Target("tachometer_push_") {
+    /// Metrics about one push target.
+    pub(super) struct TargetMetrics("tachometer_push_") {
         "Pusher":
-        /// Payloads that the target took.
+        /// Payloads that the target accepted.
         pub(super) sent: Counter = "sent_total";
-        /// Attempts to push that failed, by reason.
+        /// Failed push attempts, by reason.
         pub(super) failures: EnumFamily<Counter, Failure> = "failures_total";
-        /// Payloads that were given up, by reason.
+        /// Dropped payloads, by reason.
         pub(super) dropped: EnumFamily<Counter, Loss> = "dropped_total";
-        /// Points that the target rejected out of payloads that it took.
+        /// Points that the target rejected from otherwise accepted payloads.
         pub(super) rejected_points: Counter = "rejected_points_total";
-        /// Payloads that wait.
+        /// Payloads queued in the spool.
         pub(super) spool_entries: Gauge = "spool_entries";
-        /// Bytes of payloads that wait.
+        /// Size of the payloads queued in the spool.
         pub(super) spool_bytes: Gauge = "spool_bytes", unit(Unit::Bytes);
-        /// When the target last took a payload, since 1970; 0 before the first.
+        /// Unix time at which the target last accepted a payload, or 0 if it has accepted none.
         pub(super) last_success: Gauge = "last_success_timestamp_seconds", unit(Unit::Seconds);
-        /// An attempt to push, successful or not, from the look-up of the name to the end.
+        /// Duration of a push attempt, successful or not, including name resolution.
         pub(super) duration: Histogram = "duration_seconds", unit(Unit::Nanoseconds);
     }
 }
 
 /// Returns the declarations of this crate's own metrics.
 pub fn own_declarations() -> Vec<Bundle> {
-    vec![in_scope(Target::declaration(), &["target"])]
+    vec![in_scope(TargetMetrics::declaration(), &["target"])]
 }

@@ -1,6 +1,6 @@
-//! What goes to a target: the payloads that a protocol makes of a snapshot, and what becomes of them.
+//! The [`Protocol`] trait, which turns snapshots into payloads and interprets responses.
 
-use super::datagrams::whole_lines;
+use super::datagrams::whole_lines_len;
 use crate::limits::MAX_PUSH_LINES_BYTES;
 use std::fmt;
 use std::sync::Arc;
@@ -99,7 +99,7 @@ pub enum Verdict {
 /// use std::sync::Arc;
 /// use tachometer::push::{Part, Payload, Protocol};
 ///
-/// /// What was counted since the last payload that arrived.
+/// /// Sends the increase since the last delivered payload.
 /// #[derive(Debug, Default)]
 /// struct Deltas {
 ///     delivered: u64,
@@ -239,9 +239,9 @@ impl fmt::Debug for Payload {
 pub struct Page<E> {
     pub(super) encoder: E,
     /// The name of a query parameter that gets the snapshot's time, in milliseconds.
-    time: Option<&'static str>,
-    /// Bytes of the last page.
-    last: usize,
+    time_parameter: Option<&'static str>,
+    /// The size of the previous output, used to preallocate the next.
+    last_len: usize,
     splits: bool,
 }
 
@@ -249,7 +249,7 @@ impl<E: Encoder> Page<E> {
     /// Creates a protocol that encodes each snapshot with `encoder`.
     pub fn new(mut encoder: E) -> Page<E> {
         encoder.prepare_for_push();
-        Page { splits: encoder.has_independent_lines(), encoder, time: None, last: 0 }
+        Page { splits: encoder.has_independent_lines(), encoder, time_parameter: None, last_len: 0 }
     }
 
     /// Splits the output for a receiver that reads each line on its own.
@@ -262,18 +262,18 @@ impl<E: Encoder> Page<E> {
     /// Use this for formats without timestamps, if the server supports such a parameter. A delayed
     /// payload is then stored with the time of its snapshot.
     pub fn time_in_query(mut self, parameter: &'static str) -> Page<E> {
-        self.time = Some(parameter);
+        self.time_parameter = Some(parameter);
         self
     }
 }
 
 impl<E: Encoder> Protocol for Page<E> {
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
-        let mut body = Vec::with_capacity(self.last + self.last / 8);
+        let mut body = Vec::with_capacity(self.last_len + self.last_len / 8);
         self.encoder.encode(snapshot, &mut body);
-        self.last = body.len();
+        self.last_len = body.len();
         let time = snapshot.unix_time().as_millis();
-        let query = self.time.map_or(String::new(), |parameter| format!("{parameter}={time}"));
+        let query = self.time_parameter.map_or(String::new(), |name| format!("{name}={time}"));
         let mut push = |body| {
             payloads.push(Payload {
                 query: query.clone(),
@@ -283,7 +283,7 @@ impl<E: Encoder> Protocol for Page<E> {
         if self.splits && body.len() > MAX_PUSH_LINES_BYTES {
             let mut rest = &body[..];
             while !rest.is_empty() {
-                let (lines, later) = rest.split_at(whole_lines(rest, MAX_PUSH_LINES_BYTES));
+                let (lines, later) = rest.split_at(whole_lines_len(rest, MAX_PUSH_LINES_BYTES));
                 push(lines.to_vec());
                 rest = later;
             }

@@ -1,16 +1,16 @@
-//! The group of a Pushgateway: labels in the path
+//! Encodes a Pushgateway grouping key as a URL path
 //! (<https://github.com/prometheus/pushgateway#url>).
 
 use tachometer_engine::Kind;
 use tachometer_engine::naming::check_label_name;
 use tachometer_net::url::{Url, base64, percent_encode};
 
-/// A job, and further labels.
+/// The job, followed by the other grouping labels.
 #[derive(Clone, Debug)]
 pub(super) struct Group(Vec<(String, String)>);
 
 impl Group {
-    pub(super) fn of(job: String) -> Group {
+    pub(super) fn new(job: String) -> Group {
         Group(vec![("job".to_owned(), job)])
     }
 
@@ -18,11 +18,12 @@ impl Group {
         self.0.push((name, value));
     }
 
-    /// The URL of the group at the gateway at `base`.
+    /// Appends the group's path to the gateway's URL.
     ///
     /// # Errors
-    /// Which label cannot be one, and why.
-    pub(super) fn at(&self, mut base: Url) -> Result<Url, String> {
+    ///
+    /// Returns an error if `base` or a label is invalid.
+    pub(super) fn url(&self, mut base: Url) -> Result<Url, String> {
         if base.query.is_some() {
             return Err("a Pushgateway's URL must not have a query".to_owned());
         }
@@ -48,7 +49,8 @@ impl Group {
             if value.is_empty() {
                 base.path.push_str("@base64/=");
             } else if value.contains('/') || matches!(value.as_str(), "." | "..") {
-                // A slash, encoded or not, would end the segment; dots would be taken as steps.
+                // A slash ends the segment even if it is percent-encoded, and dots form relative
+                // paths.
                 base.path.push_str("@base64/");
                 base64(value.as_bytes(), &mut base.path);
             } else {

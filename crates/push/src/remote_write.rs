@@ -46,20 +46,16 @@ fn payload(version: RemoteWriteVersion, body: Vec<u8>) -> Payload {
     Payload { body, headers: headers.into(), query: String::new() }
 }
 
-/// The version that a payload is of: also one that an earlier process prepared.
+/// Returns the version of a payload from its headers, since an earlier process may have prepared
+/// it.
 fn version_of(payload: &Payload) -> RemoteWriteVersion {
-    let is_of = |version: RemoteWriteVersion| {
-        let [content_type, ..] = version.headers();
-        payload.headers.iter().any(|(name, value)| (&**name, &**value) == content_type)
-    };
-    match is_of(RemoteWriteVersion::V2) {
-        true => RemoteWriteVersion::V2,
-        false => RemoteWriteVersion::V1,
-    }
+    let [content_type, ..] = RemoteWriteVersion::V2.headers();
+    let is_v2 = payload.headers.iter().any(|(name, value)| (&**name, &**value) == content_type);
+    if is_v2 { RemoteWriteVersion::V2 } else { RemoteWriteVersion::V1 }
 }
 
-/// How many samples and histograms of a request of 2.0 were rejected, if the others were written: the answer is 400
-/// then, and says how many those are.
+/// Returns the number of rejected samples and histograms after a partial write in version 2.0. The
+/// response then has status 400, and reports how many were written.
 fn rejected(payload: &Payload, answer: &Answer<'_>) -> Option<u64> {
     let [samples, histograms, _] = RemoteWriteVersion::COUNTED;
     let count = |name| answer.header(name)?.parse::<u64>().ok();

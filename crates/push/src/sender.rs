@@ -1,6 +1,6 @@
 //! Delivers one target's payloads on a dedicated thread, so that a slow server delays no other.
 
-use super::checked::{Destination, Way};
+use super::checked::{Destination, Route};
 #[cfg(feature = "grpc")]
 use super::grpc;
 use super::order::{Order, Ticket};
@@ -29,19 +29,22 @@ pub(super) enum Transport {
     #[cfg(feature = "grpc")]
     Grpc(grpc::Client),
     Lines(Dialer),
-    /// With the maximum size of a datagram.
+    /// The dialer and the maximum datagram size.
     Datagrams(Dialer, usize),
 }
 
 impl Transport {
     /// Creates the client and reads its files. This does not connect.
-    pub(super) fn new(to: &Destination, lookup: Option<Arc<Lookup>>) -> Result<Transport, Error> {
-        Ok(match &to.way {
-            Way::Http(method, url) => {
+    pub(super) fn new(
+        destination: &Destination,
+        lookup: Option<Arc<Lookup>>,
+    ) -> Result<Transport, Error> {
+        Ok(match &destination.route {
+            Route::Http(method, url) => {
                 let mut options = Options { lookup, ..Options::default() };
-                options.secrets.add_query(&to.secret_query);
+                options.secrets.add_query(&destination.secret_query);
                 Transport::Http {
-                    client: Client::new(url, &to.http, options)?,
+                    client: Client::new(url, &destination.http, options)?,
                     method: match method {
                         Method::Post => client::Method::POST,
                         Method::Put => client::Method::PUT,
@@ -50,9 +53,9 @@ impl Transport {
                 }
             }
             #[cfg(feature = "grpc")]
-            Way::Grpc(url) => Transport::Grpc(grpc::Client::new(url, &to.http, lookup)?),
-            Way::Lines(address) => Transport::Lines(Dialer::direct(address.clone(), lookup)),
-            Way::Datagrams(address, bytes) => {
+            Route::Grpc(url) => Transport::Grpc(grpc::Client::new(url, &destination.http, lookup)?),
+            Route::Lines(address) => Transport::Lines(Dialer::direct(address.clone(), lookup)),
+            Route::Datagrams(address, bytes) => {
                 Transport::Datagrams(Dialer::direct(address.clone(), lookup), *bytes)
             }
         })
@@ -101,21 +104,21 @@ fn post(
         query => format!("{separator}{query}"),
     };
     let headers: Vec<_> = payload.headers.iter().map(|(name, value)| (&**name, &**value)).collect();
-    let mut answer = client.send(method, &query, &headers, &payload.body, timeout)?;
-    let status = answer.status();
-    if answer.awaits_credentials() {
-        let why = format!("the server answered {status}: {}", answer.message());
-        return Ok(Outcome::Later(format!("{why}; check the target's credentials"), None));
+    let mut response = client.send(method, &query, &headers, &payload.body, timeout)?;
+    let status = response.status();
+    if response.awaits_credentials() {
+        let reason = format!("the server answered {status}: {}", response.message());
+        return Ok(Outcome::Retry(format!("{reason}; check the target's credentials"), None));
     }
     if !(200..600).contains(&status) {
-        let why = format!("the server responded with the unexpected status {status}");
-        return Ok(Outcome::Failed(Failure::Malformed, why));
+        let reason = format!("the server responded with the unexpected status {status}");
+        return Ok(Outcome::Failed(Failure::Malformed, reason));
     }
-    // The status decides, whatever happens to the rest of the response.
-    let body = answer.partial_body();
-    let headers = answer.headers().map(|(name, value)| (name.to_owned(), value.to_owned()));
-    let (headers, redactor) = (headers.collect(), answer.redactor().clone());
-    Ok(Outcome::Answered(Response { status, headers, body, redactor }))
+    // The status determines the outcome, even if the rest of the response cannot be read.
+    let body = response.partial_body();
+    let headers = response.headers().map(|(name, value)| (name.to_owned(), value.to_owned()));
+    let (headers, redactor) = (headers.collect(), response.redactor().clone());
+    Ok(Outcome::Responded(Response { status, headers, body, redactor }))
 }
 
 /// The handle of a target's thread. Dropping it aborts the attempt in progress.
@@ -126,7 +129,8 @@ pub(super) struct Sender {
 }
 
 impl Sender {
-    /// Starts the thread, which reports each attempt to `events` as one of target number `lane`.
+    /// Starts the thread, which reports the outcome of each attempt to `events`, tagged with
+    /// `lane`.
     pub(super) fn start(
         transport: Transport,
         order: Order,

@@ -1,16 +1,17 @@
-//! StatsD: what was counted since the snapshot that the system took last.
+//! The StatsD protocol, which sends deltas since the last snapshot that was sent.
 
 use super::protocol::{Page, Part, Payload, Protocol};
 use std::sync::Arc;
 use tachometer_engine::Snapshot;
 use tachometer_export::StatsdEncoder;
 
-/// Deltas, the next one when the one before it was handed to the system: until then nothing counts as sent, so what
-/// could not be sent, because the host's name has no address or the network is away, is in the next one.
+/// Prepares a delta only after the operating system has accepted the previous one. Data that could
+/// not be sent, because the hostname did not resolve or the network was down, is therefore included
+/// in the next delta.
 #[derive(Debug)]
 pub(super) struct Statsd {
     page: Page<StatsdEncoder>,
-    /// The snapshot whose delta waits.
+    /// The snapshot whose delta is queued.
     prepared: Option<Arc<Snapshot>>,
 }
 
@@ -24,7 +25,8 @@ impl Protocol for Statsd {
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
         let before = payloads.len();
         self.page.prepare(snapshot, payloads);
-        // Otherwise nothing rose, and there is no gauge: the next delta begins where this one did.
+        // An empty output means no increases and no gauges, so the next delta keeps the same
+        // baseline.
         if payloads.len() > before {
             self.prepared = Some(snapshot.clone());
         }

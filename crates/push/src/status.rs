@@ -1,4 +1,4 @@
-//! How targets stand, for programs to ask.
+//! The delivery status of targets.
 
 use std::time::Duration;
 

@@ -1,6 +1,7 @@
-//! What a target is: where, how often, and how patiently. Formats and their options are in `kinds`.
+//! A target's address, interval, timeout and retry settings. Formats and their options are in
+//! `kinds`.
 
-use super::checked::{CheckedTarget, Destination, Way, of_target};
+use super::checked::{CheckedTarget, Destination, Route, with_target_name};
 #[cfg(feature = "grpc")]
 use super::grpc;
 use super::kinds::{Endpoint, Format};
@@ -53,9 +54,9 @@ pub enum Method {
 ///
 /// A 3xx response, or a 4xx response other than 429, is permanent: the payload is dropped and
 /// counted. However, 401 and 403 are retried if credentials come from a file, so that no data is
-/// lost while they are rotated. OTLP also treats 5xx responses other than 502, 503 and 504 as permanent. Other failures
-/// are retried with exponential backoff, or after the delay in the `Retry-After` header of a 429 or
-/// 503 response.
+/// lost while they are rotated. OTLP also treats 5xx responses other than 502, 503 and 504 as
+/// permanent. Other failures are retried with exponential backoff, or after the delay in the
+/// `Retry-After` header of a 429 or 503 response.
 ///
 /// # Examples
 ///
@@ -98,71 +99,78 @@ pub enum Method {
 /// forwards them.
 #[derive(Debug)]
 pub struct Target {
-    pub(super) at: Address,
+    pub(super) address: Address,
     pub(super) format: Format,
     pub(super) http: settings::Settings,
     pub(super) settings: Settings,
-    /// A setting that this kind of target does not have, and which kind has it.
-    pub(super) misused: Option<(&'static str, &'static str)>,
+    /// The name of a setting that this kind of target does not support, and the error message.
+    pub(super) unsupported_setting: Option<(&'static str, &'static str)>,
 }
 
 tachometer_net::http_settings!(Target);
 
-/// What all kinds of targets have.
+/// The settings common to all kinds of targets.
 #[derive(Debug)]
 pub(super) struct Settings {
-    pub(super) every: Duration,
+    pub(super) interval: Duration,
     pub(super) time_limit: Duration,
-    /// The first pause, and the longest.
+    /// The initial and maximum backoff.
     pub(super) retry: (Duration, Duration),
     pub(super) spool: Bounds,
-    pub(super) file: Option<PathBuf>,
-    /// Whether a page says all that the pages before it said.
-    pub(super) replaces: bool,
-    /// Labels of every series.
+    pub(super) spool_file: Option<PathBuf>,
+    /// Whether each payload makes all earlier ones redundant.
+    pub(super) supersedes: bool,
+    /// The labels to add to every series.
     pub(super) labels: Vec<(String, String)>,
-    /// Whether series say whose they are although no label was given.
-    pub(super) says_instance: bool,
+    /// Whether to add a default `instance` label.
+    pub(super) adds_instance: bool,
     pub(super) gzip: bool,
 }
 
 #[derive(Debug)]
 pub(super) enum Address {
-    Web(Secret, Place),
+    Url(Secret, UrlKind),
     Lines(String),
     Datagrams(String, usize),
 }
 
-/// What is asked at a URL.
+/// How the request URL is derived from the configured one.
 #[derive(Debug)]
-pub(super) enum Place {
-    Page(Method),
-    /// An endpoint of the server there.
+pub(super) enum UrlKind {
+    /// The URL is used as given.
+    Exact(Method),
+    /// An endpoint's path is appended.
     Endpoint(Endpoint),
-    /// A group of the Pushgateway there.
+    /// A Pushgateway group's path is appended.
     Group(Group, Method),
     #[cfg(feature = "grpc")]
     Grpc,
 }
 
 impl Target {
-    pub(super) fn of(at: Address, format: Format) -> Target {
+    pub(super) fn new(address: Address, format: Format) -> Target {
         let settings = Settings {
-            every: DEFAULT_PUSH_INTERVAL,
+            interval: DEFAULT_PUSH_INTERVAL,
             time_limit: DEFAULT_PUSH_TIME_LIMIT,
             retry: (DEFAULT_PUSH_RETRY_FIRST, DEFAULT_PUSH_RETRY_LONGEST),
             spool: Bounds { entries: DEFAULT_PUSH_SPOOL_ENTRIES, bytes: DEFAULT_PUSH_SPOOL_BYTES },
-            file: None,
-            replaces: false,
+            spool_file: None,
+            supersedes: false,
             labels: Vec::new(),
-            says_instance: false,
+            adds_instance: false,
             gzip: false,
         };
-        Target { at, format, http: settings::Settings::default(), settings, misused: None }
+        Target {
+            address,
+            format,
+            http: settings::Settings::default(),
+            settings,
+            unsupported_setting: None,
+        }
     }
 
-    pub(super) fn web(url: impl Into<String>, place: Place, format: Format) -> Target {
-        Self::of(Address::Web(Secret::new(url), place), format)
+    pub(super) fn from_url(url: impl Into<String>, url_kind: UrlKind, format: Format) -> Target {
+        Self::new(Address::Url(Secret::new(url), url_kind), format)
     }
 
     /// Creates a target that `POST`s `encoder`'s output to `url`, which has the form
@@ -173,7 +181,7 @@ impl Target {
 
     /// Creates a target that `POST`s the payloads of `protocol` to `url`.
     pub fn http_with(url: impl Into<String>, protocol: impl Protocol + 'static) -> Target {
-        Self::web(url, Place::Page(Method::Post), Format::Given(Box::new(protocol)))
+        Self::from_url(url, UrlKind::Exact(Method::Post), Format::Custom(Box::new(protocol)))
     }
 
     /// Creates a target that `POST`s the Prometheus text format to VictoriaMetrics at `url`, such
@@ -181,9 +189,9 @@ impl Target {
     ///
     /// Samples are stored with the snapshot's timestamp, even if delivery is delayed.
     pub fn victoria_metrics(url: impl Into<String>) -> Target {
-        let place = Place::Endpoint(Endpoint::new("/api/v1/import/prometheus", &[]));
+        let url_kind = UrlKind::Endpoint(Endpoint::new("/api/v1/import/prometheus", &[]));
         let page = Page::new(TextEncoder::new()).time_in_query("timestamp").split_at_lines();
-        Self::web(url, place, Format::Given(Box::new(page))).with_instance()
+        Self::from_url(url, url_kind, Format::Custom(Box::new(page))).with_instance()
     }
 
     /// Creates a target that pushes the Prometheus text format to the Pushgateway at `url`, such as
@@ -192,9 +200,10 @@ impl Target {
     /// While the gateway is unavailable, only the latest payload is kept, regardless of the
     /// [spool](Target::spool) size, because it supersedes all earlier ones.
     pub fn pushgateway(url: impl Into<String>, job: impl Into<String>) -> Target {
-        let page = Format::Given(Box::new(Page::new(TextEncoder::new())));
-        let mut target = Self::web(url, Place::Group(Group::of(job.into()), Method::Put), page);
-        target.settings.replaces = true;
+        let page = Format::Custom(Box::new(Page::new(TextEncoder::new())));
+        let mut target =
+            Self::from_url(url, UrlKind::Group(Group::new(job.into()), Method::Put), page);
+        target.settings.supersedes = true;
         target
     }
 
@@ -209,7 +218,7 @@ impl Target {
 
     /// Like [`Target::lines`], but sends the payloads of `protocol`.
     pub fn lines_with(address: impl Into<String>, protocol: impl Protocol + 'static) -> Target {
-        Self::of(Address::Lines(address.into()), Format::Given(Box::new(protocol)))
+        Self::new(Address::Lines(address.into()), Format::Custom(Box::new(protocol)))
     }
 
     /// Creates a target that sends `encoder`'s output to `address` (`host:port`) as UDP datagrams
@@ -220,8 +229,8 @@ impl Target {
 
     /// Like [`Target::datagrams`], but sends the payloads of `protocol`.
     pub fn datagrams_with(address: impl Into<String>, protocol: impl Protocol + 'static) -> Target {
-        let at = Address::Datagrams(address.into(), DEFAULT_PUSH_DATAGRAM_BYTES);
-        Self::of(at, Format::Given(Box::new(protocol)))
+        let address = Address::Datagrams(address.into(), DEFAULT_PUSH_DATAGRAM_BYTES);
+        Self::new(address, Format::Custom(Box::new(protocol)))
     }
 
     /// Adds a label to the grouping key of a [Pushgateway](Target::pushgateway) target. For other
@@ -230,32 +239,34 @@ impl Target {
     /// If several processes push series with identical labels, the store merges them, and functions
     /// such as `increase` return meaningless results. Remote write, VictoriaMetrics and InfluxDB
     /// targets therefore add an `instance` label with the hostname and process ID, such as
-    /// `db-1:4711`, unless the engine has a
-    /// [label](tachometer_engine::EngineBuilder::label) of that name. Use this method to set a different
-    /// `instance`, or an empty value to omit the label.
+    /// `db-1:4711`, unless the engine has a [label](tachometer_engine::EngineBuilder::label) of
+    /// that name. Use this method to set a different `instance`, or an empty value to omit the
+    /// label.
     ///
     /// Graphite and StatsD targets add no label by default: Graphite creates a file per series, and
     /// StatsD sums the counts of all processes.
     pub fn grouping(mut self, name: impl Into<String>, value: impl Into<String>) -> Target {
-        match &mut self.at {
-            Address::Web(_, Place::Group(group, _)) => group.add(name.into(), value.into()),
+        match &mut self.address {
+            Address::Url(_, UrlKind::Group(group, _)) => group.add(name.into(), value.into()),
             _ => self.settings.labels.push((name.into(), value.into())),
         }
         self
     }
 
     pub(super) fn with_instance(mut self) -> Target {
-        self.settings.says_instance = true;
+        self.settings.adds_instance = true;
         self
     }
 
     /// Sets the HTTP method. With `POST`, a Pushgateway keeps the group's metrics whose names are
     /// not in the push.
-    pub fn method(mut self, wanted: Method) -> Target {
-        match &mut self.at {
-            Address::Web(_, Place::Page(method) | Place::Group(_, method)) => *method = wanted,
-            Address::Web(_, Place::Endpoint(endpoint)) => endpoint.method = wanted,
-            _ => self.misused = Some(("method", "only HTTP targets have this setting")),
+    pub fn method(mut self, new_method: Method) -> Target {
+        match &mut self.address {
+            Address::Url(_, UrlKind::Exact(method) | UrlKind::Group(_, method)) => {
+                *method = new_method
+            }
+            Address::Url(_, UrlKind::Endpoint(endpoint)) => endpoint.method = new_method,
+            _ => self.unsupported_setting = Some(("method", "only HTTP targets have this setting")),
         }
         self
     }
@@ -265,7 +276,7 @@ impl Target {
         ///
         /// Each push sends the engine's latest snapshot. If this interval is shorter than the
         /// engine's, each snapshot is still pushed only once.
-        every(interval: Duration) => settings.every;
+        every(interval: Duration) => settings.interval;
         /// Sets the timeout for one attempt, from hostname resolution to the end of the response.
         /// The default is 10 s.
         time_limit(limit: Duration) => settings.time_limit;
@@ -309,7 +320,7 @@ impl Target {
     /// A slow file system blocks the pusher's thread, and therefore all targets, so use a local
     /// disk.
     pub fn spool_file(mut self, path: impl Into<PathBuf>) -> Target {
-        self.settings.file = Some(path.into());
+        self.settings.spool_file = Some(path.into());
         self
     }
 
@@ -317,24 +328,26 @@ impl Target {
     /// frame.
     ///
     /// A single line that is longer than the limit is sent in a larger datagram.
-    pub fn datagram_bytes(mut self, most: usize) -> Target {
-        match &mut self.at {
-            Address::Datagrams(_, bytes) => *bytes = most,
-            _ => self.misused = Some(("datagram_bytes", "this target has no datagrams")),
+    pub fn datagram_bytes(mut self, max_bytes: usize) -> Target {
+        match &mut self.address {
+            Address::Datagrams(_, bytes) => *bytes = max_bytes,
+            _ => {
+                self.unsupported_setting = Some(("datagram_bytes", "this target has no datagrams"))
+            }
         }
         self
     }
 
-    pub(super) fn plan(self, name: &str) -> Result<CheckedTarget, Error> {
+    pub(super) fn validate(self, name: &str) -> Result<CheckedTarget, Error> {
         let invalid = |setting, reason: String| Error::InvalidSetting {
             setting,
             reason: format!("push target {name:?}: {reason}"),
         };
-        if let Some((setting, reason)) = self.misused {
+        if let Some((setting, reason)) = self.unsupported_setting {
             return Err(invalid(setting, reason.to_owned()));
         }
         let mut settings = self.settings;
-        for (setting, span) in [("every", settings.every), ("time_limit", settings.time_limit)] {
+        for (setting, span) in [("every", settings.interval), ("time_limit", settings.time_limit)] {
             if span < MIN_PUSH_INTERVAL {
                 return Err(invalid(setting, format!("{span:?} is below {MIN_PUSH_INTERVAL:?}")));
             }
@@ -354,23 +367,23 @@ impl Target {
             );
             return Err(invalid("spool", reason));
         }
-        if settings.replaces {
+        if settings.supersedes {
             settings.spool.entries = 1;
         }
         checked_labels(settings.labels.clone(), Kind::Histogram)
             .map_err(|error| invalid("grouping", error.to_string()))?;
-        let (way, secret_query) =
-            self.at.way(&self.http).map_err(|error| of_target(error, name))?;
-        let protocol = self.format.protocol(settings.gzip, &self.at);
+        let (route, secret_query) =
+            self.address.route(&self.http).map_err(|error| with_target_name(error, name))?;
+        let protocol = self.format.protocol(settings.gzip, &self.address);
         let protocol = protocol.map_err(|(setting, reason)| invalid(setting, reason))?;
-        let destination = Destination { way, http: self.http, secret_query };
+        let destination = Destination { route, http: self.http, secret_query };
         Ok(CheckedTarget { name: name.to_owned(), destination, protocol, settings })
     }
 }
 
 impl Address {
     /// Validates the address and its connection settings. Also returns the query of a URL.
-    fn way(&self, http: &settings::Settings) -> Result<(Way, String), Error> {
+    fn route(&self, http: &settings::Settings) -> Result<(Route, String), Error> {
         let invalid = |setting| move |reason| Error::InvalidSetting { setting, reason };
         let address = |text: &str| {
             let header = http.headers.first().map(|_| "header");
@@ -380,42 +393,42 @@ impl Address {
                 return Err(invalid(setting)("only HTTP targets have this setting".to_owned()));
             }
             Authority::parse(text)
-                .map_err(|why| invalid("address")(format!("bad address {text:?}: {why}")))
+                .map_err(|reason| invalid("address")(format!("bad address {text:?}: {reason}")))
         };
-        let (url, place) = match self {
-            Address::Lines(text) => return Ok((Way::Lines(address(text)?), String::new())),
+        let (url, url_kind) = match self {
+            Address::Lines(text) => return Ok((Route::Lines(address(text)?), String::new())),
             Address::Datagrams(_, 0) => {
                 return Err(invalid("datagram_bytes")(
                     "the value must be greater than 0".to_owned(),
                 ));
             }
             Address::Datagrams(text, bytes) => {
-                return Ok((Way::Datagrams(address(text)?, *bytes), String::new()));
+                return Ok((Route::Datagrams(address(text)?, *bytes), String::new()));
             }
-            Address::Web(url, place) => (url, place),
+            Address::Url(url, url_kind) => (url, url_kind),
         };
         let bad = |reason| invalid("url")(format!("bad URL: {reason}"));
         let url = Url::parse(url.reveal()).map_err(bad)?;
         Dialer::check(&url, http)?;
-        check_headers(&http.headers, place)?;
+        check_headers(&http.headers, url_kind)?;
         let query = url.query.clone().unwrap_or_default();
-        let way = match place {
-            Place::Page(method) => Way::Http(*method, url),
-            Place::Endpoint(endpoint) => {
-                Way::Http(endpoint.method, endpoint.at(url).map_err(invalid("url"))?)
+        let route = match url_kind {
+            UrlKind::Exact(method) => Route::Http(*method, url),
+            UrlKind::Endpoint(endpoint) => {
+                Route::Http(endpoint.method, endpoint.url(url).map_err(invalid("url"))?)
             }
-            Place::Group(group, method) => {
-                Way::Http(*method, group.at(url).map_err(invalid("grouping"))?)
+            UrlKind::Group(group, method) => {
+                Route::Http(*method, group.url(url).map_err(invalid("grouping"))?)
             }
             #[cfg(feature = "grpc")]
-            Place::Grpc => Way::Grpc(grpc::uri(&url).map(|_| url).map_err(bad)?),
+            UrlKind::Grpc => Route::Grpc(grpc::uri(&url).map(|_| url).map_err(bad)?),
         };
-        Ok((way, query))
+        Ok((route, query))
     }
 }
 
 /// Validates headers without reading their files.
-fn check_headers(headers: &[Header], place: &Place) -> Result<(), Error> {
+fn check_headers(headers: &[Header], url_kind: &UrlKind) -> Result<(), Error> {
     const RESERVED: [&str; 4] = ["content-length", "transfer-encoding", "connection", "host"];
     for header in headers {
         let text = match &header.secret {
@@ -427,10 +440,10 @@ fn check_headers(headers: &[Header], place: &Place) -> Result<(), Error> {
             Redactor::default(),
         )?;
         let name = header.name.to_ascii_lowercase();
-        let problem = match place {
+        let problem = match url_kind {
             _ if RESERVED.contains(&name.as_str()) => Some("the pusher sets this header itself"),
             #[cfg(feature = "grpc")]
-            Place::Grpc => grpc::refuses(&name, text),
+            UrlKind::Grpc => grpc::metadata_problem(&name, text),
             _ => None,
         };
         if let Some(problem) = problem {

@@ -12,51 +12,53 @@ use tachometer_engine::columns::Gone;
 use tachometer_engine::resources::{Work, Working};
 use tachometer_limits::MAX_PUSH_GONE_SERIES;
 
-/// What the thread and its handle share.
+/// The state shared by the pusher's thread and its handle.
 #[derive(Debug)]
-pub(super) struct Handover {
+pub(super) struct Shared {
     pub(super) status: Mutex<Vec<TargetStatus>>,
-    pub(super) seen: Mutex<Seen>,
+    pub(super) pending: Mutex<Pending>,
 }
 
-/// The latest snapshot, and for each target what went since it had one last.
+/// The latest snapshot, and for each target the series that ended since it last took a snapshot.
 #[derive(Debug)]
-pub(super) struct Seen {
+pub(super) struct Pending {
     latest: Arc<Snapshot>,
     gone: Vec<Gone>,
     /// The limit of each [`Gone`]. It grows with the snapshots, so that all series can end at once.
     limit: usize,
 }
 
-impl Seen {
-    pub(super) fn of(targets: usize, latest: Arc<Snapshot>) -> Seen {
-        Seen { latest, gone: vec![Gone::default(); targets], limit: MAX_PUSH_GONE_SERIES }
+impl Pending {
+    pub(super) fn new(targets: usize, latest: Arc<Snapshot>) -> Pending {
+        Pending { latest, gone: vec![Gone::default(); targets], limit: MAX_PUSH_GONE_SERIES }
     }
 }
 
-impl Handover {
-    fn seen(&self) -> MutexGuard<'_, Seen> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+impl Shared {
+    fn pending(&self) -> MutexGuard<'_, Pending> {
+        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes in a snapshot, unless that was done before.
-    pub(super) fn see(&self, now: Arc<Snapshot>) {
-        let Seen { latest, gone, limit } = &mut *self.seen();
-        if now.generation() > latest.generation() {
+    /// Records a snapshot, unless it is not newer than the latest.
+    pub(super) fn offer(&self, snapshot: Arc<Snapshot>) {
+        let Pending { latest, gone, limit } = &mut *self.pending();
+        if snapshot.generation() > latest.generation() {
             *limit = latest.len().max(*limit);
-            gone.iter_mut().for_each(|gone| gone.add(latest, &now, *limit));
-            *latest = now;
+            for gone in gone {
+                gone.add(latest, &snapshot, *limit);
+            }
+            *latest = snapshot;
         }
     }
 
-    /// The latest snapshot, and what went since this was last called for the target.
+    /// Returns the latest snapshot, and the series that ended since the last call for this target.
     fn take(&self, target: usize) -> (Arc<Snapshot>, Gone) {
-        let Seen { latest, gone, .. } = &mut *self.seen();
+        let Pending { latest, gone, .. } = &mut *self.pending();
         (latest.clone(), std::mem::take(&mut gone[target]))
     }
 }
 
-/// What wakes the pusher's thread.
+/// An event that wakes the pusher's thread.
 #[derive(Debug)]
 pub(super) enum Event {
     /// An attempt of the target with this index has ended.
@@ -68,7 +70,7 @@ pub(super) enum Event {
 pub(super) struct Worker {
     pub(super) events: Receiver<Event>,
     pub(super) lanes: Vec<Lane>,
-    pub(super) shared: Arc<Handover>,
+    pub(super) shared: Arc<Shared>,
     pub(super) flush_limit: Duration,
 }
 
@@ -82,33 +84,34 @@ impl Worker {
                 Some(Event::Stop) => {
                     (stop_at, is_stopping) = (now.checked_add(self.flush_limit), true);
                     for (number, lane) in self.lanes.iter_mut().enumerate() {
-                        lane.finish(self.shared.take(number));
+                        let (last, gone) = self.shared.take(number);
+                        lane.finish(last, gone);
                     }
                 }
                 None => {}
             }
-            self.turn(now);
-            let is_late = stop_at.is_some_and(|at| at <= Instant::now());
-            if is_stopping && (is_late || self.lanes.iter().all(Lane::is_done)) {
+            self.step_lanes(now);
+            let timed_out = stop_at.is_some_and(|at| at <= Instant::now());
+            if is_stopping && (timed_out || self.lanes.iter().all(Lane::is_done)) {
                 return self.close();
             }
             drop(working);
-            let next = self.lanes.iter().filter_map(Lane::next_moment).chain(stop_at).min();
+            let next = self.lanes.iter().filter_map(Lane::next_wakeup).chain(stop_at).min();
             let timeout =
                 next.map_or(Duration::MAX, |at| at.saturating_duration_since(Instant::now()));
             event = self.events.recv_timeout(timeout).ok();
         }
     }
 
-    fn turn(&mut self, now: Instant) {
+    fn step_lanes(&mut self, now: Instant) {
         for (number, lane) in self.lanes.iter_mut().enumerate() {
             lane.tick(now, || self.shared.take(number));
             lane.step(now);
         }
         let mut status = self.shared.status.lock().unwrap_or_else(PoisonError::into_inner);
-        for (shown, lane) in status.iter_mut().zip(&self.lanes) {
-            if *shown != lane.status {
-                shown.clone_from(&lane.status);
+        for (published, lane) in status.iter_mut().zip(&self.lanes) {
+            if *published != lane.status {
+                published.clone_from(&lane.status);
             }
         }
     }

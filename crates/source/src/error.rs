@@ -25,7 +25,7 @@ pub enum SourceError {
     Denied {
         /// The HTTP status.
         status: u16,
-        /// What the status means for this request.
+        /// An explanation of the status, or how to fix it.
         advice: &'static str,
     },
     /// The source returned more bytes than a poll may read.

@@ -34,10 +34,9 @@ tachometer_engine::bundle! {
         /// Failed polls, by reason.
         failures: Family<Counter, 2> = "failures_total",
             keys(["source", "reason"]), limit(MAX_SERIES * REASONS.len()), expire_after(SOURCE_SERIES_IDLE);
-        /// 1 while a source has the labelled problem: a failed poll or a partly invalid response.
+        /// 1 while the last poll of a source failed or was partly invalid; a label has the error.
         problem: Family<Gauge, 2> = "problem", keys(["source", "problem"]), limit(MAX_SERIES);
-        /// Polled series that could not be exported and families that could not be parsed, by
-        /// reason.
+        /// Dropped series and unparsable families, by reason.
         left_out: Family<Counter, 2> = "left_out_total",
             keys(["source", "reason"]), limit(MAX_SERIES * DropReason::VALUES.len()), expire_after(SOURCE_SERIES_IDLE);
     }

@@ -1,4 +1,4 @@
-//! What a server's status means for a payload, as OTLP has it
+//! Maps a gRPC status to an outcome, as the OTLP specification requires
 //! (<https://opentelemetry.io/docs/specs/otlp/#failures>).
 
 use super::super::outcome::{Outcome, Response};
@@ -6,50 +6,51 @@ use super::super::own::Failure;
 use super::{Call, details};
 use http::HeaderMap;
 
-/// Characters of a server's words that an error shows.
-const SHOWN: usize = 200;
+/// The maximum number of characters of a server's message to include in an error.
+const MAX_MESSAGE_CHARS: usize = 200;
 
-/// By their number, from zero.
-const NAMES: &str = "OK CANCELLED UNKNOWN INVALID_ARGUMENT DEADLINE_EXCEEDED NOT_FOUND ALREADY_EXISTS \
+/// The status names, in the order of their codes, starting at zero.
+const STATUS_NAMES: &str = "OK CANCELLED UNKNOWN INVALID_ARGUMENT DEADLINE_EXCEEDED NOT_FOUND ALREADY_EXISTS \
     PERMISSION_DENIED RESOURCE_EXHAUSTED FAILED_PRECONDITION ABORTED OUT_OF_RANGE UNIMPLEMENTED \
     INTERNAL UNAVAILABLE DATA_LOSS UNAUTHENTICATED";
 
-/// What the status in `headers` makes of a call that was answered with `message`; `None` if there is no status.
+/// Returns the outcome of a call whose response has `headers` and `message`, or `None` if the
+/// headers have no status.
 pub(super) fn outcome(headers: &HeaderMap, message: &[u8], call: &Call) -> Option<Outcome> {
-    let said = headers.get("grpc-status")?.as_bytes();
-    let code = std::str::from_utf8(said).ok().and_then(|text| text.parse::<usize>().ok());
+    let status = headers.get("grpc-status")?.as_bytes();
+    let code = std::str::from_utf8(status).ok().and_then(|text| text.parse::<usize>().ok());
     let Some(code) = code else {
-        let why = "the response's grpc-status is not a number".to_owned();
-        return Some(Outcome::Failed(Failure::Malformed, why));
+        let reason = "the response's grpc-status is not a number".to_owned();
+        return Some(Outcome::Failed(Failure::Malformed, reason));
     };
     if code == 0 {
-        // It has taken the payload, whatever it says beside that.
+        // The payload was accepted, even if the response message is invalid.
         let body = details::message(message).unwrap_or_default().to_vec();
-        return Some(Outcome::Answered(Response {
+        return Some(Outcome::Responded(Response {
             status: 200,
             headers: Vec::new(),
             body,
             redactor: call.redactor.clone(),
         }));
     }
-    let mut why = match NAMES.split(' ').nth(code) {
+    let mut reason = match STATUS_NAMES.split(' ').nth(code) {
         Some(name) => format!("the server answered {name}"),
         None => format!("the server responded with the unknown gRPC status {code}"),
     };
-    if let Some(said) = headers.get("grpc-message").filter(|said| !said.is_empty()) {
-        let said = call.redactor.redact(&details::text(said.as_bytes(), usize::MAX));
-        why = format!("{why}: {}", said.chars().take(SHOWN).collect::<String>());
+    if let Some(text) = headers.get("grpc-message").filter(|text| !text.is_empty()) {
+        let text = call.redactor.redact(&details::text(text.as_bytes(), usize::MAX));
+        reason = format!("{reason}: {}", text.chars().take(MAX_MESSAGE_CHARS).collect::<String>());
     }
-    let pause = headers.get("grpc-status-details-bin");
-    let pause = pause.and_then(|details| details::retry_delay(details.as_bytes()));
+    let delay = headers.get("grpc-status-details-bin");
+    let delay = delay.and_then(|details| details::retry_delay(details.as_bytes()));
     let retryable = match code {
         1 | 4 | 10 | 11 | 14 | 15 => true,
         7 | 16 => call.credentials_can_change,
-        8 => pause.is_some(),
+        8 => delay.is_some(),
         _ => false,
     };
     if retryable {
-        return Some(Outcome::Later(why, pause));
+        return Some(Outcome::Retry(reason, delay));
     }
     let advice = match code {
         7 | 16 => "check the target's credentials",
@@ -57,5 +58,5 @@ pub(super) fn outcome(headers: &HeaderMap, message: &[u8], call: &Call) -> Optio
         8 => "it specified no retry delay, so the error is permanent",
         _ => "it rejected the payload as invalid",
     };
-    Some(Outcome::Refused(format!("{why}; {advice}")))
+    Some(Outcome::Refused(format!("{reason}; {advice}")))
 }

@@ -1,18 +1,20 @@
-//! Reading what a server says beside its status: one message behind five bytes, a text in percent-encoding, and how long to
-//! wait, from `google.rpc.Status` with `google.rpc.RetryInfo` in `grpc-status-details-bin`.
+//! Parses the parts of a gRPC response other than its status: the length-prefixed message, the
+//! percent-encoded `grpc-message`, and the retry delay from `google.rpc.RetryInfo` in
+//! `grpc-status-details-bin`.
 
 use base64::Engine as _;
 use base64::engine::{DecodePaddingMode, GeneralPurpose, GeneralPurposeConfig};
 use std::time::Duration;
 use tachometer_export::fields::Fields;
 
-/// What goes before a message of `len` bytes: whether it is compressed, and its length.
+/// Returns the prefix of a message of `len` bytes: a compression flag and the length.
 pub(crate) fn prefix(compressed: bool, len: u32) -> [u8; 5] {
     let [a, b, c, d] = len.to_be_bytes();
     [u8::from(compressed), a, b, c, d]
 }
 
-/// The one message of an answer; `None` if it is cut short, compressed though we cannot read that, or not alone.
+/// Returns the single message in a response body, or `None` if it is truncated, compressed or
+/// followed by more data.
 pub fn message(bytes: &[u8]) -> Option<&[u8]> {
     let (prefix, message) = bytes.split_first_chunk::<5>()?;
     let [0, a, b, c, d] = *prefix else { return None };
@@ -20,14 +22,18 @@ pub fn message(bytes: &[u8]) -> Option<&[u8]> {
     (message.len() == len).then_some(message)
 }
 
-/// A `grpc-message`, at most `most` characters of it, with nothing that could end a line.
-pub fn text(encoded: &[u8], most: usize) -> String {
-    let text: String =
-        percent_encoding::percent_decode(encoded).decode_utf8_lossy().chars().take(most).collect();
+/// Decodes up to `max_chars` characters of a `grpc-message`, and escapes control characters.
+pub fn text(encoded: &[u8], max_chars: usize) -> String {
+    let text: String = percent_encoding::percent_decode(encoded)
+        .decode_utf8_lossy()
+        .chars()
+        .take(max_chars)
+        .collect();
     text.escape_debug().to_string()
 }
 
-/// How long the server asks to be left alone, if `encoded` (base 64, padded or not) says so: the first `RetryInfo`.
+/// Returns the delay of the first `RetryInfo` in a `google.rpc.Status`. `encoded` is Base64, with
+/// or without padding.
 pub fn retry_delay(encoded: &[u8]) -> Option<Duration> {
     const LENIENT: GeneralPurposeConfig =
         GeneralPurposeConfig::new().with_decode_padding_mode(DecodePaddingMode::Indifferent);
@@ -40,7 +46,7 @@ fn retry_delay_of_status(status: &[u8]) -> Option<Duration> {
     details.filter_map(delay_of_detail).next()
 }
 
-/// `Any { type_url = 1, value = 2 }`.
+/// Parses an `Any { type_url = 1, value = 2 }`, and returns its delay if it is a `RetryInfo`.
 fn delay_of_detail(detail: &[u8]) -> Option<Duration> {
     let (mut kind, mut value) = (&[][..], &[][..]);
     for field in Fields::of(detail) {
@@ -56,7 +62,7 @@ fn delay_of_detail(detail: &[u8]) -> Option<Duration> {
         seconds = field.uint(1).unwrap_or(seconds);
         nanos = field.uint(2).unwrap_or(nanos);
     }
-    // Both are signed; less than nothing is nothing.
+    // Both fields are signed. Treat negative values as zero.
     let seconds = u64::try_from(seconds as i64).unwrap_or(0);
     let nanos = u32::try_from(nanos as i64).unwrap_or(0).min(999_999_999);
     Some(Duration::new(seconds, nanos))

@@ -1,9 +1,10 @@
-//! OTLP over gRPC: one unary call on a connection of HTTP/2. Feature `grpc`.
+//! OTLP over gRPC: one unary call per HTTP/2 connection. Requires the `grpc` feature.
 //!
-//! `h2` speaks HTTP/2, on a single-threaded runtime that exists for the duration of the call.
+//! `h2` runs on a single-threaded runtime that exists for the duration of the call.
 //!
-//! What a server sends is bounded before it is kept: headers by [`MAX_PUSH_RESPONSE_HEAD_BYTES`], of its message
-//! [`MAX_PUSH_RESPONSE_BYTES`] are kept, both windows are as large; `h2` itself ends connections that flood it with frames.
+//! Responses are bounded before they are stored: the headers by [`MAX_PUSH_RESPONSE_HEAD_BYTES`],
+//! and the stored part of the message and both flow-control windows by [`MAX_PUSH_RESPONSE_BYTES`].
+//! `h2` itself closes connections that flood it with frames.
 
 mod answer;
 pub(crate) mod details;
@@ -29,15 +30,12 @@ use tachometer_net::url::Url;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 
-/// What clients of gRPC take by default. Of a message as long, the beginning is kept.
+/// The default message size limit of gRPC clients. Only the start of a long message is stored.
 const MAX_MESSAGE_BYTES: usize = 4 << 20;
 
 const METHOD: &str = "/opentelemetry.proto.collector.metrics.v1.MetricsService/Export";
 
-/// Where the method is on the server at `url`.
-///
-/// # Errors
-/// What is wrong with the URL.
+/// Returns the URI of the export method on the server at `url`.
 pub(super) fn uri(url: &Url) -> Result<Uri, String> {
     if url.path != "/" || url.query.is_some() {
         return Err("gRPC uses a fixed path, so write it as http://host:port".to_owned());
@@ -46,10 +44,10 @@ pub(super) fn uri(url: &Url) -> Result<Uri, String> {
     uri.parse().map_err(|error| format!("it cannot be the URL of an HTTP/2 request: {error}"))
 }
 
-/// Why a header cannot be sent as metadata, if it cannot. `name` is in lower case.
-pub(super) fn refuses(name: &str, value: &str) -> Option<&'static str> {
-    const FIXED: [&str; 5] = ["te", "content-type", "keep-alive", "upgrade", "proxy-connection"];
-    if FIXED.contains(&name) || name.starts_with("grpc-") {
+/// Returns the reason why a header cannot be sent as metadata, if any. `name` must be lowercase.
+pub(super) fn metadata_problem(name: &str, value: &str) -> Option<&'static str> {
+    const RESERVED: [&str; 5] = ["te", "content-type", "keep-alive", "upgrade", "proxy-connection"];
+    if RESERVED.contains(&name) || name.starts_with("grpc-") {
         Some("gRPC reserves this header")
     } else if !value.bytes().all(|byte| (b' '..=b'~').contains(&byte)) {
         Some("gRPC metadata must be ASCII")
@@ -65,7 +63,7 @@ pub(super) struct Client {
     headers: Headers,
 }
 
-/// What is needed to interpret the response to one call.
+/// The context needed to interpret the response to one call.
 struct Call {
     redactor: Redactor,
     /// Whether credentials come from a file, so that a rejected call may succeed later.
@@ -94,24 +92,25 @@ impl Client {
         let socket = self.dialer.connect(deadline)?;
         let run = || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-            let left = deadline.left()?;
-            let call =
-                async { tokio::time::timeout(left, self.call(&socket, payload, left)).await };
+            let remaining = deadline.left()?;
+            let call = async {
+                tokio::time::timeout(remaining, self.call(&socket, payload, remaining)).await
+            };
             runtime.block_on(call).map_err(|_| ErrorKind::TimedOut)?
         };
-        run().map_err(|error: io::Error| client::Failure::of_io(&error, DURING))
+        run().map_err(|error: io::Error| client::Failure::of_io(&error, ERROR_CONTEXT))
     }
 
     async fn call(
         &self,
         socket: &Socket,
         payload: &Arc<Payload>,
-        left: Duration,
+        remaining: Duration,
     ) -> io::Result<Outcome> {
         let stream = socket.tcp().ok_or(ErrorKind::Unsupported)?.try_clone()?;
         stream.set_nonblocking(true)?;
         let stream = TcpStream::from_std(stream)?;
-        let mut request = request(&self.uri, payload, left);
+        let mut request = request(&self.uri, payload, remaining);
         let redactor = self.headers.apply(request.headers_mut());
         let call = Call { redactor, credentials_can_change: self.headers.can_change() };
         #[cfg(feature = "tls")]
@@ -125,21 +124,21 @@ impl Client {
                     }
                 };
             if stream.get_ref().1.alpn_protocol() != Some(b"h2") {
-                let why = "the server does not offer HTTP/2, which gRPC requires, in the TLS handshake (ALPN)";
-                return Ok(Outcome::Failed(Failure::Tls, why.to_owned()));
+                let reason = "the server does not offer HTTP/2, which gRPC requires, in the TLS handshake (ALPN)";
+                return Ok(Outcome::Failed(Failure::Tls, reason.to_owned()));
             }
-            let outcome = connect_and_ask(stream, request, payload.clone(), call).await;
-            return Ok(outcome.unwrap_or_else(|error| failed(&error)));
+            let outcome = connect_and_call(stream, request, payload.clone(), call).await;
+            return Ok(outcome.unwrap_or_else(|error| h2_failure(&error)));
         }
-        let outcome = connect_and_ask(stream, request, payload.clone(), call).await;
-        Ok(outcome.unwrap_or_else(|error| failed(&error)))
+        let outcome = connect_and_call(stream, request, payload.clone(), call).await;
+        Ok(outcome.unwrap_or_else(|error| h2_failure(&error)))
     }
 }
 
-const DURING: &str = "before the response was complete";
+const ERROR_CONTEXT: &str = "before the response was complete";
 
-/// The head of a call that has `left` until its deadline.
-fn request(uri: &Uri, payload: &Payload, left: Duration) -> http::Request<()> {
+/// Builds the request head for a call with `remaining` time until its deadline.
+fn request(uri: &Uri, payload: &Payload, remaining: Duration) -> http::Request<()> {
     let mut request = http::Request::new(());
     *request.method_mut() = http::Method::POST;
     *request.version_mut() = http::Version::HTTP_2;
@@ -155,7 +154,7 @@ fn request(uri: &Uri, payload: &Payload, left: Duration) -> http::Request<()> {
     }
     // At most eight digits. Some servers read zero as no limit.
     if let Ok(timeout) =
-        HeaderValue::try_from(format!("{}m", left.as_millis().clamp(1, 99_999_999)))
+        HeaderValue::try_from(format!("{}m", remaining.as_millis().clamp(1, 99_999_999)))
     {
         headers.insert("grpc-timeout", timeout);
     }
@@ -164,7 +163,7 @@ fn request(uri: &Uri, payload: &Payload, left: Duration) -> http::Request<()> {
     request
 }
 
-async fn connect_and_ask(
+async fn connect_and_call(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     request: http::Request<()>,
     payload: Arc<Payload>,
@@ -175,34 +174,37 @@ async fn connect_and_ask(
     builder.enable_push(false).max_header_list_size(MAX_PUSH_RESPONSE_HEAD_BYTES as u32);
     builder.initial_window_size(WINDOW).initial_connection_window_size(WINDOW);
     let (sender, mut connection) = builder.handshake(stream).await?;
-    let mut asking = pin!(ask(sender, request, payload, call));
+    let mut exchange = pin!(send_request(sender, request, payload, call));
     poll_fn(|cx| {
-        // Before, to have something to send; and after, to see what came.
-        if let Poll::Ready(answered) = asking.as_mut().poll(cx) {
-            return Poll::Ready(answered);
+        // Poll the call before the connection to queue its frames, and after it to read the
+        // response.
+        if let Poll::Ready(result) = exchange.as_mut().poll(cx) {
+            return Poll::Ready(result);
         }
-        let connected = Pin::new(&mut connection).poll(cx);
-        match (asking.as_mut().poll(cx), connected) {
-            // The call knows only that it was broken off; the connection knows why.
-            (Poll::Pending | Poll::Ready(Err(_)), Poll::Ready(Err(why))) => Poll::Ready(Err(why)),
-            (Poll::Ready(answered), connected) => {
-                if connected.is_pending() {
-                    // To say good-bye, if that goes at once.
+        let connection_state = Pin::new(&mut connection).poll(cx);
+        match (exchange.as_mut().poll(cx), connection_state) {
+            // The call only sees that it was aborted. The connection's error has the cause.
+            (Poll::Pending | Poll::Ready(Err(_)), Poll::Ready(Err(error))) => {
+                Poll::Ready(Err(error))
+            }
+            (Poll::Ready(result), connection_state) => {
+                if connection_state.is_pending() {
+                    // Shut the connection down cleanly if that is possible without waiting.
                     let _ = Pin::new(&mut connection).poll(cx);
                 }
-                Poll::Ready(answered)
+                Poll::Ready(result)
             }
             (Poll::Pending, Poll::Pending) => Poll::Pending,
             (Poll::Pending, Poll::Ready(Ok(()))) => {
-                let why = "the server closed the connection without a response".to_owned();
-                Poll::Ready(Ok(Outcome::Failed(Failure::Closed, why)))
+                let reason = "the server closed the connection without a response".to_owned();
+                Poll::Ready(Ok(Outcome::Failed(Failure::Closed, reason)))
             }
         }
     })
     .await
 }
 
-/// A payload, as what `h2` sends: without copying it.
+/// Lets `h2` send a payload without copying it.
 struct Body(Arc<Payload>);
 
 impl AsRef<[u8]> for Body {
@@ -211,22 +213,22 @@ impl AsRef<[u8]> for Body {
     }
 }
 
-async fn ask(
+async fn send_request(
     sender: SendRequest<Bytes>,
     request: http::Request<()>,
     payload: Arc<Payload>,
     call: Call,
 ) -> Result<Outcome, h2::Error> {
-    let malformed = |why: String| Ok(Outcome::Failed(Failure::Malformed, why));
+    let malformed = |reason: String| Ok(Outcome::Failed(Failure::Malformed, reason));
     let mut sender = sender.ready().await?;
     let compressed = request.headers().contains_key("grpc-encoding");
-    let (answer, mut stream) = sender.send_request(request, false)?;
-    // A spool holds no payload of 4 GiB.
+    let (response, mut stream) = sender.send_request(request, false)?;
+    // The spool's size limit keeps payloads below 4 GiB.
     let len = u32::try_from(payload.body.len()).unwrap_or(u32::MAX);
     stream.send_data(Bytes::copy_from_slice(&details::prefix(compressed, len)), false)?;
     stream.send_data(Bytes::from_owner(Body(payload)), true)?;
 
-    let (head, mut body) = answer.await?.into_parts();
+    let (head, mut body) = response.await?.into_parts();
     if let Some(outcome) = answer::outcome(&head.headers, &[], &call) {
         return Ok(outcome);
     }
@@ -234,30 +236,30 @@ async fn ask(
     if !head.status.is_success() {
         // The response comes from a proxy in front of the gRPC server.
         if call.credentials_can_change && matches!(status, 401 | 403) {
-            let why = format!("the server answered {status}; check the target's credentials");
-            return Ok(Outcome::Later(why, None));
+            let reason = format!("the server answered {status}; check the target's credentials");
+            return Ok(Outcome::Retry(reason, None));
         }
         let headers = head.headers.iter().filter_map(|(name, value)| {
             Some((name.as_str().to_owned(), value.to_str().ok()?.to_owned()))
         });
         let headers = headers.collect();
-        return Ok(Outcome::Answered(Response { status, headers, ..Response::default() }));
+        return Ok(Outcome::Responded(Response { status, headers, ..Response::default() }));
     }
     let kind = head.headers.get("content-type").map_or(&[][..], HeaderValue::as_bytes);
     if status != 200 || !kind.starts_with(b"application/grpc") {
         return malformed(format!("the response ({status}) is not gRPC"));
     }
-    let (mut message, mut heard) = (Vec::new(), 0);
-    while let Some(piece) = body.data().await {
-        let piece = piece?;
-        body.flow_control().release_capacity(piece.len())?;
-        heard += piece.len();
-        if heard > MAX_MESSAGE_BYTES {
+    let (mut message, mut received) = (Vec::new(), 0);
+    while let Some(chunk) = body.data().await {
+        let chunk = chunk?;
+        body.flow_control().release_capacity(chunk.len())?;
+        received += chunk.len();
+        if received > MAX_MESSAGE_BYTES {
             return malformed(format!("the response is longer than {MAX_MESSAGE_BYTES} bytes"));
         }
-        // The status behind it decides, whatever is kept.
-        let room = MAX_PUSH_RESPONSE_BYTES - message.len();
-        message.extend_from_slice(&piece[..piece.len().min(room)]);
+        // Keep reading past the storage limit, because the status is in the trailers.
+        let capacity = MAX_PUSH_RESPONSE_BYTES - message.len();
+        message.extend_from_slice(&chunk[..chunk.len().min(capacity)]);
     }
     let trailers = body.trailers().await?.unwrap_or_default();
     match answer::outcome(&trailers, &message, &call) {
@@ -266,21 +268,21 @@ async fn ask(
     }
 }
 
-fn failed(error: &h2::Error) -> Outcome {
+fn h2_failure(error: &h2::Error) -> Outcome {
     if let Some(error) = error.get_io() {
-        return client::Failure::of_io(error, DURING).into();
+        return client::Failure::of_io(error, ERROR_CONTEXT).into();
     }
-    let (failure, why) = match (error.is_remote(), error.is_reset()) {
+    let (failure, reason) = match (error.is_remote(), error.is_reset()) {
         (true, true) => (Failure::Closed, "the server reset the call"),
         (true, false) => (Failure::Closed, "the server ended the connection"),
         (false, true) => {
-            let why = "the response violates HTTP/2, or its headers are too long";
-            (Failure::Malformed, why)
+            let reason = "the response violates HTTP/2, or its headers are too long";
+            (Failure::Malformed, reason)
         }
         _ => (
             Failure::Malformed,
             "the response is not HTTP/2; check that this is the server's port for gRPC",
         ),
     };
-    Outcome::Failed(failure, format!("{why}: {error}"))
+    Outcome::Failed(failure, format!("{reason}: {error}"))
 }

@@ -1,4 +1,4 @@
-//! What an answer means for a payload, as its protocol says: delivered, to be sent as something else, or given up.
+//! Applies a protocol's verdict on a response: the payload is delivered, replaced or dropped.
 
 use super::{Lane, unix_now};
 use crate::gzip;
@@ -10,84 +10,90 @@ use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_limits::MAX_PUSH_MESSAGE_BYTES;
 
 impl Lane {
-    /// The target says what becomes of the payload: it has it, or will never take it. Returns `false` if the payload is to be
-    /// sent again as it is, later.
-    pub(super) fn answered(&mut self, response: &Response) -> bool {
+    /// Settles the first payload according to `response`. Returns `false` if it must be retried
+    /// unchanged.
+    pub(super) fn handle_response(&mut self, response: &Response) -> bool {
         let Some(entry) = self.spool.first() else { return true };
         let (answer, replaced) = (response.answer(), entry.replaced);
-        let (protocol, part, payload) = (&mut self.plan.protocol, entry.part, &entry.payload);
-        let ask = AssertUnwindSafe(|| match response.status {
+        let (protocol, part, payload) = (&mut self.target.protocol, entry.part, &entry.payload);
+        let interpret = AssertUnwindSafe(|| match response.status {
             429 | 500.. => protocol.unavailable(part, payload, &answer),
             _ => Some(protocol.answered(part, payload, &answer)),
         });
-        let verdict = match catch_unwind(ask) {
+        let verdict = match catch_unwind(interpret) {
             Ok(Some(verdict)) => Ok(verdict),
             Ok(None) => {
-                self.will_retry(Failure::Status, self.refusal(response, ""));
+                self.record_retry(Failure::Status, self.describe_response(response, ""));
                 return false;
             }
             Err(panic) => Err(panic),
         };
-        // One of an older version may be replaced once more, if there is something in it that the target does not take.
-        let replacements = if response.status < 500 { 1 } else { 2 };
-        // It is there, and answers.
+        // A payload that fell back to an older version may be replaced once more, if a 5xx response
+        // rejects part of its content.
+        let max_replacements = if response.status < 500 { 1 } else { 2 };
+        // The server is reachable.
         self.backoff.reset();
         if !answer.is_success() || matches!(verdict, Ok(Verdict::Refused | Verdict::Instead(_))) {
             match verdict {
-                Ok(Verdict::Instead(_)) if replaced < replacements || answer.is_success() => {
-                    self.falls_back(response);
+                Ok(Verdict::Instead(_)) if replaced < max_replacements || answer.is_success() => {
+                    self.log_fallback(response);
                 }
-                _ => self.refused(self.refusal(response, advice(response.status))),
+                _ => self.record_refusal(self.describe_response(response, advice(response.status))),
             }
         }
         match verdict {
-            Ok(Verdict::Instead(mut payload)) if replaced < replacements => {
-                if self.plan.settings.gzip {
-                    gzip::pack(&mut payload);
+            Ok(Verdict::Instead(mut payload)) if replaced < max_replacements => {
+                if self.target.settings.gzip {
+                    gzip::compress(&mut payload);
                 }
                 self.spool.replace(payload);
             }
-            Ok(Verdict::Refused) => self.pop_lost(Loss::Refused),
+            Ok(Verdict::Refused) => self.discard_first(Loss::Refused),
             Ok(Verdict::Taken) => self.delivered(),
             Ok(Verdict::Partly { rejected, message }) => {
                 self.delivered();
                 self.status.rejected = self.status.rejected.saturating_add(rejected);
-                self.own.iter().for_each(|own| own.rejected_points.add(rejected));
-                let message = shown(&response.redactor.redact(&message));
+                if let Some(metrics) = &self.metrics {
+                    metrics.rejected_points.add(rejected);
+                }
+                let message = sanitize(&response.redactor.redact(&message));
                 if rejected > 0 {
                     self.conditions.lost(format_args!("it rejected {rejected} points: {message}"));
                 }
                 self.status.last_rejection = Some(message);
             }
             Ok(Verdict::Instead(_)) | Err(_) => {
-                match answer.is_success() {
-                    true => self.delivered(),
-                    false => self.pop_lost(Loss::Refused),
+                if answer.is_success() {
+                    self.delivered();
+                } else {
+                    self.discard_first(Loss::Refused);
                 }
                 if verdict.is_err() {
-                    self.failed(Failure::Panic, "its protocol panicked".to_owned());
+                    self.record_failure(Failure::Panic, "its protocol panicked".to_owned());
                 }
             }
         }
         true
     }
 
-    /// The target needs the payload in another form. Nothing is lost, so this is only logged, once.
-    fn falls_back(&mut self, response: &Response) {
-        let why =
-            self.refusal(response, "the payload is sent again in a format that the server accepts");
+    /// Records that the target needs another format. No data is lost, so this is logged only once.
+    fn log_fallback(&mut self, response: &Response) {
+        let reason = self.describe_response(
+            response,
+            "the payload is sent again in a format that the server accepts",
+        );
         if !std::mem::replace(&mut self.logged_fallback, true) {
-            tell(Level::Warn, format_args!("push target {:?}: {why}", self.plan.name));
+            tell(Level::Warn, format_args!("push target {:?}: {reason}", self.target.name));
         }
-        self.failed(Failure::Refused, why);
+        self.record_failure(Failure::Refused, reason);
     }
 
-    /// What to tell about a status: the server's own words, and what to do.
-    fn refusal(&self, response: &Response, advice: &str) -> String {
-        let words = shown(&response.redactor.redact(&String::from_utf8_lossy(&response.body)));
-        let parts = [format!("the server answered {}", response.status), words];
-        let said = parts.join(": ").trim_end_matches(": ").to_owned();
-        if advice.is_empty() { said } else { format!("{said}; {advice}") }
+    /// Formats the status, the server's message and `advice` as an error message.
+    fn describe_response(&self, response: &Response, advice: &str) -> String {
+        let body = sanitize(&response.redactor.redact(&String::from_utf8_lossy(&response.body)));
+        let parts = [format!("the server answered {}", response.status), body];
+        let message = parts.join(": ").trim_end_matches(": ").to_owned();
+        if advice.is_empty() { message } else { format!("{message}; {advice}") }
     }
 
     fn delivered(&mut self) {
@@ -96,18 +102,18 @@ impl Lane {
         let now = unix_now();
         self.status.last_success = Some(now);
         self.status.last_error = None;
-        if let Some(own) = &self.own {
-            own.sent.inc();
-            own.last_success.set(now.as_secs_f64());
+        if let Some(metrics) = &self.metrics {
+            metrics.sent.inc();
+            metrics.last_success.set(now.as_secs_f64());
         }
-        let is_own = self.spool.pop().is_some_and(|entry| entry.part.is_some());
-        if is_own && self.plan.settings.replaces {
-            self.said.pop_front();
+        let is_local = self.spool.pop().is_some_and(|entry| entry.part.is_some());
+        if is_local && self.target.settings.supersedes {
+            self.gone_in_flight.pop_front();
         }
     }
 }
 
-/// What to do about a status that ends a payload.
+/// Returns advice for a status that causes a payload to be dropped.
 fn advice(status: u16) -> &'static str {
     match status {
         200..=299 => "the response does not match the protocol version",
@@ -119,8 +125,8 @@ fn advice(status: u16) -> &'static str {
     }
 }
 
-/// A server's words, fit for a line of a log.
-fn shown(message: &str) -> String {
+/// Makes a server's message fit for a log line by replacing control characters and truncating it.
+fn sanitize(message: &str) -> String {
     let plain = |c: char| if c.is_control() { ' ' } else { c };
     let mut message: String = message.trim().chars().map(plain).collect();
     message.truncate(tachometer_input::text::truncate(&message, MAX_PUSH_MESSAGE_BYTES).len());
@@ -132,9 +138,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_servers_words_fit_a_line() {
-        assert_eq!(shown(" too old\r\n\x1b[31mred\t\n"), "too old   [31mred");
-        let long = shown(&"\u{e9}x".repeat(MAX_PUSH_MESSAGE_BYTES));
+    fn sanitized_message_fits_one_line() {
+        assert_eq!(sanitize(" too old\r\n\x1b[31mred\t\n"), "too old   [31mred");
+        let long = sanitize(&"\u{e9}x".repeat(MAX_PUSH_MESSAGE_BYTES));
         assert!((MAX_PUSH_MESSAGE_BYTES - 1..=MAX_PUSH_MESSAGE_BYTES).contains(&long.len()));
     }
 }

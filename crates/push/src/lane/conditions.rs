@@ -1,4 +1,4 @@
-//! How a target reports that it degrades monitoring.
+//! Reports a target's problems as degraded monitoring.
 
 use crate::own::Loss;
 use std::fmt::Display;
@@ -22,22 +22,23 @@ impl Conditions {
         }
     }
 
-    /// An attempt failed and will be repeated.
-    pub(super) fn failed(&self, why: &str) {
-        let what = format!("{}: {why}; the data stays queued and is retried", self.target);
-        self.delivery.raise(Level::Warn, what);
+    /// Reports a failed attempt that will be retried.
+    pub(super) fn failed(&self, reason: &str) {
+        let message = format!("{}: {reason}; the data stays queued and is retried", self.target);
+        self.delivery.raise(Level::Warn, message);
     }
 
     pub(super) fn delivered(&self) {
         self.delivery.clear();
     }
 
-    pub(super) fn lost(&self, why: impl Display) {
-        self.loss.occurred(Level::Error, format_args!("{}: data is dropped: {why}", self.target));
+    pub(super) fn lost(&self, reason: impl Display) {
+        self.loss
+            .occurred(Level::Error, format_args!("{}: data is dropped: {reason}", self.target));
     }
 
-    pub(super) fn dropped(&self, why: Loss) {
-        self.lost(match why {
+    pub(super) fn dropped(&self, reason: Loss) {
+        self.lost(match reason {
             // A later payload has the same data, and a refusal is reported with the response.
             Loss::Superseded | Loss::Refused => return,
             Loss::Full => "its spool is full; restore the target or raise the spool's limits",

@@ -1,7 +1,7 @@
 //! Defaults for OTLP targets from the standard OpenTelemetry environment variables
 //! (<https://opentelemetry.io/docs/specs/otel/protocol/exporter/>).
 
-use crate::target::{Address, Method, Place, Target};
+use crate::target::{Address, Method, Target, UrlKind};
 use percent_encoding::percent_decode_str;
 use std::time::Duration;
 use tachometer_engine::diagnostics::{Level, tell};
@@ -13,9 +13,11 @@ impl Target {
     ///
     /// `OTEL_EXPORTER_OTLP_PROTOCOL` selects `http/protobuf` (the default), `http/json` or `grpc`.
     /// `OTEL_EXPORTER_OTLP_ENDPOINT` is the receiver, by default port 4318 on `localhost`, or 4317
-    /// for gRPC. An empty `url` in [`Target::otlp`] or `Target::otlp_grpc` selects the same endpoint.
+    /// for gRPC. An empty `url` in [`Target::otlp`] or `Target::otlp_grpc` selects the same
+    /// endpoint.
     ///
-    /// All OTLP targets take their defaults from these variables. Methods of `Target` override them:
+    /// All OTLP targets take their defaults from these variables. Methods of `Target` override
+    /// them:
     ///
     /// - `OTEL_SERVICE_NAME` and `OTEL_RESOURCE_ATTRIBUTES`;
     /// - `OTEL_METRIC_EXPORT_INTERVAL` and `OTEL_METRIC_EXPORT_TIMEOUT`;
@@ -30,14 +32,14 @@ impl Target {
         let known = |name: &str| {
             ["grpc", "http/json", "http/protobuf"].into_iter().find(|known| *known == name)
         };
-        match parsed(&exporter("PROTOCOL"), known) {
+        match parse_variable(&exporter_variable("PROTOCOL"), known) {
             #[cfg(feature = "grpc")]
             Some("grpc") => Target::otlp_grpc(""),
             #[cfg(not(feature = "grpc"))]
             Some("grpc") => {
                 let reason = "grpc requires the `grpc` feature of tachometer";
                 Target {
-                    misused: Some(("OTEL_EXPORTER_OTLP_PROTOCOL", reason)),
+                    unsupported_setting: Some(("OTEL_EXPORTER_OTLP_PROTOCOL", reason)),
                     ..Target::otlp("")
                 }
             }
@@ -46,47 +48,53 @@ impl Target {
     }
 
     pub(crate) fn with_otel_defaults(mut self) -> Target {
-        let Address::Web(url, place) = &mut self.at else { return self };
+        let Address::Url(url, url_kind) = &mut self.address else { return self };
         if url.reveal().is_empty() {
-            *url = tachometer_net::secret::Secret::new(endpoint(place));
+            *url = tachometer_net::secret::Secret::new(endpoint(url_kind));
         }
         if url.reveal().to_ascii_lowercase().starts_with("https://") {
-            let path = |key| parsed(&exporter(key), |path| Some(path.into()));
+            let path = |key| parse_variable(&exporter_variable(key), |path| Some(path.into()));
             self.http.ca = path("CERTIFICATE");
             self.http.identity = path("CLIENT_CERTIFICATE").zip(path("CLIENT_KEY"));
         }
-        for (name, value) in parsed(&exporter("HEADERS"), pairs).unwrap_or_default() {
+        for (name, value) in
+            parse_variable(&exporter_variable("HEADERS"), pairs).unwrap_or_default()
+        {
             self = self.header(name, value);
         }
-        for (key, value) in parsed("OTEL_RESOURCE_ATTRIBUTES", pairs).unwrap_or_default() {
+        for (key, value) in parse_variable("OTEL_RESOURCE_ATTRIBUTES", pairs).unwrap_or_default() {
             self = self.resource(key, value);
         }
         if let Some(name) = variable("OTEL_SERVICE_NAME") {
             self = self.resource("service.name", name);
         }
         let settings = &mut self.settings;
-        settings.every = milliseconds("OTEL_METRIC_EXPORT_INTERVAL").unwrap_or(settings.every);
-        let timeouts = [&exporter("TIMEOUT"), "OTEL_METRIC_EXPORT_TIMEOUT"].map(milliseconds);
+        settings.interval =
+            milliseconds("OTEL_METRIC_EXPORT_INTERVAL").unwrap_or(settings.interval);
+        let timeouts =
+            [&exporter_variable("TIMEOUT"), "OTEL_METRIC_EXPORT_TIMEOUT"].map(milliseconds);
         settings.time_limit = timeouts.into_iter().flatten().min().unwrap_or(settings.time_limit);
-        let temporality =
-            match choice("TEMPORALITY_PREFERENCE", &["cumulative"], &["delta", "lowmemory"]) {
-                true => Temporality::Delta,
-                false => Temporality::Cumulative,
-            };
+        let is_delta =
+            is_enabled("TEMPORALITY_PREFERENCE", &["cumulative"], &["delta", "lowmemory"]);
+        let temporality = if is_delta { Temporality::Delta } else { Temporality::Cumulative };
         let exponential = ["base2_exponential_bucket_histogram"];
-        let explicit =
-            choice("DEFAULT_HISTOGRAM_AGGREGATION", &exponential, &["explicit_bucket_histogram"]);
-        let gzip = choice("COMPRESSION", &["none"], &["gzip"]);
+        let explicit = is_enabled(
+            "DEFAULT_HISTOGRAM_AGGREGATION",
+            &exponential,
+            &["explicit_bucket_histogram"],
+        );
+        let gzip = is_enabled("COMPRESSION", &["none"], &["gzip"]);
         self.gzip(gzip).temporality(temporality).classic_histograms(explicit)
     }
 }
 
-/// Returns the receiver's URL. The variable for metrics has the full URL, so it changes `place`.
-fn endpoint(place: &mut Place) -> String {
-    let is_http = matches!(place, Place::Endpoint(_));
+/// Returns the receiver's URL. The metrics-specific variable holds a full URL, so it changes
+/// `url_kind`.
+fn endpoint(url_kind: &mut UrlKind) -> String {
+    let is_http = matches!(url_kind, UrlKind::Endpoint(_));
     if let Some(url) = variable("OTEL_EXPORTER_OTLP_METRICS_ENDPOINT") {
         if is_http {
-            *place = Place::Page(Method::Post);
+            *url_kind = UrlKind::Exact(Method::Post);
         }
         return url;
     }
@@ -100,13 +108,13 @@ fn variable(name: &str) -> Option<String> {
 }
 
 /// Returns the name of the exporter's variable for metrics if that is set, or else the general one.
-fn exporter(key: &str) -> String {
+fn exporter_variable(key: &str) -> String {
     let specific = format!("OTEL_EXPORTER_OTLP_METRICS_{key}");
     variable(&specific).map_or_else(|| format!("OTEL_EXPORTER_OTLP_{key}"), |_| specific)
 }
 
 /// Parses a variable. The warning omits its value, which may be secret.
-fn parsed<T>(name: &str, parse: impl FnOnce(&str) -> Option<T>) -> Option<T> {
+fn parse_variable<T>(name: &str, parse: impl FnOnce(&str) -> Option<T>) -> Option<T> {
     let value = parse(&variable(name)?);
     if value.is_none() {
         tell(Level::Warn, format_args!("{name} has an invalid value and is ignored"));
@@ -116,16 +124,17 @@ fn parsed<T>(name: &str, parse: impl FnOnce(&str) -> Option<T>) -> Option<T> {
 
 fn milliseconds(name: &str) -> Option<Duration> {
     let parse = |text: &str| text.parse().ok().map(Duration::from_millis);
-    parsed(name, |text| parse(text).filter(|duration| *duration >= MIN_PUSH_INTERVAL))
+    parse_variable(name, |text| parse(text).filter(|duration| *duration >= MIN_PUSH_INTERVAL))
 }
 
-/// Returns whether an exporter's variable is one of `on`, instead of `off` or unset.
-fn choice(key: &str, off: &[&str], on: &[&str]) -> bool {
+/// Returns `true` if the exporter variable `key` has a value in `on`, and `false` if it has one in
+/// `off` or is unset.
+fn is_enabled(key: &str, off: &[&str], on: &[&str]) -> bool {
     let parse = |text: &str| {
         let is_in = |names: &[&str]| names.iter().any(|name| name.eq_ignore_ascii_case(text));
         (is_in(on) || is_in(off)).then(|| is_in(on))
     };
-    parsed(&exporter(key), parse).unwrap_or(false)
+    parse_variable(&exporter_variable(key), parse).unwrap_or(false)
 }
 
 /// Parses `key=value,key=value`, whose parts are percent-encoded.

@@ -29,15 +29,16 @@ impl Bounds {
     pub(super) fn update(&mut self, snapshot: &Snapshot) {
         let layout = &snapshot.columns().layout;
         if std::mem::replace(&mut self.layout, layout.id) != layout.id {
-            let all = layout.families.iter().map(|family| &family.definition);
-            let histograms = all.filter(|definition| definition.kind == Kind::Histogram);
-            self.by_name =
-                histograms.map(|it| (it.name.clone(), it.buckets.bounds(it.unit))).collect();
+            let definitions = layout.families.iter().map(|family| &family.definition);
+            let histograms = definitions.filter(|definition| definition.kind == Kind::Histogram);
+            self.by_name = histograms
+                .map(|metric| (metric.name.clone(), metric.buckets.bounds(metric.unit)))
+                .collect();
         }
     }
 
-    /// Returns the converted request, or `None` if it is invalid. `is_exact` is whether its buckets
-    /// are as fine as those that were recorded.
+    /// Returns the converted request, or `None` if it is invalid. `is_exact` means that the
+    /// request's buckets are as fine as the recorded ones.
     pub(super) fn convert(&self, request: &[u8], is_json: bool, is_exact: bool) -> Option<Vec<u8>> {
         let converter = Converter { bounds: self, is_exact };
         if is_json {
@@ -45,7 +46,7 @@ impl Bounds {
             converter.json(&mut request)?;
             return serde_json::to_vec(&request).ok();
         }
-        // Resource metrics, scope metrics, metrics.
+        // The nesting is resource metrics, then scope metrics, then metrics.
         let in_scope = |scope: &[u8]| map_field(scope, 2, |metric| converter.metric(metric));
         map_field(request, 1, |resource| map_field(resource, 2, in_scope))
     }
@@ -70,8 +71,9 @@ impl Converter<'_> {
 
     /// Returns one count for each bound, and one for larger values.
     ///
-    /// A fine bucket that contains a bound counts below it, so that a value equal to the bound does.
-    /// A coarse one counts above it, so that no cumulative count falls when the buckets get finer.
+    /// An exact bucket that contains a bound is counted below the bound, so that values equal to
+    /// the bound are included. A coarse one is counted above it, so that no cumulative count
+    /// decreases when later buckets are finer.
     fn counts(&self, point: &Exponential, bounds: &[f64]) -> Vec<u64> {
         let mut counts = vec![0; bounds.len() + 1];
         counts[bounds.partition_point(|bound| *bound < 0.0)] = point.zero_count;
@@ -134,7 +136,8 @@ impl Converter<'_> {
     }
 
     fn json(&self, request: &mut Json) -> Option<()> {
-        let scopes = list(request, "resourceMetrics").flat_map(|it| list(it, "scopeMetrics"));
+        let scopes =
+            list(request, "resourceMetrics").flat_map(|resource| list(resource, "scopeMetrics"));
         for metric in scopes.flat_map(|scope| list(scope, "metrics")) {
             let Some(mut histogram) = metric.as_object_mut()?.remove("exponentialHistogram") else {
                 continue;
@@ -151,7 +154,7 @@ impl Converter<'_> {
                     scale: take("scale").as_i64().unwrap_or(0),
                     zero_count: count(&take("zeroCount")),
                     offset: positive["offset"].as_i64().unwrap_or(0),
-                    counts: list(&mut positive, "bucketCounts").map(|it| count(it)).collect(),
+                    counts: list(&mut positive, "bucketCounts").map(|value| count(value)).collect(),
                 };
                 point["bucketCounts"] =
                     self.counts(&buckets, bounds).iter().map(u64::to_string).collect();

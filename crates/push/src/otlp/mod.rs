@@ -1,4 +1,4 @@
-//! OTLP: one request for each snapshot, and what a receiver says about points that it will not have.
+//! The OTLP protocol: encodes snapshots as requests, and parses partial-success responses.
 
 mod environment;
 mod explicit;
@@ -60,15 +60,15 @@ impl OtlpProtocol {
         let is_json = is_json(payload);
         let content_type = if is_json { OtlpEncoder::JSON } else { OtlpEncoder::PROTOBUF };
         let body =
-            gzip::unpack(payload).and_then(|body| self.bounds.convert(&body, is_json, false));
+            gzip::decompress(payload).and_then(|body| self.bounds.convert(&body, is_json, false));
         body.map_or(Verdict::Refused, |body| Verdict::Instead(Payload::new(body, content_type)))
     }
 }
 
 impl Protocol for OtlpProtocol {
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
-        // Without a metric there is nothing to say, and no request.
-        // Explicit buckets can take several times as many bytes as exponential ones.
+        // A snapshot without metrics produces no request. Explicit buckets can take several times
+        // as many bytes as exponential ones.
         let limit = MAX_OTLP_REQUEST_BYTES / if self.is_explicit { 16 } else { 1 };
         let bodies = self.requests.encode(snapshot, limit);
         self.bounds.update(snapshot);
@@ -122,13 +122,13 @@ fn is_json(payload: &Payload) -> bool {
     payload.headers.iter().any(|(_, value)| value == OtlpEncoder::JSON)
 }
 
-/// The points that a receiver rejected, and its message. `None` if there is nothing of it in the answer, or the answer
-/// is none: the status has said that the request was taken.
-fn of_protobuf(answer: &[u8]) -> Option<(u64, String)> {
-    let (mut rejected, mut message, mut is_there) = (0, String::new(), false);
-    // A field that is there twice counts as its last value, and a message as both together.
+/// Parses the number of rejected points and the message from a protobuf response. Returns `None` if
+/// they are absent or the body is invalid, because the status has already confirmed delivery.
+fn parse_protobuf(answer: &[u8]) -> Option<(u64, String)> {
+    let (mut rejected, mut message, mut is_present) = (0, String::new(), false);
+    // In protobuf, the last value of a repeated scalar wins, and repeated messages are merged.
     for partial in Fields::of(answer).filter_map(|field| field.bytes(1)) {
-        is_there = true;
+        is_present = true;
         for field in Fields::of(partial) {
             rejected = field.uint(1).unwrap_or(rejected);
             if let Some(text) = field.bytes(2) {
@@ -136,15 +136,16 @@ fn of_protobuf(answer: &[u8]) -> Option<(u64, String)> {
             }
         }
     }
-    is_there.then(|| (at_least_zero(rejected as i64), message))
+    is_present.then(|| (at_least_zero(rejected as i64), message))
 }
 
-/// As [`of_protobuf`], of a JSON answer.
-fn of_json(answer: &[u8]) -> Option<(u64, String)> {
+/// Like [`parse_protobuf`], but for a JSON response.
+fn parse_json(answer: &[u8]) -> Option<(u64, String)> {
     let answer: Json = serde_json::from_slice(&tachometer_input::text::utf8(answer)).ok()?;
-    // Null is not there.
+    // `null` is equivalent to a missing field.
     let partial = answer.get("partialSuccess").filter(|partial| !partial.is_null())?;
-    // 64 bits are a string in protobuf's JSON; numbers are to be read all the same.
+    // Protobuf's JSON mapping writes 64-bit integers as strings, but parsers must also accept
+    // numbers.
     let rejected = match partial.get("rejectedDataPoints") {
         Some(Json::String(number)) => number.parse().unwrap_or(0),
         Some(number) => number.as_i64().unwrap_or(0),
@@ -158,7 +159,7 @@ fn at_least_zero(number: i64) -> u64 {
     u64::try_from(number).unwrap_or(0)
 }
 
-/// The points that a receiver rejected out of a request that it took, and its message.
+/// Returns the number of points that a receiver rejected from an accepted request, and its message.
 pub fn partial_success(json: bool, answer: &[u8]) -> Option<(u64, String)> {
-    if json { of_json(answer) } else { of_protobuf(answer) }
+    if json { parse_json(answer) } else { parse_protobuf(answer) }
 }

@@ -1,8 +1,10 @@
-//! The spool's file: appended to, emptied when nothing waits, and written anew when it is mostly settled payloads.
+//! The spool file. It is appended to, truncated when the queue is empty, and compacted when it
+//! consists mostly of settled payloads.
 //!
-//! Each record is handed to the system as it comes, with one write and without a sync: what was written survives the end of
-//! the process, however it ends. It is synced once, when the pusher stops. A machine that loses power may lose the last
-//! records or tear one; reading cuts the file there, and what was acknowledged in those moments is sent again.
+//! Each record is written immediately, with one write and no sync, so it survives any kind of
+//! process exit. The file is synced once, when the pusher stops. A power failure may lose or tear
+//! the last records. The file is then truncated there when it is opened, and payloads whose
+//! acknowledgments were lost are sent again.
 
 use super::record::{self, Contents, MAGIC};
 use crate::protocol::Payload;
@@ -15,76 +17,70 @@ use tachometer_log::{Locked, LogFile, Owner, beside, open_or_create};
 pub(super) struct SpoolFile {
     pub(super) log: LogFile,
     path: PathBuf,
-    /// Earlier versions lock the file itself. Free before the next owner comes.
+    /// Earlier releases lock the file itself. Declared before `_owner`, so that it is released
+    /// before another process can become the owner.
     lock: Locked,
     _owner: Owner,
-    /// Records that payloads are settled, which the system did not take: written before anything else.
-    owed: Vec<u8>,
+    /// `SETTLED` records whose write failed. They are written before any other record.
+    unwritten: Vec<u8>,
 }
 
 impl SpoolFile {
-    /// Opens or makes the file, for this process alone, and reads it. What is damaged is cut off; whether something was is
-    /// returned.
+    /// Opens or creates the file, locks it and reads it. A corrupt tail is truncated, and the
+    /// returned flag reports whether there was one.
     ///
     /// # Errors
-    /// The system's; or the file is none of ours: [`ErrorKind::InvalidData`].
+    ///
+    /// Returns any I/O error, or [`ErrorKind::InvalidData`] if the file is not a spool file.
     pub(super) fn open(path: &Path) -> io::Result<(SpoolFile, Contents, bool)> {
         let owner = Owner::of(path)?;
         let file = open_or_create(path)?;
         let lock = Locked::new(file.try_clone()?)?;
-        let (mut bytes, largest) = (Vec::new(), 4 * MAX_PUSH_SPOOL_BYTES as u64);
+        let (mut bytes, max_len) = (Vec::new(), 4 * MAX_PUSH_SPOOL_BYTES as u64);
         (&file).take(MAGIC.len() as u64).read_to_end(&mut bytes)?;
         // Another program's file, or a device, is refused without reading the rest.
         if bytes == MAGIC {
-            (&file).take(largest).read_to_end(&mut bytes)?;
+            (&file).take(max_len).read_to_end(&mut bytes)?;
         }
         let Some(contents) = record::read(&bytes) else {
-            let foreign = "it is not a spool file and was left unchanged; choose another path";
-            return Err(io::Error::new(ErrorKind::InvalidData, foreign));
+            let message = "it is not a spool file and was left unchanged; choose another path";
+            return Err(io::Error::new(ErrorKind::InvalidData, message));
         };
         let is_damaged = contents.sound > 0 && bytes.len() > contents.sound;
-        let log = LogFile::open(file, contents.sound as u64).and_then(begun)?;
-        let (path, owed) = (path.to_owned(), Vec::new());
-        let spool = SpoolFile { log, path, _owner: owner, lock, owed };
+        let log = LogFile::open(file, contents.sound as u64).and_then(with_magic)?;
+        let (path, unwritten) = (path.to_owned(), Vec::new());
+        let spool = SpoolFile { log, path, _owner: owner, lock, unwritten };
         Ok((spool, contents, is_damaged))
     }
 
-    /// Writes down a payload.
-    ///
-    /// # Errors
-    /// The system's; the file is then as before.
-    pub(super) fn entry(&mut self, number: u64, payload: &Payload) -> io::Result<()> {
-        let mut records = self.owed.clone();
+    /// Appends a payload. On failure, the file is unchanged.
+    pub(super) fn append_entry(&mut self, number: u64, payload: &Payload) -> io::Result<()> {
+        let mut records = self.unwritten.clone();
         record::entry(number, payload, &mut records);
         self.log.append(&records)?;
-        self.owed.clear();
+        self.unwritten.clear();
         Ok(())
     }
 
-    /// Writes down that a payload is settled.
-    ///
-    /// # Errors
-    /// The system's; it is then written with the next record.
-    pub(super) fn settled(&mut self, number: u64) -> io::Result<()> {
-        record::settled(number, &mut self.owed);
-        self.log.append(&self.owed)?;
-        self.owed.clear();
+    /// Records that a payload is settled. On failure, the record is written with the next one.
+    pub(super) fn append_settled(&mut self, number: u64) -> io::Result<()> {
+        record::settled(number, &mut self.unwritten);
+        self.log.append(&self.unwritten)?;
+        self.unwritten.clear();
         Ok(())
     }
 
-    /// Gives back what settled payloads take, if that is worth it. `waiting` are all others, `bytes` of them.
-    ///
-    /// # Errors
-    /// The system's; the file is then as before.
-    pub(super) fn tidy<'a>(
+    /// Reclaims the space of settled payloads if that is worthwhile. `waiting` lists the other
+    /// payloads, and `bytes` is their size. On failure, the file is unchanged.
+    pub(super) fn compact<'a>(
         &mut self,
         bytes: usize,
         waiting: impl Iterator<Item = (u64, &'a Payload)>,
     ) -> io::Result<()> {
         if bytes == 0 {
-            // Needs no room, so it works on a disk that is full.
+            // Truncating needs no free space, so it works on a full disk.
             self.log.cut(MAGIC.len() as u64)?;
-            self.owed.clear();
+            self.unwritten.clear();
             return Ok(());
         }
         if self.log.length() <= 2 * bytes as u64 + PUSH_SPOOL_SLACK_BYTES {
@@ -92,10 +88,10 @@ impl SpoolFile {
         }
         let path = beside(&self.path, ".new");
         let file = open_or_create(&path)?;
-        let fill = || {
-            // Before it has the name by which others find it.
+        let rewrite = || {
+            // Lock the file before the rename makes it visible to other processes.
             let lock = Locked::new(file.try_clone()?)?;
-            let mut log = begun(LogFile::open(file, 0)?)?;
+            let mut log = with_magic(LogFile::open(file, 0)?)?;
             let mut buffer = Vec::new();
             for (number, payload) in waiting {
                 buffer.clear();
@@ -105,10 +101,10 @@ impl SpoolFile {
             std::fs::rename(&path, &self.path)?;
             io::Result::Ok((log, lock))
         };
-        match fill() {
+        match rewrite() {
             Ok((log, lock)) => {
                 (self.log, self.lock) = (log, lock);
-                self.owed.clear();
+                self.unwritten.clear();
                 Ok(())
             }
             Err(error) => {
@@ -119,8 +115,8 @@ impl SpoolFile {
     }
 }
 
-/// With the magic number at its beginning.
-fn begun(mut log: LogFile) -> io::Result<LogFile> {
+/// Writes the magic number if the file is empty.
+fn with_magic(mut log: LogFile) -> io::Result<LogFile> {
     if log.length() == 0 {
         log.append(&MAGIC)?;
     }

@@ -1,10 +1,13 @@
-//! What waits for one target: in the order of its making, bounded in number and bytes, optionally kept in a file.
+//! The queue of payloads for one target. It is first in, first out, bounded in entries and bytes,
+//! and optionally backed by a file.
 //!
-//! The first is the one that is sent. While it is being sent it cannot be dropped, and stays beside the bounds: whether a
-//! server has it is not known then, and it must not be both delivered and counted as lost.
+//! Only the first entry is sent. While it is in flight, it cannot be dropped and does not count
+//! towards the bounds: the server may already have it, and it must not be both delivered and
+//! counted as lost.
 //!
-//! Where the file cannot be used (another process writes it, the disk is full, read-only or away), all waits in memory. Each new payload
-//! tries again; then what the file has goes before what waits here, and what waits here is written down.
+//! If the file is unusable (locked by another process, or on a full, read-only or missing disk),
+//! payloads are queued in memory only. Each new payload retries the file. Once it opens, its
+//! payloads are queued ahead of those in memory, and those in memory are written to it.
 
 mod file;
 pub mod record;
@@ -27,9 +30,9 @@ pub(super) struct Entry {
     pub(super) payload: Arc<Payload>,
     /// `None` if an earlier process prepared it.
     pub(super) part: Option<Part>,
-    /// How often the protocol gave another payload in its place.
+    /// How many times the protocol has replaced the payload.
     pub(super) replaced: u8,
-    /// In the file, and what counts as its size in memory.
+    /// The size in the file, which also counts as the size in memory.
     bytes: usize,
     is_written: bool,
 }
@@ -45,17 +48,17 @@ pub(super) struct Spool {
     entries: VecDeque<Entry>,
     bytes: usize,
     bounds: Bounds,
-    /// What it may keep: twice the bound, as what is being sent stands beside it.
+    /// The memory budget. It is twice the bound, to allow for the entry in flight.
     claim: Claim,
     next: u64,
     file: Option<SpoolFile>,
-    /// Where the file is to be, and whether it is kept.
-    place: Option<(PathBuf, Arc<Keeping>)>,
+    /// The path of the file, and the tracker that reports whether it is usable.
+    location: Option<(PathBuf, Arc<Keeping>)>,
     /// Whether the first entry is being sent.
     pub(super) sending: bool,
-    /// Operations on the file that failed since this was last asked for.
+    /// The number of failed file operations. The lane resets it.
     pub(super) file_failures: u64,
-    /// Whether a part of the file that was read was damaged, since this was last asked for.
+    /// Whether the file had a corrupt part. The lane resets it.
     pub(super) is_damaged: bool,
 }
 
@@ -68,40 +71,42 @@ impl Spool {
             claim: Claim::new(Kept::Queues, 2 * bounds.bytes),
             next: 0,
             file: None,
-            place: None,
+            location: None,
             sending: false,
             file_failures: 0,
             is_damaged: false,
         }
     }
 
-    /// One that goes on from the file at `path`, as soon as that can be used.
+    /// Creates a spool that resumes from the file at `path` as soon as that is usable.
     ///
     /// # Errors
-    /// The file is none of ours.
+    ///
+    /// Returns an error if the file is not a spool file.
     pub(super) fn in_file(bounds: Bounds, path: &Path, engine: &EngineHandle) -> io::Result<Spool> {
         let mut spool = Spool::in_memory(bounds);
         let keeping = Keeping::new("the push spool", path, engine, diagnostics::Part::Push);
-        spool.place = Some((path.to_owned(), keeping));
+        spool.location = Some((path.to_owned(), keeping));
         match spool.open() {
             Err(error) if error.kind() == ErrorKind::InvalidData => Err(error),
             _ => Ok(spool),
         }
     }
 
-    /// Opens the file, if there is to be one and is none yet, and writes down what is only in memory.
+    /// Opens the file if it is configured but not yet open, and writes the entries that are only in
+    /// memory.
     fn open(&mut self) -> io::Result<()> {
-        if let Some((path, keeping)) = self.place.as_ref().filter(|_| self.file.is_none()) {
+        if let Some((path, keeping)) = self.location.as_ref().filter(|_| self.file.is_none()) {
             let (file, contents, is_damaged) = SpoolFile::open(path).inspect_err(|error| {
-                let is_away = error.kind() == ErrorKind::NotFound;
-                let advice = if is_away { "; create its directory first" } else { "" };
+                let is_missing = error.kind() == ErrorKind::NotFound;
+                let advice = if is_missing { "; create its directory first" } else { "" };
                 keeping.set(Some(format!("{error}{advice}")));
                 self.file_failures += 1;
             })?;
             keeping.set(None);
             self.is_damaged |= is_damaged;
             self.next = contents.next;
-            // The numbers that they had may be taken there.
+            // Renumber the entries in memory, because the file may already use their numbers.
             for entry in &mut self.entries {
                 entry.number = self.next;
                 self.next += 1;
@@ -127,18 +132,18 @@ impl Spool {
 
     /// Writes a payload to the file, if there is one.
     fn write(&mut self, number: u64, payload: &Payload) -> io::Result<()> {
-        let Some((file, (_, keeping))) = self.file.as_mut().zip(self.place.as_ref()) else {
+        let Some((file, (_, keeping))) = self.file.as_mut().zip(self.location.as_ref()) else {
             return Err(ErrorKind::NotFound.into());
         };
-        let written = file.entry(number, payload);
+        let written = file.append_entry(number, payload);
         keeping.set(written.as_ref().err().map(io::Error::to_string));
         self.file_failures += u64::from(written.is_err());
         written
     }
 
-    /// Why what waits is only in memory, although it has a file.
-    pub(super) fn trouble(&self) -> Option<String> {
-        self.place.as_ref()?.1.trouble()
+    /// Returns the reason why the configured file cannot be used, if any.
+    pub(super) fn file_error(&self) -> Option<String> {
+        self.location.as_ref()?.1.trouble()
     }
 
     pub(super) fn len(&self) -> usize {
@@ -149,40 +154,40 @@ impl Spool {
         self.bytes
     }
 
-    /// The entry that is sent, or is to be sent next.
+    /// Returns the entry that is in flight or will be sent next.
     pub(super) fn first(&self) -> Option<&Entry> {
         self.entries.front()
     }
 
-    /// How many bytes may wait.
-    fn most(&self) -> usize {
+    /// Returns the maximum size of the queued entries.
+    fn max_bytes(&self) -> usize {
         self.claim.limit() / 2
     }
 
-    /// Whether a payload that this process prepared waits.
-    pub(super) fn has_own(&self) -> bool {
+    /// Returns whether any queued payload was prepared by this process.
+    pub(super) fn has_local_entries(&self) -> bool {
         self.entries.iter().any(|entry| entry.part.is_some())
     }
 
-    /// Whether one that this process prepared is being sent.
-    pub(super) fn is_sending_own(&self) -> bool {
+    /// Returns whether a payload prepared by this process is in flight.
+    pub(super) fn is_sending_local_entry(&self) -> bool {
         self.sending && self.first().is_some_and(|entry| entry.part.is_some())
     }
 
-    /// Adds a payload at the end. Returns what does not stay, and why.
+    /// Appends a payload. Returns the payloads that were dropped, with the reasons.
     pub(super) fn push(&mut self, payload: Payload, part: Part) -> Vec<(Option<Part>, Loss)> {
-        if record::entry_bytes(&payload) > self.most() {
+        if record::entry_bytes(&payload) > self.max_bytes() {
             return vec![(Some(part), Loss::TooLarge)];
         }
-        // Without the file it waits in memory all the same.
+        // If the file cannot be opened, the payload is still queued in memory.
         let _ = self.open();
-        let entry = self.entry(payload, Some(part), 0);
+        let entry = self.new_entry(payload, Some(part), 0);
         self.entries.push_back(entry);
         self.shrink()
     }
 
-    /// A payload with the next number, which is written to the file.
-    fn entry(&mut self, payload: Payload, part: Option<Part>, replaced: u8) -> Entry {
+    /// Assigns the next number to a payload and writes it to the file.
+    fn new_entry(&mut self, payload: Payload, part: Option<Part>, replaced: u8) -> Entry {
         let (number, bytes) = (self.next, record::entry_bytes(&payload));
         self.next += 1;
         self.bytes += bytes;
@@ -190,13 +195,15 @@ impl Spool {
         Entry { number, payload: Arc::new(payload), part, replaced, bytes, is_written }
     }
 
-    /// Drops the oldest until the rest fits.
+    /// Drops the oldest entries until the rest fit.
     pub(super) fn shrink(&mut self) -> Vec<(Option<Part>, Loss)> {
         let mut dropped = Vec::new();
-        let kept = usize::from(self.sending);
-        let apart = if self.sending { self.entries[0].bytes } else { 0 };
-        while self.entries.len() - kept > self.bounds.entries || self.bytes - apart > self.most() {
-            let Some(entry) = self.entries.remove(kept) else { break };
+        let in_flight = usize::from(self.sending);
+        let in_flight_bytes = if self.sending { self.entries[0].bytes } else { 0 };
+        while self.entries.len() - in_flight > self.bounds.entries
+            || self.bytes - in_flight_bytes > self.max_bytes()
+        {
+            let Some(entry) = self.entries.remove(in_flight) else { break };
             self.settle(&entry);
             dropped.push((entry.part, Loss::Full));
         }
@@ -204,7 +211,7 @@ impl Spool {
         dropped
     }
 
-    /// Takes the first out: it was delivered, or is given up.
+    /// Removes the first entry after it was delivered or dropped.
     pub(super) fn pop(&mut self) -> Option<Entry> {
         self.sending = false;
         let entry = self.entries.pop_front()?;
@@ -212,18 +219,19 @@ impl Spool {
         Some(entry)
     }
 
-    /// Puts another payload in place of the first.
+    /// Replaces the payload of the first entry.
     pub(super) fn replace(&mut self, payload: Payload) {
         self.sending = false;
         let Some(old) = self.entries.pop_front() else { return };
-        // First the new one, so that no crash loses both. Only in the file it comes behind those that wait.
-        let new = self.entry(payload, old.part, old.replaced.saturating_add(1));
+        // Write the new entry first, so that a crash cannot lose both. It stays first in memory,
+        // but comes after the other entries in the file.
+        let new = self.new_entry(payload, old.part, old.replaced.saturating_add(1));
         self.entries.push_front(new);
         self.settle(&old);
     }
 
-    /// Takes bytes off the first one's body: they were delivered.
-    pub(super) fn cut(&mut self, bytes: usize) {
+    /// Removes `bytes` that were already delivered from the start of the first entry's body.
+    pub(super) fn trim_first(&mut self, bytes: usize) {
         let Some(first) = self.first() else { return };
         let mut payload = Payload::clone(&first.payload);
         payload.body.drain(..bytes.min(payload.body.len()));
@@ -235,20 +243,21 @@ impl Spool {
         self.claim.hold(self.bytes);
         if let Some(file) = &mut self.file {
             let waiting = self.entries.iter().map(|entry| (entry.number, &*entry.payload));
-            let failed = file.settled(entry.number).is_err();
-            // An empty file says it as well.
-            let untidy = file.tidy(self.bytes, waiting).is_err();
-            self.file_failures += u64::from(untidy || failed && self.bytes > 0);
+            let append_failed = file.append_settled(entry.number).is_err();
+            // If the queue is empty, a failed append is harmless: the truncated file has the same
+            // meaning.
+            let compact_failed = file.compact(self.bytes, waiting).is_err();
+            self.file_failures += u64::from(compact_failed || append_failed && self.bytes > 0);
         }
     }
 
-    /// The end: what waits in memory alone is taken out; what is in a file stays there, on the disk.
+    /// Syncs the file, and removes and returns the entries that are only in memory.
     pub(super) fn close(&mut self) -> Vec<Entry> {
         let _ = self.open();
         if let Some(file) = &mut self.file {
             self.file_failures += u64::from(file.log.sync().is_err());
         }
-        let (kept, lost): (Vec<_>, _) = self.entries.drain(..).partition(|one| one.is_written);
+        let (kept, lost): (Vec<_>, _) = self.entries.drain(..).partition(|entry| entry.is_written);
         self.bytes = kept.iter().map(|entry| entry.bytes).sum();
         self.entries = kept.into();
         lost

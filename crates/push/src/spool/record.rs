@@ -1,7 +1,7 @@
 //! The format of a spool file: a magic number, then records in the frames of [`tachometer_log`].
 //!
-//! A record begins with its kind and the payload's number, little-endian. A payload waits from its `ENTRY` on until a
-//! `SETTLED` of the same number.
+//! A record starts with its kind and the payload's number in little-endian order. A payload is
+//! queued from its `ENTRY` record until a `SETTLED` record with the same number.
 
 use crate::protocol::Payload;
 use std::collections::BTreeMap;
@@ -18,9 +18,9 @@ const SETTLED: u8 = 2;
 pub struct Contents {
     /// Payloads that are not settled, by number.
     pub waiting: BTreeMap<u64, Payload>,
-    /// A number that no record has.
+    /// The next unused payload number.
     pub next: u64,
-    /// Bytes up to the first damage.
+    /// The length of the valid prefix of the file.
     pub sound: usize,
 }
 
@@ -29,11 +29,11 @@ pub fn entry(number: u64, payload: &Payload, out: &mut Vec<u8>) {
     push(out, |out| {
         out.push(ENTRY);
         out.extend_from_slice(&number.to_le_bytes());
-        text(payload.query.as_bytes(), out);
+        write_text(payload.query.as_bytes(), out);
         out.extend_from_slice(&(payload.headers.len() as u32).to_le_bytes());
         for (name, value) in &payload.headers {
-            text(name.as_bytes(), out);
-            text(value.as_bytes(), out);
+            write_text(name.as_bytes(), out);
+            write_text(value.as_bytes(), out);
         }
         out.extend_from_slice(&payload.body);
     });
@@ -52,28 +52,28 @@ pub fn settled(number: u64, out: &mut Vec<u8>) {
     });
 }
 
-fn text(bytes: &[u8], out: &mut Vec<u8>) {
+fn write_text(bytes: &[u8], out: &mut Vec<u8>) {
     out.extend_from_slice(&(bytes.len() as u32).to_le_bytes());
     out.extend_from_slice(bytes);
 }
 
-/// Reads a file; `None` if it is not a spool's.
+/// Parses a file. Returns `None` if it is not a spool file.
 pub fn read(bytes: &[u8]) -> Option<Contents> {
     let mut contents = Contents::default();
     let Some(records) = bytes.strip_prefix(&MAGIC) else {
-        // Torn while it was made.
+        // The file may have been torn while it was being created.
         return MAGIC.starts_with(bytes).then_some(contents);
     };
     let file = MAGIC.len() as u64..bytes.len() as u64;
     let scanned = scan(records, file, Checksum::Payload, usize::MAX, |record| {
-        take(Reader(record), &mut contents).ok_or("the record is not a valid spool entry")
+        apply_record(Reader(record), &mut contents).ok_or("the record is not a valid spool entry")
     });
     contents.sound = scanned.end as usize;
     Some(contents)
 }
 
-/// Takes over what a record says; `None` if it says nothing that is known.
-fn take(mut record: Reader<'_>, contents: &mut Contents) -> Option<()> {
+/// Applies a record to `contents`. Returns `None` if it is invalid or of an unknown kind.
+fn apply_record(mut record: Reader<'_>, contents: &mut Contents) -> Option<()> {
     let kind = record.bytes(1)?[0];
     let number = u64::from_le_bytes(record.bytes(8)?.try_into().ok()?);
     let next = number.checked_add(1)?;

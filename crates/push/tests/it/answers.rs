@@ -1,4 +1,5 @@
-//! What servers answer, or do not: what is sent again, what is dropped, and that no target holds another up.
+//! Tests of server responses: which are retried, which drop the payload, and that targets do not
+//! delay each other.
 
 use crate::node::{Huge, Node, OK, SOON, TIMEOUT, eager, quick, start};
 use std::time::Duration;
@@ -9,14 +10,16 @@ use test_support::loopback::nobody;
 use test_support::push::fake::{self, Fake, say, wait_until};
 
 #[test]
-fn what_a_server_fails_to_take_is_sent_again_and_nothing_else_is() {
+fn server_errors_retry_only_the_failed_payload() {
     let node = Node::new();
     let server = Fake::answering("127.0.0.1:0", |number, stream| match number {
         1 | 2 => say(stream, "HTTP/1.1 500 Oops\r\nContent-Length: 4\r\n\r\noops"),
         _ => say(stream, OK),
     });
     let pusher = start(&node, eager(server.url()));
-    (1..=4).for_each(|_| node.step(&pusher));
+    for _ in 1..=4 {
+        node.step(&pusher);
+    }
     wait_until("four payloads", || pusher.status()[0].sent == 4);
     assert_eq!(server.values("n_total"), [1, 2, 2, 2, 3, 4]);
     assert_eq!(node.failures("t", "status"), 2);
@@ -24,7 +27,7 @@ fn what_a_server_fails_to_take_is_sent_again_and_nothing_else_is() {
 }
 
 #[test]
-fn a_server_that_asks_for_a_pause_gets_it() {
+fn retry_after_is_respected() {
     for status in ["429 Slow Down", "503 Busy"] {
         let node = Node::new();
         let server = Fake::answering("127.0.0.1:0", move |number, stream| match number {
@@ -35,16 +38,16 @@ fn a_server_that_asks_for_a_pause_gets_it() {
         node.step(&pusher);
         server.wait_for(2);
         let requests = server.requests();
-        let pause = requests[1].at - requests[0].at;
-        // The time of a request is taken after it was read, so the first is a little late.
-        assert!(pause >= Duration::from_millis(900), "{pause:?}");
+        let delay = requests[1].at - requests[0].at;
+        // A request's time is taken after it is read, so the first may be slightly late.
+        assert!(delay >= Duration::from_millis(900), "{delay:?}");
         assert_eq!(server.values("n_total"), [1, 1]);
-        wait_until("its answer", || pusher.status()[0].sent == 1);
+        wait_until("the response", || pusher.status()[0].sent == 1);
     }
 }
 
 #[test]
-fn what_a_server_refuses_is_dropped_and_the_next_one_follows() {
+fn rejected_payload_is_dropped_and_delivery_continues() {
     let node = Node::new();
     let server = Fake::answering("127.0.0.1:0", |number, stream| match number {
         0 => say(stream, "HTTP/1.1 400 Bad Request\r\n\r\nno"),
@@ -53,26 +56,30 @@ fn what_a_server_refuses_is_dropped_and_the_next_one_follows() {
     });
     let pusher = start(&node, eager(server.url()));
     node.step(&pusher);
-    wait_until("the first answer", || pusher.status()[0].dropped == 1);
-    let said = pusher.status()[0].last_error.clone().unwrap();
-    assert!(said.starts_with("the server answered 400: no; "), "{said}");
+    wait_until("the first response", || pusher.status()[0].dropped == 1);
+    let error = pusher.status()[0].last_error.clone().unwrap();
+    assert!(error.starts_with("the server answered 400: no; "), "{error}");
     node.step(&pusher);
-    wait_until("the second answer", || pusher.status()[0].dropped == 2);
+    wait_until("the second response", || pusher.status()[0].dropped == 2);
     assert!(pusher.status()[0].last_error.as_ref().unwrap().contains("redirect"));
     node.step(&pusher);
-    wait_until("the third answer", || pusher.status()[0].sent == 1);
+    wait_until("the third response", || pusher.status()[0].sent == 1);
     assert_eq!(server.values("n_total"), [1, 2, 3]);
     assert_eq!((node.failures("t", "refused"), node.dropped("t", "refused")), (2, 2));
-    // The engine's own zeros are in a snapshot, and on no page.
+    // Self-monitoring counters at zero are in snapshots, but are not exported.
     assert_eq!(node.failures("t", "timeout"), 0);
-    let pages = server.requests();
-    assert!(pages[2].body.contains("reason=\"refused\",target=\"t\"} 2\n"), "{}", pages[2].body);
-    assert!(pages.iter().all(|page| !page.body.contains("timeout")));
+    let requests = server.requests();
+    assert!(
+        requests[2].body.contains("reason=\"refused\",target=\"t\"} 2\n"),
+        "{}",
+        requests[2].body
+    );
+    assert!(requests.iter().all(|request| !request.body.contains("timeout")));
 }
 
 #[test]
-fn answers_that_are_none() {
-    for (answer, reason) in [
+fn invalid_or_missing_responses_are_retried() {
+    for (response, reason) in [
         ("220 mail.example.com ESMTP ready\r\n", "malformed"),
         ("\u{0}\u{1}\u{2}", "malformed"),
         ("HTTP/1.1 200 OK\r\nContent-Le", "closed"),
@@ -80,19 +87,19 @@ fn answers_that_are_none() {
     ] {
         let node = Node::new();
         let server = Fake::answering("127.0.0.1:0", move |number, stream| match number {
-            0 => say(stream, answer),
+            0 => say(stream, response),
             _ => say(stream, OK),
         });
         let pusher = start(&node, eager(server.url()));
         node.step(&pusher);
-        wait_until("its answer", || pusher.status()[0].sent == 1);
+        wait_until("the response", || pusher.status()[0].sent == 1);
         assert_eq!(server.values("n_total"), [1, 1]);
-        assert_eq!(node.failures("t", reason), 1, "{answer:?}");
+        assert_eq!(node.failures("t", reason), 1, "{response:?}");
     }
 }
 
 #[test]
-fn a_status_stands_though_the_rest_of_the_answer_does_not_come() {
+fn status_counts_even_if_the_body_is_incomplete() {
     let node = Node::new();
     let server = Fake::answering("127.0.0.1:0", |number, stream| {
         say(stream, "HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\nhalf");
@@ -101,17 +108,19 @@ fn a_status_stands_though_the_rest_of_the_answer_does_not_come() {
         }
     });
     let pusher = start(&node, eager(server.url()).time_limit(TIMEOUT));
-    (1..=3).for_each(|_| node.step(&pusher));
-    wait_until("the answers", || pusher.status()[0].sent == 3);
+    for _ in 1..=3 {
+        node.step(&pusher);
+    }
+    wait_until("the responses", || pusher.status()[0].sent == 3);
     assert_eq!(server.values("n_total"), [1, 2, 3]);
 }
 
 #[test]
-fn bad_targets_beside_a_good_one() {
+fn failing_targets_do_not_delay_a_healthy_one() {
     let node = Node::new();
     let hangs = Fake::answering("127.0.0.1:0", |_, _| hang());
-    // Never reads: with a payload larger than the system's buffers, writing stops.
-    let deaf = Fake::start(
+    // This server never reads, so writing a payload larger than the socket buffers blocks.
+    let never_reads = Fake::start(
         "127.0.0.1:0",
         |_, _| {
             hang();
@@ -119,7 +128,7 @@ fn bad_targets_beside_a_good_one() {
         },
         |_, _| {},
     );
-    // One byte of an answer at a time, without end.
+    // This server sends an endless response, one byte at a time.
     let drips = Fake::answering("127.0.0.1:0", |_, stream| {
         say(stream, "HTTP/1.1 100 Continue\r\n");
         for _ in 0..1_000 {
@@ -128,14 +137,16 @@ fn bad_targets_beside_a_good_one() {
         }
     });
     let floods = Fake::answering("127.0.0.1:0", |_, stream| {
-        let waste = "x".repeat(1 << 20);
-        (0..100).for_each(|_| say(stream, &waste));
+        let filler = "x".repeat(1 << 20);
+        for _ in 0..100 {
+            say(stream, &filler);
+        }
     });
     let good = Fake::good("127.0.0.1:0");
     let limit = Duration::from_millis(400);
     let pusher = Pusher::builder(&node.engine)
         .target("hangs", eager(hangs.url()).time_limit(limit))
-        .target("deaf", quick(Target::http_with(deaf.url(), Huge)).time_limit(limit))
+        .target("deaf", quick(Target::http_with(never_reads.url(), Huge)).time_limit(limit))
         .target("drips", eager(drips.url()).time_limit(limit))
         .target("floods", eager(floods.url()).time_limit(limit))
         .target("down", eager(format!("http://{}/", nobody())))
@@ -148,7 +159,7 @@ fn bad_targets_beside_a_good_one() {
             if host == "stuck.invalid" {
                 hang();
             }
-            Err(std::io::Error::other("asked in vain"))
+            Err(std::io::Error::other("lookup failed"))
         })
         .flush_within(SOON)
         .start()
@@ -167,9 +178,9 @@ fn bad_targets_beside_a_good_one() {
         ("nameless", "resolve"),
     ] {
         wait_until(target, || node.failures(target, reason) >= 2);
-        assert_eq!(node.own("tachometer_push_sent_total", &[("target", target)]), 0);
+        assert_eq!(node.counter("tachometer_push_sent_total", &[("target", target)]), 0);
     }
-    assert_eq!(node.own("tachometer_push_failures_total", &[("target", "good")]), 0);
+    assert_eq!(node.counter("tachometer_push_failures_total", &[("target", "good")]), 0);
     assert!(pusher.status()[5].last_error.as_ref().unwrap().contains("name"));
 }
 
@@ -187,6 +198,6 @@ fn a_large_payload_to_a_slow_reader_arrives_whole() {
     let target = quick(Target::http_with(server.url(), Huge)).time_limit(fake::PATIENCE);
     let pusher = start(&node, target.spool(2, 64 << 20));
     node.step(&pusher);
-    wait_until("its answer", || pusher.status()[0].sent == 1);
+    wait_until("the response", || pusher.status()[0].sent == 1);
     assert_eq!(server.requests()[0].body.len(), 12 << 20);
 }

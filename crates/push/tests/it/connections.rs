@@ -1,4 +1,4 @@
-//! Connections survive rotated credentials, moved hosts and proxies.
+//! Tests of connections with rotated credentials, moved hosts and proxies.
 
 use crate::node::{Node, OK, SOON, eager, quick, start};
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -61,7 +61,9 @@ impl Rotating {
 }
 
 fn wait_for_error(pusher: &Pusher, text: &str) {
-    wait_until(text, || pusher.status()[0].last_error.as_ref().is_some_and(|it| it.contains(text)));
+    wait_until(text, || {
+        pusher.status()[0].last_error.as_ref().is_some_and(|error| error.contains(text))
+    });
 }
 
 #[test]
@@ -76,7 +78,11 @@ fn nothing_is_lost_while_a_token_and_a_certificate_rotate() {
     let node = Node::new();
     let target = eager(format!("https://{}/", server.address));
     let pusher = start(&node, target.bearer_token_file(&token).ca_file(&ca));
-    let push_three = || (0..3).for_each(|_| node.step(&pusher));
+    let push_three = || {
+        for _ in 0..3 {
+            node.step(&pusher);
+        }
+    };
     let wait_for_delivery = |sent| wait_until("delivery", || pusher.status()[0].sent == sent);
     push_three();
     wait_for_delivery(3);
@@ -109,14 +115,16 @@ fn install(identity: &Identity, certificate: &Path, key: &Path) {
 
 #[test]
 #[ignore = "needs openssl and curl"]
-fn a_listener_follows_its_certificate_and_its_secrets() {
+fn listener_reloads_its_certificate_and_secrets() {
     let folder = tools::folder("listener-rotation");
     let [certificate, key, token, password] =
         ["crt", "key", "token", "password"].map(|name| folder.join(name));
     let (old, new) = (Authority::new(&folder, "old"), Authority::new(&folder, "new"));
     let rotate = |authority: &Authority, secret: &str| {
         install(&authority.issue(secret, "IP:127.0.0.1", NOW), &certificate, &key);
-        [&token, &password].into_iter().for_each(|file| std::fs::write(file, secret).unwrap());
+        for file in [&token, &password] {
+            std::fs::write(file, secret).unwrap();
+        }
     };
     rotate(&old, "one");
     let node = Node::new();
@@ -185,13 +193,13 @@ fn a_self_signed_certificate_is_trusted_only_if_it_is_listed_and_valid() {
         .arg("-signkey")
         .arg(&expired.key);
     assert!(command.arg("-out").arg(&expired.certificate).output().unwrap().status.success());
-    for (shown, listed, error) in [
+    for (presented, listed, error) in [
         (&good, &good, None),
         (&unlisted, &good, Some("add it to `ca_file`")),
         (&misnamed, &misnamed, Some("subject alternative name")),
         (&expired, &expired, Some("needs a new certificate")),
     ] {
-        let (node, server) = (Node::new(), Rotating::start(shown, "t"));
+        let (node, server) = (Node::new(), Rotating::start(presented, "t"));
         let target = eager(format!("https://{}/", server.address)).bearer_token("t");
         let builder =
             Pusher::builder(&node.engine).target("t", target.ca_file(&listed.certificate));

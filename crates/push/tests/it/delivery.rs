@@ -1,4 +1,5 @@
-//! What arrives: each snapshot once and in order, the last one too, at wherever the host is by then.
+//! Tests that each snapshot, including the final one, arrives once and in order, even if the host
+//! moves.
 
 use crate::node::{Node, SOON, TIMEOUT, eager, start};
 use std::sync::Arc;
@@ -14,7 +15,9 @@ fn each_snapshot_arrives_once_and_in_order() {
     let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
     let target = eager(format!("{}?db=x", server.url())).header("X-Tenant", "a");
     let pusher = start(&node, target.basic_auth("Aladdin", "open sesame"));
-    (1..=20).for_each(|_| node.step(&pusher));
+    for _ in 1..=20 {
+        node.step(&pusher);
+    }
     server.wait_for(20);
     assert_eq!(server.values("n_total"), (1..=20).collect::<Vec<_>>());
     let request = &server.requests()[0];
@@ -25,16 +28,16 @@ fn each_snapshot_arrives_once_and_in_order() {
     let authorization = request.header("Authorization");
     assert_eq!(authorization, Some("Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ=="));
 
-    wait_until("the last answer", || pusher.status()[0].sent == 20);
+    wait_until("the last response", || pusher.status()[0].sent == 20);
     let snapshot = node.engine.refresh();
-    let of = [("target", "t")];
-    assert_eq!(snapshot.counter_with("tachometer_push_sent_total", &of), Ok(20));
-    assert_eq!(snapshot.counter_with("tachometer_push_failures_total", &of), Ok(0));
-    assert_eq!(snapshot.gauge_with("tachometer_push_spool_entries", &of), Ok(0.0));
-    assert_eq!(snapshot.gauge_with("tachometer_push_spool_bytes", &of), Ok(0.0));
+    let labels = [("target", "t")];
+    assert_eq!(snapshot.counter_with("tachometer_push_sent_total", &labels), Ok(20));
+    assert_eq!(snapshot.counter_with("tachometer_push_failures_total", &labels), Ok(0));
+    assert_eq!(snapshot.gauge_with("tachometer_push_spool_entries", &labels), Ok(0.0));
+    assert_eq!(snapshot.gauge_with("tachometer_push_spool_bytes", &labels), Ok(0.0));
     let last = "tachometer_push_last_success_timestamp_seconds";
-    assert!(snapshot.gauge_with(last, &of).unwrap() > 1.7e9);
-    let took = snapshot.histogram_with("tachometer_push_duration_seconds", &of).unwrap();
+    assert!(snapshot.gauge_with(last, &labels).unwrap() > 1.7e9);
+    let took = snapshot.histogram_with("tachometer_push_duration_seconds", &labels).unwrap();
     assert_eq!(took.count(), 20);
 }
 
@@ -59,7 +62,7 @@ fn the_last_snapshot_is_flushed_exactly_once() {
 }
 
 #[test]
-fn of_an_engine_with_its_own_thread_each_snapshot_arrives_at_most_once_and_the_last_one_does() {
+fn background_snapshots_arrive_at_most_once_and_include_the_final_one() {
     let registry = Registry::new();
     let count = registry.counter("n_total", "Counted.").unwrap();
     let engine = || Engine::builder().registry(&registry).interval(SOON).start().unwrap();
@@ -70,13 +73,15 @@ fn of_an_engine_with_its_own_thread_each_snapshot_arrives_at_most_once_and_the_l
         for _ in 0..4 {
             scope.spawn(|| {
                 for round in 1..=5 {
-                    (0..10).for_each(|_| count.add(3));
+                    for _ in 0..10 {
+                        count.add(3);
+                    }
                     server.wait_for(round);
                 }
             });
         }
     });
-    // The pusher keeps neither the engine nor the registry from others.
+    // The pusher keeps neither the engine alive nor the registry claimed.
     drop(first);
     let second = engine();
     count.add(1_000);
@@ -90,19 +95,19 @@ fn of_an_engine_with_its_own_thread_each_snapshot_arrives_at_most_once_and_the_l
 }
 
 #[test]
-fn a_snapshot_that_was_pushed_at_its_time_is_not_flushed_again() {
+fn already_pushed_snapshot_is_not_flushed_again() {
     let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
     let pusher = start(&node, eager(server.url()));
     node.count.inc();
     node.engine.stop();
     server.wait_for(1);
-    wait_until("its answer", || pusher.status()[0].sent == 1);
+    wait_until("the response", || pusher.status()[0].sent == 1);
     assert!(pusher.stop().is_complete());
     assert_eq!(server.values("n_total"), [1]);
 }
 
 #[test]
-fn a_flush_to_a_silent_target_ends_in_time_and_says_what_is_left() {
+fn flush_to_a_silent_target_times_out_and_reports_the_backlog() {
     let node = Node::new();
     let silent = Fake::answering("127.0.0.1:0", |_, _| hang());
     let good = Fake::good("127.0.0.1:0");
@@ -113,9 +118,9 @@ fn a_flush_to_a_silent_target_ends_in_time_and_says_what_is_left() {
         .start()
         .unwrap();
     node.count.inc();
-    let began = Instant::now();
+    let started = Instant::now();
     let flush = pusher.stop();
-    assert!(began.elapsed() >= TIMEOUT);
+    assert!(started.elapsed() >= TIMEOUT);
     assert!(!flush.is_complete());
     assert_eq!((flush.targets[0].waiting, flush.targets[1].waiting), (1, 0));
     assert_eq!(good.values("n_total"), [1]);
@@ -128,8 +133,8 @@ fn names_are_looked_up_again_when_a_host_has_moved() {
     let node = Node::new();
     let (first, second) = (Fake::good("127.0.0.1:0"), Fake::good("127.0.0.1:0"));
     let (old, new) = (first.address, second.address);
-    let asked = Arc::new(AtomicUsize::new(0));
-    let count = asked.clone();
+    let lookups = Arc::new(AtomicUsize::new(0));
+    let count = lookups.clone();
     let pusher = Pusher::builder(&node.engine)
         .target("t", eager("http://store.example/push"))
         .resolver(move |host, port| {
@@ -141,18 +146,22 @@ fn names_are_looked_up_again_when_a_host_has_moved() {
         })
         .start()
         .unwrap();
-    (1..=3).for_each(|_| node.step(&pusher));
+    for _ in 1..=3 {
+        node.step(&pusher);
+    }
     wait_until("three payloads", || pusher.status()[0].sent == 3);
-    assert_eq!(asked.load(Ordering::SeqCst), 1);
+    assert_eq!(lookups.load(Ordering::SeqCst), 1);
     drop(first);
-    (4..=6).for_each(|_| node.step(&pusher));
+    for _ in 4..=6 {
+        node.step(&pusher);
+    }
     wait_until("six payloads", || pusher.status()[0].sent == 6);
     assert_eq!(second.values("n_total"), [4, 5, 6]);
-    assert_eq!(asked.load(Ordering::SeqCst), 2);
+    assert_eq!(lookups.load(Ordering::SeqCst), 2);
 }
 
 #[test]
-fn of_two_addresses_the_silent_one_is_tried_once() {
+fn unresponsive_address_is_tried_only_once() {
     let node = Node::new();
     let silent = Fake::answering("127.0.0.1:0", |_, _| hang());
     let good = Fake::good("127.0.0.1:0");

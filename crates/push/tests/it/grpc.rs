@@ -1,5 +1,5 @@
-//! OTLP over gRPC: to a real collector that is stopped for a while and started again, and to servers that answer with every
-//! status, with nonsense, too much, or nothing.
+//! Tests of OTLP over gRPC, with a real collector that restarts, and with servers that return every
+//! status, invalid or oversized responses, or nothing.
 
 use crate::grpc_server;
 use crate::grpc_server::{Call, Reply, Server, status};
@@ -28,7 +28,7 @@ use test_support::push::fake::{Fake, wait_until};
 use test_support::push::steps::accepted;
 use test_support::servers;
 
-/// What the counter of the test has in a request.
+/// Returns the value of the test counter in a request.
 fn value(call: &Call) -> i64 {
     let request = ExportMetricsServiceRequest::decode(call.message()).unwrap();
     let metrics = request.resource_metrics.iter().flat_map(|r| &r.scope_metrics);
@@ -45,20 +45,22 @@ fn grpc(server: &Server) -> Target {
     quick(Target::otlp_grpc(server.url())).time_limit(fake::PATIENCE)
 }
 
-fn taken() -> Reply {
-    Reply::Taken(Vec::new())
+fn accept() -> Reply {
+    Reply::Accepted(Vec::new())
 }
 
 #[test]
-fn a_call_is_what_grpc_and_otlp_want() {
+fn request_follows_the_grpc_and_otlp_specifications() {
     let node = Node::new();
-    let server = Server::start(None, |_| taken());
+    let server = Server::start(None, |_| accept());
     let target = Target::otlp_grpc(server.url()).resource("service.name", "orders");
     let target = target.header("X-Scope-OrgID", "team a").basic_auth("Aladdin", "open sesame");
     let target = quick(target).time_limit(Duration::from_secs(25));
     let pusher = start(&node, target);
-    (1..=5).for_each(|_| node.step(&pusher));
-    wait_until("five answers", || pusher.status()[0].sent == 5);
+    for _ in 1..=5 {
+        node.step(&pusher);
+    }
+    wait_until("five responses", || pusher.status()[0].sent == 5);
     let calls = server.calls();
     assert_eq!(calls.iter().map(value).collect::<Vec<_>>(), [1, 2, 3, 4, 5]);
     let call = &calls[0];
@@ -73,12 +75,12 @@ fn a_call_is_what_grpc_and_otlp_want() {
     assert_eq!(call.header("authorization"), "Basic QWxhZGRpbjpvcGVuIHNlc2FtZQ==");
     let limit = call.header("grpc-timeout").strip_suffix('m').unwrap().parse::<u32>().unwrap();
     assert!((1..=25_000).contains(&limit), "{limit}");
-    assert_eq!(node.own("tachometer_push_sent_total", &[("target", "t")]), 5);
+    assert_eq!(node.counter("tachometer_push_sent_total", &[("target", "t")]), 5);
     assert_eq!(pusher.status()[0].last_error, None);
 }
 
 #[test]
-fn each_status_means_what_otlp_says() {
+fn statuses_are_retried_or_dropped_as_otlp_specifies() {
     let retry_info = |seconds: u8| {
         let info = [0x0A, 2, 0x08, seconds];
         let kind = b"type.googleapis.com/google.rpc.RetryInfo";
@@ -87,75 +89,77 @@ fn each_status_means_what_otlp_says() {
         let encoded = base64::engine::general_purpose::STANDARD_NO_PAD.encode(details);
         ("grpc-status-details-bin", encoded)
     };
-    let full = || status(8);
-    let full_until = move || [full(), vec![retry_info(1)]].concat();
+    let exhausted = || status(8);
+    let exhausted_with_delay = move || [exhausted(), vec![retry_info(1)]].concat();
     let mut script: Vec<Reply> = [1, 4, 10, 11, 14, 15].map(|s| Reply::Trailers(status(s))).into();
-    script.push(Reply::AtOnce(status(14)));
-    script.push(Reply::Trailers(full_until()));
-    let later = script.len();
-    script.push(taken());
-    // As the head of an answer that has nothing else.
-    script.push(Reply::AtOnce(vec![("grpc-status", "0".to_owned())]));
+    script.push(Reply::TrailersOnly(status(14)));
+    script.push(Reply::Trailers(exhausted_with_delay()));
+    let retried = script.len();
+    script.push(accept());
+    // A trailers-only response has the status in its head.
+    script.push(Reply::TrailersOnly(vec![("grpc-status", "0".to_owned())]));
     let refused: Vec<Reply> =
         [2, 3, 5, 6, 7, 8, 9, 12, 13, 16, 99].map(|s| Reply::Trailers(status(s))).into();
-    let ended = refused.len() + 1;
+    let rejections = refused.len() + 1;
     script.extend(refused);
-    script.push(Reply::AtOnce(status(3)));
-    script.push(taken());
-    let (node, all) = (Node::new(), script.len());
+    script.push(Reply::TrailersOnly(status(3)));
+    script.push(accept());
+    let (node, total) = (Node::new(), script.len());
     let server = Server::start(None, move |number| script[number].clone());
     let pusher = start(&node, grpc(&server));
     node.step(&pusher);
-    wait_until("the first", || pusher.status()[0].sent == 1);
-    assert_eq!(server.calls().len(), later + 1);
+    wait_until("the first delivery", || pusher.status()[0].sent == 1);
+    assert_eq!(server.calls().len(), retried + 1);
     let calls = server.calls();
-    // The one that was answered before it was read has none.
-    let bodies = calls[..=later].iter().filter(|call| !call.body.is_empty());
-    assert!(bodies.clone().count() >= later);
-    bodies.for_each(|call| assert!(call.body == calls[later].body));
-    let pause = calls[later].at - calls[later - 1].at;
-    assert!(pause >= Duration::from_secs(1), "{pause:?}");
-    assert_eq!(node.failures("t", "status"), later as u64);
-    // That asked for a snapshot, which has gone too.
-    wait_until("the second", || pusher.status()[0].sent == 2);
+    // The call that was answered before it was read has no body.
+    let bodies = calls[..=retried].iter().filter(|call| !call.body.is_empty());
+    assert!(bodies.clone().count() >= retried);
+    for call in bodies {
+        assert!(call.body == calls[retried].body);
+    }
+    let delay = calls[retried].at - calls[retried - 1].at;
+    assert!(delay >= Duration::from_secs(1), "{delay:?}");
+    assert_eq!(node.failures("t", "status"), retried as u64);
+    // Reading the failure count took a snapshot, which is pushed too.
+    wait_until("the second delivery", || pusher.status()[0].sent == 2);
 
     let mut errors = Vec::new();
-    for done in 1..=ended {
+    for done in 1..=rejections {
         node.step(&pusher);
         wait_until("a refusal", || pusher.status()[0].dropped == done as u64);
         errors.push(pusher.status()[0].last_error.clone().unwrap());
     }
-    assert_eq!(server.calls().len(), all - 1);
-    assert!(errors[0].contains("UNKNOWN: so it is; "), "{errors:?}");
+    assert_eq!(server.calls().len(), total - 1);
+    assert!(errors[0].contains("UNKNOWN: test message; "), "{errors:?}");
     assert!(errors[4].contains("PERMISSION_DENIED") && errors[4].contains("credentials"));
     assert!(errors[5].contains("RESOURCE_EXHAUSTED"), "{errors:?}");
     assert!(errors[7].contains("UNIMPLEMENTED") && errors[7].contains("port"), "{errors:?}");
     node.step(&pusher);
-    wait_until("the last", || pusher.status()[0].sent == 3);
+    wait_until("the last delivery", || pusher.status()[0].sent == 3);
     drop(pusher);
-    assert_eq!(node.failures("t", "refused"), ended as u64);
-    assert_eq!(node.dropped("t", "refused"), ended as u64);
+    assert_eq!(node.failures("t", "refused"), rejections as u64);
+    assert_eq!(node.dropped("t", "refused"), rejections as u64);
 }
 
 #[test]
-fn points_that_are_rejected_are_counted_and_words_that_repeat_a_secret_are_not_shown() {
+fn rejected_points_are_counted_and_secrets_are_redacted() {
     let partial = ExportMetricsPartialSuccess {
         rejected_data_points: 3,
         error_message: "too old".to_owned(),
     };
     let message = ExportMetricsServiceResponse { partial_success: Some(partial) }.encode_to_vec();
-    let telling = vec![
+    let leaking = vec![
         ("grpc-status", "16".to_owned()),
-        ("grpc-message", "nobody has the token hunter2%21".to_owned()),
+        ("grpc-message", "unknown token hunter2%21".to_owned()),
     ];
     let server = Server::start(None, move |number| match number {
-        0 => Reply::Taken(message.clone()),
-        _ => Reply::Trailers(telling.clone()),
+        0 => Reply::Accepted(message.clone()),
+        _ => Reply::Trailers(leaking.clone()),
     });
     let node = Node::new();
     let pusher = start(&node, grpc(&server).header("authorization", "Bearer hunter2!"));
     node.step(&pusher);
-    wait_until("an answer", || pusher.status()[0].sent == 1);
+    wait_until("a response", || pusher.status()[0].sent == 1);
     assert_eq!(pusher.status()[0].rejected, 3);
     assert_eq!(pusher.status()[0].last_rejection.as_deref(), Some("too old"));
     node.step(&pusher);
@@ -165,7 +169,7 @@ fn points_that_are_rejected_are_counted_and_words_that_repeat_a_secret_are_not_s
 }
 
 #[test]
-fn answers_that_are_none_are_told_apart_and_the_call_is_made_again() {
+fn invalid_responses_are_classified_and_retried() {
     use h2::Reason;
     let huge = vec![("grpc-status", "0".to_owned()), ("grpc-message", "x".repeat(60 << 10))];
     let html = vec![("content-type", "text/html".to_owned())];
@@ -176,39 +180,38 @@ fn answers_that_are_none_are_told_apart_and_the_call_is_made_again() {
         (Reply::Http(200, html.clone()), "malformed", "is not gRPC"),
         (Reply::Http(503, html.clone()), "status", "503"),
         (Reply::Endless, "malformed", "longer than"),
-        (Reply::AtOnce(huge.clone()), "malformed", "too long"),
+        (Reply::TrailersOnly(huge.clone()), "malformed", "too long"),
         (Reply::Reset(Reason::REFUSED_STREAM), "closed", "reset the call"),
         (Reply::Reset(Reason::INTERNAL_ERROR), "closed", "reset the call"),
         (Reply::GoAway(Reason::ENHANCE_YOUR_CALM), "closed", "ended the connection"),
         (Reply::GoAway(Reason::NO_ERROR), "closed", ""),
     ];
-    for (reply, reason, word) in script {
+    for (reply, reason, expected) in script {
         let node = Node::new();
         let healed = Arc::<AtomicBool>::default();
         let (is_healed, bad) = (healed.clone(), reply.clone());
-        let server = Server::start(None, move |_| match is_healed.load(Ordering::SeqCst) {
-            true => taken(),
-            false => bad.clone(),
+        let server = Server::start(None, move |_| {
+            if is_healed.load(Ordering::SeqCst) { accept() } else { bad.clone() }
         });
         let pusher = start(&node, grpc(&server));
         node.step(&pusher);
         wait_until("an error", || pusher.status()[0].last_error.is_some());
         let error = pusher.status()[0].last_error.clone().unwrap();
-        assert!(error.contains(word), "{reply:?}: {error}");
+        assert!(error.contains(expected), "{reply:?}: {error}");
         healed.store(true, Ordering::SeqCst);
-        wait_until("an answer", || pusher.status()[0].sent >= 1);
+        wait_until("a response", || pusher.status()[0].sent >= 1);
         let calls = server.calls();
         assert!(calls.iter().any(|call| !call.body.is_empty() && value(call) == 1), "{reply:?}");
         assert!(node.failures("t", reason) >= 1, "{reply:?}: {error}");
         assert_eq!(pusher.status()[0].dropped, 0, "{reply:?}");
     }
-    // Behind the status, only so much is kept; it stands.
+    // Oversized trailers are truncated, but their status still counts.
     let node = Node::new();
     let server = Server::start(None, move |_| Reply::Trailers(huge.clone()));
     let pusher = start(&node, grpc(&server));
     node.step(&pusher);
-    wait_until("an answer", || pusher.status()[0].sent == 1);
-    // From somebody before the server, who does not speak gRPC.
+    wait_until("a response", || pusher.status()[0].sent == 1);
+    // A proxy in front of the server responds with plain HTTP.
     let node = Node::new();
     let server = Server::start(None, |_| Reply::Http(404, Vec::new()));
     let pusher = start(&node, grpc(&server));
@@ -218,9 +221,9 @@ fn answers_that_are_none_are_told_apart_and_the_call_is_made_again() {
 }
 
 #[test]
-fn no_server_holds_up_another_one() {
+fn failing_servers_do_not_delay_a_healthy_one() {
     let node = Node::new();
-    let good = Server::start(None, |_| taken());
+    let good = Server::start(None, |_| accept());
     let mute = Server::start(None, |_| Reply::Silence);
     let endless = Server::start(None, |_| Reply::Endless);
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -229,7 +232,8 @@ fn no_server_holds_up_another_one() {
         "127.0.0.1:0",
         |_, stream| {
             fake::say(stream, "HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n");
-            // To the end: to close with something unread would take the answer back.
+            // Drain the request. Closing with unread data would reset the connection and lose the
+            // response.
             while std::io::Read::read(stream, &mut [0; 4096]).is_ok_and(|len| len > 0) {}
             false
         },
@@ -254,19 +258,19 @@ fn no_server_holds_up_another_one() {
         let sent = pusher.status()[0].sent;
         node.count.inc();
         node.engine.refresh();
-        wait_until("the good one", || pusher.status()[0].sent > sent);
+        wait_until("the healthy target", || pusher.status()[0].sent > sent);
     }
-    // The last error of each, at some time: a busy machine may end an attempt somewhere else than most.
-    for (at, words) in [
+    // Wait for each error, because on a busy machine some attempts fail at a different stage.
+    for (at, expected) in [
         (1, "the timeout expired before the response was complete"),
         (2, "the timeout expired"),
         (3, "longer than"),
-        // Speaks HTTP/1.1, and hangs up on what is none.
+        // This HTTP/1.1 server closes the connection on anything else.
         (4, ""),
         (5, "port for gRPC"),
     ] {
-        let said = || pusher.status()[at].last_error.clone();
-        wait_until(words, || said().is_some_and(|error| error.contains(words)));
+        let last_error = || pusher.status()[at].last_error.clone();
+        wait_until(expected, || last_error().is_some_and(|error| error.contains(expected)));
     }
     assert_eq!(pusher.status()[0].last_error, None);
     pusher.stop();
@@ -278,40 +282,41 @@ fn no_server_holds_up_another_one() {
 
 #[test]
 #[ignore = "needs openssl"]
-fn over_tls_a_server_must_offer_http_2() {
+fn tls_server_must_offer_http_2() {
     let folder = tools::folder("push-grpc-tls");
     let authority = Authority::new(&folder, "ca");
     let other = Authority::new(&folder, "other");
     let identity = authority.issue("server", "IP:127.0.0.1", NOW);
     let versions = [&rustls::version::TLS12, &rustls::version::TLS13];
     let node = Node::new();
-    for (protocols, ca, wanted) in [
+    for (protocols, ca, expected) in [
         (&[&b"h2"[..]][..], &authority, ""),
         (&[], &authority, "ALPN"),
         (&[b"http/1.1"], &authority, "does not offer this protocol"),
         (&[b"h2"], &other, "UnknownIssuer"),
     ] {
         let config = authority::server(&identity, protocols, &versions);
-        let server = Server::start(Some(config), |_| taken());
+        let server = Server::start(Some(config), |_| accept());
         let target = Target::otlp_grpc(format!("https://{}", server.address));
         let target = quick(target).ca_file(&ca.certificate).header("X-Key", "k");
         let pusher = Pusher::builder(&node.engine).target("t", target).flush_within(SOON);
         let pusher = pusher.start().unwrap();
         node.step(&pusher);
         let status = || pusher.status()[0].clone();
-        wait_until("an end", || status().sent > 0 || status().last_error.is_some());
+        wait_until("a result", || status().sent > 0 || status().last_error.is_some());
         let error = status().last_error.unwrap_or_default();
-        assert!(error.contains(wanted) && error.is_empty() == wanted.is_empty(), "{error}");
-        match wanted.is_empty() {
-            true => assert_eq!(server.calls()[0].head.uri().scheme_str(), Some("https")),
-            false => assert_eq!(server.calls().len(), 0),
+        assert!(error.contains(expected) && error.is_empty() == expected.is_empty(), "{error}");
+        if expected.is_empty() {
+            assert_eq!(server.calls()[0].head.uri().scheme_str(), Some("https"));
+        } else {
+            assert_eq!(server.calls().len(), 0);
         }
     }
     let _ = std::fs::remove_dir_all(folder);
 }
 
 #[test]
-fn settings_that_cannot_be_are_errors_that_say_why() {
+fn invalid_grpc_settings_have_descriptive_errors() {
     let node = Node::new();
     let to = |url: &str| Target::otlp_grpc(url);
     for (target, parts) in [
@@ -331,7 +336,7 @@ fn settings_that_cannot_be_are_errors_that_say_why() {
     }
 }
 
-/// A real collector at addresses of the test's choice, which prints what it decodes, behind what it printed before.
+/// A real collector that appends what it decodes to a file.
 struct Collector {
     running: servers::Running,
 }
@@ -354,10 +359,10 @@ impl Collector {
     }
 }
 
-/// What a point of the counter is for: from when to when, and its value.
+/// The start time, end time and value of a counter point.
 type Point = (u64, u64, u64);
 
-/// The points of `service`'s counter that were printed, in their order.
+/// Returns the points of `service`'s counter that the collector printed, in order.
 fn printed(folder: &Path, service: &str) -> Vec<Point> {
     let text = std::fs::read_to_string(folder.join("output")).unwrap();
     let resource = format!("     -> service.name: Str({service})\n");
@@ -368,7 +373,7 @@ fn printed(folder: &Path, service: &str) -> Vec<Point> {
             let number = |key: &str| {
                 let begin = format!("{key}: ");
                 let line = metric.lines().find_map(|line| line.strip_prefix(&begin));
-                // Cut off, as long as it is being printed.
+                // The output may be incomplete while the collector is printing.
                 line.and_then(|number| number.parse::<u64>().ok())
             };
             if let Some(value) = number("Value").filter(|_| metric.matches('\n').count() > 8) {
@@ -385,10 +390,10 @@ fn printed(folder: &Path, service: &str) -> Vec<Point> {
 
 #[test]
 #[ignore = "needs rotel"]
-fn a_collector_that_is_away_for_a_while_has_everything_once() {
+fn collector_outage_loses_and_duplicates_nothing() {
     let folder = tools::folder("push-grpc-rotel");
     let addresses: [SocketAddr; 2] =
-        test_support::loopback::free_addresses(2).try_into().expect("two of them");
+        test_support::loopback::free_addresses(2).try_into().expect("two addresses");
     let start = || Collector::start(&folder, addresses);
     let clock = tachometer::ManualClock::at(Duration::from_secs(1_700_000_000));
     let registry = tachometer::Registry::new();
@@ -401,7 +406,7 @@ fn a_collector_that_is_away_for_a_while_has_everything_once() {
     };
     let builder = Pusher::builder(&engine)
         .target("all", target("all", Temporality::Cumulative))
-        .target("rises", target("rises", Temporality::Delta).gzip(true));
+        .target("deltas", target("deltas", Temporality::Delta).gzip(true));
     let pusher = builder.flush_within(fake::PATIENCE).start().unwrap();
     let work = || {
         count.add(3);
@@ -418,49 +423,49 @@ fn a_collector_that_is_away_for_a_while_has_everything_once() {
     let mut collector = start();
     push(10);
     wait_until("delivery", || pusher.status().iter().all(|status| status.waiting == 0));
-    // What it has taken it prints in its own time.
-    let all_printed = |snapshots: u64| {
+    // The collector prints asynchronously.
+    let assert_printed = |snapshots: u64| {
         wait_until("cumulative points", || printed(&folder, "all").len() as u64 >= snapshots);
-        let sum = || printed(&folder, "rises").iter().map(|point| point.2).sum::<u64>();
+        let sum = || printed(&folder, "deltas").iter().map(|point| point.2).sum::<u64>();
         wait_until("deltas", || sum() >= 3 * snapshots);
         assert_eq!(sum(), 3 * snapshots);
     };
-    all_printed(10);
+    assert_printed(10);
     collector.running.stop();
     push(10);
     assert!(pusher.status()[0].waiting == 10 && pusher.status()[1].waiting >= 1);
     let _collector = start();
     push(9);
-    // The last snapshot is made by `stop`.
+    // `stop` takes the final snapshot.
     work();
     assert!(pusher.stop().is_complete());
-    all_printed(30);
+    assert_printed(30);
 
     let all = printed(&folder, "all");
-    assert_eq!(all.iter().map(|point| point.2).collect::<Vec<_>>(), series(30, 3));
+    assert_eq!(all.iter().map(|point| point.2).collect::<Vec<_>>(), multiples(30, 3));
     assert!(all.is_sorted_by(|a, b| a.1 < b.1 && a.0 == b.0), "{all:?}");
     // Each delta begins where the one before it ended.
-    let rises = printed(&folder, "rises");
-    assert!(rises.windows(2).all(|pair| pair[0].1 == pair[1].0), "{rises:?}");
-    assert_eq!(rises.last().unwrap().1, all.last().unwrap().1);
+    let deltas = printed(&folder, "deltas");
+    assert!(deltas.windows(2).all(|pair| pair[0].1 == pair[1].0), "{deltas:?}");
+    assert_eq!(deltas.last().unwrap().1, all.last().unwrap().1);
     let _ = std::fs::remove_dir_all(folder);
 }
 
 /// The first `count` multiples of `step`.
-fn series(count: u64, step: u64) -> Vec<u64> {
+fn multiples(count: u64, step: u64) -> Vec<u64> {
     (1..=count).map(|at| at * step).collect()
 }
 
 #[test]
 #[ignore = "needs rotel and openssl"]
-fn a_collector_behind_tls_takes_large_requests() {
+fn large_requests_reach_a_collector_behind_tls() {
     let folder = tools::folder("push-grpc-rotel-tls");
     let authority = Authority::new(&folder, "ca");
     let identity = authority.issue("server", "DNS:localhost", NOW);
     let versions = [&rustls::version::TLS12, &rustls::version::TLS13];
     let config = authority::server(&identity, &[b"h2"], &versions);
     let addresses: [SocketAddr; 2] =
-        test_support::loopback::free_addresses(2).try_into().expect("two of them");
+        test_support::loopback::free_addresses(2).try_into().expect("two addresses");
     let _collector = Collector::start(&folder, addresses);
     let (_runtime, proxy) = grpc_server::proxy(config, addresses[1]);
 

@@ -1,4 +1,4 @@
-//! A gRPC server that does what a test tells it, and remembers what it was asked.
+//! A scripted gRPC server that records its calls.
 
 use h2::Reason;
 use h2::server::SendResponse;
@@ -9,11 +9,11 @@ use std::time::Instant;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::runtime::Runtime;
 
-/// A call, and when it was whole.
+/// A call, and the time at which it was fully received.
 #[derive(Clone, Debug)]
 pub struct Call {
     pub head: Request<()>,
-    /// As it came, with its prefix.
+    /// The raw body, including the message prefix.
     pub body: Vec<u8>,
     pub at: Instant,
 }
@@ -24,7 +24,7 @@ impl Call {
         value.unwrap_or_else(|| panic!("no {name} in {:?}", self.head)).to_str().unwrap()
     }
 
-    /// The message, which was not packed.
+    /// Returns the message, which must be uncompressed.
     pub fn message(&self) -> &[u8] {
         let (prefix, message) = self.body.split_at(5);
         assert_eq!(prefix[0], 0);
@@ -35,20 +35,20 @@ impl Call {
 
 pub type Fields = Vec<(&'static str, String)>;
 
-/// What a call is answered with.
+/// The response to a call.
 #[derive(Clone, Debug)]
 pub enum Reply {
-    /// A message, and the status OK behind it.
-    Taken(Vec<u8>),
-    /// These, behind an answer without a message.
+    /// A message, followed by the status OK.
+    Accepted(Vec<u8>),
+    /// These trailers, without a message.
     Trailers(Fields),
-    /// These, at once, before the call is read, and nothing else.
-    AtOnce(Fields),
-    /// A status of HTTP, and headers.
+    /// A trailers-only response, sent before the request is read.
+    TrailersOnly(Fields),
+    /// An HTTP status and headers.
     Http(u16, Fields),
-    /// A message, and nothing behind it.
+    /// A message without trailers.
     NoTrailers,
-    /// Zeros without end.
+    /// An endless stream of zeros.
     Endless,
     Reset(Reason),
     GoAway(Reason),
@@ -56,12 +56,12 @@ pub enum Reply {
 }
 
 pub fn status(code: u32) -> Fields {
-    vec![("grpc-status", code.to_string()), ("grpc-message", "so%20it%20is".to_owned())]
+    vec![("grpc-status", code.to_string()), ("grpc-message", "test%20message".to_owned())]
 }
 
 type Script = dyn Fn(usize) -> Reply + Send + Sync;
 
-/// Ends with the value.
+/// Stops when it is dropped.
 pub struct Server {
     pub address: SocketAddr,
     calls: Arc<Mutex<Vec<Call>>>,
@@ -69,7 +69,8 @@ pub struct Server {
 }
 
 impl Server {
-    /// Answers each call, from number zero on, with what `script` says; inside TLS, if there is a configuration for that.
+    /// Starts a server that answers call number `n`, counted from zero, with `script(n)`. It uses
+    /// TLS if `tls` is given.
     pub fn start(
         tls: Option<Arc<rustls::ServerConfig>>,
         script: impl Fn(usize) -> Reply + Send + Sync + 'static,
@@ -79,18 +80,19 @@ impl Server {
         let listener = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
         let address = listener.local_addr().unwrap();
         let calls = Arc::<Mutex<Vec<Call>>>::default();
-        let (all, script): (_, Arc<Script>) = (calls.clone(), Arc::new(script));
+        let (shared_calls, script): (_, Arc<Script>) = (calls.clone(), Arc::new(script));
         runtime.spawn(async move {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
-                let (all, script, tls) = (all.clone(), script.clone(), tls.clone());
+                let (shared_calls, script, tls) =
+                    (shared_calls.clone(), script.clone(), tls.clone());
                 tokio::spawn(async move {
                     match tls {
-                        None => serve(stream, all, script).await,
+                        None => serve(stream, shared_calls, script).await,
                         Some(config) => {
                             let acceptor = tokio_rustls::TlsAcceptor::from(config);
                             if let Ok(stream) = acceptor.accept(stream).await {
-                                serve(stream, all, script).await;
+                                serve(stream, shared_calls, script).await;
                             }
                         }
                     }
@@ -111,45 +113,45 @@ impl Server {
 
 async fn serve(
     stream: impl AsyncRead + AsyncWrite + Unpin,
-    all: Arc<Mutex<Vec<Call>>>,
+    calls: Arc<Mutex<Vec<Call>>>,
     script: Arc<Script>,
 ) {
     let Ok(mut connection) = h2::server::handshake(stream).await else { return };
     while let Some(Ok((request, respond))) = connection.accept().await {
         let (head, body) = request.into_parts();
         let number = {
-            let mut all = all.lock().unwrap();
+            let mut calls = calls.lock().unwrap();
             let head = Request::from_parts(head, ());
-            all.push(Call { head, body: Vec::new(), at: Instant::now() });
-            all.len() - 1
+            calls.push(Call { head, body: Vec::new(), at: Instant::now() });
+            calls.len() - 1
         };
         let reply = script(number);
         if let Reply::GoAway(reason) = reply {
             connection.abrupt_shutdown(reason);
             continue;
         }
-        tokio::spawn(answer(all.clone(), number, body, respond, reply));
+        tokio::spawn(answer(calls.clone(), number, body, respond, reply));
     }
 }
 
 async fn answer(
-    all: Arc<Mutex<Vec<Call>>>,
+    calls: Arc<Mutex<Vec<Call>>>,
     number: usize,
     mut body: h2::RecvStream,
     mut respond: SendResponse<bytes::Bytes>,
     reply: Reply,
 ) {
-    if let Reply::AtOnce(fields) = reply {
+    if let Reply::TrailersOnly(fields) = reply {
         let mut head = grpc_head();
         head.headers_mut().extend(map(fields));
         let _ = respond.send_response(head, true);
         return;
     }
-    while let Some(Ok(piece)) = body.data().await {
-        let _ = body.flow_control().release_capacity(piece.len());
-        all.lock().unwrap()[number].body.extend_from_slice(&piece);
+    while let Some(Ok(chunk)) = body.data().await {
+        let _ = body.flow_control().release_capacity(chunk.len());
+        calls.lock().unwrap()[number].body.extend_from_slice(&chunk);
     }
-    all.lock().unwrap()[number].at = Instant::now();
+    calls.lock().unwrap()[number].at = Instant::now();
     if let Reply::Reset(reason) = reply {
         return respond.send_reset(reason);
     }
@@ -162,10 +164,10 @@ async fn answer(
     if let Reply::Silence = reply {
         return std::future::pending().await;
     }
-    // Fails if the caller has gone.
+    // This fails if the client has disconnected.
     let Ok(mut stream) = respond.send_response(head, false) else { return };
     match reply {
-        Reply::Taken(message) => {
+        Reply::Accepted(message) => {
             let _ = stream.send_data(framed(&message).into(), false);
             let _ = stream.send_trailers(map(vec![("grpc-status", "0".to_owned())]));
         }
@@ -180,14 +182,14 @@ async fn answer(
         }
         Reply::Endless => loop {
             stream.reserve_capacity(1 << 14);
-            let room = std::future::poll_fn(|cx| stream.poll_capacity(cx)).await;
-            let Some(Ok(room)) = room else { return };
-            if stream.send_data(vec![0; room].into(), false).is_err() {
+            let capacity = std::future::poll_fn(|cx| stream.poll_capacity(cx)).await;
+            let Some(Ok(capacity)) = capacity else { return };
+            if stream.send_data(vec![0; capacity].into(), false).is_err() {
                 return;
             }
         },
-        Reply::AtOnce(_) | Reply::GoAway(_) | Reply::Reset(_) | Reply::Silence => {
-            unreachable!("answered before")
+        Reply::TrailersOnly(_) | Reply::GoAway(_) | Reply::Reset(_) | Reply::Silence => {
+            unreachable!("handled above")
         }
     }
 }
@@ -208,7 +210,7 @@ fn map(fields: Fields) -> HeaderMap {
     fields.into_iter().map(field).collect()
 }
 
-/// Takes connections in TLS and hands on, in the open, to `to` what is in them.
+/// Starts a proxy that terminates TLS and forwards the plaintext to `to`.
 pub fn proxy(config: Arc<rustls::ServerConfig>, to: SocketAddr) -> (Runtime, SocketAddr) {
     let runtime = tokio::runtime::Builder::new_multi_thread();
     let runtime = { runtime }.worker_threads(1).enable_all().build().unwrap();
@@ -222,7 +224,7 @@ pub fn proxy(config: Arc<rustls::ServerConfig>, to: SocketAddr) -> (Runtime, Soc
             tokio::spawn(async move {
                 let Ok(mut from) = acceptor.accept(stream).await else { return };
                 let mut to = tokio::net::TcpStream::connect(to).await.unwrap();
-                // Fails when one of them ends without a word.
+                // This fails if either side closes abruptly.
                 let _ = tokio::io::copy_bidirectional(&mut from, &mut to).await;
             });
         }

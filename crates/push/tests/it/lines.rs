@@ -1,5 +1,5 @@
-//! Pushing lines: what InfluxDB is asked, and a StatsD receiver, written here, that is not found, or not there. Real servers are in
-//! `receivers`.
+//! Tests of line-based formats: InfluxDB requests, and a fake StatsD receiver that is unresolvable
+//! or down. Tests with real servers are in `receivers`.
 
 use std::collections::BTreeMap;
 use std::io::Read as _;
@@ -51,8 +51,9 @@ fn requests_to_influxdb_are_as_documented() {
     assert!(requests[1].body.contains(&line(",instance=n1", 2)), "{}", requests[1].body);
 }
 
-/// What any StatsD server has (`crates/export/tests/statsd.rs` has their differences): the sum of each counter by name and tags, how often
-/// values came of each histogram; and the longest datagram.
+/// Models what all StatsD servers store (see `crates/export/tests/statsd.rs` for their
+/// differences): the sum of each counter by name and tags, and the number of values of each
+/// histogram. Also tracks the longest datagram.
 #[derive(Debug, Default)]
 struct Sums {
     counters: BTreeMap<String, u64>,
@@ -61,7 +62,7 @@ struct Sums {
 }
 
 impl Sums {
-    fn take(&mut self, datagram: &[u8]) {
+    fn add(&mut self, datagram: &[u8]) {
         self.longest = self.longest.max(datagram.len());
         let text = std::str::from_utf8(datagram).unwrap();
         assert!(text.ends_with('\n'), "whole lines: {text:?}");
@@ -80,95 +81,111 @@ impl Sums {
         }
     }
 
-    /// Takes what comes until it is enough.
-    fn until(&mut self, socket: &UdpSocket, enough: impl Fn(&Sums) -> bool) {
+    /// Receives datagrams until `enough` returns `true`.
+    fn receive_until(&mut self, socket: &UdpSocket, enough: impl Fn(&Sums) -> bool) {
         socket.set_read_timeout(Some(fake::PATIENCE)).unwrap();
         let mut datagram = [0; 65_536];
         while !enough(self) {
             let len = socket.recv(&mut datagram).expect("a datagram in time");
-            self.take(&datagram[..len]);
+            self.add(&datagram[..len]);
         }
     }
 
-    /// Takes what is there already.
-    fn rest(&mut self, socket: &UdpSocket) {
+    /// Receives the datagrams that have already arrived.
+    fn drain(&mut self, socket: &UdpSocket) {
         socket.set_nonblocking(true).unwrap();
         let mut datagram = [0; 65_536];
         while let Ok(len) = socket.recv(&mut datagram) {
-            self.take(&datagram[..len]);
+            self.add(&datagram[..len]);
         }
         socket.set_nonblocking(false).unwrap();
     }
 }
 
 #[test]
-fn what_cannot_be_sent_to_statsd_is_in_the_next_datagrams() {
+fn unsent_statsd_data_is_included_in_later_datagrams() {
     for plain in [false, true] {
         let steps = Steps::new();
         let requests = steps.registry.metric("requests_total", "Requests.").limit(500);
         let requests: Family<Counter, 1> = requests.family(["path"]).unwrap();
-        let count = || (0..200).for_each(|path| requests.at([&path.to_string()]).inc());
+        let count = || {
+            for path in 0..200 {
+                requests.at([&path.to_string()]).inc();
+            }
+        };
         let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-        let (address, known) = (socket.local_addr().unwrap(), Arc::new(AtomicBool::new(false)));
-        let found = known.clone();
-        let find = move |_: &str, _| match found.load(Ordering::SeqCst) {
-            true => Ok(vec![address]),
-            false => Err(std::io::Error::other("no such host")),
+        let (address, resolves) = (socket.local_addr().unwrap(), Arc::new(AtomicBool::new(false)));
+        let can_resolve = resolves.clone();
+        let resolve = move |_: &str, _| {
+            if can_resolve.load(Ordering::SeqCst) {
+                Ok(vec![address])
+            } else {
+                Err(std::io::Error::other("no such host"))
+            }
         };
         let mut target = eager(Target::statsd("statsd.test:8125")).datagram_bytes(600);
         if plain {
             target = target.plain();
         }
-        let pusher = Pusher::builder(&steps.engine).target("t", target).resolver(find).start();
+        let pusher = Pusher::builder(&steps.engine).target("t", target).resolver(resolve).start();
         let pusher = pusher.unwrap();
         steps.step(&pusher);
         let failed = || pusher.status()[0].last_error.clone();
-        wait_until("a look-up", || failed().is_some_and(|why| why.contains("no such host")));
+        wait_until("a look-up", || failed().is_some_and(|error| error.contains("no such host")));
         for _ in 0..10 {
             count();
             steps.work();
             steps.engine.refresh();
         }
-        known.store(true, Ordering::SeqCst);
+        resolves.store(true, Ordering::SeqCst);
         let mut sums = Sums::default();
-        // The deltas of that time come, however many they are.
-        sums.until(&socket, |sums| sums.counters.get("raft_commits_total") == Some(&11));
+        // The deltas from the outage arrive, in any number of payloads.
+        sums.receive_until(&socket, |sums| sums.counters.get("raft_commits_total") == Some(&11));
         for _ in 0..10 {
             count();
             steps.work();
             steps.engine.refresh();
-            sums.rest(&socket);
+            sums.drain(&socket);
         }
         count();
         steps.work();
         assert!(pusher.stop().is_complete());
-        sums.until(&socket, |sums| sums.counters.get("raft_commits_total") == Some(&22));
-        sums.rest(&socket);
+        sums.receive_until(&socket, |sums| sums.counters.get("raft_commits_total") == Some(&22));
+        sums.drain(&socket);
         assert_eq!(sums.counters.len(), 201);
-        let name = |path: u64| match plain {
-            true => format!("requests_total.path.{path}"),
-            false => format!("requests_total#path:{path}"),
+        let name = |path: u64| {
+            if plain {
+                format!("requests_total.path.{path}")
+            } else {
+                format!("requests_total#path:{path}")
+            }
         };
-        (0..200).for_each(|path| assert_eq!(sums.counters[&name(path)], 21, "{path}"));
+        for path in 0..200 {
+            assert_eq!(sums.counters[&name(path)], 21, "{path}");
+        }
         assert_eq!(sums.values["raft_commit_latency_seconds"], 22);
         assert!(sums.longest <= 600, "{}", sums.longest);
     }
 }
 
 #[test]
-fn datagrams_that_the_system_took_are_not_sent_again() {
+fn accepted_datagrams_are_not_sent_again() {
     let steps = Steps::new();
     let requests = steps.registry.metric("requests_total", "Requests.").limit(500);
     let requests: Family<Counter, 1> = requests.family(["path"]).unwrap();
-    let count = || (0..400).for_each(|path| requests.at([&path.to_string()]).inc());
+    let count = || {
+        for path in 0..400 {
+            requests.at([&path.to_string()]).inc();
+        }
+    };
     count();
-    // Nobody is there: the system takes a datagram, and refuses the next one.
+    // With no listener, the operating system accepts one datagram and refuses the next.
     let address: SocketAddr = free_address();
     let pusher = steps.push(eager(Target::statsd(address.to_string()).datagram_bytes(600)));
     steps.work();
     steps.engine.refresh();
     let refused = || pusher.status()[0].last_error.clone();
-    wait_until("a refused datagram", || refused().is_some_and(|why| why.contains("refused")));
+    wait_until("a refused datagram", || refused().is_some_and(|error| error.contains("refused")));
     let socket = UdpSocket::bind(address).unwrap();
     delivered(&pusher);
     assert_eq!(pusher.status()[0].dropped, 0, "{:?}", pusher.status());
@@ -177,18 +194,18 @@ fn datagrams_that_the_system_took_are_not_sent_again() {
     assert!(pusher.stop().is_complete());
     let mut sums = Sums::default();
     let last = "requests_total#path:99";
-    sums.until(&socket, |sums| sums.counters.get(last).is_some_and(|&sum| sum == 2));
-    sums.rest(&socket);
+    sums.receive_until(&socket, |sums| sums.counters.get(last).is_some_and(|&sum| sum == 2));
+    sums.drain(&socket);
     let sums: Vec<u64> =
         (0..400).map(|path| sums.counters[&format!("requests_total#path:{path}")]).collect();
-    // What went while nobody listened is lost; nothing else is, and nothing came twice.
+    // Only datagrams sent without a listener are lost, and none arrives twice.
     assert!(sums.iter().all(|sum| matches!(sum, 1 | 2)), "{sums:?}");
     let lost = sums.iter().filter(|sum| **sum == 1).count();
     assert!((1..400).contains(&lost), "{lost}");
 }
 
 #[test]
-fn telegraf_is_sent_counted_time_in_whole_seconds() {
+fn telegraf_gets_time_counters_in_whole_seconds() {
     let steps = Steps::new();
     let busy = steps.registry.metric("busy_seconds_total", "Busy.").unit(Unit::Nanoseconds);
     busy.counter().unwrap().add(2_600_000_000);
@@ -197,8 +214,8 @@ fn telegraf_is_sent_counted_time_in_whole_seconds() {
     steps.work();
     assert!(pusher.stop().is_complete());
     let mut sums = Sums::default();
-    sums.until(&socket, |sums| sums.counters.contains_key("raft_commits_total"));
-    sums.rest(&socket);
+    sums.receive_until(&socket, |sums| sums.counters.contains_key("raft_commits_total"));
+    sums.drain(&socket);
     assert_eq!(sums.counters["busy_seconds_total"], 2);
 }
 
@@ -208,19 +225,21 @@ fn many_datagrams_are_sent_in_bursts_with_pauses() {
     let steps = Steps::new();
     let many = steps.registry.metric("many_total", "Many.").limit(LINES);
     let many: Family<Counter, 1> = many.family(["key"]).unwrap();
-    (0..LINES).for_each(|key| many.at([&key.to_string()]).inc());
+    for key in 0..LINES {
+        many.at([&key.to_string()]).inc();
+    }
     // The socket's buffer holds all of these lines, so none is lost however late they are read.
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
     socket.set_read_timeout(Some(test_support::loopback::PATIENCE)).unwrap();
-    let began = Instant::now();
+    let started = Instant::now();
     let pusher = steps.push(Target::statsd(socket.local_addr().unwrap().to_string()));
     steps.work();
     assert!(pusher.stop().is_complete());
-    let took = began.elapsed();
+    let took = started.elapsed();
     let (mut sums, mut datagram, mut datagrams) = (Sums::default(), [0; 65_536], 0);
     while sums.counters.len() <= LINES {
         let len = socket.recv(&mut datagram).unwrap();
-        sums.take(&datagram[..len]);
+        sums.add(&datagram[..len]);
         datagrams += 1;
     }
     let pauses = (datagrams - 1) / limits::PUSH_DATAGRAMS_AT_ONCE;

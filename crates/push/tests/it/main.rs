@@ -1,5 +1,6 @@
-//! Pushing to servers that are down, slow, silent, mad or picky: nothing is lost within the spool's bound, nothing that was
-//! acknowledged is sent again, and no target holds another up.
+//! Integration tests of pushing to servers that are down, slow, silent or misbehaving. Nothing is
+//! lost within the spool's bounds, nothing acknowledged is sent again, and no target delays
+//! another.
 
 mod answers;
 mod connections;

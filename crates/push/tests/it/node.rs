@@ -1,4 +1,4 @@
-//! An engine with one counter, and targets that are eager to have it.
+//! Shared fixtures: an engine with one counter, and targets with short intervals.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +11,7 @@ pub const SOON: Duration = Duration::from_millis(10);
 /// A timeout that a hung server reaches and a responsive one must not, even on a busy machine.
 pub const TIMEOUT: Duration = Duration::from_secs(3);
 
-/// An engine that makes a snapshot when the test says so, and a counter.
+/// An engine that takes snapshots only on request, and a counter.
 pub struct Node {
     pub engine: Engine,
     pub count: Counter,
@@ -24,7 +24,7 @@ impl Node {
         Node { engine: test_support::by_hand_with_own_metrics(&registry), count }
     }
 
-    /// Makes a snapshot in which the counter is one more, and waits until each target has it as a payload.
+    /// Increments the counter, takes a snapshot, and waits until each target has a payload for it.
     pub fn step(&self, pusher: &Pusher) {
         let seen = |status: &TargetStatus| status.waiting as u64 + status.sent + status.dropped;
         let before: Vec<u64> = pusher.status().iter().map(seen).collect();
@@ -35,21 +35,21 @@ impl Node {
         });
     }
 
-    /// Makes a snapshot, which is pushed too.
-    pub fn own(&self, name: &str, labels: &[(&str, &str)]) -> u64 {
+    /// Reads a counter from a new snapshot, which is pushed too.
+    pub fn counter(&self, name: &str, labels: &[(&str, &str)]) -> u64 {
         self.engine.refresh().counter_with(name, labels).unwrap()
     }
 
     pub fn failures(&self, target: &str, reason: &str) -> u64 {
-        self.own("tachometer_push_failures_total", &[("target", target), ("reason", reason)])
+        self.counter("tachometer_push_failures_total", &[("target", target), ("reason", reason)])
     }
 
     pub fn dropped(&self, target: &str, reason: &str) -> u64 {
-        self.own("tachometer_push_dropped_total", &[("target", target), ("reason", reason)])
+        self.counter("tachometer_push_dropped_total", &[("target", target), ("reason", reason)])
     }
 }
 
-/// A target that is pushed to, and tried again, as often as a test can wish.
+/// Returns a text target with a short interval and backoff.
 pub fn eager(url: impl Into<String>) -> Target {
     quick(Target::http(url, TextEncoder::new()))
 }
@@ -62,7 +62,7 @@ pub fn start(node: &Node, target: Target) -> Pusher {
     Pusher::builder(&node.engine).target("t", target).start().unwrap()
 }
 
-/// A payload that no socket's buffer takes whole.
+/// A protocol whose payload is larger than any socket buffer.
 #[derive(Debug)]
 pub struct Huge;
 

@@ -1,5 +1,5 @@
-//! Pushing OTLP over HTTP: what a receiver says about the points it rejects, and deltas that add up to what was recorded
-//! whatever became of requests. The real collector is in `receivers`.
+//! Tests of OTLP over HTTP: rejected points, and deltas that stay correct when requests fail. Tests
+//! with a real collector are in `receivers`.
 
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::metrics::v1::{metric::Data, number_data_point::Value};
@@ -22,7 +22,7 @@ fn url(address: SocketAddr) -> String {
     format!("http://{address}")
 }
 
-/// Start, end and value of each point of the counter in a request.
+/// Returns the start time, end time and value of each point of the counter in a request.
 fn points(request: &Request) -> Vec<(u64, u64, u64)> {
     points_of(request, "raft_commits_total")
 }
@@ -43,20 +43,21 @@ fn points_of(request: &Request, name: &str) -> Vec<(u64, u64, u64)> {
     let scopes = request.resource_metrics.into_iter().flat_map(|part| part.scope_metrics);
     let metrics = scopes.flat_map(|scope| scope.metrics);
     let commits = metrics.filter(|metric| metric.name == name);
-    let of = |data| match data {
+    let data_points = |data| match data {
         Some(Data::Sum(sum)) => sum.data_points,
         other => panic!("{other:?}"),
     };
-    let points = commits.flat_map(|metric| of(metric.data)).map(|point| match point.value {
-        Some(Value::AsInt(value)) => {
-            (point.start_time_unix_nano, point.time_unix_nano, value.try_into().unwrap())
-        }
-        other => panic!("{other:?}"),
-    });
+    let points =
+        commits.flat_map(|metric| data_points(metric.data)).map(|point| match point.value {
+            Some(Value::AsInt(value)) => {
+                (point.start_time_unix_nano, point.time_unix_nano, value.try_into().unwrap())
+            }
+            other => panic!("{other:?}"),
+        });
     points.collect()
 }
 
-/// The points of deltas follow each other without gap or overlap; returns their sum.
+/// Asserts that the deltas have no gaps or overlaps, and returns their sum.
 fn sum(points: &[(u64, u64, u64)]) -> u64 {
     let follows = |pair: &[(u64, u64, u64)]| pair[0].1 == pair[1].0;
     assert!(points.windows(2).all(follows), "{points:?}");
@@ -64,7 +65,7 @@ fn sum(points: &[(u64, u64, u64)]) -> u64 {
 }
 
 #[test]
-fn what_a_receiver_rejects_is_counted_and_never_sent_again() {
+fn rejected_points_are_counted_and_not_resent() {
     let steps = Steps::with_own_metrics();
     let partial = |json: bool| {
         let json_body = r#"{"partialSuccess":{"rejectedDataPoints":"3","errorMessage":"too old"}}"#;
@@ -81,7 +82,9 @@ fn what_a_receiver_rejects_is_counted_and_never_sent_again() {
     let target = |at: usize| eager(Target::otlp(url(servers[at].address)).json(at == 1));
     let pusher = Pusher::builder(&steps.engine);
     let pusher = pusher.target("protobuf", target(0)).target("json", target(1)).start().unwrap();
-    (1..=3).for_each(|_| steps.step(&pusher));
+    for _ in 1..=3 {
+        steps.step(&pusher);
+    }
     delivered(&pusher);
     for (status, server) in pusher.status().iter().zip(&servers) {
         assert_eq!((status.sent, status.dropped, status.rejected), (3, 0, 3), "{status:?}");
@@ -89,31 +92,31 @@ fn what_a_receiver_rejects_is_counted_and_never_sent_again() {
         assert_eq!(status.last_error, None);
         let times: Vec<u64> =
             server.requests().iter().flat_map(points).map(|point| point.1).collect();
-        let wanted = steps.samples(3).into_iter().map(|(_, time)| time * 1_000_000);
-        assert!(times.into_iter().eq(wanted), "each snapshot once");
+        let expected = steps.samples(3).into_iter().map(|(_, time)| time * 1_000_000);
+        assert!(times.into_iter().eq(expected), "each snapshot once");
     }
-    // Another one, which is sent as well.
+    // This snapshot is pushed too.
     let now = steps.engine.refresh();
     for target in ["protobuf", "json"] {
         let rejected = "tachometer_push_rejected_points_total";
         assert_eq!(now.counter_with(rejected, &[("target", target)]).unwrap(), 3);
     }
-    for (server, wanted) in servers.iter().zip(["application/x-protobuf", "application/json"]) {
+    for (server, expected) in servers.iter().zip(["application/x-protobuf", "application/json"]) {
         let first = server.requests().remove(0);
         assert!(first.head.starts_with("POST /v1/metrics HTTP/1.1\r\n"), "{}", first.head);
-        assert_eq!(first.header("Content-Type"), Some(wanted));
+        assert_eq!(first.header("Content-Type"), Some(expected));
     }
 }
 
 #[test]
-fn deltas_add_up_to_what_was_recorded_whatever_becomes_of_requests() {
+fn deltas_sum_to_the_total_despite_failed_requests() {
     let steps = Steps::new();
     let server = Fake::answering("127.0.0.1:0", |number, stream| match number {
         0 => say(stream, "HTTP/1.1 400 Bad\r\n\r\n"),
         1 => say(stream, "HTTP/1.1 503 Busy\r\nRetry-After: 1\r\n\r\n"),
         2 => say(stream, "this is no answer"),
         3 => {}
-        // Garbage, but it was taken.
+        // The body is invalid, but the status confirms delivery.
         4 => say(stream, "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\n\n\u{7f}x"),
         _ => say(stream, OK),
     });
@@ -129,21 +132,25 @@ fn deltas_add_up_to_what_was_recorded_whatever_becomes_of_requests() {
     steps.work();
     assert!(pusher.stop().is_complete());
     let requests = server.requests();
-    // The first was refused; what it had is in the second, which came four times as it was.
+    // The first request was rejected. Its data is in the second, which was sent four times
+    // unchanged.
     assert_eq!(points(&requests[0])[0].0, points(&requests[1])[0].0);
-    requests[1..4].iter().for_each(|request| assert_eq!(request.bytes, requests[4].bytes));
-    // The time of a request is taken after it was read, so the first may be late; pauses of our own are far shorter.
-    let pause = requests[2].at - requests[1].at;
-    assert!(pause >= Duration::from_millis(500), "Retry-After: {pause:?}");
-    let taken: Vec<_> = requests[4..].iter().flat_map(points).collect();
-    assert_eq!(sum(&taken), recorded + 1);
-    assert!(taken.len() > 1, "{taken:?}");
+    for request in &requests[1..4] {
+        assert_eq!(request.bytes, requests[4].bytes);
+    }
+    // A request's time is taken after it is read, so the first may be late. The target's own
+    // backoff is far shorter.
+    let delay = requests[2].at - requests[1].at;
+    assert!(delay >= Duration::from_millis(500), "Retry-After: {delay:?}");
+    let accepted: Vec<_> = requests[4..].iter().flat_map(points).collect();
+    assert_eq!(sum(&accepted), recorded + 1);
+    assert!(accepted.len() > 1, "{accepted:?}");
     let status = pusher.status().remove(0);
     assert_eq!((status.dropped, status.rejected, status.last_rejection), (1, 0, None));
 }
 
 #[test]
-fn only_some_statuses_are_worth_another_attempt_and_no_answer_is_too_long() {
+fn only_retryable_statuses_are_retried_and_long_responses_are_accepted() {
     let steps = Steps::new();
     let server = Fake::answering("127.0.0.1:0", |number, stream| match number {
         0 => say(stream, "HTTP/1.1 500 Oops\r\n\r\nno such tenant"),
@@ -158,7 +165,9 @@ fn only_some_statuses_are_worth_another_attempt_and_no_answer_is_too_long() {
     wait_until("a refusal", || pusher.status()[0].dropped == 1);
     let error = pusher.status()[0].last_error.clone().unwrap();
     assert!(error.starts_with("the server answered 500: no such tenant; "), "{error}");
-    (1..=4).for_each(|_| steps.step(&pusher));
+    for _ in 1..=4 {
+        steps.step(&pusher);
+    }
     assert!(pusher.stop().is_complete());
     let requests = server.requests();
     assert_eq!(requests[1].bytes, requests[3].bytes);
@@ -166,13 +175,17 @@ fn only_some_statuses_are_worth_another_attempt_and_no_answer_is_too_long() {
 }
 
 #[test]
-fn a_large_snapshot_is_several_requests_and_one_that_is_refused_costs_no_delta() {
+fn large_snapshot_is_split_and_a_rejected_part_loses_no_delta() {
     for json in [false, true] {
         let steps = Steps::new();
         let many = steps.registry.metric("many_total", "Many.").limit(40_000);
         let many: Family<Counter, 1> = many.family(["key"]).unwrap();
         let long = "x".repeat(100);
-        let count = || (0..30_000).for_each(|key| many.at([&format!("{long}{key}")]).inc());
+        let count = || {
+            for key in 0..30_000 {
+                many.at([&format!("{long}{key}")]).inc();
+            }
+        };
         let server = Fake::answering("127.0.0.1:0", |number, stream| match number {
             1 => say(stream, "HTTP/1.1 400 Bad\r\n\r\n"),
             _ => say(stream, OK),
@@ -188,28 +201,28 @@ fn a_large_snapshot_is_several_requests_and_one_that_is_refused_costs_no_delta()
         let requests = server.requests();
         assert!(requests.len() >= 4);
         assert!(requests.iter().all(|request| request.bytes.len() <= 4 << 20));
-        let taken = requests.iter().enumerate().filter(|(number, _)| *number != 1);
-        let values = taken.flat_map(|(_, request)| points_of(request, "many_total"));
+        let accepted = requests.iter().enumerate().filter(|(number, _)| *number != 1);
+        let values = accepted.flat_map(|(_, request)| points_of(request, "many_total"));
         assert_eq!(values.map(|point| point.2).sum::<u64>(), 60_000);
     }
 }
 
 #[test]
-fn what_series_recorded_before_they_went_arrives_once() {
+fn final_values_of_expired_series_arrive_once() {
     for temporality in [Temporality::Delta, Temporality::Cumulative] {
         let steps = Steps::new();
         let peers =
             steps.registry.metric("peers_total", "P.").expire_after(Duration::from_secs(10));
         let peers: Family<Counter, 1> = peers.family(["peer"]).unwrap();
-        let free = Arc::new(AtomicBool::new(false));
-        let wait = free.clone();
-        // The first answer takes as long as ten lives of a series.
+        let released = Arc::new(AtomicBool::new(false));
+        let is_released = released.clone();
+        // The first response is delayed for ten lifetimes of a series.
         let server = Fake::answering("127.0.0.1:0", move |number, stream| {
-            wait_until("the end of the wait", || number > 0 || wait.load(Ordering::SeqCst));
+            wait_until("the release", || number > 0 || is_released.load(Ordering::SeqCst));
             say(stream, OK);
         });
         let target = Target::otlp(url(server.address)).temporality(temporality);
-        // Deltas are in two requests or more, cumulative values in one.
+        // Deltas take at least two requests, and cumulative values one.
         let is_delta = temporality == Temporality::Delta;
         let every = if is_delta { Duration::from_millis(10) } else { Duration::from_secs(3600) };
         let pusher = steps.push(target.time_limit(fake::PATIENCE).every(every));
@@ -219,16 +232,16 @@ fn what_series_recorded_before_they_went_arrives_once() {
         if is_delta {
             server.wait_for(1);
         }
-        for life in 0..10 {
+        for lifetime in 0..10 {
             peers.at(["a"]).add(2);
-            peers.at([&life.to_string()]).add(7);
+            peers.at([&lifetime.to_string()]).add(7);
             for seconds in [1, 10, 1] {
                 steps.clock.advance(Duration::from_secs(seconds));
                 steps.engine.refresh();
             }
             assert_eq!(steps.engine.refresh().select("peers_total", &[]).count(), 0);
         }
-        free.store(true, Ordering::SeqCst);
+        released.store(true, Ordering::SeqCst);
         peers.at(["a"]).add(3);
         steps.work();
         assert!(pusher.stop().is_complete());
@@ -243,12 +256,12 @@ fn what_series_recorded_before_they_went_arrives_once() {
 #[test]
 fn options_of_other_formats_are_refused() {
     let steps = Steps::new();
-    let refused = |target: Target| {
+    let error_for = |target: Target| {
         let error = Pusher::builder(&steps.engine).target("t", target).start().unwrap_err();
         error.to_string()
     };
     let otlp = || Target::otlp("http://127.0.0.1:4318");
-    for (target, word) in [
+    for (target, expected) in [
         (otlp().token("x"), "token"),
         (otlp().plain(), "plain"),
         (otlp().resource("", "x"), "resource"),
@@ -262,7 +275,7 @@ fn options_of_other_formats_are_refused() {
         (Target::influx("http://h/write", "d"), "without /write"),
         (Target::statsd("h:1").datagram_bytes(100), "datagram_bytes"),
     ] {
-        let error = refused(target);
-        assert!(error.contains(word) && !error.contains("hunter2"), "{word}: {error}");
+        let error = error_for(target);
+        assert!(error.contains(expected) && !error.contains("hunter2"), "{expected}: {error}");
     }
 }

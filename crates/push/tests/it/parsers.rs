@@ -1,4 +1,4 @@
-//! What servers say beside their status: the details of gRPC, and OTLP's answers.
+//! Tests of the parsers for gRPC status details and OTLP responses.
 
 use base64::Engine as _;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use tachometer_export::wire::Wire as _;
 use tachometer_push::response::{grpc_message, grpc_retry_delay, grpc_text, otlp_answer};
 
 #[test]
-fn one_message_and_nothing_else() {
+fn grpc_body_must_be_exactly_one_uncompressed_message() {
     let framed =
         |message: &[u8]| [&[0], &(message.len() as u32).to_be_bytes()[..], message].concat();
     assert_eq!(grpc_message(&framed(b"")), Some(&b""[..]));
@@ -17,14 +17,14 @@ fn one_message_and_nothing_else() {
 }
 
 #[test]
-fn texts() {
+fn grpc_text_is_decoded_escaped_and_truncated() {
     assert_eq!(grpc_text(b"plain 100%", 99), "plain 100%");
     assert_eq!(grpc_text(b"a%20b%0A%e2%98%83 %zz%4", 99), "a b\\n\u{2603} %zz%4");
     assert_eq!(grpc_text(b"%ff", 99), "\u{fffd}");
     assert_eq!(grpc_text(b"abcdef", 3), "abc");
 }
 
-/// `google.rpc.Status`, with a detail of another kind before the last one.
+/// Encodes a `google.rpc.Status` with an unrelated detail, followed by one of type `kind`.
 fn status(kind: &str, value: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
     let mut status = Vec::new();
     status.uint(1, 8);
@@ -38,7 +38,7 @@ fn status(kind: &str, value: impl FnOnce(&mut Vec<u8>)) -> Vec<u8> {
 }
 
 #[test]
-fn pauses() {
+fn retry_delay_is_parsed_from_status_details() {
     const KIND: &str = "type.googleapis.com/google.rpc.RetryInfo";
     let delay = |seconds: i64, nanos: i64| {
         status(KIND, |info| {
@@ -49,24 +49,24 @@ fn pauses() {
         })
     };
     let encoded = |status: &[u8]| base64::engine::general_purpose::STANDARD.encode(status);
-    let of = |status: &[u8]| grpc_retry_delay(encoded(status).as_bytes());
-    let wanted = Some(Duration::from_millis(1_500));
+    let parse = |status: &[u8]| grpc_retry_delay(encoded(status).as_bytes());
+    let expected = Some(Duration::from_millis(1_500));
     let whole = delay(1, 500_000_000);
-    assert_eq!(of(&whole), wanted);
-    assert_eq!(of(&delay(-1, 0)), Some(Duration::ZERO));
-    assert_eq!(of(&delay(1, -1)), Some(Duration::from_secs(1)));
-    assert_eq!(of(&delay(i64::MAX, i64::MAX)).unwrap().as_secs(), i64::MAX as u64);
-    assert_eq!(of(&status(KIND, |_| {})), Some(Duration::ZERO));
-    assert_eq!(of(&status("type.googleapis.com/x.Y", |_| {})), None);
-    assert_eq!(of(&whole[..whole.len() - 1]), None);
-    assert_eq!(of(b""), None);
+    assert_eq!(parse(&whole), expected);
+    assert_eq!(parse(&delay(-1, 0)), Some(Duration::ZERO));
+    assert_eq!(parse(&delay(1, -1)), Some(Duration::from_secs(1)));
+    assert_eq!(parse(&delay(i64::MAX, i64::MAX)).unwrap().as_secs(), i64::MAX as u64);
+    assert_eq!(parse(&status(KIND, |_| {})), Some(Duration::ZERO));
+    assert_eq!(parse(&status("type.googleapis.com/x.Y", |_| {})), None);
+    assert_eq!(parse(&whole[..whole.len() - 1]), None);
+    assert_eq!(parse(b""), None);
     let whole = encoded(&whole);
-    assert_eq!(grpc_retry_delay(whole.trim_end_matches('=').as_bytes()), wanted);
+    assert_eq!(grpc_retry_delay(whole.trim_end_matches('=').as_bytes()), expected);
     assert_eq!(grpc_retry_delay(b"!"), None);
 }
 
 #[test]
-fn odd_answers() {
+fn unusual_otlp_responses_are_tolerated() {
     for answer in [&b""[..], b"\x0a", b"\x0a\x7f", b"<html>", &[0xff; 40], b"\x12\x00"] {
         assert_eq!(otlp_answer(false, answer), None, "{answer:?}");
     }
@@ -76,12 +76,12 @@ fn odd_answers() {
     }
     let number = br#"{"partialSuccess":{"rejectedDataPoints":3,"errorMessage":"x"}}"#;
     assert_eq!(otlp_answer(true, number), Some((3, "x".to_owned())));
-    // Empty, cut off, and below zero.
+    // The partial success is empty, is truncated, or has a negative count.
     for partial in [&b"\x0a\x00"[..], b"\x0a\x02\x08\x80", b"\x0a\x02\x12\x05"] {
         assert_eq!(otlp_answer(false, partial), Some((0, String::new())), "{partial:?}");
     }
-    let below = [&b"\x0a\x0b\x08"[..], &[0xff; 9], &[1]].concat();
-    assert_eq!(otlp_answer(false, &below), Some((0, String::new())));
-    let below = br#"{"partialSuccess":{"rejectedDataPoints":-1,"errorMessage":7}}"#;
-    assert_eq!(otlp_answer(true, below), Some((0, String::new())));
+    let negative = [&b"\x0a\x0b\x08"[..], &[0xff; 9], &[1]].concat();
+    assert_eq!(otlp_answer(false, &negative), Some((0, String::new())));
+    let negative = br#"{"partialSuccess":{"rejectedDataPoints":-1,"errorMessage":7}}"#;
+    assert_eq!(otlp_answer(true, negative), Some((0, String::new())));
 }

@@ -1,4 +1,4 @@
-//! Receivers get payloads that they can use.
+//! Tests of payload contents: instance labels, quantiles, splitting and histogram formats.
 
 use crate::node::{Node, OK, quick, start};
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
@@ -53,13 +53,21 @@ fn a_shared_label_does_not_remove_the_instance() {
         line.split_once("instance=\"").map(|(_, rest)| rest.split('"').next().unwrap().to_owned())
     };
     let shared = ("cluster", "production");
-    assert!(instance_of(shared, |it| it).unwrap().ends_with(&format!(":{}", std::process::id())));
-    assert_eq!(instance_of(("instance", "n1"), |it| it).as_deref(), Some("n1"));
-    assert_eq!(instance_of(shared, |it| it.grouping("instance", "n2")).as_deref(), Some("n2"));
-    assert_eq!(instance_of(shared, |it| it.grouping("instance", "")), None);
+    assert!(
+        instance_of(shared, |target| target)
+            .unwrap()
+            .ends_with(&format!(":{}", std::process::id()))
+    );
+    assert_eq!(instance_of(("instance", "n1"), |target| target).as_deref(), Some("n1"));
+    assert_eq!(
+        instance_of(shared, |target| target.grouping("instance", "n2")).as_deref(),
+        Some("n2")
+    );
+    assert_eq!(instance_of(shared, |target| target.grouping("instance", "")), None);
 }
 
-/// The p99 and the count of three pushes: after many fast values, after a few slow ones, and after none.
+/// Returns the p99 and the count of three pushes: after many fast values, after a few slow ones,
+/// and after none.
 fn pushed_statistics(encoder: impl Encoder, field: fn(&str) -> String) -> Vec<(Option<f64>, f64)> {
     let registry = Registry::new();
     let took =
@@ -117,9 +125,8 @@ fn large_snapshots_are_split_at_lines() {
         let requests = server.requests();
         assert_eq!(requests.len(), 3);
         assert!(
-            requests
-                .iter()
-                .all(|it| it.bytes.len() <= MAX_PUSH_LINES_BYTES && it.body.ends_with('\n'))
+            requests.iter().all(|request| request.bytes.len() <= MAX_PUSH_LINES_BYTES
+                && request.body.ends_with('\n'))
         );
         let lines = requests.iter().flat_map(|request| request.body.lines());
         assert_eq!(lines.filter(|line| line.starts_with("n_total")).count(), SERIES);
@@ -151,18 +158,18 @@ fn otlp_falls_back_to_explicit_buckets_and_converts_what_is_queued() {
         let size = node.engine.registry().metric("size", "Size.").label("a", "b");
         let size = size.buckets(Buckets::Fixed(&[10.0, 300.0])).histogram().unwrap();
         let is_up = Arc::new(AtomicBool::new(false));
-        let (up, seen) =
+        let (up, server_cell) =
             (is_up.clone(), Arc::new(std::sync::OnceLock::<std::sync::Weak<Fake>>::new()));
-        let own = seen.clone();
+        let this_server = server_cell.clone();
         let server = Arc::new(Fake::answering("127.0.0.1:0", move |number, stream| {
-            let Some(server) = own.wait().upgrade() else { return };
+            let Some(server) = this_server.wait().upgrade() else { return };
             match explicit_point(&server.requests()[number]) {
                 _ if !up.load(Ordering::SeqCst) => say(stream, "HTTP/1.1 503 Starting\r\n\r\n"),
                 None => say(stream, "HTTP/1.1 500 Error\r\n\r\nnative histograms are disabled"),
                 Some(_) => say(stream, OK),
             }
         }));
-        seen.set(Arc::downgrade(&server)).unwrap();
+        server_cell.set(Arc::downgrade(&server)).unwrap();
         let pusher = start(&node, quick(Target::otlp(server.url()).json(json).gzip(gzip)));
         for value in [0, 100] {
             size.record(value);
@@ -170,7 +177,9 @@ fn otlp_falls_back_to_explicit_buckets_and_converts_what_is_queued() {
         }
         is_up.store(true, Ordering::SeqCst);
         wait_until("the queued payloads", || pusher.status()[0].sent == 2);
-        [10, 11, 300, 5_000].into_iter().for_each(|value| size.record(value));
+        for value in [10, 11, 300, 5_000] {
+            size.record(value);
+        }
         node.step(&pusher);
         wait_until("the next payload", || pusher.status()[0].sent == 3);
 

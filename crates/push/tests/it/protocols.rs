@@ -1,4 +1,4 @@
-//! Other ways to send than a page by HTTP: lines, datagrams, and protocols of the host's own.
+//! Tests of TCP lines, UDP datagrams and custom protocols.
 
 use crate::node::{Node, OK, TIMEOUT, quick, start};
 use std::net::UdpSocket;
@@ -14,21 +14,23 @@ fn lines_arrive_and_are_confirmed_by_the_end_of_the_connection() {
     let (node, server) = (Node::new(), Fake::answering("127.0.0.1:0", |_, _| {}));
     let target = quick(Target::lines(server.address.to_string(), TextEncoder::new()));
     let pusher = start(&node, target);
-    (1..=5).for_each(|_| node.step(&pusher));
+    for _ in 1..=5 {
+        node.step(&pusher);
+    }
     wait_until("the confirmations", || pusher.status()[0].sent == 5);
     assert_eq!(server.values("n_total"), (1..=5).collect::<Vec<_>>());
     assert!(server.requests().iter().all(|request| request.body.ends_with('\n')));
 }
 
 #[test]
-fn lines_to_a_peer_that_goes_away_or_keeps_silent_are_sent_again() {
+fn lines_are_resent_if_the_peer_resets_or_does_not_close() {
     let node = Node::new();
     let server = Fake::start(
         "127.0.0.1:0",
         // The first connection is closed with everything unread.
         |number, stream| {
-            let mut some = [0; 16];
-            number > 0 || std::io::Read::read_exact(stream, &mut some).is_err()
+            let mut buffer = [0; 16];
+            number > 0 || std::io::Read::read_exact(stream, &mut buffer).is_err()
         },
         // The second is kept open.
         |number, _| {
@@ -50,7 +52,9 @@ fn lines_to_a_peer_that_goes_away_or_keeps_silent_are_sent_again() {
 fn datagrams_carry_whole_lines() {
     let registry = Registry::new();
     let count = registry.counter("n_total", "Counted.").unwrap();
-    (0..40).for_each(|at| drop(registry.gauge(&format!("gauge_{at}"), "One of several.")));
+    for at in 0..40 {
+        registry.gauge(&format!("gauge_{at}"), "One of several.").unwrap();
+    }
     let node = Node { engine: test_support::by_hand(&registry), count };
     let server = UdpSocket::bind("127.0.0.1:0").unwrap();
     server.set_read_timeout(Some(fake::PATIENCE)).unwrap();
@@ -73,7 +77,7 @@ fn datagrams_carry_whole_lines() {
     assert_eq!(received, page);
 }
 
-/// What was counted since the last payload that arrived.
+/// Sends the increase since the last delivered payload.
 #[derive(Debug, Default)]
 struct Deltas {
     confirmed: u64,
@@ -98,7 +102,7 @@ impl Protocol for Deltas {
 }
 
 #[test]
-fn deltas_lose_nothing_though_payloads_are_refused_or_late() {
+fn deltas_lose_nothing_when_payloads_are_rejected_or_delayed() {
     let node = Node::new();
     let gate = Arc::new(Barrier::new(2));
     let release = gate.clone();
@@ -124,17 +128,19 @@ fn deltas_lose_nothing_though_payloads_are_refused_or_late() {
         step();
         server.requests().len() == 3
     });
-    (0..50).for_each(|_| step());
+    for _ in 0..50 {
+        step();
+    }
     release.wait();
-    let total = node.own("n_total", &[]);
+    let total = node.counter("n_total", &[]);
     assert!(pusher.stop().is_complete());
     let values = server.values("n_total");
-    // The first was refused; the second was answered with an error, and sent again as it was.
+    // The first payload was rejected. The second got a server error and was resent unchanged.
     assert_eq!(values[1], values[2]);
     assert_eq!(values[2..].iter().sum::<u64>(), total, "{values:?}");
 }
 
-/// Speaks version two, and one to whom does not.
+/// Sends version 2, and falls back to version 1 if the server rejects it.
 #[derive(Debug)]
 struct Versions(u8);
 
@@ -160,8 +166,8 @@ fn a_protocol_can_offer_an_older_version_once() {
     let pusher = start(&node, quick(Target::http_with(server.url(), Versions(2))));
     for _ in 1..=3 {
         node.step(&pusher);
-        // Before the next payload is prepared, the answer to this one says of which version it is.
-        wait_until("the answers", || pusher.status()[0].waiting == 0);
+        // Wait for the response, which determines the version of the next payload.
+        wait_until("the responses", || pusher.status()[0].waiting == 0);
     }
     assert_eq!(server.values("version_total"), [2, 1, 1, 1, 1]);
     assert_eq!((pusher.status()[0].sent, node.dropped("t", "refused")), (2, 1));
@@ -169,20 +175,20 @@ fn a_protocol_can_offer_an_older_version_once() {
 
 /// Panics every second time.
 #[derive(Debug)]
-struct Fickle(Page<TextEncoder>, u32);
+struct Panicking(Page<TextEncoder>, u32);
 
-impl Protocol for Fickle {
+impl Protocol for Panicking {
     fn prepare(&mut self, snapshot: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
         self.1 += 1;
-        assert!(self.1.is_multiple_of(2), "as the test wants it");
+        assert!(self.1.is_multiple_of(2), "intentional panic");
         self.0.prepare(snapshot, payloads);
     }
 }
 
 #[test]
-fn a_protocol_that_panics_costs_a_payload_and_no_more() {
+fn protocol_panic_loses_only_one_payload() {
     let (node, server) = (Node::new(), Fake::good("127.0.0.1:0"));
-    let target = Target::http_with(server.url(), Fickle(Page::new(TextEncoder::new()), 0));
+    let target = Target::http_with(server.url(), Panicking(Page::new(TextEncoder::new()), 0));
     let pusher = start(&node, quick(target));
     wait_until("a panic", || node.failures("t", "panic") > 0);
     server.wait_for(1);
@@ -190,7 +196,7 @@ fn a_protocol_that_panics_costs_a_payload_and_no_more() {
 }
 
 #[test]
-fn the_labels_of_a_pushgateways_group_are_its_path() {
+fn pushgateway_grouping_labels_are_encoded_in_the_path() {
     let node = Node::new();
     let encoded = "%CE%A0%CF%81%CE%BF%CE%BC%CE%B7%CE%B8%CE%B5%CF%8D%CF%82";
     // Most are the examples of Pushgateway's documentation.
@@ -217,7 +223,7 @@ fn the_labels_of_a_pushgateways_group_are_its_path() {
         node.step(&pusher);
         server.wait_for(1);
         let prefix = base.trim_end_matches('/');
-        let wanted = format!("PUT {prefix}/metrics{path} HTTP/1.1\r\n");
-        assert!(server.requests()[0].head.starts_with(&wanted), "{}", server.requests()[0].head);
+        let expected = format!("PUT {prefix}/metrics{path} HTTP/1.1\r\n");
+        assert!(server.requests()[0].head.starts_with(&expected), "{}", server.requests()[0].head);
     }
 }

@@ -1,4 +1,4 @@
-//! Unusual HTTP responses, and what is shown of them.
+//! Tests of unusual HTTP responses and the errors that they cause.
 
 use crate::node::{Huge, Node, OK, eager, quick, start};
 use std::io::Read as _;
@@ -23,7 +23,7 @@ fn status_after(response: &str, target: impl FnOnce(String) -> Target) -> Target
 }
 
 #[test]
-fn a_successful_status_counts_whatever_surrounds_it() {
+fn success_status_counts_regardless_of_the_rest_of_the_response() {
     for response in [
         "HTTP/1.1 204 No Content\r\n\r\n",
         "HTTP/1.0 200 OK\r\n\r\nuntil the end",

@@ -1,5 +1,5 @@
-//! Pushing to a real VictoriaMetrics, from programs that end and begin as well, and with an encoder of one's own to a real carbon. Both are
-//! stopped for a while and started again: what they have then is what was recorded, all of it, once.
+//! Tests with a real VictoriaMetrics, and with a real Carbon and a custom encoder. The servers and
+//! the pusher restart, and every recorded value must be stored once.
 
 use std::io::Write as _;
 use std::time::Duration;
@@ -17,13 +17,13 @@ struct Node {
     latency: Histogram,
 }
 
-/// An engine that makes a snapshot when the test says so, at a time of the test's choice.
+/// Returns an engine with a manual clock, which takes snapshots only on request.
 fn node() -> Node {
     let registry = Registry::new();
     let commits = registry.counter("raft_commits_total", "Log entries committed.").unwrap();
     let latency = registry.metric("raft_commit_latency_seconds", "From proposal to commit.");
     let latency = latency.unit(Unit::Nanoseconds).histogram().unwrap();
-    // A while ago, so that a sample with another time than its snapshot's would show.
+    // Start in the past, to expose samples that do not have their snapshot's time.
     let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap();
     let clock = tachometer::ManualClock::at(now - Duration::from_secs(3600));
     let engine = Engine::builder().registry(&registry).manual(&clock).label("node", "n1");
@@ -31,14 +31,14 @@ fn node() -> Node {
 }
 
 impl Node {
-    /// Commits once more, a second later.
+    /// Records a commit and advances the clock by one second.
     fn work(&self) {
         self.commits.inc();
         self.latency.record(1_000_000);
         self.clock.advance(Duration::from_secs(1));
     }
 
-    /// Works, and makes a snapshot, which the target gets as a payload.
+    /// Records a commit, takes a snapshot, and waits until the target has a payload for it.
     fn step(&self, pusher: &Pusher) {
         let seen = || pusher.status().iter().map(|s| s.waiting as u64 + s.sent).sum::<u64>();
         let before = seen();
@@ -54,7 +54,7 @@ fn eager(target: Target) -> Target {
         .retry(Duration::from_millis(20), Duration::from_millis(200))
 }
 
-/// Value and time of each sample of the counter that VictoriaMetrics has.
+/// Returns the value and time of each sample of the counter in VictoriaMetrics.
 fn stored(address: std::net::SocketAddr) -> Vec<(u64, u64)> {
     let page = get(address, "/api/v1/export?match[]=raft_commits_total&start=0&reduce_mem_usage=1");
     // Lines of `{"metric":{…},"values":[1,2],"timestamps":[1700000000000,…]}`.
@@ -74,7 +74,7 @@ fn stored(address: std::net::SocketAddr) -> Vec<(u64, u64)> {
 
 #[test]
 #[ignore = "needs VictoriaMetrics"]
-fn victoria_metrics_has_each_snapshot_once_at_its_time() {
+fn victoria_metrics_stores_each_snapshot_once_with_its_timestamp() {
     let address = free_address();
     let folder = std::path::Path::new(env!("CARGO_TARGET_TMPDIR"))
         .join(format!("victoria-{}", std::process::id()));
@@ -88,48 +88,58 @@ fn victoria_metrics_has_each_snapshot_once_at_its_time() {
     let url = format!("http://{address}");
     let spool = folder.with_extension("spool");
     let target = || eager(Target::victoria_metrics(&url)).spool_file(&spool);
-    let began = node.engine.refresh().unix_time().as_millis() as u64;
-    let wanted =
-        |upto: u64| -> Vec<(u64, u64)> { (1..=upto).map(|at| (at, began + at * 1000)).collect() };
+    let started = node.engine.refresh().unix_time().as_millis() as u64;
+    let expected =
+        |upto: u64| -> Vec<(u64, u64)> { (1..=upto).map(|at| (at, started + at * 1000)).collect() };
     let push = |within| {
         let pusher = Pusher::builder(&node.engine).target("store", target()).flush_within(within);
         pusher.start().unwrap()
     };
     let delivered = |pusher: &Pusher| wait_until("delivery", || pusher.status()[0].waiting == 0);
     let all_stored = |upto| {
-        // Samples can be asked for a moment after they were taken.
+        // Samples become visible only after a delay.
         wait_until("the samples", || {
             get(address, "/internal/force_flush");
             stored(address).iter().any(|sample| sample.0 == upto)
         });
-        assert_eq!(stored(address), wanted(upto));
+        assert_eq!(stored(address), expected(upto));
     };
 
     let server = start();
     let pusher = push(Duration::from_millis(500));
-    (1..=20).for_each(|_| node.step(&pusher));
+    for _ in 1..=20 {
+        node.step(&pusher);
+    }
     delivered(&pusher);
     all_stored(20);
 
-    // The server stops for a while. So does this program: what waits is in the spool's file.
+    // Stop the server and then the pusher. The queued payloads stay in the spool file.
     drop(server);
-    (1..=19).for_each(|_| node.step(&pusher));
-    // With a last snapshot.
+    for _ in 1..=19 {
+        node.step(&pusher);
+    }
+    // This update goes into the final snapshot.
     node.work();
     assert!(!pusher.stop().is_complete());
     let pusher = push(PATIENCE);
     assert_eq!(pusher.status()[0].waiting, 20);
     let server = start();
-    (1..=20).for_each(|_| node.step(&pusher));
+    for _ in 1..=20 {
+        node.step(&pusher);
+    }
     delivered(&pusher);
     all_stored(60);
 
-    // Stopped in the middle of it, again and again.
+    // Stop the server while payloads are being sent.
     let stopping = std::thread::spawn(move || drop(server));
-    (1..=20).for_each(|_| node.step(&pusher));
+    for _ in 1..=20 {
+        node.step(&pusher);
+    }
     stopping.join().unwrap();
     let server = start();
-    (1..=19).for_each(|_| node.step(&pusher));
+    for _ in 1..=19 {
+        node.step(&pusher);
+    }
     node.work();
     assert!(pusher.stop().is_complete());
     wait_until("the samples", || {
@@ -137,16 +147,17 @@ fn victoria_metrics_has_each_snapshot_once_at_its_time() {
         stored(address).iter().any(|sample| sample.0 == 100)
     });
     let mut samples = stored(address);
-    // A server that is killed between storing a page and answering gets it once more, with the same time.
+    // A server that is killed between storing a payload and responding gets it again, with the same
+    // timestamp.
     samples.dedup();
-    assert_eq!(samples, wanted(100));
+    assert_eq!(samples, expected(100));
     assert!(stored(address).len() <= 101);
     drop(server);
     let _ = std::fs::remove_dir_all(&folder);
     let _ = std::fs::remove_file(&spool);
 }
 
-/// The counter, as Graphite's plaintext.
+/// Encodes the counter in Graphite's plaintext format.
 #[derive(Debug)]
 struct Plaintext;
 
@@ -163,26 +174,32 @@ impl Encoder for Plaintext {
 
 #[test]
 #[ignore = "needs Graphite"]
-fn carbon_has_each_snapshot_at_its_time() {
+fn carbon_stores_each_snapshot_with_its_timestamp() {
     let carbon = Carbon::new("carbon");
     let node = node();
-    let began = node.engine.refresh().unix_time().as_secs();
-    let stored = || carbon.stored("raft/commits.wsp", began);
-    let wanted =
-        |upto: u64| -> Vec<(f64, u64)> { (1..=upto).map(|at| (at as f64, began + at)).collect() };
+    let started = node.engine.refresh().unix_time().as_secs();
+    let stored = || carbon.stored("raft/commits.wsp", started);
+    let expected =
+        |upto: u64| -> Vec<(f64, u64)> { (1..=upto).map(|at| (at as f64, started + at)).collect() };
 
     let target = eager(Target::lines(carbon.address.to_string(), Plaintext));
     let server = carbon.start();
     let pusher = Pusher::builder(&node.engine).target("carbon", target).flush_within(PATIENCE);
     let pusher = pusher.start().unwrap();
-    (1..=10).for_each(|_| node.step(&pusher));
-    wait_until("what was sent", || stored() == wanted(10));
+    for _ in 1..=10 {
+        node.step(&pusher);
+    }
+    wait_until("the samples", || stored() == expected(10));
     drop(server);
-    (1..=10).for_each(|_| node.step(&pusher));
+    for _ in 1..=10 {
+        node.step(&pusher);
+    }
     assert_eq!(pusher.status()[0].waiting, 10);
     let _server = carbon.start();
-    (1..=9).for_each(|_| node.step(&pusher));
+    for _ in 1..=9 {
+        node.step(&pusher);
+    }
     node.work();
     assert!(pusher.stop().is_complete());
-    wait_until("what was sent", || stored() == wanted(30));
+    wait_until("the samples", || stored() == expected(30));
 }

@@ -1,4 +1,4 @@
-//! Wrong settings are errors that say what to do, and nothing that is said has a secret in it.
+//! Tests that invalid settings have actionable errors, and that no message contains a secret.
 
 use crate::node::{Node, SOON, eager};
 use std::time::Duration;
@@ -6,7 +6,7 @@ use tachometer::{Error, Pusher, Target, TextEncoder};
 use test_support::push::fake::{Fake, say, wait_until};
 
 #[test]
-fn wrong_settings_say_what_where_and_what_to_do() {
+fn invalid_settings_have_actionable_errors() {
     let node = Node::new();
     let start = |target: Target| -> String {
         let started = Pusher::builder(&node.engine).target("store", target).start();
@@ -14,7 +14,7 @@ fn wrong_settings_say_what_where_and_what_to_do() {
     };
     let good = || eager("http://127.0.0.1:1/");
     let statsd = || Target::datagrams("127.0.0.1:1", TextEncoder::new());
-    for (target, words) in [
+    for (target, expected) in [
         (eager("http://h/").ca_file("ca.pem"), "ca_file"),
         (eager("h:80"), "scheme"),
         (eager("http://u:hunter2@h/"), "credentials"),
@@ -42,7 +42,7 @@ fn wrong_settings_say_what_where_and_what_to_do() {
         (Target::pushgateway("http://h", "j").grouping("__x", "b"), "label"),
     ] {
         let error = start(target);
-        assert!(error.contains(words) && error.contains("\"store\""), "{words}: {error}");
+        assert!(error.contains(expected) && error.contains("\"store\""), "{expected}: {error}");
         assert!(!error.contains("hunter2"), "{error}");
     }
     let builder = || Pusher::builder(&node.engine);
@@ -57,21 +57,21 @@ fn wrong_settings_say_what_where_and_what_to_do() {
 }
 
 #[test]
-fn secrets_are_in_no_message() {
+fn messages_contain_no_secrets() {
     let node = Node::new();
     let server = Fake::answering("127.0.0.1:0", |_, stream| {
         say(stream, "HTTP/1.1 401 Unauthorized\r\n\r\nnot with hunter2, hunter3 or hunter4");
     });
     let target = eager(format!("{}?token=hunter4", server.url()));
     let target = target.header("Authorization", "Bearer hunter2").header("X-Key", "hunter3");
-    let shown = format!("{target:?}");
+    let output = format!("{target:?}");
     let builder = Pusher::builder(&node.engine).target("t", target);
-    let shown = format!("{shown}{builder:?}");
+    let output = format!("{output}{builder:?}");
     let pusher = builder.start().unwrap();
     node.step(&pusher);
-    wait_until("the answer", || pusher.status()[0].last_error.is_some());
-    let shown =
-        format!("{shown}{pusher:?}{:?}{}", pusher.status(), test_support::page_of(&node.engine));
-    assert!(shown.contains("401") && !shown.contains("hunter"), "{shown}");
+    wait_until("the response", || pusher.status()[0].last_error.is_some());
+    let output =
+        format!("{output}{pusher:?}{:?}{}", pusher.status(), test_support::page_of(&node.engine));
+    assert!(output.contains("401") && !output.contains("hunter"), "{output}");
     assert_eq!(server.requests()[0].header("Authorization"), Some("Bearer hunter2"));
 }

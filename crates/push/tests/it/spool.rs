@@ -1,4 +1,4 @@
-//! What waits for a server: how much of it, in which order, and over a restart of the process.
+//! Tests of the spool: its bounds, its order, and persistence across restarts.
 
 use crate::node::{Huge, Node, OK, SOON, eager, quick, start};
 use std::sync::Arc;
@@ -11,20 +11,24 @@ use test_support::push::fake::{Fake, free_address, say, wait_until};
 use test_support::spool;
 
 #[test]
-fn what_waited_for_a_server_arrives_once_and_in_order() {
+fn queued_payloads_arrive_once_and_in_order() {
     let node = Node::new();
     let address = free_address();
     let pusher = start(&node, eager(format!("http://{address}/push")));
-    (1..=30).for_each(|_| node.step(&pusher));
+    for _ in 1..=30 {
+        node.step(&pusher);
+    }
     wait_until("a refused connection", || pusher.status()[0].last_error.is_some());
     assert!(pusher.status()[0].last_error.as_ref().unwrap().contains("cannot connect"));
     assert_eq!(pusher.status()[0].waiting, 30);
     let server = Fake::good(&address.to_string());
     wait_until("all payloads", || pusher.status()[0].sent == 30);
     assert_eq!(server.values("n_total"), (1..=30).collect::<Vec<_>>());
-    // Down, and up again.
+    // The server restarts.
     drop(server);
-    (1..=10).for_each(|_| node.step(&pusher));
+    for _ in 1..=10 {
+        node.step(&pusher);
+    }
     let server = Fake::good(&address.to_string());
     wait_until("all payloads", || pusher.status()[0].sent == 40);
     assert_eq!(server.values("n_total"), (31..=40).collect::<Vec<_>>());
@@ -35,12 +39,14 @@ fn a_full_spool_drops_the_oldest_and_counts_them() {
     let node = Node::new();
     let address = free_address();
     let pusher = start(&node, eager(format!("http://{address}/push")).spool(5, 1 << 20));
-    (1..=20).for_each(|_| node.step(&pusher));
+    for _ in 1..=20 {
+        node.step(&pusher);
+    }
     let status = pusher.status().remove(0);
     assert_eq!(status.waiting as u64 + status.dropped, 20);
     assert!((14..=15).contains(&status.dropped), "{status:?}");
     let server = Fake::good(&address.to_string());
-    wait_until("what is left", || pusher.status()[0].waiting == 0);
+    wait_until("the remaining payloads", || pusher.status()[0].waiting == 0);
     let values = server.values("n_total");
     assert!(values.ends_with(&[17, 18, 19, 20]) && values.is_sorted_by(|a, b| a < b), "{values:?}");
     assert_eq!(values.len() as u64, 20 - status.dropped);
@@ -48,19 +54,21 @@ fn a_full_spool_drops_the_oldest_and_counts_them() {
 }
 
 #[test]
-fn what_is_being_sent_is_not_dropped() {
-    let (node, goes_on) = (Node::new(), Arc::new(AtomicBool::new(false)));
-    let waits_for = goes_on.clone();
+fn payload_in_flight_is_not_dropped() {
+    let (node, released) = (Node::new(), Arc::new(AtomicBool::new(false)));
+    let is_released = released.clone();
     let server = Fake::answering("127.0.0.1:0", move |_, stream| {
-        wait_until("leave to answer", || waits_for.load(Ordering::SeqCst));
+        wait_until("the release", || is_released.load(Ordering::SeqCst));
         say(stream, OK);
     });
     let pusher = start(&node, eager(server.url()).spool(2, 1 << 20));
     node.step(&pusher);
     server.wait_for(1);
-    (2..=5).for_each(|_| node.step(&pusher));
+    for _ in 2..=5 {
+        node.step(&pusher);
+    }
     assert_eq!((pusher.status()[0].waiting, pusher.status()[0].dropped), (3, 2));
-    goes_on.store(true, Ordering::SeqCst);
+    released.store(true, Ordering::SeqCst);
     wait_until("the others", || pusher.status()[0].waiting == 0);
     assert_eq!(server.values("n_total"), [1, 4, 5]);
 }
@@ -91,21 +99,25 @@ impl Drop for Folder {
 }
 
 #[test]
-fn a_spool_in_a_file_survives_a_restart_even_with_a_torn_end() {
+fn spool_file_survives_a_restart_with_a_torn_tail() {
     let folder = Folder::new("restart");
     let file = folder.0.join("spool");
     let address = free_address();
     let target = || eager(format!("http://{address}/push")).spool_file(&file);
     let node = Node::new();
-    // Three are delivered, five wait.
+    // Three payloads are delivered and five are queued.
     let server = Fake::good(&address.to_string());
     let pusher = Pusher::builder(&node.engine).target("t", target()).flush_within(SOON);
     let pusher = pusher.start().unwrap();
-    (1..=3).for_each(|_| node.step(&pusher));
+    for _ in 1..=3 {
+        node.step(&pusher);
+    }
     wait_until("three payloads", || pusher.status()[0].sent == 3);
     assert_eq!(server.values("n_total"), [1, 2, 3]);
     drop(server);
-    (4..=8).for_each(|_| node.step(&pusher));
+    for _ in 4..=8 {
+        node.step(&pusher);
+    }
     let second = Node::new();
     let other = Pusher::builder(&second.engine).target("t", target()).start().unwrap();
     let in_use = other.status()[0].spool_error.clone().unwrap();
@@ -116,10 +128,10 @@ fn a_spool_in_a_file_survives_a_restart_even_with_a_torn_end() {
     assert_eq!(other.status()[0].waiting, 0);
     drop(other);
     let flush = pusher.stop();
-    // The last snapshot is one more.
+    // The final snapshot adds one payload.
     assert_eq!((flush.targets[0].waiting, flush.targets[0].dropped), (6, 0));
 
-    // The end of the process tore the last record.
+    // Simulate a crash that tore the last record.
     let bytes = std::fs::read(&file).unwrap();
     std::fs::write(&file, &bytes[..bytes.len() - 3]).unwrap();
 
@@ -127,14 +139,14 @@ fn a_spool_in_a_file_survives_a_restart_even_with_a_torn_end() {
     let next = Node::new();
     next.count.add(100);
     let pusher = start(&next, target());
-    wait_until("what waited", || pusher.status()[0].sent == 5);
+    wait_until("the queued payloads", || pusher.status()[0].sent == 5);
     assert_eq!(next.dropped("t", "damaged"), 1);
     wait_until("the next snapshots", || server.requests().len() > 5);
     let values = server.values("n_total");
     assert_eq!(values[..6], [4, 5, 6, 7, 8, 100]);
     assert!(pusher.stop().is_complete());
 
-    // Nothing that was acknowledged comes back.
+    // Acknowledged payloads are not sent again.
     drop(server);
     let server = Fake::good(&address.to_string());
     let pusher = start(&next, target().every(Duration::from_secs(3600)));
@@ -144,7 +156,7 @@ fn a_spool_in_a_file_survives_a_restart_even_with_a_torn_end() {
 }
 
 #[test]
-fn a_file_that_cannot_be_a_spool_is_an_error_and_is_left_alone() {
+fn unrelated_file_is_rejected_and_left_unchanged() {
     let folder = Folder::new("foreign");
     let node = Node::new();
     let start = |file: std::path::PathBuf| {
@@ -157,9 +169,9 @@ fn a_file_that_cannot_be_a_spool_is_an_error_and_is_left_alone() {
     assert_eq!(std::fs::read_to_string(&file).unwrap(), "Dear diary, today …");
 }
 
-/// Files of other versions are read, and theirs read ours.
+/// Releases must be able to read each other's spool files.
 #[test]
-fn the_format_is_what_it_was() {
+fn file_format_is_unchanged() {
     let file = b"tachometer-spl 1\
         \x22\x00\x00\x00\xff\x81\xef\xb0\x01\x07\x00\x00\x00\x00\x00\x00\x00\x03\x00\x00\x00a=1\
         \x01\x00\x00\x00\x01\x00\x00\x00A\x01\x00\x00\x00bn 1\n\
@@ -172,7 +184,7 @@ fn the_format_is_what_it_was() {
     assert_eq!(spool::read(file), Some((vec![(7, payload)], file.len())));
 }
 
-/// 50,000 bytes in each generation.
+/// A protocol that sends 50,000 bytes per snapshot.
 #[derive(Debug)]
 struct Large;
 
@@ -183,38 +195,39 @@ impl Protocol for Large {
 }
 
 #[test]
-fn a_file_stays_small_however_much_goes_through_it() {
+fn spool_file_size_stays_bounded() {
     let (node, folder) = (Node::new(), Folder::new("small"));
     let file = folder.0.join("spool");
     let target = Target::http_with(format!("http://{}/", free_address()), Large);
     let pusher = start(&node, quick(target).spool(4, 1 << 20).spool_file(&file));
-    let most = 5 * 50_000 * 2 + tachometer::limits::PUSH_SPOOL_SLACK_BYTES + 100_000;
+    let max_len = 5 * 50_000 * 2 + tachometer::limits::PUSH_SPOOL_SLACK_BYTES + 100_000;
     for _ in 0..100 {
         node.step(&pusher);
-        assert!(std::fs::metadata(&file).unwrap().len() < most);
+        assert!(std::fs::metadata(&file).unwrap().len() < max_len);
     }
 }
 
-/// No folder, none of its files, and a disk that is full.
 #[test]
-fn without_its_disk_it_waits_in_memory_and_is_written_when_the_disk_is_back() {
+fn payloads_stay_in_memory_until_the_directory_exists() {
     let (node, folder) = (Node::new(), Folder::new("disk"));
-    let (away, address) = (folder.0.join("mount"), free_address());
-    let file = away.join("spool");
+    let (mount, address) = (folder.0.join("mount"), free_address());
+    let file = mount.join("spool");
     let target = || eager(format!("http://{address}/")).spool_file(&file);
     let pusher = start(&node, target());
-    let trouble = || pusher.status()[0].spool_error.clone();
-    assert!(trouble().unwrap().contains("create its directory first"));
-    (1..=3).for_each(|_| node.step(&pusher));
-    // Each has looked for the folder, and none will find it half made.
-    wait_until("three that wait", || pusher.status()[0].waiting == 3);
-    // The disk comes back with what an earlier process had left.
-    std::fs::create_dir(&away).unwrap();
-    let left = Payload::new(b"n_total 77\n".to_vec(), "text/plain");
-    std::fs::write(&file, spool::write(&[(9, left)], &[])).unwrap();
+    let spool_error = || pusher.status()[0].spool_error.clone();
+    assert!(spool_error().unwrap().contains("create its directory first"));
+    for _ in 1..=3 {
+        node.step(&pusher);
+    }
+    // Wait until each payload has tried the directory, so that none sees it half created.
+    wait_until("three queued payloads", || pusher.status()[0].waiting == 3);
+    // The disk returns with a payload from an earlier process.
+    std::fs::create_dir(&mount).unwrap();
+    let leftover = Payload::new(b"n_total 77\n".to_vec(), "text/plain");
+    std::fs::write(&file, spool::write(&[(9, leftover)], &[])).unwrap();
     node.step(&pusher);
-    wait_until("the file", || trouble().is_none());
-    // Killed, for all that a copy knows.
+    wait_until("the file", || spool_error().is_none());
+    // A copy of the file looks like that of a killed process.
     let copy = folder.0.join("copy");
     std::fs::copy(&file, &copy).unwrap();
     // Only after the copy, because this takes a snapshot, which is pushed too.
@@ -223,7 +236,7 @@ fn without_its_disk_it_waits_in_memory_and_is_written_when_the_disk_is_back() {
     let server = Fake::good(&address.to_string());
     let next = Node::new();
     let pusher = start(&next, target().spool_file(&copy));
-    wait_until("what waited", || pusher.status()[0].waiting == 0);
+    wait_until("the queued payloads", || pusher.status()[0].waiting == 0);
     let mut values = server.values("n_total");
     values.truncate(5);
     values.sort_unstable();
@@ -233,7 +246,8 @@ fn without_its_disk_it_waits_in_memory_and_is_written_when_the_disk_is_back() {
 #[test]
 fn a_target_that_is_down_and_its_full_spool_degrade_monitoring() {
     let (node, address) = (Node::new(), free_address());
-    let problems = || node.engine.handle().degradations().into_iter().map(|one| one.what);
+    let problems =
+        || node.engine.handle().degradations().into_iter().map(|degradation| degradation.what);
     let has = |text| {
         problems().any(|what| what.starts_with("push target \"t\": ") && what.contains(text))
     };
@@ -241,7 +255,9 @@ fn a_target_that_is_down_and_its_full_spool_degrade_monitoring() {
     node.step(&pusher);
     wait_until("the failure", || has("is retried"));
     assert!(!has("is dropped"));
-    (0..4).for_each(|_| node.step(&pusher));
+    for _ in 0..4 {
+        node.step(&pusher);
+    }
     assert!(has("data is dropped: its spool is full"));
     let _server = Fake::good(&address.to_string());
     wait_until("the recovery", || !has("is retried"));

@@ -1,5 +1,5 @@
-//! Pushing over TLS: to real servers, with certificates that are right and wrong in every way, and to peers that do not
-//! speak it.
+//! Tests of pushing over TLS: real servers, valid and invalid certificates, and peers that do not
+//! speak TLS.
 
 use crate::node::{Node, SOON, eager, quick};
 use std::io::{Read as _, Write as _};
@@ -17,7 +17,7 @@ use test_support::push::fake::{Fake, free_address, wait_until};
 use test_support::push::real::Real;
 use test_support::push::steps::accepted;
 
-/// What the first attempt at `target` failed with.
+/// Returns the error of the first attempt, and asserts that it was counted under `reason`.
 fn error_of(node: &Node, target: Target, reason: &str) -> String {
     let builder = Pusher::builder(&node.engine).target("t", quick(target)).flush_within(SOON);
     let pusher = builder.start().unwrap();
@@ -33,7 +33,7 @@ fn error_of(node: &Node, target: Target, reason: &str) -> String {
 
 #[test]
 #[ignore = "needs openssl, curl and VictoriaMetrics"]
-fn victoria_metrics_takes_it_over_tls() {
+fn victoria_metrics_accepts_pushes_over_tls() {
     let folder = tools::folder("push-tls-victoria");
     let authority = Authority::new(&folder, "ca");
     let identity = authority.issue("server", "IP:127.0.0.1", NOW);
@@ -77,7 +77,7 @@ fn victoria_metrics_takes_it_over_tls() {
     push(5);
     assert_eq!(pusher.status()[0].waiting, 5);
     let _server = start();
-    // The last snapshot is made by `stop`.
+    // `stop` takes the final snapshot.
     work();
     assert!(pusher.stop().is_complete());
 
@@ -87,27 +87,27 @@ fn victoria_metrics_takes_it_over_tls() {
         tools::curl_text(&["--fail", "--globoff", "--cacert", trusted, &url])
     };
     let stored = || get("/api/v1/export?match[]=n_total&start=0&reduce_mem_usage=1");
-    let wanted: Vec<String> = (1..=16).map(|value| value.to_string()).collect();
-    let wanted = format!("\"values\":[{}]", wanted.join(","));
+    let expected: Vec<String> = (1..=16).map(|value| value.to_string()).collect();
+    let expected = format!("\"values\":[{}]", expected.join(","));
     wait_until("the samples", || {
         get("/internal/force_flush");
         // One block of samples for each start of the server.
         let values = stored().replace("],\"timestamps", "\n").replace("\"values\":[", "\n");
         let values: Vec<&str> =
             values.lines().filter(|line| line.starts_with(|c: char| c.is_ascii_digit())).collect();
-        format!("\"values\":[{}]", values.join(",")) == wanted
+        format!("\"values\":[{}]", values.join(",")) == expected
     });
     let _ = std::fs::remove_dir_all(folder);
 }
 
 #[test]
 #[ignore = "needs openssl, curl and Pushgateway"]
-fn a_pushgateway_that_asks_for_certificates_gets_ours() {
+fn client_certificate_is_presented_to_a_pushgateway() {
     let folder = tools::folder("push-tls-gateway");
     let authority = Authority::new(&folder, "ca");
     let server = authority.issue("server", "IP:127.0.0.1", NOW);
-    let ours = authority.issue("ours", "DNS:app", NOW);
-    let strange = Authority::new(&folder, "strange").issue("theirs", "DNS:app", NOW);
+    let client = authority.issue("ours", "DNS:app", NOW);
+    let untrusted = Authority::new(&folder, "strange").issue("theirs", "DNS:app", NOW);
     let config = folder.join("web.yml");
     let text = format!(
         "tls_server_config:\n  cert_file: {}\n  key_file: {}\n  client_ca_file: {}\n  \
@@ -129,18 +129,19 @@ fn a_pushgateway_that_asks_for_certificates_gets_ours() {
     let node = Node::new();
     let url = format!("https://{address}");
     let target = || Target::pushgateway(&url, "batch").ca_file(&authority.certificate);
-    let shown =
-        |as_whom: &Identity| target().client_certificate(&as_whom.certificate, &as_whom.key);
+    let with_identity =
+        |identity: &Identity| target().client_certificate(&identity.certificate, &identity.key);
     let error = error_of(&node, target(), "tls");
     assert!(error.contains("client_certificate"), "{error}");
-    let error = error_of(&node, shown(&strange), "tls");
+    let error = error_of(&node, with_identity(&untrusted), "tls");
     assert!(error.contains("rejected the client certificate"), "{error}");
 
-    let pusher = Pusher::builder(&node.engine).target("gateway", shown(&ours)).start().unwrap();
+    let pusher =
+        Pusher::builder(&node.engine).target("gateway", with_identity(&client)).start().unwrap();
     node.count.add(100);
     assert!(pusher.stop().is_complete(), "{:?}", pusher.status());
     let value = node.engine.snapshot().counter("n_total").unwrap();
-    let [ca, cert, key] = [&authority.certificate, &ours.certificate, &ours.key];
+    let [ca, cert, key] = [&authority.certificate, &client.certificate, &client.key];
     let page = tools::curl_text(&[
         "--fail",
         "--cacert",
@@ -156,7 +157,7 @@ fn a_pushgateway_that_asks_for_certificates_gets_ours() {
     let _ = std::fs::remove_dir_all(folder);
 }
 
-/// A listener of our own, which refuses to be pushed to, in words of HTTP.
+/// Starts a tachometer listener, which rejects pushes with an HTTP status.
 fn listener(node: &Node, identity: &Identity) -> (Listener, SocketAddr) {
     let builder = Listener::builder().tls_pem_files(&identity.certificate, &identity.key);
     let listener = builder.bind(&node.engine, "127.0.0.1:0").unwrap();
@@ -166,53 +167,53 @@ fn listener(node: &Node, identity: &Identity) -> (Listener, SocketAddr) {
 
 #[test]
 #[ignore = "needs openssl"]
-fn what_is_wrong_with_a_certificate_is_told() {
+fn certificate_errors_describe_the_problem() {
     let folder = tools::folder("push-tls-wrong");
     let authority = Authority::new(&folder, "ca");
     let other = Authority::new(&folder, "other");
-    let authoritative = Identity {
+    let ca_identity = Identity {
         certificate: authority.certificate.clone(),
         key: authority.certificate.with_extension("key"),
     };
     let node = Node::new();
-    let tried = |identity: &Identity, host: &str, ca: &Authority, reason: &str| {
+    let error_with = |identity: &Identity, host: &str, ca: &Authority, reason: &str| {
         let (_listener, address) = listener(&node, identity);
         let target = eager(format!("https://{host}:{}/", address.port()));
         error_of(&node, target.ca_file(&ca.certificate), reason)
     };
-    let here = "127.0.0.1";
+    let loopback = "127.0.0.1";
     let good = authority.issue("good", "IP:127.0.0.1,DNS:localhost", NOW);
-    // It is there, and answers in HTTP.
-    for host in [here, "localhost"] {
-        let error = tried(&good, host, &authority, "refused");
+    // The handshake succeeds, so the error is an HTTP status.
+    for host in [loopback, "localhost"] {
+        let error = error_with(&good, host, &authority, "refused");
         assert!(error.contains("405"), "{error}");
     }
-    // One that vouches for itself is trusted if it is named.
+    // A self-signed certificate is trusted if it is the CA file.
     let (certificate, key) = tools::certificate(&folder, "own");
-    let own = Identity { certificate, key };
-    let (_listener, address) = listener(&node, &own);
-    let target = eager(format!("https://{address}/")).ca_file(&own.certificate);
+    let self_signed = Identity { certificate, key };
+    let (_listener, address) = listener(&node, &self_signed);
+    let target = eager(format!("https://{address}/")).ca_file(&self_signed.certificate);
     assert!(error_of(&node, target, "refused").contains("405"));
     let named = authority.issue("named", "DNS:store.example.com", NOW);
     let old = authority.issue("old", "IP:127.0.0.1", LONG_AGO);
-    for (identity, ca, words) in [
+    for (identity, ca, expected) in [
         (&good, &other, ["UnknownIssuer", "ca_file"]),
         (&named, &authority, ["store.example.com", "name"]),
         (&old, &authority, ["expired", "new certificate"]),
-        (&authoritative, &authority, ["certificate", "name"]),
+        (&ca_identity, &authority, ["certificate", "name"]),
     ] {
-        let error = tried(identity, here, ca, "tls");
-        assert!(words.iter().all(|word| error.contains(word)), "{words:?}: {error}");
+        let error = error_with(identity, loopback, ca, "tls");
+        assert!(expected.iter().all(|word| error.contains(word)), "{expected:?}: {error}");
     }
     let _ = std::fs::remove_dir_all(folder);
 }
 
 #[test]
 #[ignore = "needs openssl"]
-fn the_authorities_of_the_system_are_trusted_unless_a_file_is_named() {
+fn system_roots_are_trusted_unless_a_ca_file_is_set() {
     const FOLDER: &str = "TACHOMETER_TEST_AUTHORITIES";
     if let Some(folder) = std::env::var_os(FOLDER) {
-        // In a process whose system's authorities are ours.
+        // This is the child process, whose system roots are the test's CA.
         let at = |name: &str| std::path::Path::new(&folder).join(name);
         let node = Node::new();
         let identity = Identity { certificate: at("server.crt"), key: at("server.key") };
@@ -237,7 +238,7 @@ fn the_authorities_of_the_system_are_trusted_unless_a_file_is_named() {
     let text = String::from_utf8_lossy(&output.stdout);
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success() && text.contains("1 passed"), "{text}{errors}");
-    // And a system that has none says so.
+    // Without system roots, the error explains what to install.
     std::fs::write(folder.join("empty"), "").unwrap();
     let output = run(&folder.join("empty"));
     let errors = String::from_utf8_lossy(&output.stderr);
@@ -247,26 +248,27 @@ fn the_authorities_of_the_system_are_trusted_unless_a_file_is_named() {
 
 #[test]
 #[ignore = "needs openssl"]
-fn peers_that_do_not_speak_tls_cost_no_more_than_their_own_time() {
+fn peers_without_tls_do_not_delay_other_targets() {
     let folder = tools::folder("push-tls-abuse");
     let authority = Authority::new(&folder, "ca");
     let identity = authority.issue("server", "IP:127.0.0.1", NOW);
-    let (good, taken, resumed) = accepting(&identity, &rustls::version::TLS13, false);
-    // Takes connections, as far as the system does, and never says a word.
+    let (good, received, resumed) = tls_server(&identity, &rustls::version::TLS13, false);
+    // The operating system accepts connections for this listener, but it never responds.
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let plain = Fake::start("127.0.0.1:0", |_, _| false, |_, _| {});
-    let saying = |words: &'static [u8], lingers: bool| {
+    let server_sending = |reply: &'static [u8], lingers: bool| {
         let before = move |_: usize, stream: &mut std::net::TcpStream| {
-            let _ = stream.write_all(words);
-            // To the end: to close with something unread would take these words back.
+            let _ = stream.write_all(reply);
+            // Drain the request. Closing with unread data would reset the connection and lose the
+            // reply.
             while stream.read(&mut [0; 4096]).is_ok_and(|len| len > 0) && lingers {}
             false
         };
         Fake::start("127.0.0.1:0", before, |_, _| {})
     };
-    let http = saying(b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n", true);
-    let cut_off = saying(b"\x16\x03\x03\x00\x7a\x02\x00\x00\x76\x03\x03", false);
-    let garbage = saying(&[0xA5; 100_000], true);
+    let http = server_sending(b"HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n\r\n", true);
+    let cut_off = server_sending(b"\x16\x03\x03\x00\x7a\x02\x00\x00\x76\x03\x03", false);
+    let garbage = server_sending(&[0xA5; 100_000], true);
     let node = Node::new();
     let mut builder = Pusher::builder(&node.engine).flush_within(Duration::from_millis(200));
     for (name, address) in [
@@ -287,13 +289,13 @@ fn peers_that_do_not_speak_tls_cost_no_more_than_their_own_time() {
         let sent = pusher.status()[0].sent;
         node.count.inc();
         node.engine.refresh();
-        wait_until("the good one", || pusher.status()[0].sent > sent);
+        wait_until("the healthy target", || pusher.status()[0].sent > sent);
     }
-    // The last error of each, at some time: a busy machine may end an attempt somewhere else than most.
+    // Wait for each error, because on a busy machine some attempts fail at a different stage.
     for at in 1..pusher.status().len() {
-        let words = if at == 1 { "the timeout expired during the TLS handshake" } else { "TLS" };
-        let said = || pusher.status()[at].last_error.clone();
-        wait_until(words, || said().is_some_and(|error| error.contains(words)));
+        let expected = if at == 1 { "the timeout expired during the TLS handshake" } else { "TLS" };
+        let last_error = || pusher.status()[at].last_error.clone();
+        wait_until(expected, || last_error().is_some_and(|error| error.contains(expected)));
     }
     assert_eq!(pusher.status()[0].last_error, None);
     pusher.stop();
@@ -301,32 +303,33 @@ fn peers_that_do_not_speak_tls_cost_no_more_than_their_own_time() {
     for name in ["plain", "http", "cut off", "garbage"] {
         assert!(node.failures(name, "tls") > 0, "{name}");
     }
-    assert!(taken.lock().unwrap().len() >= 20);
-    // All but the first continue a session.
+    assert!(received.lock().unwrap().len() >= 20);
+    // Every connection but the first resumes a session.
     assert!(resumed.load(Ordering::SeqCst) >= 19);
     let _ = std::fs::remove_dir_all(folder);
 }
 
-type Taken = Arc<std::sync::Mutex<Vec<Vec<u8>>>>;
+type Bodies = Arc<std::sync::Mutex<Vec<Vec<u8>>>>;
 
-/// A server that answers each request with 200, keeps its body, and counts sessions that were resumed; if `slowly`, it lets the socket fill up before it reads.
-fn accepting(
+/// Starts a server that responds with 200, stores each body, and counts resumed sessions. If
+/// `slowly` is set, it lets the socket buffer fill before it reads.
+fn tls_server(
     identity: &Identity,
     version: &'static rustls::SupportedProtocolVersion,
     slowly: bool,
-) -> (SocketAddr, Taken, Arc<AtomicUsize>) {
+) -> (SocketAddr, Bodies, Arc<AtomicUsize>) {
     let config = authority::server(identity, &[b"h2", b"http/1.1"], &[version]);
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
-    let bodies = Taken::default();
-    let taken = bodies.clone();
+    let bodies = Bodies::default();
+    let received = bodies.clone();
     let resumptions = Arc::<AtomicUsize>::default();
     let resumed = resumptions.clone();
     std::thread::spawn(move || {
         for stream in listener.incoming() {
             let session = rustls::ServerConnection::new(config.clone()).unwrap();
             let mut stream = rustls::StreamOwned::new(session, stream.unwrap());
-            let (taken, resumed) = (taken.clone(), resumed.clone());
+            let (received, resumed) = (received.clone(), resumed.clone());
             std::thread::spawn(move || {
                 let mut bytes = Vec::new();
                 let mut piece = vec![0; 64 << 10];
@@ -345,11 +348,11 @@ fn accepting(
                     let length: usize = length.unwrap().parse().unwrap();
                     if bytes.len() == end + 4 + length {
                         assert_eq!(stream.conn.alpn_protocol(), Some(&b"http/1.1"[..]));
-                        let how = stream.conn.handshake_kind();
-                        if how == Some(rustls::HandshakeKind::Resumed) {
+                        let handshake = stream.conn.handshake_kind();
+                        if handshake == Some(rustls::HandshakeKind::Resumed) {
                             resumed.fetch_add(1, Ordering::SeqCst);
                         }
-                        taken.lock().unwrap().push(bytes.split_off(end + 4));
+                        received.lock().unwrap().push(bytes.split_off(end + 4));
                         break;
                     }
                 }
@@ -360,7 +363,7 @@ fn accepting(
     (address, bodies, resumptions)
 }
 
-/// One payload of bytes, no two pieces of which are alike.
+/// A protocol that sends one large payload without repetition.
 #[derive(Debug)]
 struct Large;
 
@@ -376,12 +379,12 @@ impl Protocol for Large {
 
 #[test]
 #[ignore = "needs openssl"]
-fn a_large_payload_to_a_slow_reader_arrives_whole_in_both_versions() {
+fn large_payload_arrives_whole_with_tls_1_2_and_1_3() {
     let folder = tools::folder("push-tls-large");
     let authority = Authority::new(&folder, "ca");
     let identity = authority.issue("server", "IP:127.0.0.1", NOW);
     for version in [&rustls::version::TLS12, &rustls::version::TLS13] {
-        let (address, taken, _) = accepting(&identity, version, true);
+        let (address, received, _) = tls_server(&identity, version, true);
         let node = Node::new();
         let target = Target::http_with(format!("https://{address}/"), Large);
         let target = target.time_limit(fake::PATIENCE).ca_file(&authority.certificate);
@@ -391,14 +394,14 @@ fn a_large_payload_to_a_slow_reader_arrives_whole_in_both_versions() {
         node.engine.refresh();
         let flush = pusher.stop();
         assert!(flush.is_complete(), "{flush:?}");
-        assert!(*taken.lock().unwrap() == [large()], "it arrived once, as it was");
+        assert!(*received.lock().unwrap() == [large()], "the payload arrived once, unchanged");
     }
     let _ = std::fs::remove_dir_all(folder);
 }
 
 #[test]
 #[ignore = "needs openssl"]
-fn settings_that_cannot_be_are_errors_that_say_why() {
+fn invalid_tls_settings_have_descriptive_errors() {
     let folder = tools::folder("push-tls-settings");
     let authority = Authority::new(&folder, "ca");
     let one = authority.issue("one", "DNS:app", NOW);

@@ -1,4 +1,4 @@
-//! Graphite's carbon, by plaintext with tags.
+//! Pushes tagged plaintext to Graphite's Carbon.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,9 +8,9 @@ use test_support::push::load::{Load, SNAPSHOTS, Samples};
 
 #[test]
 #[ignore = "needs Graphite"]
-fn graphite_has_exactly_what_was_recorded() {
+fn graphite_stores_the_recorded_values() {
     let carbon = Carbon::as_it_comes("receivers-graphite");
-    // It has one number of a series a minute, the last that came.
+    // By default, Carbon keeps only the last value of each series per minute.
     let load = Load::every(Duration::from_secs(60));
     let stored = |file: PathBuf| -> Samples {
         let samples = carbon.stored(file, load.steps.began.as_secs());
@@ -27,9 +27,9 @@ fn graphite_has_exactly_what_was_recorded() {
     };
     let target = Target::graphite(carbon.address.to_string());
     let _server = load.arrives(target, || carbon.start(), samples);
-    for (quantile, wanted) in [("p50", 0.05), ("p90", 0.09), ("p99", 0.099), ("max", 0.1)] {
-        let is_near = |found: &(f64, u64)| (found.0 - wanted).abs() <= 0.01 * wanted;
-        // Each is a file of its own, written in its turn.
+    for (quantile, expected) in [("p50", 0.05), ("p90", 0.09), ("p99", 0.099), ("max", 0.1)] {
+        let is_near = |found: &(f64, u64)| (found.0 - expected).abs() <= 0.01 * expected;
+        // Each quantile has its own file, and the files are written at different times.
         test_support::push::fake::wait_until(quantile, || {
             let found = stored(part(quantile));
             found.len() as u64 == SNAPSHOTS && found.iter().all(is_near)

@@ -1,4 +1,5 @@
-//! Real receivers, set up as they come, that are stopped for a while and started again: each has exactly what was recorded.
+//! Tests with real receivers in their default configuration. Each is stopped and restarted, and
+//! must end up with exactly the recorded values.
 
 mod graphite;
 mod influxdb;
@@ -12,7 +13,7 @@ use std::path::{Path, PathBuf};
 use test_support::push::real::get;
 use test_support::servers;
 
-/// A folder for a receiver's data; goes with the value, unless the test fails.
+/// A directory for a receiver's data. It is removed on drop, unless the test fails.
 struct Folder(PathBuf);
 
 impl Folder {
@@ -24,7 +25,7 @@ impl Folder {
         Folder(folder)
     }
 
-    /// The path of what is called `name` in it.
+    /// Returns the path of `name` in the directory.
     fn at(&self, name: &str) -> String {
         self.0.join(name).display().to_string()
     }
@@ -38,14 +39,14 @@ impl Drop for Folder {
     }
 }
 
-/// What a receiver answers to `query`, a parameter of `path`.
-fn ask(address: SocketAddr, path: &str, query: &str) -> serde_json::Value {
+/// Appends `=query` to `path`, requests it, and parses the response as JSON.
+fn query_json(address: SocketAddr, path: &str, query: &str) -> serde_json::Value {
     serde_json::from_str(&get(address, &format!("{path}={}", servers::encoded(query)))).unwrap()
 }
 
-/// The value of a PromQL query at a time, in ms; `None` where there is none.
+/// Evaluates a PromQL query at a time in milliseconds. Returns `None` if the result is empty.
 fn promql(address: SocketAddr, query: &str, at: u64) -> Option<f64> {
     let path = format!("/api/v1/query?time={}&query", at as f64 / 1000.0);
-    let answer = ask(address, &path, query);
+    let answer = query_json(address, &path, query);
     answer["data"]["result"][0]["value"][1].as_str()?.parse().ok()
 }

@@ -1,4 +1,4 @@
-//! A collector, `rotel`, by OTLP. It prints what it decodes.
+//! Pushes OTLP to the `rotel` collector, which prints what it decodes.
 
 use super::Folder;
 use std::net::SocketAddr;
@@ -13,18 +13,22 @@ const HISTOGRAM: &str = "raft_commit_latency_seconds";
 
 #[test]
 #[ignore = "needs rotel"]
-fn a_collector_has_exactly_what_it_was_sent_by_http() {
-    a_collector_has_it("http", |collector| Target::otlp(format!("http://{}", collector.http)));
+fn collector_receives_the_recorded_values_over_http() {
+    assert_collector_receives_all("http", |collector| {
+        Target::otlp(format!("http://{}", collector.http))
+    });
 }
 
 #[test]
 #[ignore = "needs rotel"]
-fn a_collector_has_exactly_what_it_was_sent_by_grpc() {
-    a_collector_has_it("grpc", |collector| Target::otlp_grpc(format!("http://{}", collector.grpc)));
+fn collector_receives_the_recorded_values_over_grpc() {
+    assert_collector_receives_all("grpc", |collector| {
+        Target::otlp_grpc(format!("http://{}", collector.grpc))
+    });
 }
 
-fn a_collector_has_it(way: &str, target: impl Fn(&Collector) -> Target) {
-    let collector = Collector::new(way);
+fn assert_collector_receives_all(variant: &str, target: impl Fn(&Collector) -> Target) {
+    let collector = Collector::new(variant);
     let load = Load::new();
     let _running = load.arrives(
         target(&collector),
@@ -37,7 +41,7 @@ fn a_collector_has_it(way: &str, target: impl Fn(&Collector) -> Target) {
                 Some(_) => point.number("Sum"),
                 None => point.number("Value"),
             };
-            // The end of a series has no value.
+            // The point that ends a series has no value.
             points
                 .iter()
                 .filter_map(|point| Some((value(point)?, point.time()?)))
@@ -45,12 +49,12 @@ fn a_collector_has_it(way: &str, target: impl Fn(&Collector) -> Target) {
         },
     );
     let points = collector.points(HISTOGRAM, "");
-    median_is_right(&points[SNAPSHOTS as usize - 1..]);
+    assert_median(&points[SNAPSHOTS as usize - 1..]);
 }
 
 #[test]
 #[ignore = "needs rotel"]
-fn a_collector_has_exactly_what_its_deltas_add_up_to() {
+fn collector_receives_deltas_that_sum_to_the_totals() {
     let collector = Collector::new("deltas");
     let running = collector.start();
     let load = Load::new();
@@ -61,7 +65,7 @@ fn a_collector_has_exactly_what_its_deltas_add_up_to() {
     drop(running);
     load.step(&pusher, 11..=11);
     wait_until("a failure", || pusher.status()[0].last_error.is_some());
-    // One request waits; what follows, of peers that go meanwhile as well, is in the next one.
+    // One request is queued. Later updates, including those of peers that expire, go into the next.
     for at in 12..=20 {
         load.record(at);
         load.steps.work();
@@ -79,51 +83,51 @@ fn a_collector_has_exactly_what_its_deltas_add_up_to() {
     let sum = |name: &str, peer: &str, key: &str| -> f64 {
         collector.points(name, peer).iter().filter_map(|point| point.number(key)).sum()
     };
-    let is = |name: &str, peer: &str, key: &str, wanted: f64| {
+    let wait_for_sum = |name: &str, peer: &str, key: &str, expected: f64| {
         wait(|| match sum(name, peer, key) {
-            found if load::is_near(found, wanted) => Ok(()),
-            found => Err(format!("{key} of {name} {peer} is {found}, not {wanted}")),
+            found if load::is_near(found, expected) => Ok(()),
+            found => Err(format!("{key} of {name} {peer} is {found}, not {expected}")),
         });
     };
-    is("raft_commits_total", "", "Value", SNAPSHOTS as f64);
-    is(HISTOGRAM, "", "Count", (100 * SNAPSHOTS) as f64);
-    is(HISTOGRAM, "", "Sum", load::sum(SNAPSHOTS));
+    wait_for_sum("raft_commits_total", "", "Value", SNAPSHOTS as f64);
+    wait_for_sum(HISTOGRAM, "", "Count", (100 * SNAPSHOTS) as f64);
+    wait_for_sum(HISTOGRAM, "", "Sum", load::sum(SNAPSHOTS));
     for peer in 0..PEERS {
-        let came = (1..=SNAPSHOTS).filter(|at| at % PEERS == peer).sum::<u64>();
-        is("peers_total", &peer.to_string(), "Value", came as f64);
+        let total = (1..=SNAPSHOTS).filter(|at| at % PEERS == peer).sum::<u64>();
+        wait_for_sum("peers_total", &peer.to_string(), "Value", total as f64);
     }
-    median_is_right(&collector.points(HISTOGRAM, ""));
+    assert_median(&collector.points(HISTOGRAM, ""));
     // A gauge has no deltas.
     let last = collector.points("raft_balance", "").last().and_then(|point| point.number("Value"));
     assert_eq!(last, Some(load::balance(SNAPSHOTS)));
 }
 
-/// The bucket in which half of all values are reached has 50 ms in it, or begins there.
-fn median_is_right(points: &[Point]) {
+/// Asserts that the bucket with the median contains 50 ms or starts there.
+fn assert_median(points: &[Point]) {
     let buckets = points.iter().flat_map(|point| &point.buckets);
-    let all: u64 = buckets.clone().map(|bucket| bucket.2).sum();
+    let count: u64 = buckets.clone().map(|bucket| bucket.2).sum();
     let below: u64 = buckets.clone().filter(|bucket| bucket.1 < 0.05).map(|bucket| bucket.2).sum();
     let upto: u64 = buckets.filter(|bucket| bucket.0 <= 0.0505).map(|bucket| bucket.2).sum();
-    assert!(all > 0 && below <= all / 2 && all / 2 <= upto, "{below}, {upto} of {all}");
+    assert!(count > 0 && below <= count / 2 && count / 2 <= upto, "{below}, {upto} of {count}");
 }
 
-/// One that writes behind what one before it wrote.
+/// A collector whose output file is appended to across restarts.
 struct Collector {
     folder: Folder,
     http: SocketAddr,
     grpc: SocketAddr,
 }
 
-/// A point as it is printed: keys and values, and buckets by their bounds.
+/// A printed point, with its fields and its buckets as lower bound, upper bound and count.
 struct Point {
     fields: Vec<(String, String)>,
     buckets: Vec<(f64, f64, u64)>,
 }
 
 impl Collector {
-    fn new(way: &str) -> Collector {
+    fn new(variant: &str) -> Collector {
         let addresses = free_addresses(2);
-        let folder = Folder::new(&format!("rotel-{way}"));
+        let folder = Folder::new(&format!("rotel-{variant}"));
         Collector { folder, http: addresses[0], grpc: addresses[1] }
     }
 
@@ -142,15 +146,15 @@ impl Collector {
         Real::start("sh", &["-c", &command], self.http, "")
     }
 
-    /// The points of a series that it has printed whole, in order.
+    /// Returns the printed points of a series, in order.
     fn points(&self, name: &str, peer: &str) -> Vec<Point> {
         let text = std::fs::read_to_string(self.folder.at("out")).unwrap();
-        let is_called = |metric: &&str| {
+        let has_name = |metric: &&str| {
             metric
                 .lines()
                 .any(|line| line.trim_start_matches("     -> ") == format!("Name: {name}"))
         };
-        let metrics = text.split("\nMetric #").skip(1).filter(is_called);
+        let metrics = text.split("\nMetric #").skip(1).filter(has_name);
         let points =
             metrics.flat_map(|metric| metric.split("DataPoints #").skip(1)).map(Point::read);
         let attribute = format!("Str({peer})");
@@ -163,7 +167,7 @@ impl Point {
         let (mut fields, mut buckets) = (Vec::new(), Vec::new());
         for line in text.lines() {
             if let Some(bucket) = line.strip_prefix("Bucket ") {
-                // `(low, high], Count: n`; the last line may not be whole yet.
+                // The format is `(low, high], Count: n`. The last line may be incomplete.
                 buckets.extend(bucket.split_once(", Count: ").and_then(|(bounds, count)| {
                     let (low, high) = bounds.get(1..bounds.len() - 1)?.split_once(", ")?;
                     Some((low.parse().ok()?, high.parse().ok()?, count.parse().ok()?))
@@ -184,7 +188,7 @@ impl Point {
         self.text(key)?.parse().ok()
     }
 
-    /// In ms.
+    /// Returns the timestamp in milliseconds.
     fn time(&self) -> Option<u64> {
         Some(self.text("Timestamp")?.parse::<u64>().ok()? / 1_000_000)
     }

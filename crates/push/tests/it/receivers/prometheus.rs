@@ -1,6 +1,6 @@
-//! Prometheus, by remote write.
+//! Pushes to Prometheus with remote write.
 
-use super::{Folder, ask, promql};
+use super::{Folder, promql, query_json};
 use tachometer::{RemoteWriteVersion, Target};
 use test_support::push::fake::free_address;
 use test_support::push::load::{Load, SNAPSHOTS, Samples};
@@ -8,17 +8,17 @@ use test_support::push::real::Real;
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn prometheus_has_exactly_what_was_recorded_and_native_histograms() {
-    prometheus_has_it(&["--enable-feature=native-histograms"]);
+fn prometheus_stores_the_recorded_values_with_native_histograms() {
+    assert_prometheus_stores_all(&["--enable-feature=native-histograms"]);
 }
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn prometheus_as_it_comes_takes_no_native_histograms_and_gets_classic_ones() {
-    prometheus_has_it(&[]);
+fn default_prometheus_gets_classic_histograms() {
+    assert_prometheus_stores_all(&[]);
 }
 
-fn prometheus_has_it(features: &[&str]) {
+fn assert_prometheus_stores_all(features: &[&str]) {
     let folder = Folder::new(&format!("prometheus-{}", features.len()));
     let address = free_address();
     std::fs::write(folder.at("prometheus.yml"), "global: {}\n").unwrap();
@@ -31,7 +31,7 @@ fn prometheus_has_it(features: &[&str]) {
     let arguments = arguments.iter().map(String::as_str).chain(features.iter().copied());
     let arguments: Vec<&str> = arguments.collect();
     let start = || Real::start("prometheus", &arguments, address, "/-/ready");
-    // Those as well that had waited as native histograms are classic ones then.
+    // Without the feature, native histograms that are already queued are converted too.
     let is_native = !features.is_empty();
     let histogram = "raft_commit_latency_seconds";
     let samples = |name: &str, peer: &str| -> Samples {
@@ -41,7 +41,7 @@ fn prometheus_has_it(features: &[&str]) {
             (None, "") => format!("{name}[1h]"),
             _ => format!("{name}{{peer=\"{peer}\"}}[1h]"),
         };
-        let answer = ask(address, "/api/v1/query?query", &query);
+        let answer = query_json(address, "/api/v1/query?query", &query);
         let series = answer["data"]["result"].as_array().unwrap();
         assert!(series.len() <= 1, "{answer}");
         let Some(series) = series.first() else { return Samples::new() };
@@ -57,19 +57,21 @@ fn prometheus_has_it(features: &[&str]) {
         pairs.as_array().into_iter().flatten().map(pair).collect()
     };
     let load = Load::new();
-    // This version takes 2.0 for an empty request of 1.0: it gets the same as 1.0.
+    // This Prometheus version reads a 2.0 request as an empty 1.0 request, so the target falls
+    // back.
     let target = Target::remote_write(format!("http://{address}/api/v1/write"));
     let _server = load.arrives(target.version(RemoteWriteVersion::V2), start, samples);
 
     let last = load.steps.time(SNAPSHOTS);
-    // A native bucket's bounds are at most 1.1 apart, a classic one's 2.5.
-    let (of, within) =
+    // The bounds of a bucket differ by a factor of at most 1.1 if native, and 2.5 if classic.
+    let (series, factor) =
         if is_native { (histogram.to_owned(), 1.1) } else { (format!("{histogram}_bucket"), 2.5) };
-    for (quantile, wanted) in [(0.5, 0.05), (0.99, 0.099)] {
-        let found = promql(address, &format!("histogram_quantile({quantile},{of})"), last).unwrap();
-        assert!((wanted / within..wanted * within).contains(&found), "{quantile}: {found}");
+    for (quantile, expected) in [(0.5, 0.05), (0.99, 0.099)] {
+        let found =
+            promql(address, &format!("histogram_quantile({quantile},{series})"), last).unwrap();
+        assert!((expected / factor..expected * factor).contains(&found), "{quantile}: {found}");
     }
-    // All ended with the pusher.
+    // Stopping the pusher ended all series.
     let count = if is_native { histogram.to_owned() } else { format!("{histogram}_count") };
     for name in ["raft_commits_total", "raft_balance", &count] {
         assert_eq!(promql(address, name, last + 1_000), None, "{name}");

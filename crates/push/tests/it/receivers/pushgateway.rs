@@ -1,4 +1,4 @@
-//! Prometheus' Pushgateway, which has of each group the page that came last.
+//! Pushes to a Pushgateway, which keeps the latest push of each group.
 
 use super::Folder;
 use std::net::SocketAddr;
@@ -9,15 +9,15 @@ use test_support::push::load::{self, LEAVING, Load, PEERS, SNAPSHOTS};
 use test_support::push::real::{Real, get};
 use test_support::push::steps::eager;
 
-/// Has to be encoded in a path.
+/// A label value that must be encoded in a path.
 const INSTANCE: &str = "a/b c \u{e9}";
 
 #[test]
 #[ignore = "needs Pushgateway"]
-fn pushgateway_has_exactly_the_last_snapshot() {
+fn pushgateway_holds_the_latest_snapshot() {
     let (folder, address) = (Folder::new("pushgateway"), free_address());
     let listen = format!("--web.listen-address={address}");
-    // Debian's has one for all.
+    // Debian's build defaults to a shared persistence file.
     let file = format!("--persistence.file={}", folder.at("data"));
     let start = || Real::start("prometheus-pushgateway", &[&listen, &file], address, "/-/ready");
     let load = Load::new();
@@ -28,7 +28,9 @@ fn pushgateway_has_exactly_the_last_snapshot() {
         wait(|| compare(address, at, at));
     };
     let gateway = start();
-    (1..=10).for_each(step);
+    for at in 1..=10 {
+        step(at);
+    }
 
     drop(gateway);
     load.step(&pusher, 11..=11);
@@ -38,11 +40,13 @@ fn pushgateway_has_exactly_the_last_snapshot() {
         load.steps.work();
         load.steps.engine.refresh();
     }
-    // The one that is tried, and the latest: those before it would say nothing more.
+    // Only the payload in flight and the latest are kept, because the latest supersedes the others.
     assert!(pusher.status()[0].waiting <= 2, "{:?}", pusher.status());
     let _gateway = start();
     wait(|| compare(address, 16, 11));
-    (17..=SNAPSHOTS - 1).for_each(step);
+    for at in 17..SNAPSHOTS {
+        step(at);
+    }
     load.record(SNAPSHOTS);
     load.steps.work();
     assert!(pusher.stop().is_complete());
@@ -50,7 +54,7 @@ fn pushgateway_has_exactly_the_last_snapshot() {
 }
 
 #[test]
-fn what_went_while_a_pushgateway_was_away_is_on_a_page_that_it_gets() {
+fn series_that_end_during_an_outage_reach_the_pushgateway() {
     let (load, address) = (Load::new(), free_address());
     let target = Target::pushgateway(format!("http://{address}"), "batch");
     let pusher = load.steps.push(eager(target));
@@ -58,8 +62,8 @@ fn what_went_while_a_pushgateway_was_away_is_on_a_page_that_it_gets() {
         load.record(at);
         load.steps.work();
         load.steps.engine.refresh();
-        // Each is on a page of its own, which the next one replaces.
-        wait_until("a page", || {
+        // Each series is in its own payload, which the next one supersedes.
+        wait_until("a payload", || {
             let status = pusher.status().remove(0);
             status.waiting as u64 + status.dropped >= at
         });
@@ -72,10 +76,8 @@ fn what_went_while_a_pushgateway_was_away_is_on_a_page_that_it_gets() {
     }
 }
 
-/// Whether its page is the snapshot `at`, with peers that went since the page before, which was followed by the snapshot `next`.
-///
-/// # Errors
-/// A series that is otherwise.
+/// Checks that the gateway holds snapshot `at`, plus the peers that expired since the previous
+/// delivery. `next` is the first snapshot after that delivery. The error describes a mismatch.
 fn compare(address: SocketAddr, at: u64, next: u64) -> Result<(), String> {
     let page = get(address, "/metrics");
     let group = format!("{{instance=\"{INSTANCE}\",job=\"batch\"");
@@ -84,7 +86,7 @@ fn compare(address: SocketAddr, at: u64, next: u64) -> Result<(), String> {
         page.lines().find_map(|line| line.strip_prefix(&series)?.parse().ok())
     };
     let count = (100 * at) as f64;
-    for (name, wanted) in [
+    for (name, expected) in [
         ("push_failure_time_seconds", 0.0),
         ("raft_commits_total", at as f64),
         ("raft_balance", load::balance(at)),
@@ -92,23 +94,23 @@ fn compare(address: SocketAddr, at: u64, next: u64) -> Result<(), String> {
         ("raft_commit_latency_seconds_sum", load::sum(at)),
     ] {
         let found = value(name, "");
-        if !found.is_some_and(|found| load::is_near(found, wanted)) {
+        if !found.is_some_and(|found| load::is_near(found, expected)) {
             return Err(format!("{name} of {at} is {found:?}"));
         }
     }
-    // The values of 50 ms may count as a little more.
+    // Values of exactly 50 ms may be counted as slightly larger.
     let half = value("raft_commit_latency_seconds_bucket", ",le=\"0.05\"");
     if !half.is_some_and(|half| (0.49 * count..=0.5 * count).contains(&half)) {
         return Err(format!("{half:?} of {count} are at most 50 ms"));
     }
-    // Nobody else's, and none that had gone before: each with what it had in the end.
+    // The gateway must have only the recent peers, each with its final value.
     let peers = page.lines().filter(|line| line.starts_with("peers_total{")).count();
-    let is_there =
+    let has_final_value =
         |&at: &u64| value("peers_total", &format!(",peer=\"{}\"", at % PEERS)) == Some(at as f64);
     let oldest = next.saturating_sub(LEAVING + 1).max(1);
-    let last = (oldest..=at).rev().take_while(is_there).count();
-    match last > 0 && last == peers {
-        true => Ok(()),
-        false => Err(format!("{last} of {peers} peers are those of {at}: {page}")),
+    let last = (oldest..=at).rev().take_while(has_final_value).count();
+    if last == 0 || last != peers {
+        return Err(format!("{last} of {peers} peers match snapshot {at}: {page}"));
     }
+    Ok(())
 }

@@ -1,4 +1,4 @@
-//! VictoriaMetrics, by each way in that it has.
+//! Pushes to VictoriaMetrics through each of its ingestion APIs.
 
 use super::{Folder, promql};
 use std::net::SocketAddr;
@@ -8,77 +8,85 @@ use test_support::push::load::{Load, SNAPSHOTS, Samples};
 use test_support::push::real::{Real, get};
 use test_support::servers;
 
-/// The median of the last snapshot's histogram, of buckets whose bounds are 2.5 apart.
-const OF_BUCKETS: (&str, f64) = ("histogram_quantile(0.5,raft_commit_latency_seconds_bucket)", 2.5);
+/// A query for the histogram's median, and its tolerance: bucket bounds differ by a factor of 2.5.
+const BUCKET_MEDIAN: (&str, f64) =
+    ("histogram_quantile(0.5,raft_commit_latency_seconds_bucket)", 2.5);
 
 #[test]
 #[ignore = "needs VictoriaMetrics"]
-fn victoria_metrics_has_exactly_what_remote_write_was_given() {
+fn victoria_metrics_stores_remote_write() {
     let target =
         |url: &str| Target::remote_write(format!("{url}/api/v1/write")).classic_histograms(true);
-    victoria_metrics_has_it("remote-write", target, str::to_owned, OF_BUCKETS);
+    assert_victoria_metrics_stores_all("remote-write", target, str::to_owned, BUCKET_MEDIAN);
 }
 
 #[test]
 #[ignore = "needs VictoriaMetrics"]
-fn victoria_metrics_has_exactly_what_its_own_import_was_given() {
+fn victoria_metrics_stores_text_imports() {
     let target = |url: &str| Target::victoria_metrics(url);
-    victoria_metrics_has_it("import", target, str::to_owned, OF_BUCKETS);
+    assert_victoria_metrics_stores_all("import", target, str::to_owned, BUCKET_MEDIAN);
 }
 
 #[test]
 #[ignore = "needs VictoriaMetrics"]
-fn victoria_metrics_has_exactly_what_it_was_given_as_an_influxdb_2() {
+fn victoria_metrics_stores_influx_v2_writes() {
     let target = |url: &str| {
         let target = Target::influx_v2(url, "org", "bucket").token("hunter2");
         assert!(!format!("{target:?}").contains("hunter2"));
         target
     };
-    // A field is a series of its own.
+    // Each field becomes a separate series.
     let field = |name: &str| match name.strip_prefix("raft_commit_latency_seconds") {
         Some(_) => name.to_owned(),
         None => format!("{name}_value"),
     };
-    victoria_metrics_has_it("influx", target, field, ("raft_commit_latency_seconds_p50", 1.01));
+    assert_victoria_metrics_stores_all(
+        "influx",
+        target,
+        field,
+        ("raft_commit_latency_seconds_p50", 1.01),
+    );
 }
 
-/// `called` says how a series is called there; `median` is a query, and by which factor its answer may be off.
-fn victoria_metrics_has_it(
-    way: &str,
+/// `stored_name` maps a metric name to its name in VictoriaMetrics. `median` is a query and the
+/// factor by which its result may be off.
+fn assert_victoria_metrics_stores_all(
+    variant: &str,
     target: impl Fn(&str) -> Target,
-    called: impl Fn(&str) -> String,
+    stored_name: impl Fn(&str) -> String,
     median: (&str, f64),
 ) {
-    let (folder, address) = (Folder::new(&format!("victoria-{way}")), free_address());
+    let (folder, address) = (Folder::new(&format!("victoria-{variant}")), free_address());
     let data = format!("-storageDataPath={}", folder.at("data"));
     let listen = format!("-httpListenAddr={address}");
     let start = || Real::start("victoria-metrics", &[&listen, &data], address, "/health");
     let load = Load::new();
     let target = target(&format!("http://{address}"));
-    let _server = load.arrives(target, start, |name, peer| samples(address, &called(name), peer));
-    let (query, within) = median;
+    let _server =
+        load.arrives(target, start, |name, peer| samples(address, &stored_name(name), peer));
+    let (query, factor) = median;
     let found = promql(address, query, load.steps.time(SNAPSHOTS)).unwrap();
-    assert!((0.05 / within..0.05 * within).contains(&found), "{found}");
+    assert!((0.05 / factor..0.05 * factor).contains(&found), "{found}");
 }
 
-/// What it has of a series.
+/// Returns the stored samples of a series.
 fn samples(address: SocketAddr, name: &str, peer: &str) -> Samples {
-    // Samples can be asked for a moment after they were taken, or now.
+    // Flush, because samples otherwise become visible only after a delay.
     get(address, "/internal/force_flush");
     let series = servers::encoded(&format!("{name}{{peer=\"{peer}\"}}"));
     let page = get(address, &format!("/api/v1/export?match[]={series}&start=0&reduce_mem_usage=1"));
-    let of_line = |line: &str| {
-        // It writes some ends of series as what JSON does not know.
+    let parse_line = |line: &str| {
+        // Some staleness markers are exported as `NaN`, which is not valid JSON.
         let line: serde_json::Value = serde_json::from_str(&line.replace("NaN", "null")).unwrap();
         let list = |name: &str| line[name].as_array().unwrap().clone();
-        // The end of a series has no value.
+        // A staleness marker has no value.
         let number = |(value, time): (serde_json::Value, serde_json::Value)| {
             Some((value.as_f64()?, time.as_u64()?))
         };
         let pairs = list("values").into_iter().zip(list("timestamps"));
         pairs.filter_map(number).collect::<Samples>()
     };
-    let mut samples: Samples = page.lines().flat_map(of_line).collect();
+    let mut samples: Samples = page.lines().flat_map(parse_line).collect();
     samples.sort_unstable_by_key(|sample| sample.1);
     samples
 }
