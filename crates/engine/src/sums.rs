@@ -346,7 +346,6 @@ fn sum_of(
     let exemplars =
         parts.iter().filter_map(|part| all.exemplars[*part].as_ref()).max_by_key(latest);
     HistogramRow {
-        cumulative: sum.cumulative(&family.bounds),
         histogram: Arc::new(sum),
         // Ended series only change together with the layout.
         version: parts.iter().fold(0, |sum: u64, part| sum.wrapping_add(all.versions[*part])),

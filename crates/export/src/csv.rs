@@ -106,7 +106,7 @@ impl Encoder for CsvEncoder {
                 };
                 write("count", Statistic::count(histogram.count()));
                 self.quantiles.each(histogram, None, &mut write);
-                let counts = &*snapshot.columns().cumulative[row.at];
+                let counts = snapshot.columns().cumulative(row.at);
                 for (name, &count) in self.bucket_names[row.family].iter().zip(counts) {
                     write(name, Statistic::count(count));
                 }

@@ -114,7 +114,7 @@ impl Encoder for GraphiteEncoder {
                 let earlier = diff.and_then(|diff| diff.earlier_histogram(row.at));
                 self.quantiles.each(histogram, earlier, |name, value| write(name, "", value));
                 if row.kind == Kind::FloatHistogram {
-                    let counts = &*snapshot.columns().cumulative[row.at];
+                    let counts = snapshot.columns().cumulative(row.at);
                     for (tag, &count) in self.bucket_tags[row.family].iter().zip(counts) {
                         write("bucket", tag, Statistic::count(count));
                     }

@@ -111,7 +111,7 @@ impl InfluxEncoder {
                 value.write(out);
             }
         });
-        for (key, &count) in bucket_keys.iter().zip(&*snapshot.columns().cumulative[row.at]) {
+        for (key, &count) in bucket_keys.iter().zip(snapshot.columns().cumulative(row.at)) {
             out.extend_from_slice(key.as_bytes());
             unsigned(out, count);
         }

@@ -85,7 +85,7 @@ impl Number {
                 number::prometheus(page, snapshot.columns().scalars[at], kind, unit);
             }
             Number::Bucket(at, bound) => {
-                let below = snapshot.columns().cumulative[at].get(bound).copied();
+                let below = snapshot.columns().cumulative(at).get(bound).copied();
                 number::integer(page, below.unwrap_or_else(|| count(at)));
             }
             Number::Count(at) => number::integer(page, count(at)),

@@ -180,8 +180,6 @@ impl Base {
 
 /// Bytes of a histogram, counted as if the history alone held it.
 pub(crate) fn weight(histogram: &HistogramSnapshot) -> usize {
-    let explicit = histogram.explicit().map_or(0, |explicit| {
-        size_of_val(explicit) + size_of_val(explicit.cumulative()) + 2 * SHARED
-    });
-    explicit + histogram.cells().heap() + size_of::<HistogramSnapshot>() + SHARED + 3 * ALLOCATION
+    let explicit = histogram.explicit().map_or(0, |it| size_of_val(it.cumulative()) + SHARED);
+    explicit + histogram.counts().heap() + size_of::<HistogramSnapshot>() + SHARED + 3 * ALLOCATION
 }

@@ -24,6 +24,12 @@ pub fn shared<T: ?Sized>(value: &Arc<T>) {
     bytes(Arc::as_ptr(value).cast::<u8>().wrapping_sub(counts), counts + size_of_val(&**value));
 }
 
+/// Requests the reference counts of a shared value.
+#[inline]
+pub fn reference_counts<T: ?Sized>(value: &Arc<T>) {
+    line(Arc::as_ptr(value).cast::<u8>().wrapping_sub(2 * size_of::<usize>()));
+}
+
 #[inline]
 fn bytes(start: *const u8, len: usize) {
     let before = start.addr() % LINE_BYTES;

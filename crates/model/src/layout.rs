@@ -16,8 +16,8 @@ use crate::definition::DefinitionExt as _;
 use crate::page::Baseline;
 use crate::page::{Foreign, Role};
 use std::fmt;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_kernel::Statistic;
 
@@ -144,6 +144,8 @@ pub struct Layout {
     pub changes: Option<Changes>,
     /// Whether the constant labels were omitted from a series to keep it distinct from another.
     pub has_collisions: bool,
+    /// The index of each histogram's family. [`Layout::histogram_bounds`] builds it when it is first needed.
+    pub histogram_families: OnceLock<Vec<u32>>,
 }
 
 /// How a layout differs from the one before it.
@@ -288,6 +290,22 @@ impl Layout {
         static IDS: AtomicU64 = AtomicU64::new(1);
         // Relaxed: the ID only has to be unique.
         Layout { id: IDS.fetch_add(1, Ordering::Relaxed), ..Layout::default() }
+    }
+
+    /// Returns the exported bounds of the histogram at index `at`, in the recorded unit.
+    pub fn histogram_bounds(&self, at: usize) -> &[u64] {
+        let families = self.histogram_families.get_or_init(|| {
+            let mut families = vec![u32::MAX; self.histograms];
+            for (index, family) in (0..).zip(&self.families) {
+                if is_histogram(family.definition.kind) {
+                    for series in &family.series {
+                        families[series.value] = index;
+                    }
+                }
+            }
+            families
+        });
+        self.families.get(families[at] as usize).map_or(&[], |family| &family.bounds)
     }
 
     /// Returns the number of series.

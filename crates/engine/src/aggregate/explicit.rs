@@ -1,26 +1,36 @@
 //! Reads a float histogram from its [cells](crate::record::float::cells).
 
-use crate::record::float::cells::accumulate;
 use crate::{Definition, HistogramSnapshot};
-use std::sync::Arc;
-use tachometer_kernel::histogram::Counts;
+use tachometer_kernel::histogram::SharedCounts;
+use tachometer_model::definition::DefinitionExt as _;
+use tachometer_model::snapshot::columns::Leftovers;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 
-/// Whether `words`, which are the sum and the buckets of a histogram, have changed since it was `last`.
-pub(super) fn has_changed(mut words: impl Iterator<Item = u64>, last: &HistogramSnapshot) -> bool {
-    words.next() != Some(last.sum_exported().to_bits())
-        || words.fold(0, u64::wrapping_add) != last.count()
+/// The sum and the number of values in `cells`, which are those of one histogram. Cells that are missing at the end are zero.
+fn totals(cells: &[u64]) -> (f64, u64) {
+    let (sum, buckets) = cells.split_first().unwrap_or((&0, &[]));
+    (f64::from_bits(*sum), buckets.iter().fold(0, |count, more| count.wrapping_add(*more)))
 }
 
-/// The histogram whose sum and buckets are `words`.
+/// Whether the `cells` of a histogram have changed since it was `last`.
+pub(super) fn has_changed(cells: &[u64], last: &HistogramSnapshot) -> bool {
+    let (sum, count) = totals(cells);
+    sum.to_bits() != last.sum_exported().to_bits() || count != last.count()
+}
+
+/// The histogram that has these `cells`.
 pub(super) fn histogram(
     definition: &Definition,
-    words: impl Iterator<Item = u64>,
-    detail: Option<&Arc<Counts>>,
+    cells: &[u64],
+    detail: Option<&SharedCounts>,
+    leftovers: &mut Leftovers,
 ) -> HistogramSnapshot {
-    let mut words: Vec<u64> = words.collect();
-    let (sum, count) = (f64::from_bits(words[0]), accumulate(&mut words[1..]));
-    let cumulative = words[1..words.len() - 1].into();
+    let (sum, count) = totals(cells);
+    let mut below = 0_u64;
+    let cumulative = leftovers.explicit_counts((0..definition.bounds().len()).map(|bucket| {
+        below = below.wrapping_add(cells.get(1 + bucket).copied().unwrap_or(0));
+        below
+    }));
     match detail {
         Some(detail) => HistogramSnapshot::from_counts(definition, detail.clone())
             .with_explicit(definition, cumulative, count, sum),

@@ -10,7 +10,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::cut::Cutter;
-use tachometer_kernel::histogram::Extremes;
+use tachometer_kernel::histogram::{Extremes, SharedCounts};
 use tachometer_kernel::prefetch;
 use tachometer_model::definition::is_histogram;
 use tachometer_model::layout::{FamilyLayout, Layout, SeriesLayout, ValueSource};
@@ -67,18 +67,15 @@ impl<'a> EmptyRows<'a> {
     fn row(&mut self, at: usize) -> HistogramRow {
         let family = self.sources.histograms[at].as_ref().map(|source| source.family);
         let make = || match family.map(|family| &self.sources.layout.families[family as usize]) {
-            Some(of) => {
-                row(Arc::new(HistogramSnapshot::empty_of(&of.definition)), &of.bounds, UNREAD)
-            }
-            None => row(Arc::new(HistogramSnapshot::empty(Precision::One, Unit::None)), &[], 0),
+            Some(of) => row(Arc::new(HistogramSnapshot::empty_of(&of.definition)), UNREAD),
+            None => row(Arc::new(HistogramSnapshot::empty(Precision::One, Unit::None)), 0),
         };
         self.rows.entry(family).or_insert_with(make).clone()
     }
 }
 
-fn row(histogram: Arc<HistogramSnapshot>, bounds: &[u64], version: u64) -> HistogramRow {
-    let (cumulative, extremes) = (histogram.cumulative(bounds), Extremes::default());
-    HistogramRow { histogram, cumulative, version, extremes, exemplars: None }
+fn row(histogram: Arc<HistogramSnapshot>, version: u64) -> HistogramRow {
+    HistogramRow { histogram, version, extremes: Extremes::default(), exemplars: None }
 }
 
 /// Reads the histograms that have changed since `columns` had them, and notes in `gains` what they gained.
@@ -95,15 +92,18 @@ pub(super) fn read(
         let (family, known) = (&sources.layout.families[*family as usize], columns.versions[at]);
         match source {
             ValueSource::Head(slot) if cutter.version(*slot) != known => {
-                changed.push(Changed { at, slot: *slot, cells: None, family });
+                changed.push(Changed { at, slot: *slot, first_cell: None, family });
             }
             ValueSource::Buckets { slot, detail } => {
-                let words = words(cutter, family, *slot);
-                if known == UNREAD || explicit::has_changed(words, &columns.histograms[at]) {
+                if let Some(ahead) = columns.histograms.get(at + prefetch::BATCH) {
+                    prefetch::shared(ahead);
+                }
+                let cells = cells(cutter, family, *slot);
+                if known == UNREAD || explicit::has_changed(cells, &columns.histograms[at]) {
                     changed.push(Changed {
                         at,
                         slot: *detail as usize,
-                        cells: Some(*slot),
+                        first_cell: Some(*slot),
                         family,
                     });
                 }
@@ -127,8 +127,8 @@ pub(super) fn read(
 }
 
 /// The sum and the buckets of the float histogram whose cells begin at `slot`.
-fn words(cutter: &Cutter, family: &FamilyLayout, slot: usize) -> impl Iterator<Item = u64> {
-    (slot..slot + family.bounds.len() + 2).map(|slot| cutter.scalar(slot))
+fn cells<'a>(cutter: &'a Cutter, family: &FamilyLayout, slot: usize) -> &'a [u64] {
+    cutter.scalars(slot..slot + family.bounds.len() + 2)
 }
 
 /// A row that has new values.
@@ -137,7 +137,7 @@ struct Changed<'a> {
     /// The slot of its HDR buckets.
     slot: usize,
     /// The first cell of a float histogram.
-    cells: Option<usize>,
+    first_cell: Option<usize>,
     family: &'a FamilyLayout,
 }
 
@@ -152,42 +152,44 @@ fn read_changed(
     // One level of pointers at a time, so that the cache misses of all rows overlap.
     for row in &*changed {
         prefetch::shared(&columns.histograms[row.at]);
-        prefetch::shared(&columns.cumulative[row.at]);
-        cutter.counts(row.slot).into_iter().for_each(prefetch::shared);
+        cutter.counts(row.slot).inspect(|counts| counts.prefetch());
     }
     columns.leftovers.prefetch(changed.len());
     if gains.is_some() {
         let earlier = || changed.iter().map(|row| columns.histograms[row.at].counts());
-        earlier().for_each(prefetch::shared);
-        earlier().for_each(|counts| counts.prefetch());
+        earlier().for_each(SharedCounts::prefetch);
+        let later = changed.iter().filter_map(|row| cutter.counts(row.slot));
+        earlier().chain(later).for_each(SharedCounts::prefetch_buckets);
     }
-    changed.iter().filter_map(|row| cutter.counts(row.slot)).for_each(|counts| counts.prefetch());
 
-    for Changed { at, slot, cells, family } in changed.drain(..) {
-        let last = &mut columns.histograms[at];
-        if let Some(cells) = cells {
-            let words = words(cutter, family, cells);
-            let next = explicit::histogram(&family.definition, words, cutter.counts(slot));
-            if let Some(gains) = &mut gains {
-                gains.push(at, &next, last);
+    for Changed { at, slot, first_cell, family } in changed.drain(..) {
+        let (definition, last) = (&*family.definition, &columns.histograms[at]);
+        let mut extremes = cutter.take_extremes(slot);
+        let (counts, leftovers) = (cutter.counts(slot), &mut columns.leftovers);
+        let next = match first_cell {
+            Some(first) => {
+                let cells = cells(cutter, family, first);
+                let next = explicit::histogram(definition, cells, counts, leftovers);
+                // The extremes of the HDR buckets are valid only if those buckets hold all new values.
+                let omitted = |of: &HistogramSnapshot| of.count().wrapping_sub(of.counts().count());
+                if omitted(&next) != omitted(last) {
+                    extremes = Extremes::default();
+                }
+                Some(next)
             }
-            let extremes = cutter.take_extremes(slot);
-            let row = row(Arc::new(next), &family.bounds, cutter.cuts());
-            // The extremes of the HDR buckets are valid only if those buckets hold all new values.
-            let omitted = |of: &HistogramSnapshot| of.count().wrapping_sub(of.counts().count());
-            let is_exact = omitted(&row.histogram) == omitted(last);
-            columns.set(at, if is_exact { HistogramRow { extremes, ..row } } else { row });
-            continue;
+            None => counts
+                .filter(|counts| !counts.is_clone_of(last.counts()))
+                .map(|counts| HistogramSnapshot::from_counts(definition, counts.clone())),
+        };
+        if let (Some(gains), Some(next)) = (&mut gains, &next) {
+            gains.push(at, next, last);
         }
-        let counts = cutter.counts(slot).filter(|it| !Arc::ptr_eq(it, last.counts()));
-        if let Some(counts) = counts {
-            let next = HistogramSnapshot::from_counts(&family.definition, counts.clone());
-            gains.iter_mut().for_each(|gains| gains.push(at, &next, last));
-            (*last, columns.cumulative[at]) = columns.leftovers.store(at, next, &family.bounds);
-        }
-        columns.versions[at] = cutter.version(slot);
-        columns.extremes[at] = cutter.take_extremes(slot);
-        columns.exemplars[at] = cutter.exemplars(slot, now);
+        let histogram = next.map_or_else(|| last.clone(), |next| leftovers.histogram(next));
+        let (version, exemplars) = match first_cell {
+            Some(_) => (cutter.cuts(), None),
+            None => (cutter.version(slot), cutter.exemplars(slot, now)),
+        };
+        columns.set(at, HistogramRow { histogram, version, extremes, exemplars });
     }
 }
 
@@ -195,10 +197,10 @@ fn read_foreign(family: &FamilyLayout, read: &Versioned, at: usize, columns: &mu
     // The program's own series of this metric may have durations, and another source may have added bounds to it.
     let is_same = columns.versions[at] == read.version
         && columns.histograms[at].unit() == family.definition.unit
-        && columns.cumulative[at].len() == family.bounds.len();
+        && columns.cumulative[at].get().is_none_or(|counts| counts.len() == family.bounds.len());
     if !is_same {
         let scaled = read.histogram.to_billionths(family.definition.unit);
         let histogram = scaled.map_or_else(|| read.histogram.clone(), Arc::new);
-        columns.set(at, row(histogram, &family.bounds, read.version));
+        columns.set(at, row(histogram, read.version));
     }
 }

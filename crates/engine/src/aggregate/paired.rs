@@ -53,6 +53,5 @@ pub(super) fn row(
         exemplars = Some(all.into());
     }
 
-    let (cumulative, version) = (histogram.cumulative(&family.bounds), version(cutter, slot));
-    HistogramRow { histogram, cumulative, version, extremes, exemplars }
+    HistogramRow { histogram, version: version(cutter, slot), extremes, exemplars }
 }

@@ -307,9 +307,9 @@ fn reusing_old_rows_changes_nothing_that_a_reader_holds() {
         [1, 10].into_iter().for_each(|value| sizes.record(value));
         let snapshot = engine.refresh();
         let columns = snapshot.columns();
-        assert_eq!((columns.histograms[0].sum(), columns.cumulative[0][0]), ((11 * n).into(), n));
+        assert_eq!((columns.histograms[0].sum(), columns.cumulative(0)[0]), ((11 * n).into(), n));
         histograms.extend((n % 5 == 0).then(|| (n, columns.histograms[0].clone())));
-        cumulative.extend((n % 7 == 0).then(|| (n, columns.cumulative[0].clone())));
+        cumulative.extend((n % 7 == 0).then(|| (n, columns.cumulative[0].get().unwrap().clone())));
     }
     assert!(histograms.iter().all(|(n, it)| it.buckets().eq([(1, 1, *n), (10, 10, *n)])));
     assert!(cumulative.iter().all(|(n, it)| **it == [*n]));

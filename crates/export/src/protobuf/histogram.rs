@@ -46,7 +46,7 @@ impl Writer {
         body.uint_always(COUNT, count);
         body.double(SUM, normal(values.sum_exported()));
         let bounds = family.definition.buckets.bounds(family.definition.unit);
-        let counts = bounds.iter().zip(&*snapshot.columns().cumulative[at]);
+        let counts = bounds.iter().zip(snapshot.columns().cumulative(at));
         if exemplars.is_empty() {
             classic.clear();
             counts.for_each(|(&bound, &count)| bucket(classic, bound, count));

@@ -186,7 +186,7 @@ impl Request {
         let columns = frame.snapshot.columns();
         let (mut series, values) = (item.series, &columns.histograms[item.at]);
         let (count, unit) = (values.count(), values.unit());
-        let cumulative = columns.cumulative[item.at].iter().take(bounds);
+        let cumulative = columns.cumulative(item.at).iter().take(bounds);
         let recorded = item.family.map(|family| &*columns.layout.families[family].bounds);
         let recorded = recorded.unwrap_or_default();
         for (place, &below) in cumulative.chain([&count]).enumerate() {

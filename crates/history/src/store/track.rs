@@ -364,5 +364,9 @@ pub(super) fn lacking_end(tier: &Tier, class: Class, state: State) -> u64 {
 
 /// Loads a histogram's buckets, or only its reference count if its gain is `told`. The result means nothing.
 pub(super) fn touch(histogram: &Arc<HistogramSnapshot>, told: bool) -> u64 {
-    if told { Arc::strong_count(histogram) as u64 } else { histogram.cells().touch() }
+    if !told {
+        histogram.counts().prefetch();
+        histogram.counts().prefetch_buckets();
+    }
+    Arc::strong_count(histogram) as u64
 }

@@ -8,7 +8,7 @@ use super::wait::{Stamped, Stuck, Waiter};
 use crate::bank::{Pool, Read, journal};
 use crate::domain::domain;
 use crate::epoch::parity;
-use crate::histogram::{Counts, Extremes};
+use crate::histogram::{Extremes, SharedCounts};
 use crate::limits::MAX_STRAGGLERS;
 use crate::retired::{RETIRED, Retired};
 use crate::shard::close_gates;
@@ -334,7 +334,7 @@ impl Cutter {
     }
 
     /// The counts of a histogram, unless it has none.
-    pub fn counts(&self, slot: usize) -> Option<&Arc<Counts>> {
+    pub fn counts(&self, slot: usize) -> Option<&SharedCounts> {
         self.histograms.counts(slot)
     }
 

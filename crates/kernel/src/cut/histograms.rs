@@ -1,10 +1,9 @@
-//! The cumulative counts of all histograms. There is one copy, which snapshots share and which is cloned when it next changes.
+//! The cumulative counts of all histograms. Snapshots share them.
 
 use super::exemplars::{Exemplar, Exemplars};
 use crate::bank::{Pool, Read, buckets, exemplars, journal};
 use crate::domain::domain;
-use crate::histogram::{Counts, Extremes};
-use crate::prefetch;
+use crate::histogram::{Counts, Extremes, SharedCounts};
 use crate::storage::Cells;
 use crate::sync::weaken::{Site, is_weak};
 use std::sync::Arc;
@@ -14,43 +13,24 @@ use std::time::Duration;
 const BIN: usize = 64;
 /// A list is sorted into its histograms when it has this many values, and at each cut.
 const BIN_VALUES: usize = 8_192;
-/// Larger counts are not kept as a [spare](Histogram::spare): copying them costs more than allocating.
-const MOST_SPARE_BYTES: usize = 2 << 10;
 
 #[derive(Debug, Default)]
 struct Histogram {
-    counts: Option<Arc<Counts>>,
-    /// The counts before those, while the histogram changes in every cut. The next copy goes there if no snapshot has them any more.
-    spare: Option<Arc<Counts>>,
+    counts: Option<SharedCounts>,
     /// The extremes since the histogram's engine last asked.
     recent: Extremes,
     version: u64,
     exemplars: Option<Box<Exemplars>>,
 }
 
-impl Histogram {
-    /// Replaces the counts, which a snapshot shares, by a copy.
-    fn unshare(&mut self) {
-        let Some(shared) = self.counts.take() else { return };
-        let reused = self.spare.take().and_then(|mut spare| {
-            Arc::get_mut(&mut spare)?.copy_from(&shared);
-            Some(spare)
-        });
-        self.counts = Some(reused.unwrap_or_else(|| Arc::new(Counts::clone(&shared))));
-        self.spare = (shared.heap() <= MOST_SPARE_BYTES).then_some(shared);
-    }
-}
-
 #[derive(Debug)]
 pub(super) struct Histograms {
     all: Vec<Histogram>,
-    /// The slots that have a spare, and perhaps a few that no longer do.
-    with_spare: Vec<u32>,
     /// Each element is a value times [`BIN`], plus the position of its histogram in the bin.
     bins: Vec<Vec<u64>>,
     scratch: Vec<u64>,
     /// The counts from before banks that could not be drained were added. They are restored before anything else is added.
-    provisional: Vec<(usize, Option<Arc<Counts>>)>,
+    provisional: Vec<(usize, Option<SharedCounts>)>,
     /// The version of whatever changes before the end of the next cut.
     pub(super) version: u64,
 }
@@ -59,7 +39,6 @@ impl Histograms {
     pub(super) const fn new(version: u64) -> Self {
         Histograms {
             all: Vec::new(),
-            with_spare: Vec::new(),
             bins: Vec::new(),
             scratch: Vec::new(),
             provisional: Vec::new(),
@@ -74,28 +53,22 @@ impl Histograms {
         &mut self.all[slot]
     }
 
-    /// The counts of a histogram that is about to get values within `extremes`.
-    fn change(&mut self, slot: usize, extremes: Extremes) -> &mut Counts {
+    /// The counts of a histogram that is about to get a batch of this many `values`, which are within `extremes`.
+    fn change(&mut self, slot: usize, extremes: Extremes, values: usize) -> &mut SharedCounts {
         self.get(slot).recent.widen(extremes);
         let histogram = &mut self.all[slot];
         histogram.version = self.version;
-        if histogram.counts.as_ref().is_some_and(|counts| Arc::strong_count(counts) > 1) {
-            let is_listed = histogram.spare.is_some();
-            histogram.unshare();
-            self.with_spare
-                .extend((!is_listed && histogram.spare.is_some()).then_some(slot as u32));
-        }
-        let empty = || Arc::new(Counts::new(domain().shape(slot)));
-        Arc::make_mut(histogram.counts.get_or_insert_with(empty))
+        let empty = || SharedCounts::expecting(domain().shape(slot), values);
+        histogram.counts.get_or_insert_with(empty)
     }
 
-    /// Ends a cut, and frees the spares of the histograms that it has not changed.
+    /// The buckets of a histogram that is about to get values within `extremes`.
+    fn change_buckets(&mut self, slot: usize, extremes: Extremes) -> &mut Counts {
+        self.change(slot, extremes, usize::MAX).make_mut()
+    }
+
+    /// Ends a cut.
     pub(super) fn finish_cut(&mut self) {
-        self.with_spare.retain(|&slot| {
-            let histogram = &mut self.all[slot as usize];
-            histogram.spare.take_if(|_| histogram.version != self.version);
-            histogram.spare.is_some()
-        });
         self.version += 1;
     }
 
@@ -110,7 +83,7 @@ impl Histograms {
     pub(super) fn read_journal(&mut self, bank: Cells) -> usize {
         journal::read(bank, |slot, value, n| {
             let Some(scaled) = value.checked_mul(BIN as u64).filter(|_| n == 1) else {
-                return self.change(slot, Extremes::new(value, value)).record_n(value, n);
+                return self.change_buckets(slot, Extremes::new(value, value)).record_n(value, n);
             };
             if slot / BIN >= self.bins.len() {
                 self.bins.resize_with(slot / BIN + 1, Vec::new);
@@ -149,16 +122,16 @@ impl Histograms {
         let changing = (index * BIN..).zip(next).scan(0, |start, (slot, end)| {
             Some(self.all.get(slot).filter(|_| std::mem::replace(start, end) < end))
         });
-        let copies = changing.flatten().flat_map(|one| one.counts.iter().chain(&one.spare));
-        copies.clone().for_each(prefetch::shared);
-        copies.for_each(|counts| counts.prefetch());
+        let changing = changing.flatten().filter_map(|one| one.counts.as_ref());
+        changing.clone().for_each(SharedCounts::prefetch);
+        changing.for_each(SharedCounts::prefetch_buckets);
         let mut start = 0;
         for (slot, end) in (index * BIN..).zip(next) {
             let values = &sorted[std::mem::replace(&mut start, end)..end];
             if !values.is_empty() {
                 let widen = |(max, min): (u64, u64), &value| (max.max(value), min.min(value));
                 let (max, min) = values.iter().fold((0, u64::MAX), widen);
-                self.change(slot, Extremes::new(min, max)).record_all(values);
+                self.change(slot, Extremes::new(min, max), values.len()).record_all(values);
             }
         }
         self.scratch = sorted;
@@ -178,7 +151,7 @@ impl Histograms {
                 let counts = self.get(block.slot).counts.clone();
                 self.provisional.push((block.slot, counts));
             }
-            let counts = self.change(block.slot, block.extremes);
+            let counts = self.change_buckets(block.slot, block.extremes);
             counts.add_block(
                 block.lowest,
                 block.buckets,
@@ -200,12 +173,12 @@ impl Histograms {
     pub(super) fn merge(&mut self, from: usize, to: usize) {
         if let Some(counts) = self.counts(from).cloned() {
             let extremes = self.take_recent(from);
-            self.change(to, extremes).merge(&counts);
+            self.change_buckets(to, extremes).merge(&counts);
             // The values must survive the rollback of an incomplete cut.
             let saved = self.provisional.iter_mut().filter(|(slot, _)| *slot == to);
             for (_, saved) in saved.filter(|_| !is_weak(Site::MergeSaved)) {
-                let empty = || Arc::new(Counts::new(domain().shape(to)));
-                Arc::make_mut(saved.get_or_insert_with(empty)).merge(&counts);
+                let empty = || Counts::new(domain().shape(to)).into();
+                saved.get_or_insert_with(empty).make_mut().merge(&counts);
             }
         }
     }
@@ -217,7 +190,7 @@ impl Histograms {
         }
     }
 
-    pub(super) fn counts(&self, slot: usize) -> Option<&Arc<Counts>> {
+    pub(super) fn counts(&self, slot: usize) -> Option<&SharedCounts> {
         self.all.get(slot)?.counts.as_ref()
     }
 
@@ -232,35 +205,5 @@ impl Histograms {
 
     pub(super) fn exemplars(&mut self, slot: usize, now: Duration) -> Option<Arc<[Exemplar]>> {
         self.all.get_mut(slot)?.exemplars.as_mut()?.latest(now)
-    }
-}
-
-#[cfg(all(test, not(tachometer_loom)))]
-mod tests {
-    use super::*;
-    use crate::histogram::Shape;
-
-    #[test]
-    fn old_counts_are_reused_only_after_their_snapshot_is_gone() {
-        let mut all = Histograms::new(1);
-        all.get(0).counts = Some(Arc::new(Counts::new(Shape::new(2))));
-        let mut cut = |value| {
-            all.change(0, Extremes::new(value, value)).record_n(value, 1);
-            all.finish_cut();
-            all.counts(0).unwrap().clone()
-        };
-        let (first, second, third) = (cut(1), cut(2), cut(3));
-        assert_eq!([&first, &second, &third].map(|counts| counts.sum()), [1, 3, 6]);
-
-        let address = Arc::as_ptr(&second);
-        drop(second);
-        let fourth = cut(4);
-        assert_eq!(Arc::as_ptr(&fourth), address);
-        assert!(fourth.buckets().eq([1, 2, 3, 4].map(|value| (value, value, 1))));
-        assert_eq!((fourth.count(), fourth.sum(), fourth.extremes()), (4, 10, Extremes::new(1, 4)));
-
-        assert_eq!(Arc::strong_count(&third), 2);
-        all.finish_cut();
-        assert_eq!((Arc::strong_count(&third), all.with_spare.len()), (1, 0));
     }
 }

@@ -154,19 +154,6 @@ impl CellVec {
         }
     }
 
-    /// Copies `other` if it has the same width and length, and returns whether it has.
-    pub(super) fn try_copy_from(&mut self, other: &CellVec) -> bool {
-        match (self, other) {
-            (this, _) if this.len() != other.len() => return false,
-            (CellVec::U8(to), CellVec::U8(from)) => to.copy_from_slice(from),
-            (CellVec::U16(to), CellVec::U16(from)) => to.copy_from_slice(from),
-            (CellVec::U32(to), CellVec::U32(from)) => to.copy_from_slice(from),
-            (CellVec::U64(to), CellVec::U64(from)) => to.copy_from_slice(from),
-            _ => return false,
-        }
-        true
-    }
-
     /// Inserts `len` empty cells before cell `at`.
     pub(super) fn insert(&mut self, at: usize, len: usize) {
         any_width!(CellVec, self, cells => {

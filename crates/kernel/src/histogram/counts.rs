@@ -170,17 +170,6 @@ impl Counts {
         any_width!(CellVec, &self.cells, cells => prefetch::slice(cells));
     }
 
-    /// Makes this a copy of `other`, without allocating if both have as many octaves and buckets of the same width.
-    pub(crate) fn copy_from(&mut self, other: &Counts) {
-        if self.entries.len() == other.entries.len() && self.cells.try_copy_from(&other.cells) {
-            self.entries.copy_from_slice(&other.entries);
-            (self.shape, self.count, self.sum) = (other.shape, other.count, other.sum);
-            self.extremes = other.extremes;
-        } else {
-            *self = other.clone();
-        }
-    }
-
     /// Replaces the extremes.
     pub fn set_extremes(&mut self, extremes: Extremes) {
         self.extremes = extremes;

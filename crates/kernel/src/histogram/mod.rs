@@ -1,6 +1,6 @@
 //! The bucket layout of histograms and their cumulative counts.
 //!
-//! This module is plain data: it has no atomics and depends on no other part of the kernel.
+//! This module is plain data: it takes no part in the recording protocol.
 
 #![forbid(unsafe_code)]
 
@@ -8,8 +8,10 @@ mod cells;
 mod counts;
 mod extremes;
 mod shape;
+mod shared;
 
 pub use cells::Cells;
 pub use counts::{Counts, Octave};
 pub use extremes::Extremes;
 pub use shape::Shape;
+pub use shared::SharedCounts;

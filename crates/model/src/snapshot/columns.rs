@@ -7,7 +7,7 @@ use crate::definition::is_histogram;
 use crate::layout::{Layout, Position};
 use crate::snapshot::histogram::HistogramExt as _;
 use std::collections::VecDeque;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use tachometer_kernel::histogram::Extremes;
 use tachometer_kernel::prefetch;
 
@@ -23,9 +23,8 @@ pub struct Columns {
     pub turn: u64,
     /// The distribution of each histogram.
     pub histograms: Vec<Arc<HistogramSnapshot>>,
-    /// The cumulative counts of each histogram at its exported bounds. They are computed while the
-    /// buckets are in the CPU cache, and reused if the histogram has not changed.
-    pub cumulative: Vec<Arc<[u64]>>,
+    /// The results of [`Columns::cumulative`]. Each is kept until its histogram changes.
+    pub cumulative: Vec<OnceLock<Arc<[u64]>>>,
     /// The version of each histogram. Equal versions imply equal counts.
     pub versions: Vec<u64>,
     /// The extremes of the values that each histogram recorded since the previous snapshot.
@@ -38,42 +37,49 @@ pub struct Columns {
     pub leftovers: Leftovers,
 }
 
-/// The allocations of the rows that [`Columns::catch_up`] has replaced, in ascending row order. A
-/// histogram that has just changed is likely to change again, and can then reuse them.
+/// The allocations of the rows that [`Columns::catch_up`] has replaced. The next snapshot is likely to change about as many rows.
 #[derive(Debug, Default)]
-pub struct Leftovers(VecDeque<(usize, Arc<HistogramSnapshot>, Arc<[u64]>)>);
+pub struct Leftovers {
+    histograms: VecDeque<Arc<HistogramSnapshot>>,
+    explicit_counts: VecDeque<Arc<[u64]>>,
+}
 
 impl Leftovers {
-    /// Prefetches the allocations of the next `rows` rows.
+    /// Prefetches the allocations for the next `rows` rows.
     pub fn prefetch(&self, rows: usize) {
-        for (_, histogram, cumulative) in self.0.iter().take(rows) {
-            prefetch::shared(histogram);
-            prefetch::shared(cumulative);
-        }
+        self.histograms.iter().take(rows).for_each(prefetch::shared);
+        self.explicit_counts.iter().take(rows).for_each(prefetch::shared);
     }
 
-    /// Returns `next` and its cumulative counts at `bounds`, reusing the allocations of row `at` if
-    /// possible. `at` must increase from call to call.
-    pub fn store(
-        &mut self,
-        at: usize,
-        next: HistogramSnapshot,
-        bounds: &[u64],
-    ) -> (Arc<HistogramSnapshot>, Arc<[u64]>) {
-        while self.0.front().is_some_and(|row| row.0 <= at) {
-            if let Some((_, mut histogram, mut cumulative)) =
-                self.0.pop_front().filter(|row| row.0 == at)
-                && let Some(counts) =
-                    Arc::get_mut(&mut cumulative).filter(|it| it.len() == bounds.len())
-                && let Some(place) = Arc::get_mut(&mut histogram)
-            {
-                counts.iter_mut().zip(next.counts().cumulative(bounds)).for_each(|(to, n)| *to = n);
-                *place = next;
-                return (histogram, cumulative);
-            }
+    /// Like `Arc::new`, but reuses an allocation if possible.
+    pub fn histogram(&mut self, next: HistogramSnapshot) -> Arc<HistogramSnapshot> {
+        if let Some(mut reused) = self.histograms.pop_front()
+            && let Some(place) = Arc::get_mut(&mut reused)
+        {
+            *place = next;
+            return reused;
         }
-        let cumulative = next.cumulative(bounds);
-        (Arc::new(next), cumulative)
+        Arc::new(next)
+    }
+
+    /// Collects the cumulative `counts` of a float histogram, in a reused allocation if possible.
+    pub fn explicit_counts(&mut self, counts: impl ExactSizeIterator<Item = u64>) -> Arc<[u64]> {
+        if let Some(mut reused) = self.explicit_counts.pop_front()
+            && let Some(places) = Arc::get_mut(&mut reused).filter(|it| it.len() == counts.len())
+        {
+            for (place, count) in places.iter_mut().zip(counts) {
+                *place = count;
+            }
+            return reused;
+        }
+        counts.collect()
+    }
+
+    fn push(&mut self, mut histogram: Arc<HistogramSnapshot>) {
+        if let Some(unused) = Arc::get_mut(&mut histogram) {
+            self.explicit_counts.extend(unused.release());
+            self.histograms.push_back(histogram);
+        }
     }
 }
 
@@ -82,8 +88,6 @@ impl Leftovers {
 pub struct HistogramRow {
     /// All values since the series started.
     pub histogram: Arc<HistogramSnapshot>,
-    /// The number of values at or below each exported bound.
-    pub cumulative: Arc<[u64]>,
     /// Changes whenever the histogram does.
     pub version: u64,
     /// The recent minimum and maximum.
@@ -114,19 +118,27 @@ impl Columns {
     #[inline]
     pub fn push(&mut self, row: HistogramRow) {
         self.histograms.push(row.histogram);
-        self.cumulative.push(row.cumulative);
+        self.cumulative.push(OnceLock::new());
         self.versions.push(row.version);
         self.extremes.push(row.extremes);
         self.exemplars.push(row.exemplars);
     }
 
-    /// Replaces a row, and returns its histogram and cumulative counts.
-    pub fn set(&mut self, at: usize, row: HistogramRow) -> (Arc<HistogramSnapshot>, Arc<[u64]>) {
+    /// Replaces a row, and returns its histogram.
+    #[inline]
+    pub fn set(&mut self, at: usize, row: HistogramRow) -> Arc<HistogramSnapshot> {
+        self.cumulative[at].take();
         self.versions[at] = row.version;
         self.extremes[at] = row.extremes;
         self.exemplars[at] = row.exemplars;
-        let histogram = std::mem::replace(&mut self.histograms[at], row.histogram);
-        (histogram, std::mem::replace(&mut self.cumulative[at], row.cumulative))
+        std::mem::replace(&mut self.histograms[at], row.histogram)
+    }
+
+    /// Returns the number of values of histogram `at` at or below each of its exported bounds.
+    #[inline]
+    pub fn cumulative(&self, at: usize) -> &[u64] {
+        let compute = || self.histograms[at].cumulative(self.layout.histogram_bounds(at));
+        self.cumulative[at].get_or_init(compute)
     }
 
     /// Copies the layout and the histograms from `newer`. The scalars of series that are in both
@@ -139,28 +151,26 @@ impl Columns {
         let mut changed = Vec::new();
         for at in 0..self.histograms.len() {
             let is_same = self.versions[at] == newer.versions[at]
-                && Arc::ptr_eq(&self.histograms[at], &newer.histograms[at])
-                && Arc::ptr_eq(&self.cumulative[at], &newer.cumulative[at]);
+                && Arc::ptr_eq(&self.histograms[at], &newer.histograms[at]);
             changed.extend((!is_same).then_some(at));
         }
-        self.leftovers = Leftovers(VecDeque::with_capacity(changed.len()));
+        self.leftovers = Leftovers::default();
+        self.leftovers.histograms.reserve_exact(changed.len());
         for batch in changed.chunks(prefetch::BATCH) {
-            for (columns, &at) in batch.iter().flat_map(|at| [(&*self, at), (newer, at)]) {
-                prefetch::shared(&columns.histograms[at]);
-                prefetch::shared(&columns.cumulative[at]);
-            }
-            batch.iter().for_each(|&at| prefetch::shared(self.histograms[at].counts()));
             for &at in batch {
-                let (mut histogram, cumulative) = self.set(at, newer.histogram(at));
-                if let Some(unused) = Arc::get_mut(&mut histogram) {
-                    // This releases its counts.
-                    unused.clone_from(&newer.histograms[at]);
-                    self.leftovers.0.push_back((at, histogram, cumulative));
-                }
+                prefetch::shared(&self.histograms[at]);
+                prefetch::reference_counts(&newer.histograms[at]);
+            }
+            batch.iter().for_each(|&at| self.histograms[at].counts().prefetch());
+            for &at in batch {
+                let replaced = self.set(at, newer.histogram(at));
+                self.leftovers.push(replaced);
             }
         }
-        (self.histograms.len()..newer.histograms.len())
-            .for_each(|at| self.push(newer.histogram(at)));
+        for at in self.histograms.len()..newer.histograms.len() {
+            self.push(newer.histogram(at));
+            self.cumulative[at] = newer.cumulative[at].clone();
+        }
         self.gains = Gains::default();
     }
 
@@ -192,7 +202,6 @@ impl Columns {
     pub fn histogram(&self, at: usize) -> HistogramRow {
         HistogramRow {
             histogram: self.histograms[at].clone(),
-            cumulative: self.cumulative[at].clone(),
             version: self.versions[at],
             extremes: self.extremes[at],
             exemplars: self.exemplars[at].clone(),

@@ -2,7 +2,9 @@
 
 use super::HistogramSnapshot;
 use crate::snapshot::histogram::HistogramExt as _;
+use crate::snapshot::histogram::parts::HistogramCells;
 use std::sync::Arc;
+use tachometer_kernel::histogram::Shape;
 
 /// The observations that were added to a histogram's HDR buckets between two points in time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,9 +35,9 @@ impl Gain {
 
     /// Returns all observations of a histogram as a gain.
     pub fn whole(of: &HistogramSnapshot) -> Gain {
-        let buckets =
-            of.cells().ordinals().map(|(ordinal, count)| (ordinal as u32, count)).collect();
-        Gain { buckets, sum: of.counts().sum() }
+        let counts = of.counts().to_counts();
+        let buckets = HistogramCells(&counts).ordinals().map(|(at, count)| (at as u32, count));
+        Gain { buckets: buckets.collect(), sum: counts.sum() }
     }
 
     /// Sets this to the difference between `later` and `earlier`. If any count decreased, sets it
@@ -62,9 +64,14 @@ fn gained(
         return None;
     }
     let shape = later.counts().shape();
-    let mut before = earlier.counts().octaves().peekable();
+    if let Some(values) = later.counts().logged_since(earlier.counts()) {
+        append_values(shape, values.clone(), buckets);
+        return Some(values.map(u128::from).sum());
+    }
+    let (later, earlier) = (later.counts().to_counts(), earlier.counts().to_counts());
+    let mut before = earlier.octaves().peekable();
     let mut fell = false;
-    for now in later.counts().octaves() {
+    for now in later.octaves() {
         let first = shape.first_ordinal(now.index);
         let mut push = |index: usize, count| buckets.push(((first + index) as u32, count));
         match before.next_if(|then| then.index == now.index) {
@@ -79,7 +86,20 @@ fn gained(
     }
     // An octave that only the earlier histogram has means a reset.
     let lost = fell || before.next().is_some();
-    (!lost).then(|| later.counts().sum().wrapping_sub(earlier.counts().sum()))
+    (!lost).then(|| later.sum().wrapping_sub(earlier.sum()))
+}
+
+/// Appends the ordinal and the count of each bucket that holds any of `values`, in ascending order.
+fn append_values(shape: Shape, values: impl Iterator<Item = u64>, buckets: &mut Vec<(u32, u64)>) {
+    let start = buckets.len();
+    for value in values {
+        let (octave, index) = shape.locate(value);
+        let ordinal = (shape.first_ordinal(octave) + index) as u32;
+        match buckets[start..].binary_search_by_key(&ordinal, |bucket| bucket.0) {
+            Ok(at) => buckets[start + at].1 += 1,
+            Err(at) => buckets.insert(start + at, (ordinal, 1)),
+        }
+    }
 }
 
 /// The gain of each histogram since the previous snapshot. It is computed while the snapshot is

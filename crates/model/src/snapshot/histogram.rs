@@ -13,9 +13,9 @@ use crate::definition::DefinitionExt as _;
 use crate::durations::DurationScale;
 use crate::{Definition, Kind, Precision, Unit};
 use parts::HistogramCells;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
-use tachometer_kernel::histogram::{Counts, Shape};
+use tachometer_kernel::histogram::{Counts, Shape, SharedCounts};
 
 /// The distribution of all values that a series has recorded up to one moment.
 ///
@@ -38,8 +38,8 @@ pub struct HistogramSnapshot {
     /// For a histogram from another process, the bounds that the sender exports.
     bounds: Option<Received>,
     /// The HDR buckets. In a float histogram they are called its *detail*, and can omit values.
-    counts: Arc<Counts>,
-    explicit: Option<Arc<ExplicitBuckets>>,
+    counts: SharedCounts,
+    explicit: Option<ExplicitBuckets>,
 }
 
 impl PartialEq for HistogramSnapshot {
@@ -60,7 +60,7 @@ impl HistogramSnapshot {
 
     /// Returns the exact bucket counts and the sum of a float histogram, or `None` for a histogram of integers.
     pub fn explicit(&self) -> Option<&ExplicitBuckets> {
-        self.explicit.as_deref()
+        self.explicit.as_ref()
     }
 
     /// The explicit buckets, if the HDR buckets do not hold all values.
@@ -70,11 +70,18 @@ impl HistogramSnapshot {
 
     /// Returns HDR buckets that hold all values. If the detail is incomplete, each value is placed
     /// at the upper bound of its explicit bucket.
-    fn all_counts(&self) -> Arc<Counts> {
+    fn all_counts(&self) -> SharedCounts {
         match self.coarse() {
-            Some(explicit) => Arc::new(explicit.to_counts(self.precision, self.unit)),
+            Some(explicit) => explicit.to_counts(self.precision, self.unit).into(),
             None => self.counts.clone(),
         }
+    }
+
+    /// Lets go of the buckets of a histogram that will only be overwritten. Returns the allocation of its explicit counts.
+    pub(super) fn release(&mut self) -> Option<Arc<[u64]>> {
+        static EMPTY: LazyLock<SharedCounts> = LazyLock::new(|| Counts::new(Shape::COMMON).into());
+        self.counts = EMPTY.clone();
+        self.explicit.take().map(|explicit| explicit.cumulative)
     }
 
     /// Returns the precision of the histogram.
@@ -93,7 +100,7 @@ impl HistogramSnapshot {
 
     /// Returns the number of recorded values.
     pub fn count(&self) -> u64 {
-        self.explicit().map_or(self.counts.count(), ExplicitBuckets::count)
+        self.explicit().map_or_else(|| self.counts.count(), ExplicitBuckets::count)
     }
 
     /// Returns `true` if nothing was recorded. An empty histogram has no minimum, maximum, mean or
@@ -111,7 +118,7 @@ impl HistogramSnapshot {
     /// The sum of a float histogram is rounded, and a negative sum is returned as zero; use
     /// [`HistogramSnapshot::sum_exported`] instead.
     pub fn sum(&self) -> u128 {
-        self.explicit().map_or(self.counts.sum(), |explicit| explicit.recorded_sum(self.unit))
+        self.explicit().map_or_else(|| self.counts.sum(), |it| it.recorded_sum(self.unit))
     }
 
     /// Returns the sum in the exported unit, such as seconds for a histogram of nanoseconds.
@@ -133,12 +140,12 @@ impl HistogramSnapshot {
 
     /// Returns the exact smallest value, if it is known.
     pub fn min(&self) -> Option<u64> {
-        (!self.is_empty() && self.has_detail()).then_some(!self.counts.extremes().not_min)
+        (!self.is_empty() && self.has_detail()).then(|| !self.counts.extremes().not_min)
     }
 
     /// Returns the exact largest value, if it is known.
     pub fn max(&self) -> Option<u64> {
-        (!self.is_empty() && self.has_detail()).then_some(self.counts.extremes().max)
+        (!self.is_empty() && self.has_detail()).then(|| self.counts.extremes().max)
     }
 
     /// Returns the value at or below which the fraction `q` (0 to 1) of all values lies, or `None`
@@ -219,13 +226,13 @@ impl HistogramSnapshot {
 /// The methods of a [`HistogramSnapshot`] that are not part of the public API.
 pub trait HistogramExt {
     /// Creates an HDR histogram that has `counts`.
-    fn new(precision: Precision, unit: Unit, counts: impl Into<Arc<Counts>>) -> Self;
+    fn new(precision: Precision, unit: Unit, counts: impl Into<SharedCounts>) -> Self;
 
     /// A histogram of the metric `definition` that shares `counts`.
-    fn from_counts(definition: &Definition, counts: Arc<Counts>) -> Self;
+    fn from_counts(definition: &Definition, counts: SharedCounts) -> Self;
 
     /// The buckets and totals.
-    fn counts(&self) -> &Arc<Counts>;
+    fn counts(&self) -> &SharedCounts;
 
     /// An empty histogram of the metric `definition`.
     fn empty_of(definition: &Definition) -> Self;
@@ -286,7 +293,7 @@ pub trait HistogramExt {
 }
 
 impl HistogramExt for HistogramSnapshot {
-    fn new(precision: Precision, unit: Unit, counts: impl Into<Arc<Counts>>) -> Self {
+    fn new(precision: Precision, unit: Unit, counts: impl Into<SharedCounts>) -> Self {
         let scale = DurationScale::NANOSECONDS;
         HistogramSnapshot {
             precision,
@@ -298,7 +305,7 @@ impl HistogramExt for HistogramSnapshot {
         }
     }
 
-    fn from_counts(definition: &Definition, counts: Arc<Counts>) -> Self {
+    fn from_counts(definition: &Definition, counts: SharedCounts) -> Self {
         let Definition { precision, unit, .. } = *definition;
         debug_assert_eq!(counts.shape(), precision.shape());
         let scale = match unit {
@@ -308,7 +315,7 @@ impl HistogramExt for HistogramSnapshot {
         HistogramSnapshot { precision, unit, scale, bounds: None, counts, explicit: None }
     }
 
-    fn counts(&self) -> &Arc<Counts> {
+    fn counts(&self) -> &SharedCounts {
         &self.counts
     }
 
@@ -321,7 +328,7 @@ impl HistogramExt for HistogramSnapshot {
                 0.0,
             );
         }
-        Self::from_counts(definition, Arc::new(Counts::new(definition.precision.shape())))
+        Self::from_counts(definition, Counts::new(definition.precision.shape()).into())
     }
 
     fn cumulative(&self, bounds: &[u64]) -> Arc<[u64]> {
@@ -337,7 +344,7 @@ impl HistogramExt for HistogramSnapshot {
         count: u64,
         sum: f64,
     ) -> Self {
-        let none = Arc::new(Counts::new(definition.precision.shape()));
+        let none = Counts::new(definition.precision.shape()).into();
         Self::from_counts(definition, none).with_explicit(definition, cumulative, count, sum)
     }
 
@@ -349,7 +356,7 @@ impl HistogramExt for HistogramSnapshot {
         sum: f64,
     ) -> Self {
         let explicit = ExplicitBuckets::new(definition.bounds().into(), cumulative, count, sum);
-        HistogramSnapshot { explicit: Some(Arc::new(explicit)), ..self }
+        HistogramSnapshot { explicit: Some(explicit), ..self }
     }
 
     fn with_received_explicit(
@@ -360,7 +367,7 @@ impl HistogramExt for HistogramSnapshot {
         sum: f64,
     ) -> Self {
         let explicit = ExplicitBuckets::new(bounds.into(), cumulative, count, sum);
-        HistogramSnapshot { explicit: Some(Arc::new(explicit)), ..self }
+        HistogramSnapshot { explicit: Some(explicit), ..self }
     }
 
     #[inline]

@@ -58,12 +58,7 @@ impl Recorded {
 
     /// Adds the value of a later `series` with the same labels, minus the baseline that it
     /// inherited from an interrupted series.
-    fn add(
-        &mut self,
-        other: &Recorded,
-        (definition, series): (&Definition, &SeriesLayout),
-        bounds: &[u64],
-    ) {
+    fn add(&mut self, other: &Recorded, definition: &Definition, series: &SeriesLayout) {
         match (self, other) {
             (Recorded::Scalar(count), Recorded::Scalar(more)) => {
                 let baseline = series.baseline_count(definition).unwrap_or(0);
@@ -78,7 +73,6 @@ impl Recorded {
                 // Cannot fail: callers compare the shapes.
                 let _ = Arc::make_mut(&mut row.histogram)
                     .merge(own.as_ref().unwrap_or(&more.histogram));
-                row.cumulative = row.histogram.cumulative(bounds);
                 row.exemplars.clone_from(&more.exemplars);
             }
             _ => {}
@@ -95,7 +89,6 @@ impl Last {
             Definition { unit: definition.unit, ..(*self.definition).clone() } == **definition;
         let histogram = Arc::new(row.histogram.to_billionths(definition.unit).filter(|_| is_same)?);
         let value = Recorded::Histogram(HistogramRow {
-            cumulative: histogram.cumulative(bounds),
             histogram,
             version: row.version,
             extremes: Default::default(),
@@ -172,9 +165,7 @@ impl Gone {
                     self.left_out += 1;
                     *first = last;
                 }
-                Some(first) => {
-                    first.value.add(&last.value, (&last.definition, &last.series), &last.bounds)
-                }
+                Some(first) => first.value.add(&last.value, &last.definition, &last.series),
                 None if is_full => self.left_out += 1,
                 None => drop(self.series.insert(key, last)),
             }
@@ -327,17 +318,14 @@ impl Last {
         let mut value = self.value.clone();
         if let (Ok(live), true) = (live, end) {
             let more = Recorded::of(columns, definition.kind, series[live].value);
-            value.add(&more, (definition, &series[live]), bounds);
+            value.add(&more, definition, &series[live]);
         }
         let place = match value {
             Recorded::Scalar(count) => {
                 columns.scalars.push(count);
                 columns.scalars.len() - 1
             }
-            Recorded::Histogram(mut row) => {
-                if **bounds != *self.bounds {
-                    row.cumulative = row.histogram.cumulative(bounds);
-                }
+            Recorded::Histogram(row) => {
                 columns.push(row);
                 columns.histograms.len() - 1
             }

@@ -126,7 +126,7 @@ impl HistogramIncrease {
     /// Subtracts the HDR buckets. Returns `false` if a count fell.
     fn subtract_detail(&mut self, now: &HistogramSnapshot, earlier: &HistogramSnapshot) -> bool {
         self.clear_detail();
-        if std::sync::Arc::ptr_eq(now.counts(), earlier.counts()) {
+        if now.counts().is_clone_of(earlier.counts()) {
             return true;
         }
         if now.counts().sum() < earlier.counts().sum() || now.precision() != earlier.precision() {

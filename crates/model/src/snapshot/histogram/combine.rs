@@ -3,7 +3,6 @@
 use super::{ExplicitBuckets, HistogramSnapshot};
 use crate::snapshot::histogram::HistogramExt as _;
 use crate::{Error, Unit};
-use std::sync::Arc;
 use tachometer_kernel::histogram::Counts;
 
 impl HistogramSnapshot {
@@ -39,12 +38,12 @@ impl HistogramSnapshot {
             (self.scale, self.counts) = (other.scale, other.counts.clone());
             self.explicit.clone_from(&other.explicit);
         } else if let Some((own, more)) = self.explicit_pair(other) {
-            self.explicit = Some(Arc::new(own.plus(more)));
-            Arc::make_mut(&mut self.counts).merge(&other.counts);
+            self.explicit = Some(own.plus(more));
+            self.counts.make_mut().merge(&other.counts.to_counts());
         } else if !other.is_empty() {
             self.counts = self.all_counts();
             self.explicit = None;
-            Arc::make_mut(&mut self.counts).merge(&other.all_counts());
+            self.counts.make_mut().merge(&other.all_counts().to_counts());
         }
         Ok(())
     }
@@ -60,9 +59,9 @@ impl HistogramSnapshot {
         if let Some((now, then)) = self.explicit_pair(earlier) {
             self.check_compatible(earlier)?;
             let Some(added) = now.since(then) else { return Ok(self.clone()) };
-            let detail = self.counts.since(&earlier.counts);
-            let counts = Arc::new(detail.unwrap_or_else(|| Counts::new(self.precision.shape())));
-            return Ok(HistogramSnapshot { counts, explicit: Some(Arc::new(added)), ..*self });
+            let detail = self.counts.to_counts().since(&earlier.counts.to_counts());
+            let counts = detail.unwrap_or_else(|| Counts::new(self.precision.shape())).into();
+            return Ok(HistogramSnapshot { counts, explicit: Some(added), ..*self });
         }
         if self.explicit.is_some() || earlier.explicit.is_some() {
             // Different bounds mean that the series was replaced.
@@ -79,12 +78,12 @@ impl HistogramSnapshot {
             }
             None => {
                 self.check_compatible(earlier)?;
-                (self.counts.since(&earlier.counts), earlier)
+                (self.counts.to_counts().since(&earlier.counts.to_counts()), earlier)
             }
         };
         let Some(added) = added else { return Ok(self.clone()) };
         let scale = if self.is_empty() { earlier.scale } else { self.scale };
-        Ok(HistogramSnapshot { scale, counts: Arc::new(added), explicit: None, ..*self })
+        Ok(HistogramSnapshot { scale, counts: added.into(), explicit: None, ..*self })
     }
 
     /// The explicit buckets of both, if they have the same bounds.

@@ -35,9 +35,9 @@ pub enum Sums<'a> {
 
 /// A view of a histogram's bucket counts, for encoders and the history.
 #[derive(Clone, Copy, Debug)]
-pub struct HistogramCells<'a>(pub(super) &'a Counts);
+pub struct HistogramCells<'a>(pub(crate) &'a Counts);
 
-/// The size of the allocation behind an `Arc<Counts>`.
+/// The size of a reference-counted `Counts`.
 const SHARED_COUNTS: usize = 2 * size_of::<usize>() + size_of::<Counts>();
 
 impl<'a> HistogramCells<'a> {
@@ -67,17 +67,7 @@ impl<'a> HistogramCells<'a> {
         })
     }
 
-    /// Loads the totals of the octaves into the CPU cache. The return value is meaningless.
-    pub fn touch(self) -> u64 {
-        self.0.octaves().fold(0, |bits, octave| bits ^ octave.count)
-    }
-
-    /// The bytes in the histogram's three allocations, which its clones share.
-    pub fn heap(self) -> usize {
-        SHARED_COUNTS + self.0.heap()
-    }
-
-    /// What [`HistogramCells::heap`] would be with 64 bits for every bucket.
+    /// The bytes in the histogram's three allocations, if every bucket took 64 bits.
     pub fn widest_heap(self) -> usize {
         SHARED_COUNTS + self.0.widest_heap()
     }

@@ -1,0 +1,295 @@
+//! Counts that snapshots share, and that take a few more values without being copied.
+
+use super::{Counts, Extremes, Shape};
+use crate::prefetch;
+use std::borrow::Cow;
+use std::ops::Deref;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::{fmt, slice};
+
+/// The capacity of a log.
+const LOG_VALUES: usize = 64;
+/// The value of [`Inner::claimed`] while no handle may append.
+const CLOSED: usize = usize::MAX;
+
+/// A [`Counts`] with cheap clones.
+///
+/// Most histograms of a large program gain only a few values between two snapshots, and copying their buckets each time would
+/// dominate the aggregator's work. A handle therefore stands for shared buckets plus a prefix of a shared, append-only *log* of
+/// values. Appending does not change what other handles stand for. The log is added to the buckets when it is full.
+///
+/// The methods of this type read the log. Dereferencing builds the merged buckets, and keeps them as long as this handle lives.
+pub struct SharedCounts {
+    inner: Arc<Inner>,
+    /// The number of logged values that belong to this handle.
+    len: usize,
+    merged: OnceLock<Box<Counts>>,
+}
+
+/// All accesses are relaxed. An entry is written once, by the handle that claimed it, and is read only through that handle and its
+/// later clones, which another thread can obtain only by synchronizing.
+#[repr(C)]
+struct Inner<Log: ?Sized = [AtomicU64]> {
+    /// The number of entries in use, or [`CLOSED`]. It is next to the reference counts, which are needed at the same time.
+    claimed: AtomicUsize,
+    counts: Counts,
+    log: Log,
+}
+
+impl From<Counts> for SharedCounts {
+    fn from(counts: Counts) -> Self {
+        SharedCounts::with_log::<0>(counts)
+    }
+}
+
+impl SharedCounts {
+    fn with_log<const VALUES: usize>(counts: Counts) -> Self {
+        let log = [const { AtomicU64::new(0) }; VALUES];
+        let inner = Arc::new(Inner { claimed: AtomicUsize::new(0), counts, log });
+        SharedCounts { inner, len: 0, merged: OnceLock::new() }
+    }
+
+    /// Creates an empty histogram that expects about `values` values at a time.
+    pub(crate) fn expecting(shape: Shape, values: usize) -> Self {
+        SharedCounts::sized_for(Counts::new(shape), values)
+    }
+
+    /// Adds a log to `counts` if it would last for two batches of this many `values`.
+    fn sized_for(counts: Counts, values: usize) -> Self {
+        if values <= LOG_VALUES / 2 { Self::with_log::<LOG_VALUES>(counts) } else { counts.into() }
+    }
+
+    /// The bucket layout.
+    #[inline]
+    pub fn shape(&self) -> Shape {
+        self.inner.counts.shape()
+    }
+
+    /// The number of values.
+    #[inline]
+    pub fn count(&self) -> u64 {
+        self.inner.counts.count() + self.len as u64
+    }
+
+    /// The sum of the values.
+    #[inline]
+    pub fn sum(&self) -> u128 {
+        self.inner.counts.sum() + self.logged(0).map(u128::from).sum::<u128>()
+    }
+
+    /// The smallest and the largest value.
+    #[inline]
+    pub fn extremes(&self) -> Extremes {
+        let mut extremes = self.inner.counts.extremes();
+        for value in self.logged(0) {
+            extremes.widen(Extremes::new(value, value));
+        }
+        extremes
+    }
+
+    /// The bytes that its clones share. Merged buckets are not included.
+    pub fn heap(&self) -> usize {
+        2 * size_of::<usize>() + size_of_val(&*self.inner) + self.inner.counts.heap()
+    }
+
+    /// For each of the ascending `bounds`, the number of values up to and including the bucket that holds it.
+    pub fn cumulative(&self, bounds: &[u64]) -> impl Iterator<Item = u64> {
+        let shape = self.shape();
+        let mut lows = [0; LOG_VALUES];
+        for (low, value) in lows.iter_mut().zip(self.logged(0)) {
+            let octave = shape.octave(value);
+            *low = value >> octave << octave;
+        }
+        lows[..self.len].sort_unstable();
+        let mut logged = 0;
+        self.inner.counts.cumulative(bounds).zip(bounds).map(move |(count, &bound)| {
+            while logged < self.len && lows[logged] <= bound {
+                logged += 1;
+            }
+            count + logged as u64
+        })
+    }
+
+    /// The values that were added to a clone of `earlier` to give this, if they are all in the log.
+    #[inline]
+    pub fn logged_since(&self, earlier: &Self) -> Option<impl Iterator<Item = u64> + Clone> {
+        let continues = Arc::ptr_eq(&self.inner, &earlier.inner) && self.len >= earlier.len;
+        continues.then(|| self.logged(earlier.len))
+    }
+
+    /// Whether both are clones of one handle, and therefore equal.
+    #[inline]
+    pub fn is_clone_of(&self, other: &Self) -> bool {
+        Arc::ptr_eq(&self.inner, &other.inner) && self.len == other.len
+    }
+
+    /// Returns the merged buckets without keeping them.
+    pub fn to_counts(&self) -> Cow<'_, Counts> {
+        match self.merged.get() {
+            _ if self.len == 0 => Cow::Borrowed(&self.inner.counts),
+            Some(merged) => Cow::Borrowed(merged),
+            None => {
+                let mut counts = self.inner.counts.clone();
+                record_log(&mut counts, &self.inner.log[..self.len]);
+                Cow::Owned(counts)
+            }
+        }
+    }
+
+    /// Returns the merged buckets for modification, after copying them if they are shared.
+    pub fn make_mut(&mut self) -> &mut Counts {
+        &mut self.unshare(usize::MAX).counts
+    }
+
+    /// Records each value once.
+    #[inline]
+    pub(crate) fn record_all(&mut self, values: &[u64]) {
+        let (start, end) = (self.len, self.len + values.len());
+        let Inner { claimed, log, .. } = &*self.inner;
+        if end <= log.len()
+            && claimed.compare_exchange(start, end, Ordering::Relaxed, Ordering::Relaxed).is_ok()
+        {
+            for (entry, &value) in log[start..end].iter().zip(values) {
+                entry.store(value, Ordering::Relaxed);
+            }
+            self.len = end;
+            self.merged.take();
+            return;
+        }
+        let Inner { claimed, counts, .. } = self.unshare(values.len());
+        counts.record_all(values);
+        // Only buckets can saturate, so a full log must not reach the limits.
+        if counts.count() < u64::MAX / 2 && counts.sum() < u128::MAX / 2 {
+            *claimed.get_mut() = 0;
+        }
+    }
+
+    /// Adds the log to buckets that no other handle has, and closes it. A copy is sized for batches of this many `values`.
+    fn unshare(&mut self, values: usize) -> &mut Inner {
+        if Arc::get_mut(&mut self.inner).is_none() {
+            *self = SharedCounts::sized_for(self.to_counts().into_owned(), values);
+        }
+        self.merged.take();
+        let inner = Arc::get_mut(&mut self.inner).expect("it has just been unshared");
+        record_log(&mut inner.counts, &inner.log[..std::mem::take(&mut self.len)]);
+        *inner.claimed.get_mut() = CLOSED;
+        inner
+    }
+
+    /// [Requests](prefetch) the memory that cloning, dropping and counting need, and the end of the log.
+    #[inline]
+    pub fn prefetch(&self) {
+        prefetch::reference_counts(&self.inner);
+        prefetch::slice(slice::from_ref(&self.inner.counts));
+        if let Some(next) = self.inner.log.get(self.len) {
+            prefetch::slice(slice::from_ref(next));
+        }
+    }
+
+    /// [Requests](prefetch) the buckets, unless new values go to a log.
+    #[inline]
+    pub fn prefetch_buckets(&self) {
+        if self.inner.log.is_empty() {
+            self.inner.counts.prefetch();
+        }
+    }
+
+    #[inline]
+    fn logged(&self, start: usize) -> impl Iterator<Item = u64> + Clone + use<'_> {
+        self.inner.log[start..self.len].iter().map(|entry| entry.load(Ordering::Relaxed))
+    }
+}
+
+fn record_log(counts: &mut Counts, log: &[AtomicU64]) {
+    if !log.is_empty() {
+        let mut values = [0; LOG_VALUES];
+        for (value, entry) in values.iter_mut().zip(log) {
+            *value = entry.load(Ordering::Relaxed);
+        }
+        counts.record_all(&values[..log.len()]);
+    }
+}
+
+impl Deref for SharedCounts {
+    type Target = Counts;
+
+    #[inline]
+    fn deref(&self) -> &Counts {
+        if self.len == 0 {
+            return &self.inner.counts;
+        }
+        self.merged.get_or_init(|| Box::new(self.to_counts().into_owned()))
+    }
+}
+
+impl Clone for SharedCounts {
+    #[inline]
+    fn clone(&self) -> Self {
+        SharedCounts { inner: self.inner.clone(), len: self.len, merged: OnceLock::new() }
+    }
+}
+
+impl PartialEq for SharedCounts {
+    fn eq(&self, other: &Self) -> bool {
+        self.is_clone_of(other) || self.to_counts() == other.to_counts()
+    }
+}
+
+impl fmt::Debug for SharedCounts {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.to_counts().fmt(f)
+    }
+}
+
+#[cfg(all(test, not(tachometer_loom)))]
+mod tests {
+    use super::*;
+
+    /// Any clone may be changed, so handles compete for one log.
+    #[test]
+    fn every_clone_equals_a_plain_histogram_of_its_own_values() {
+        let mut state = 0x2545_F491_4F6C_DD1D_u64;
+        let mut random = move |below: u64| {
+            state ^= state << 13;
+            state ^= state >> 7;
+            state ^= state << 17;
+            state % below
+        };
+        let bounds = [0, 255, 256, 1_000, 1 << 20, 1 << 40, u64::MAX];
+        let mut logged = 0;
+        for round in 0..40 {
+            let shape = Shape::new(1 + round % 2);
+            let mut all = vec![(SharedCounts::expecting(shape, 1), Counts::new(shape))];
+            for _ in 0..100 {
+                let at = all.len() - 1 - (random(all.len() as u64) * random(2)) as usize;
+                let earlier = (random(3) > 0).then(|| all[at].clone());
+                let (shared, plain) = &mut all[at];
+                let len = if random(8) == 0 { random(100) } else { random(6) };
+                let values: Vec<_> = (0..len).map(|_| random(u64::MAX) >> random(64)).collect();
+                if random(20) == 0 {
+                    let weight = if random(10) == 0 { u64::MAX - 100_000 } else { 3 };
+                    shared.make_mut().record_n(7, weight);
+                    plain.record_n(7, weight);
+                }
+                shared.record_all(&values);
+                plain.record_all(&values);
+                if let Some(since) = earlier.as_ref().and_then(|it| shared.logged_since(&it.0)) {
+                    assert!(since.eq(values));
+                    logged += 1;
+                }
+                if random(4) == 0 {
+                    assert_eq!(**shared, *plain);
+                }
+                all.splice(at..at, earlier);
+            }
+            for (shared, plain) in &all {
+                assert_eq!((shared.count(), shared.sum()), (plain.count(), plain.sum()));
+                assert_eq!(shared.extremes(), plain.extremes());
+                assert!(shared.cumulative(&bounds).eq(plain.cumulative(&bounds)));
+                assert_eq!((&*shared.to_counts(), &**shared), (plain, plain));
+            }
+        }
+        assert!(logged > 500, "{logged}");
+    }
+}
