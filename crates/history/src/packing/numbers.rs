@@ -123,6 +123,29 @@ pub(crate) fn unpack_from_frame(bytes: &[u8], index: usize) -> u64 {
     from_integer(mode, number.wrapping_add(distances.wrapping_mul(divisor) as i64))
 }
 
+/// Fills `values` with all numbers that [`pack_frame`] packed.
+pub(crate) fn unpack_frame(bytes: &[u8], values: &mut [u64]) {
+    let mut reader = BitReader::new(bytes);
+    let (mode, order, _) = (reader.take(3), reader.take(2) as usize, reader.take(2));
+    let mut heads = [0; 2];
+    heads.iter_mut().take(order).for_each(|head| *head = unzigzag(reader.varint()));
+    let (lowest, divisor, width) = (unzigzag(reader.varint()), reader.varint(), reader.take(7));
+    let [mut number, mut difference] = heads;
+    for (index, value) in values.iter_mut().enumerate() {
+        if index >= order {
+            let stored =
+                lowest.wrapping_add(reader.take(width as u32).wrapping_mul(divisor) as i64);
+            difference = if order == 2 { difference.wrapping_add(stored) } else { stored };
+        }
+        if order == 0 {
+            number = difference;
+        } else if index > 0 {
+            number = number.wrapping_add(difference);
+        }
+        *value = from_integer(mode, number);
+    }
+}
+
 /// As [`unpack`], the first `some` of them.
 pub(crate) fn unpack_some(bytes: &[u8], count: usize, some: usize) -> Vec<u64> {
     let mut reader = BitReader::new(bytes);

@@ -1,6 +1,6 @@
-//! The numbers of one series in an open block or in the finest tier: packed in pieces, the last ones as they came.
+//! The numbers of one series in an open block or in the finest tier, packed in short pieces.
 //!
-//! A piece is packed fast, and one number is read from its piece alone. Pieces take somewhat more bytes than a block that is
+//! A piece is quick to pack, and reading a number decodes only its piece. Pieces take somewhat more space than a block that is
 //! packed as a whole, as coarser tiers do when a block has closed.
 
 use crate::column::ALLOCATION;
@@ -9,48 +9,50 @@ use crate::packing::numbers;
 use std::sync::Arc;
 use tachometer_limits::HISTORY_BLOCK_ROWS;
 
-/// How many numbers a piece has, and how many bytes.
+/// The size of a piece's header, which has its number of values and its length.
 const HEAD: usize = 4;
 
-/// So many numbers that come together are packed at once, with those that are there already.
-const TOGETHER: usize = HISTORY_STAGED_ROWS * 3 / 4;
+/// A piece with this many numbers is not extended any more.
+const FULL_PIECE: usize = HISTORY_STAGED_ROWS * 3 / 4;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pieces {
-    /// Pieces, one after the other.
+    /// The pieces, concatenated.
     packed: Vec<u8>,
-    /// Numbers in the pieces.
+    /// The number of values in all pieces.
     count: u16,
-    /// Numbers behind them.
+    /// The offset and the number of values of the last piece.
+    last: (u16, u16),
+    /// Unpacked values that follow the pieces. Only a reader's copy has any.
     tail: Vec<u64>,
 }
 
 impl Pieces {
-    /// Adds `value` so many `times`, at most those of a block.
+    /// Adds `value` this many `times`, which must fit in a block.
     pub(crate) fn repeat(&mut self, value: u64, times: usize, floats: bool) {
-        if times >= TOGETHER {
-            // In a piece of its own, it takes no bits per number.
-            self.pack_tail(floats);
-        }
         self.extend(&[value; HISTORY_BLOCK_ROWS][..times], floats);
     }
 
-    /// Adds numbers that come together.
+    /// Adds and packs `values`.
+    ///
+    /// If they are few and the last piece is short, that piece is packed again with them. Keeping them unpacked until a piece is
+    /// full would take more memory than all pieces of a slowly changing series.
     pub(crate) fn extend(&mut self, values: &[u64], floats: bool) {
-        if self.tail.is_empty() && values.len() >= TOGETHER {
+        debug_assert!(self.tail.is_empty(), "a reader's copy is only appended to");
+        let (offset, earlier) = (usize::from(self.last.0), usize::from(self.last.1));
+        if values.is_empty() {
+            return;
+        }
+        if earlier == 0 || earlier.max(values.len()) >= FULL_PIECE {
             return self.pack(values, floats);
         }
-        self.append(values);
-        if self.tail.len() >= TOGETHER {
-            self.pack_tail(floats);
-        }
-    }
-
-    fn pack_tail(&mut self, floats: bool) {
-        let tail = std::mem::take(&mut self.tail);
-        if !tail.is_empty() {
-            self.pack(&tail, floats);
-        }
+        let mut buffer = [0; 2 * FULL_PIECE];
+        let joined = &mut buffer[..earlier + values.len()];
+        numbers::unpack_frame(&self.packed[offset + HEAD..], &mut joined[..earlier]);
+        joined[earlier..].copy_from_slice(values);
+        self.packed.truncate(offset);
+        self.count -= self.last.1;
+        self.pack(joined, floats);
     }
 
     /// Adds numbers unpacked, for a column that is read at once.
@@ -61,11 +63,12 @@ impl Pieces {
 
     /// Adds a piece of these numbers.
     fn pack(&mut self, values: &[u64], floats: bool) {
-        let (mut short, mut long) = ([0; HISTORY_STAGED_ROWS], Vec::new());
+        let (mut short, mut long) = ([0; 2 * FULL_PIECE], Vec::new());
         let scratch = short.get_mut(..values.len()).unwrap_or_else(|| {
             long.resize(values.len(), 0);
             &mut long
         });
+        self.last = (self.packed.len() as u16, values.len() as u16);
         let header = |bytes| (values.len() as u32 | (bytes as u32) << 16).to_le_bytes();
         numbers::pack_frame::<HEAD>((values, floats), scratch, &mut self.packed, header);
         self.count += values.len() as u16;
@@ -118,7 +121,11 @@ fn pieces(mut packed: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
 /// Unpacks all pieces into a vector with this `capacity`.
 pub(crate) fn values(packed: &[u8], capacity: usize) -> Vec<u64> {
     let mut values = Vec::with_capacity(capacity);
-    pieces(packed).for_each(|(count, piece)| values.extend(numbers::unpack(piece, count)));
+    for (count, piece) in pieces(packed) {
+        let start = values.len();
+        values.resize(start + count, 0);
+        numbers::unpack_frame(piece, &mut values[start..]);
+    }
     values
 }
 
@@ -133,8 +140,8 @@ pub(crate) fn value(packed: &[u8], mut index: usize) -> Option<u64> {
     None
 }
 
-/// A piece of numbers of which nothing can be said takes eight bytes each, and less than that for its head.
-const _: () = assert!(16 * (HISTORY_BLOCK_ROWS + TOGETHER) < u16::MAX as usize);
+/// Offsets fit in 16 bits: an incompressible number takes eight bytes, and a piece's headers less than 56.
+const _: () = assert!(64 * HISTORY_BLOCK_ROWS < u16::MAX as usize);
 
 #[cfg(test)]
 mod tests {
@@ -202,7 +209,7 @@ mod tests {
                 let value =
                     if floats { (noise as f64 / 100.0).to_bits() } else { at * 15_000 + noise };
                 pieces.extend(&[value], floats);
-                assert!(pieces.heap() <= 8 * TOGETHER + 2 * pieces.len() + 64);
+                assert!(pieces.heap() <= 2 * pieces.len() + 96);
             }
             assert!(pieces.heap() <= 4 * HISTORY_BLOCK_ROWS, "{} bytes", pieces.heap());
         }
