@@ -1,11 +1,12 @@
 //! Reports lost data to the engine, which logs it and shows it in health reports.
 
 use crate::log;
-use crate::store::Store;
+use crate::store::axis::millis;
+use crate::store::{SHORTEST_RETENTION, Store};
 use std::sync::{Mutex, PoisonError};
-use tachometer_engine::diagnostics::{Condition, Level, Part};
+use tachometer_engine::diagnostics::{Condition, Level, Part, tell};
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_limits::HISTORY_BLOCK_ROWS;
+use tachometer_limits::{DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_TIERS, HISTORY_BLOCK_ROWS};
 
 #[derive(Debug)]
 pub(crate) struct Conditions {
@@ -21,6 +22,7 @@ struct Last {
     memory: Displacement,
     disk: Displacement,
     unwritten_rows: u64,
+    has_logged_limit: bool,
 }
 
 /// Follows a count of data that was dropped before its tier's span was over.
@@ -48,6 +50,10 @@ pub(crate) struct Status {
     refuses_rule_inputs: bool,
     displaced: u64,
     max_bytes: usize,
+    /// Whether the tiers and the memory limit are the defaults, which ask for as much retention as fits.
+    is_default: bool,
+    /// The age of the oldest row, in milliseconds.
+    retention: i64,
     now: i64,
     /// A full history drops data about once per block of its coarsest tier.
     quiet: i64,
@@ -59,7 +65,11 @@ impl Status {
             .tiers
             .last()
             .map(|tier| tier.step.saturating_mul(2 * HISTORY_BLOCK_ROWS as i64).min(tier.span));
+        let tiers = store.tiers.iter().map(|tier| (tier.step, tier.span));
+        let default_tiers = DEFAULT_HISTORY_TIERS.map(|(step, span)| (millis(step), millis(span)));
         Status {
+            is_default: store.max_bytes == DEFAULT_HISTORY_BYTES && tiers.eq(default_tiers),
+            retention: store.kept().map_or(0, |(oldest, newest)| newest - oldest),
             refused: store.refused(),
             refuses_rule_inputs: store.admission.refuses_rule_inputs,
             displaced: store.counts.displaced,
@@ -99,7 +109,17 @@ impl Conditions {
                 "the history cannot fit {refused} series into its {max_bytes} bytes: {effect}; {advice}"
             )
         });
-        set(&self.memory, last.memory.is_recent(status.displaced, now, quiet), || {
+        let is_full = last.memory.is_recent(status.displaced, now, quiet);
+        let is_expected = status.is_default && status.retention >= SHORTEST_RETENTION;
+        if is_full && is_expected && !std::mem::replace(&mut last.has_logged_limit, true) {
+            let seconds = status.retention / 1_000;
+            let message = format!(
+                "the history has reached its default limit of {max_bytes} bytes, and retains about {seconds} s; \
+                 to retain more, raise its max_bytes"
+            );
+            tell(Level::Warn, message);
+        }
+        set(&self.memory, is_full && !is_expected, || {
             format!(
                 "the history has reached its limit of {max_bytes} bytes, so its retention is shorter than configured; \
                  {advice}, or shorten its tiers"
@@ -129,4 +149,34 @@ impl Conditions {
 
 fn set(condition: &Condition, holds: bool, describe: impl FnOnce() -> String) {
     if holds { condition.raise(Level::Warn, describe()) } else { condition.clear() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+    use tachometer_engine::runtime::EngineExt as _;
+    use tachometer_engine::{Engine, ManualClock, Registry};
+
+    #[test]
+    fn a_full_history_is_healthy_only_with_default_settings_and_a_minute_of_rows() {
+        let defaults = DEFAULT_HISTORY_TIERS.map(|(step, span)| (millis(step), millis(span)));
+        for (tiers, max_bytes, retention, is_healthy) in [
+            (&defaults[..], DEFAULT_HISTORY_BYTES, 60_000, true),
+            (&defaults[..], DEFAULT_HISTORY_BYTES, 59_000, false),
+            (&defaults[..], DEFAULT_HISTORY_BYTES / 2, 60_000, false),
+            (&defaults[..1], DEFAULT_HISTORY_BYTES, 60_000, false),
+        ] {
+            let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+            let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+            let conditions = Conditions::new(&engine.handle());
+            let mut store = Store::new(tiers, max_bytes);
+            store.tiers[0].push(0);
+            store.tiers[0].push(retention);
+            store.counts.displaced = 1;
+            conditions.report(Status::of(&store), None);
+            assert_eq!(engine.handle().degradations().is_empty(), is_healthy);
+            assert_eq!(conditions.last.lock().unwrap().has_logged_limit, is_healthy);
+        }
+    }
 }

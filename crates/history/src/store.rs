@@ -40,6 +40,9 @@ use tachometer_engine::columns::{Gain, Gains, Layout};
 /// The number of series whose memory is loaded together, so that their cache misses overlap.
 pub(crate) const BATCH: usize = 16;
 
+/// While there are rules, series are evicted rather than retained for less than this many milliseconds.
+pub(crate) const SHORTEST_RETENTION: i64 = 60_000;
+
 /// Stands for a series that was refused.
 pub(crate) const REFUSED: u32 = u32::MAX;
 

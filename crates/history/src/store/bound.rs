@@ -12,17 +12,14 @@
 use crate::column::chunk::DensePacking;
 use crate::limits::{HISTORY_AGING_GENERATIONS, HISTORY_PACKING_GENERATIONS, HISTORY_PACKING_WORK};
 use crate::log::Log;
-use crate::store::Store;
 use crate::store::admission::Eviction;
 use crate::store::series::Key;
 use crate::store::tier::Tier;
 use crate::store::track::Grown;
+use crate::store::{SHORTEST_RETENTION, Store};
 use std::collections::HashSet;
 use std::sync::Arc;
 use tachometer_engine::columns::{Gain, Gains};
-
-/// While there are rules, series are evicted rather than retained for less than this many milliseconds.
-const SHORTEST_RETENTION: i64 = 60_000;
 
 impl Store {
     pub(crate) fn bytes(&self) -> usize {
