@@ -6,22 +6,14 @@
 use super::SMALL_STEP_MS;
 use std::mem;
 use std::sync::Arc;
+use tachometer_engine::columns::Diff;
 use tachometer_engine::columns::SnapshotExt as _;
-use tachometer_engine::columns::{Cursor, Tracked};
 use tachometer_engine::{Exemplar, Snapshot};
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Ledger {
-    /// At the last snapshot that was encoded.
-    cursor: Cursor,
-    /// For each histogram of that snapshot.
+    /// For each histogram of the last snapshot that was encoded.
     series: Vec<Series>,
-}
-
-impl Default for Ledger {
-    fn default() -> Self {
-        Ledger { cursor: Cursor::new(Tracked::Series), series: Vec::new() }
-    }
 }
 
 #[derive(Debug, Default)]
@@ -47,8 +39,8 @@ pub(super) struct SentExemplar {
 }
 
 impl Ledger {
-    pub(super) fn proceed(&mut self, snapshot: &Snapshot) {
-        let (diff, layout) = (self.cursor.diff(snapshot), &snapshot.columns().layout);
+    pub(super) fn proceed(&mut self, snapshot: &Snapshot, diff: Diff<'_>) {
+        let layout = &snapshot.columns().layout;
         if diff.earlier_layout().id != layout.id {
             let mut before = mem::take(&mut self.series);
             let earlier = (0..layout.histograms).map(|at| diff.earlier_histogram_index(at));
@@ -56,7 +48,6 @@ impl Ledger {
             let series = earlier.map(|at| at.and_then(|at| before.get_mut(at).map(mem::take)));
             self.series = series.map(Option::unwrap_or_default).collect();
         }
-        self.cursor.advance(snapshot);
         for (series, list) in self.series.iter_mut().zip(&snapshot.columns().exemplars) {
             series.proceed(list.as_ref(), snapshot.generation());
         }

@@ -1,10 +1,11 @@
 //! Prometheus remote write, 1.0 and 2.0: the bodies of requests, and what answers to them mean. No network.
 //!
 //! A `plan` has the series of a layout with everything that is rendered once. A `request` is filled from the plan and a
-//! snapshot, and handed on when it is full; the encoder compresses it. Comparing with the last plan tells which series are gone; a
+//! snapshot, and handed on when it is full; the encoder compresses it. A cursor tells which series have ended; a
 //! `ledger` remembers which exemplars were sent.
 
 mod classic;
+mod ends;
 mod ledger;
 pub mod older;
 mod once;
@@ -17,15 +18,16 @@ pub use classic::fall_back_to_classic;
 pub use once::SentOnce;
 pub use version::{RemoteWriteAnswer, RemoteWriteVersion};
 
+use ends::Ended;
 use ledger::Ledger;
-use plan::{Ended, Form, SeriesPlan};
+use plan::{Form, SeriesPlan};
 use request::{Frame, Request};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Snapshot;
-use tachometer_engine::columns::Layout;
 use tachometer_engine::columns::SnapshotExt as _;
+use tachometer_engine::columns::{Cursor, Layout, Tracked};
 
 use crate::limits::{
     DEFAULT_REMOTE_WRITE_BUCKETS, DEFAULT_REMOTE_WRITE_BYTES, DEFAULT_REMOTE_WRITE_SERIES,
@@ -98,6 +100,10 @@ struct Messages {
     limits: Limits,
     plan: SeriesPlan,
     ledger: Ledger,
+    /// At the last snapshot.
+    cursor: Cursor,
+    /// The series that have ended with the last snapshot, and those that were owed then.
+    ended: Vec<Ended>,
     /// That of the last snapshot.
     layout: Arc<Layout>,
     last: Option<Sent>,
@@ -145,6 +151,8 @@ impl RemoteWriteEncoder {
                 limits,
                 plan: SeriesPlan::default(),
                 ledger: Ledger::default(),
+                cursor: Cursor::new(Tracked::Series),
+                ended: Vec::new(),
                 layout: Arc::default(),
                 last: None,
                 described: None,
@@ -231,13 +239,12 @@ impl RemoteWriteEncoder {
     ///
     /// Send these as the final requests when the process stops. The encoder is reset afterward.
     pub fn end(&mut self, unix_time: Duration) -> RemoteWriteRequests<'_> {
-        self.messages.prepare_end(unix_time);
         // Nothing of it is looked at: no series has a value.
         let none =
             Snapshot::none(tachometer_engine::Moment { unix: unix_time, elapsed: Duration::ZERO });
+        self.messages.prepare_end(&none);
         self.compressed(&none);
         self.messages.plan = SeriesPlan::default();
-        self.messages.ledger = Ledger::default();
         self.bodies.iter()
     }
 
@@ -254,12 +261,10 @@ impl Messages {
     fn prepare(&mut self, snapshot: &Snapshot) {
         let this = (snapshot.columns().layout.id, snapshot.generation());
         if self.last.is_none_or(|last| last.snapshot != this) {
-            self.plan.proceed();
-            self.plan.owe(&std::mem::take(&mut self.owed));
+            self.advance(snapshot);
             if self.last.is_none_or(|last| last.snapshot.0 != this.0) {
                 self.request.begin_layout(&snapshot.columns().layout);
             }
-            self.ledger.proceed(snapshot);
             let now = snapshot.unix_time();
             let due = self.described.is_none_or(|at| at + METADATA_INTERVAL <= now);
             let described = due || !self.plan.has_families_of(&snapshot.columns().layout);
@@ -270,18 +275,32 @@ impl Messages {
             self.layout.clone_from(&snapshot.columns().layout);
         }
         if !self.plan.fits(&snapshot.columns().layout, self.form) {
-            self.plan = SeriesPlan::of(&snapshot.columns().layout, self.form, &self.plan);
+            self.plan = SeriesPlan::of(&snapshot.columns().layout, self.form, &self.ended);
         }
     }
 
-    /// Sets a plan that ends all series.
-    fn prepare_end(&mut self, unix_time: Duration) {
+    /// Moves the cursor to `snapshot`, and finds the series that have ended.
+    fn advance(&mut self, snapshot: &Snapshot) {
+        let (diff, sent) = (self.cursor.diff(snapshot), self.plan.form.unwrap_or(self.form));
+        self.ended = ends::ended(diff, &snapshot.columns().layout, sent, self.form);
+        self.ended.append(&mut self.owed);
+        self.ledger.proceed(snapshot, diff);
+        self.cursor.advance(snapshot);
         self.plan.proceed();
-        self.plan.owe(&std::mem::take(&mut self.owed));
-        self.plan = SeriesPlan::of(&Arc::default(), self.form, &self.plan);
+        if !self.ended.is_empty() {
+            // The plan needs their markers.
+            self.plan.form = None;
+        }
+    }
+
+    /// Sets a plan that ends all series at the time of the empty snapshot `none`.
+    fn prepare_end(&mut self, none: &Snapshot) {
+        self.advance(none);
+        self.plan =
+            SeriesPlan::of(&none.columns().layout, self.form, &std::mem::take(&mut self.ended));
         self.described = None;
         // No snapshot of an engine is of this layout.
-        let time = self.time(unix_time);
+        let time = self.time(none.unix_time());
         self.last = Some(Sent { snapshot: (0, 0), time, described: false });
     }
 

@@ -1,6 +1,6 @@
 //! What remote write sends only once, and must therefore repeat if a request is lost.
 
-use super::plan::Ended;
+use super::ends::Ended;
 use super::{RemoteWriteEncoder, RemoteWriteVersion};
 use crate::limits::MAX_REMOTE_WRITE_MARKERS;
 

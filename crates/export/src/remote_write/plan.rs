@@ -1,6 +1,7 @@
 //! What stays the same from one request to the next: series, their labels, and the metadata of families.
 
 use super::RemoteWriteVersion;
+use super::ends::Ended;
 use super::symbols::SYMBOLS;
 use crate::exemplars::{SPAN_ID, TRACE_ID};
 use crate::number::canonical;
@@ -8,19 +9,16 @@ use crate::summaries::{Role, Summaries};
 use crate::wire::Wire as _;
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
-use std::sync::Arc;
-use tachometer_engine::columns::{
-    FamilyLayout, Identity, Layout, SeriesLayout, is_counter, is_histogram,
-};
-use tachometer_engine::{Kind, Unit};
+use tachometer_engine::columns::{FamilyLayout, Layout, SeriesLayout, is_counter, is_histogram};
+use tachometer_engine::{Definition, Kind, Unit};
 
 /// The series to send for one layout, and the ends of those that are gone.
 #[derive(Debug, Default)]
 pub(super) struct SeriesPlan {
-    /// Kept, since the identities of series are valid as long as their layout lives.
-    layout: Arc<Layout>,
+    /// The ID of that layout.
+    layout: u64,
     /// The other input of the plan.
-    form: Option<Form>,
+    pub(super) form: Option<Form>,
     /// Every string, once. The first is empty.
     pub(super) symbols: Texts,
     pub(super) families: Vec<Family>,
@@ -120,11 +118,42 @@ pub(super) enum What {
     },
 }
 
-/// A series whose end was sent, to be sent again if the request is lost.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Ended {
-    pub(super) labels: Vec<(String, String)>,
+impl Form {
+    /// The bounds of a metric that is sent as a classic histogram.
+    pub(super) fn classic_bounds(self, of: &Definition) -> Option<&'static [f64]> {
+        let is_classic = is_histogram(of.kind) && (self.classic || of.kind != Kind::Histogram);
+        is_classic.then(|| of.buckets.bounds(of.unit))
+    }
+}
+
+/// One of the protocol's series for each series of a metric. Only a classic histogram has several.
+pub(super) struct Part {
+    name: String,
+    le: Option<String>,
     pub(super) native: bool,
+}
+
+impl Part {
+    /// The parts of the metric `of`, in the order in which they are sent.
+    pub(super) fn all(of: &Definition, form: Form) -> Vec<Part> {
+        let part = |suffix, le, native| Part { name: format!("{}{suffix}", of.name), le, native };
+        let Some(bounds) = form.classic_bounds(of) else {
+            return vec![part("", None, is_histogram(of.kind))];
+        };
+        let les = bounds.iter().map(|&bound| canonical(bound)).chain(["+Inf".to_owned()]);
+        let buckets = les.map(|le| part("_bucket", Some(le), false));
+        buckets.chain([part("_sum", None, false), part("_count", None, false)]).collect()
+    }
+
+    /// The labels of this part of `series`, sorted by name and without empty ones.
+    pub(super) fn labels<'a>(&'a self, series: &'a SeriesLayout) -> Vec<(&'a str, &'a str)> {
+        let own = series.labels.iter().map(|(k, v)| (k.as_str(), v.as_str()));
+        let mut labels: Vec<_> = own.filter(|label| !label.1.is_empty()).collect();
+        labels.push(("__name__", &self.name));
+        labels.extend(self.le.as_deref().map(|le| ("le", le)));
+        labels.sort_unstable();
+        labels
+    }
 }
 
 /// A series: where its labels end, in `refs` and in `rendered`.
@@ -133,7 +162,6 @@ struct Series {
     refs: usize,
     rendered: usize,
     native: bool,
-    identity: Option<Identity>,
 }
 
 impl Item {
@@ -148,25 +176,24 @@ impl Item {
 impl SeriesPlan {
     /// Whether the plan is for `layout` and `form`.
     pub(super) fn fits(&self, layout: &Layout, form: Form) -> bool {
-        self.layout.id == layout.id && self.form == Some(form)
+        self.layout == layout.id && self.form == Some(form)
     }
 
-    /// The plan for `layout`. Series that only `last` had are gone, and their ends are sent.
-    pub(super) fn of(layout: &Arc<Layout>, form: Form, last: &SeriesPlan) -> SeriesPlan {
-        let plan = SeriesPlan { layout: layout.clone(), form: Some(form), ..SeriesPlan::default() };
-        let mut building = Building::new(plan, last);
+    /// The plan for `layout`. It has a marker for each `ended` series whose labels no live one has.
+    pub(super) fn of(layout: &Layout, form: Form, ended: &[Ended]) -> SeriesPlan {
+        let plan = SeriesPlan { layout: layout.id, form: Some(form), ..SeriesPlan::default() };
+        let mut building = Building::new(plan, ended);
         let summaries = Summaries::of(layout);
         for (at, family) in layout.families.iter().enumerate() {
             building.family(family, summaries.role(at), form);
         }
         building.plan.live = building.plan.items.len();
-        // In the order in which they were sent.
-        let left = std::mem::take(&mut building.before);
-        let mut gone: Vec<usize> = left.into_iter().flat_map(HashMap::into_values).collect();
-        gone.sort_unstable();
-        // Who takes classic histograms alone has no native ones to end.
-        gone.retain(|&at| !(form.classic && last.series[at].native));
-        gone.into_iter().for_each(|at| building.gone(at));
+        let left = std::mem::take(&mut building.ended);
+        let mut left: Vec<usize> = left.into_iter().flat_map(HashMap::into_values).collect();
+        left.sort_unstable();
+        // A receiver that takes only classic histograms has no native ones to end.
+        let markers = left.into_iter().map(|at| &ended[at]);
+        markers.filter(|it| !(form.classic && it.native)).for_each(|it| building.marker(it));
         building.plan
     }
 
@@ -201,23 +228,6 @@ impl SeriesPlan {
         .collect()
     }
 
-    /// Adds `owed` to the series of this plan, so that the next plan ends those that it does not have.
-    pub(super) fn owe(&mut self, owed: &[Ended]) {
-        for Ended { labels, native } in owed {
-            for (name, value) in labels {
-                for text in [name, value] {
-                    self.refs.push(self.symbols.len() as u32);
-                    self.symbols.push(text);
-                }
-                self.rendered.pair(1, name.as_bytes(), value.as_bytes());
-            }
-            let (refs, rendered) = (self.refs.len(), self.rendered.len());
-            self.series.push(Series { refs, rendered, native: *native, identity: None });
-            // From here on only good as the last plan of the next one.
-            self.form = None;
-        }
-    }
-
     /// Name and value of each label of a series.
     fn labels(&self, series: usize) -> impl Iterator<Item = (&str, &str)> {
         let pairs = self.refs(series).chunks_exact(2);
@@ -249,25 +259,29 @@ impl SeriesPlan {
     }
 }
 
-struct Building<'a> {
+struct Building {
     plan: SeriesPlan,
     symbols: HashMap<String, u32>,
     /// The labels of all series so far.
     taken: HashSet<Vec<u8>>,
-    last: &'a SeriesPlan,
-    /// The series of `last` by labels: those of samples, and those of native histograms. A series that changes kind ends.
-    before: [HashMap<&'a [u8], usize>; 2],
+    /// The indices of the ended series that no live one has replaced, by labels: those of samples, and those of native
+    /// histograms.
+    ended: [HashMap<Vec<u8>, usize>; 2],
 }
 
-impl<'a> Building<'a> {
-    fn new(plan: SeriesPlan, last: &'a SeriesPlan) -> Self {
-        let mut before = [HashMap::new(), HashMap::new()];
-        for (at, series) in last.series.iter().enumerate() {
-            // The first of equal ones: owed ends may repeat a series.
-            before[usize::from(series.native)].entry(last.rendered(at)).or_insert(at);
+impl Building {
+    fn new(plan: SeriesPlan, all: &[Ended]) -> Self {
+        let mut ended = [HashMap::new(), HashMap::new()];
+        for (at, Ended { labels, native }) in all.iter().enumerate() {
+            let mut rendered = Vec::new();
+            for (name, value) in labels {
+                rendered.pair(1, name.as_bytes(), value.as_bytes());
+            }
+            // A marker that is sent again may repeat a series.
+            ended[usize::from(*native)].entry(rendered).or_insert(at);
         }
         let (symbols, taken) = (HashMap::new(), HashSet::new());
-        let mut building = Building { plan, symbols, taken, last, before };
+        let mut building = Building { plan, symbols, taken, ended };
         building.symbol("");
         building.plan.ids = [TRACE_ID, SPAN_ID].map(|name| building.symbol(name));
         building
@@ -289,7 +303,7 @@ impl<'a> Building<'a> {
 
     fn family(&mut self, family: &FamilyLayout, role: Role, form: Form) {
         let definition = &family.definition;
-        let bounds = definition.buckets.bounds(definition.unit);
+        let parts = Part::all(definition, form);
         // The numbers of the types in both versions.
         let (kind, begins) = match (role, definition.kind) {
             (Role::Quantiles(_), _) => (5, false),
@@ -308,19 +322,13 @@ impl<'a> Building<'a> {
         self.plan.families.push(Family { name, help, unit, kind, is_summary_total });
         for series in &family.series {
             let first = self.plan.series.len();
-            let mut what = match definition.kind {
-                Kind::Histogram if !form.classic => What::Native { reset: false },
-                kind if is_histogram(kind) => What::Classic { bounds: bounds.len() },
-                kind => What::Scalar(kind, definition.unit),
+            let mut what = match form.classic_bounds(definition) {
+                Some(bounds) => What::Classic { bounds: bounds.len() },
+                None if is_histogram(definition.kind) => What::Native { reset: false },
+                None => What::Scalar(definition.kind, definition.unit),
             };
-            if let What::Classic { .. } = what {
-                let les = bounds.iter().map(|&bound| canonical(bound)).chain(["+Inf".to_owned()]);
-                les.for_each(|le| self.series(&definition.name, "_bucket", series, Some(&le)));
-                self.series(&definition.name, "_sum", series, None);
-                self.series(&definition.name, "_count", series, None);
-            } else {
-                self.series(&definition.name, "", series, None);
-                self.plan.series[first].native = matches!(what, What::Native { .. });
+            for part in &parts {
+                self.push_series(part.labels(series).into_iter(), part.native);
             }
             // Without their empty labels two series may be the same to the receiver: the first is sent.
             if !self.taken.insert(self.plan.rendered(first).to_vec()) {
@@ -332,9 +340,9 @@ impl<'a> Building<'a> {
             }
             for at in first..self.plan.series.len() {
                 let native = self.plan.series[at].native;
-                let known = self.before[usize::from(native)].remove(self.plan.rendered(at));
-                if let (What::Native { reset }, Some(known)) = (&mut what, known) {
-                    *reset = self.last.series[known].identity != Some(series.identity());
+                let replaced = self.ended[usize::from(native)].remove(self.plan.rendered(at));
+                if let What::Native { reset } = &mut what {
+                    *reset = replaced.is_some();
                 }
             }
             let created = if begins { series.created().as_millis() as u64 } else { 0 };
@@ -343,44 +351,20 @@ impl<'a> Building<'a> {
         }
     }
 
-    /// Adds a series, with its labels sorted by name, and without empty ones.
-    fn series(&mut self, name: &str, suffix: &str, series: &SeriesLayout, le: Option<&str>) {
-        let name = [name, suffix].concat();
-        let own = series.labels.iter().map(|(k, v)| (k.as_str(), v.as_str()));
-        let mut labels: Vec<_> = own.filter(|label| !label.1.is_empty()).collect();
-        labels.push(("__name__", &name));
-        labels.extend(le.map(|le| ("le", le)));
-        labels.sort_unstable();
-        self.labels(labels.into_iter());
-        self.push_series(false, Some(series.identity()));
-    }
-
-    fn labels<'b>(&mut self, labels: impl Iterator<Item = (&'b str, &'b str)>) {
+    fn push_series<'a>(&mut self, labels: impl Iterator<Item = (&'a str, &'a str)>, native: bool) {
         for (key, value) in labels {
             let refs = [self.symbol(key), self.symbol(value)];
             self.plan.refs.extend(refs);
             self.plan.rendered.pair(1, key.as_bytes(), value.as_bytes());
         }
-    }
-
-    fn push_series(&mut self, native: bool, identity: Option<Identity>) {
         let (refs, rendered) = (self.plan.refs.len(), self.plan.rendered.len());
-        self.plan.series.push(Series { refs, rendered, native, identity });
+        self.plan.series.push(Series { refs, rendered, native });
     }
 
-    /// Adds the end of a series of `last`.
-    fn gone(&mut self, series: usize) {
-        let last = self.last;
-        let native = last.series[series].native;
-        let item = Item {
-            series: self.plan.series.len(),
-            what: What::Gone { native },
-            at: 0,
-            family: None,
-            created: 0,
-        };
-        self.labels(last.labels(series));
-        self.push_series(native, None);
-        self.plan.items.push(item);
+    /// Adds a staleness marker.
+    fn marker(&mut self, Ended { labels, native }: &Ended) {
+        let (series, what) = (self.plan.series.len(), What::Gone { native: *native });
+        self.push_series(labels.iter().map(|(k, v)| (k.as_str(), v.as_str())), *native);
+        self.plan.items.push(Item { series, what, at: 0, family: None, created: 0 });
     }
 }
