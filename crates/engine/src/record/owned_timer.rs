@@ -16,7 +16,8 @@ pub struct OwnedTimer {
 }
 
 /// A running timer of a series in a [`Family`](crate::Family). The series is created when the timer starts.
-/// If it is removed before the timer stops, it stays removed and nothing is recorded.
+/// If it is removed before the timer stops, it stays removed and nothing is recorded. If it has expired, it is created again,
+/// unless 1,024 or more series of the family were removed while the timer ran.
 ///
 /// It records its [duration](Histogram::record_duration) when it is stopped or dropped.
 #[derive(Debug)]

@@ -10,6 +10,7 @@ mod hold;
 pub(crate) mod key;
 mod overflow;
 mod register;
+mod removals;
 mod remove;
 mod sweep;
 
@@ -26,6 +27,7 @@ use crate::limits::MAX_LABEL_VALUE_BYTES;
 use key::{is_key, nth_value};
 use once_cell::race::OnceBox;
 use overflow::Filter;
+use removals::Removals;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
@@ -55,8 +57,7 @@ pub(crate) struct Members {
     /// When a member may have to go though the family has no expiry: [`NONE`], [`SOME`], or, as all that may are held, once
     /// [`Scope::releases`] is another number than this.
     departures: AtomicU64,
-    /// How often the application has removed members, modulo 2³². Expiry does not count.
-    removals: AtomicU32,
+    removals: Removals,
     /// No member can join, and the overflow series is shown. Released after the last member was inserted.
     is_full: AtomicBool,
     /// It became full below its limit, because the process had no slot. Released after `is_full` was set.

@@ -176,7 +176,7 @@ fn a_running_timer_does_not_revive_a_removed_series_when_another_expires() {
 }
 
 #[test]
-fn a_timer_that_outlasts_the_expiry_of_its_series_is_recorded() {
+fn a_timer_that_outlasts_the_expiry_of_its_series_is_recorded_although_another_was_removed() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1)));
     let (engine, latency) = (by_hand_with(&registry, &clock), family::<Histogram>(&registry, 10));
     let timer = latency.at(["slow"]).start();
@@ -184,6 +184,9 @@ fn a_timer_that_outlasts_the_expiry_of_its_series_is_recorded() {
         engine.refresh();
         clock.advance(Duration::from_secs(60));
     }
+    latency.at(["other"]).record(1);
+    assert!(latency.remove(["other"]));
+    engine.refresh();
     assert!(engine.refresh().is_empty());
     timer.stop();
     assert_eq!(engine.refresh().histogram("m").unwrap().count(), 1);

@@ -381,7 +381,7 @@ fn apply_slowly(
     let access = Access::enter();
     if reserved.is_made()
         && members.get(&access, hash, values).is_none()
-        && !members.may_create(reserved)
+        && !members.may_create(reserved, hash)
     {
         return;
     }

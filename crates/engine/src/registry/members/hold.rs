@@ -59,8 +59,7 @@ impl Members {
     /// Creates the series of `values` for an update that follows later, such as that of a timer.
     #[inline]
     pub(crate) fn reserve(&self, values: &[&str]) -> Reservation {
-        // Relaxed: a stale count only keeps the later update from creating a series that has expired.
-        let removals = self.removals.load(Ordering::Relaxed);
+        let removals = self.removals.count();
         let hash = hash_of(values);
         let exists = Entry::try_enter()
             .is_some_and(|entry| self.keep_existing(&entry, hash, values).is_some())
@@ -80,11 +79,8 @@ impl Members {
     }
 
     /// Whether the later update may create its series. It must not if the application has removed that since the reservation.
-    ///
-    /// Removals are counted per family, so a series that has expired also stays away if another one was removed meanwhile.
-    pub(crate) fn may_create(&self, Reservation(removals): Reservation) -> bool {
-        // Relaxed: the caller has found the series missing, and the count rises before a series that is removed is taken out.
-        removals.is_none_or(|count| count == self.removals.load(Ordering::Relaxed))
+    pub(crate) fn may_create(&self, Reservation(removals): Reservation, hash: u64) -> bool {
+        removals.is_none_or(|since| !self.removals.may_include(hash, since))
     }
 }
 

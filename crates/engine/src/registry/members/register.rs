@@ -10,7 +10,7 @@ use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry, 
 use crate::tell::{Level, tell};
 use crate::{Error, Unit};
 use once_cell::race::OnceBox;
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tachometer_kernel::locks::{self, reclaim};
@@ -176,7 +176,7 @@ impl Members {
             limit: options.limit.unwrap_or(DEFAULT_FAMILY_LIMIT),
             expire_after: options.expire_after,
             home,
-            removals: AtomicU32::new(0),
+            removals: Default::default(),
             is_full: AtomicBool::new(false),
             lacks_slots: AtomicBool::new(false),
             is_overflow_shown: AtomicBool::new(false),

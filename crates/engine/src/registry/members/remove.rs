@@ -4,12 +4,13 @@
 //! already found the member is in the next cut, and so in the series' final value.
 
 use super::key::is_key;
+use super::removals::ALL;
 use super::{Members, Tenant, hash_of};
 use crate::registry::end::Removed;
 use crate::registry::held::Flag;
 use crate::registry::interner::Key;
 use crate::registry::scope::Contents;
-use crate::registry::{Life, Tables};
+use crate::registry::{Kind, Life, Tables};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -82,24 +83,24 @@ impl Members {
     }
 
     /// Call this before the application's removal takes a member out of the table.
-    pub(super) fn count_removal(&self) {
-        self.removals.fetch_add(1, Ordering::Relaxed);
-        // A lookup that misses the member has acquired its removal, and then sees the count.
-        std::sync::atomic::fence(Ordering::Release);
+    pub(super) fn count_removal(&self, hash: u64) {
+        // Only histograms have timers, and without expiry every missing series was removed.
+        let keeps_hash = self.definition.kind == Kind::Histogram && self.expire_after.is_some();
+        self.removals.push(hash, keeps_hash);
     }
 
     fn take(&self, values: &[&str]) -> Option<Tenant> {
         let mut tenants = self.lock();
         let member = self.table.find(hash_of(values), |member| is_key(&member.key, values))?;
         self.is_full.store(false, Ordering::Relaxed);
-        self.count_removal();
+        self.count_removal(member.hash);
         Some(tenants.take(member.position.load(Ordering::Relaxed) as usize, &self.table))
     }
 
     fn take_all(&self) -> Vec<Tenant> {
         let mut tenants = self.lock();
         self.is_full.store(false, Ordering::Relaxed);
-        self.count_removal();
+        self.count_removal(ALL);
         tenants.all.iter().for_each(|tenant| self.table.remove(&tenant.member));
         std::mem::take(&mut tenants.all)
     }

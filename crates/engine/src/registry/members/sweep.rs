@@ -122,7 +122,7 @@ impl Members {
             }
             self.is_full.store(false, Ordering::Relaxed);
             if tenant.owned || tenant.forgotten {
-                self.count_removal();
+                self.count_removal(member.hash);
             }
             // Dropping the tenant's and the series' hold on the slots retires them.
             let tenant = tenants.take(position, &self.table);
