@@ -25,8 +25,10 @@ use std::time::Duration;
 const WAITS: u32 = 20;
 /// The same after one call of a snapshot has timed out. Callbacks often block on the same lock.
 const FURTHER_WAITS: u32 = 4;
+/// After this many calls of a snapshot have timed out, the timeout is a single wait.
+const MANY_TIMEOUTS: usize = 16;
 /// The number of blocked callbacks of one metric at which its other callbacks are skipped, which leaves threads for other metrics.
-const BLOCKED_PER_METRIC: usize = MAX_BLOCKED_CALLBACKS / 4;
+const BLOCKED_PER_METRIC: usize = 4;
 
 thread_local! {
     /// On a helper thread, the address of its engine's pulse.
@@ -147,7 +149,7 @@ impl Callbacks {
 
     fn run(&mut self, callbacks: Vec<Callback>) -> Results {
         let (callbacks, mut results) = (Arc::<[Callback]>::from(callbacks), Results::default());
-        let mut waits = WAITS;
+        let (mut waits, blocked_before) = (WAITS, self.blocked.len());
         while let Some(next) = callbacks.get(results.values.len()) {
             if self.skips(next) {
                 results.values.push(f64::NAN);
@@ -155,7 +157,8 @@ impl Callbacks {
             }
             let helper = self.helper.take().or_else(|| Helper::start(self.pulse.as_ref()?));
             let (Some(helper), Some(pulse)) = (helper, &self.pulse) else {
-                results.push(next.call());
+                // If no thread can be started while callbacks are blocked, this one could stop the snapshot too.
+                results.push(if self.blocked.is_empty() { next.call() } else { Some(f64::NAN) });
                 continue;
             };
             let from = results.values.len();
@@ -173,7 +176,8 @@ impl Callbacks {
             let late = self.late.iter().find(|(known, _)| known.address() == slow.address());
             results.values.push(late.map_or(f64::NAN, |(_, value)| *value));
             self.blocked.push((slow.clone(), helper));
-            waits = FURTHER_WAITS;
+            waits =
+                if self.blocked.len() - blocked_before < MANY_TIMEOUTS { FURTHER_WAITS } else { 1 };
         }
         results
     }

@@ -4,7 +4,6 @@ use crate::degraded::problems;
 use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
-use tachometer::limits::MAX_BLOCKED_CALLBACKS;
 use tachometer::{Engine, Registry};
 use test_support::loopback::wait_until;
 
@@ -80,9 +79,9 @@ fn many_blocked_callbacks_of_one_metric_leave_threads_for_others() {
     let engine = engine(&registry);
     let _closed = gate.lock.write().unwrap();
     wait_until("the other gauge", || engine.refresh().gauge("z") == Ok(2.0));
-    wait_until("the calls", || gate.calls.load(SeqCst) >= MAX_BLOCKED_CALLBACKS / 4);
+    wait_until("the calls", || gate.calls.load(SeqCst) >= 4);
     engine.refresh();
-    assert_eq!(gate.calls.load(SeqCst), MAX_BLOCKED_CALLBACKS / 4);
+    assert_eq!(gate.calls.load(SeqCst), 4);
 }
 
 #[test]
@@ -96,4 +95,23 @@ fn a_callback_that_is_always_too_slow_shows_its_previous_value() {
     assert!(engine.refresh().gauge("slow").unwrap().is_nan());
     permit.send(3.0).unwrap();
     wait_until("the late value", || engine.refresh().gauge("slow") == Ok(3.0));
+}
+
+#[test]
+fn many_blocked_collectors_do_not_stop_the_others() {
+    let (registry, gate) = (Registry::new(), Arc::<Gate>::default());
+    for _ in 0..20 {
+        let callback = gate.callback();
+        registry.before_snapshots(move || _ = callback());
+    }
+    let calls = registry.counter("calls_total", "Calls.").unwrap();
+    registry.before_snapshots(move || calls.inc());
+    registry.metric("z", "After.").gauge_from(|| 2.0).unwrap();
+    let engine = engine(&registry);
+    let _closed = gate.lock.write().unwrap();
+    wait_until("the other callbacks", || {
+        let now = engine.refresh();
+        now.counter("calls_total").unwrap() >= 3 && now.gauge("z") == Ok(2.0)
+    });
+    assert_eq!(gate.calls.load(SeqCst), 20);
 }
