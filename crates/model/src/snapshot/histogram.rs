@@ -142,7 +142,7 @@ impl HistogramSnapshot {
     }
 
     /// Returns the value at or below which the fraction `q` (0 to 1) of all values lies, or `None`
-    /// if the histogram is empty.
+    /// if the histogram is empty or only its count and sum are known.
     ///
     /// The result is the upper bound of a bucket, or the exact minimum or maximum if that is
     /// closer. Its error is at most the precision (0.8 % at two figures).
@@ -152,6 +152,8 @@ impl HistogramSnapshot {
         }
         let rank = ((q.clamp(0.0, 1.0) * self.count() as f64).ceil() as u64).clamp(1, self.count());
         if let Some(explicit) = self.coarse() {
+            // Without a bound, nothing is known about the values.
+            explicit.bounds().first()?;
             let mut below = 0_u64;
             return explicit.upper_bounds(self.unit).find_map(|(value, count)| {
                 below = below.saturating_add(count);

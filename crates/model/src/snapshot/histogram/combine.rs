@@ -1,6 +1,7 @@
 //! Adds and subtracts histograms, and checks that they are compatible.
 
 use super::{ExplicitBuckets, HistogramSnapshot};
+use crate::definition::recorded;
 use crate::snapshot::histogram::HistogramExt as _;
 use crate::{Error, Unit};
 use std::sync::Arc;
@@ -14,8 +15,9 @@ impl HistogramSnapshot {
     /// [`Unit::Nanoseconds`]. An empty histogram of [`Unit::None`] is compatible with any unit and
     /// takes that of `other`, so it can serve as an accumulator.
     ///
-    /// The result keeps [explicit buckets](HistogramSnapshot::explicit) only if all of its values were counted at the same bounds.
-    /// Otherwise, values that are known only by their bucket are placed at an estimate within it, which affects the extremes too.
+    /// If all values are in HDR buckets, the result keeps [explicit buckets](HistogramSnapshot::explicit) only if both have
+    /// the same bounds. If some values are known only by their explicit bucket, the result has no minimum or maximum, and
+    /// keeps those bounds at which the counts of both are known. A count that comes from HDR buckets has their precision.
     ///
     /// # Errors
     /// Returns [`Error::ShapeMismatch`] if the precisions differ, and [`Error::UnitMismatch`] if
@@ -42,11 +44,42 @@ impl HistogramSnapshot {
             self.explicit = Some(Arc::new(own.plus(more)));
             Arc::make_mut(&mut self.counts).merge(&other.counts);
         } else if !other.is_empty() {
-            self.counts = self.all_counts();
-            self.explicit = None;
-            Arc::make_mut(&mut self.counts).merge(&other.all_counts());
+            self.explicit = self.plus_at_common_bounds(other).map(Arc::new);
+            Arc::make_mut(&mut self.counts).merge(&other.counts);
         }
         Ok(())
+    }
+
+    /// Adds the counts of both at the bounds where they are known. Returns `None` if all values are in HDR buckets.
+    fn plus_at_common_bounds(&self, other: &Self) -> Option<ExplicitBuckets> {
+        let candidates = self.coarse().or(other.coarse())?.bounds();
+        let (mut bounds, mut cumulative) = (Vec::new(), Vec::<u64>::new());
+        for &bound in candidates {
+            if let Some((own, more)) = self.count_up_to(bound).zip(other.count_up_to(bound)) {
+                // A count from HDR buckets can exceed the exact one at the next bound.
+                let below = cumulative.last().copied().unwrap_or(0);
+                bounds.push(bound);
+                cumulative.push(own.saturating_add(more).max(below));
+            }
+        }
+        let count = self.count().saturating_add(other.count());
+        let sum = self.sum_exported() + other.sum_exported();
+        Some(ExplicitBuckets::new(bounds.into(), cumulative.into(), count, sum))
+    }
+
+    /// The number of values up to the exported value `bound`, if it is known.
+    fn count_up_to(&self, bound: f64) -> Option<u64> {
+        let exact = self.explicit().and_then(|explicit| {
+            let at = explicit.bounds().partition_point(|own| *own < bound);
+            (explicit.bounds().get(at) == Some(&bound)).then(|| explicit.cumulative()[at])
+        });
+        match exact {
+            None if self.has_detail() && bound < 0.0 => Some(0),
+            None if self.has_detail() => {
+                self.counts.cumulative(&[recorded(bound, self.unit)]).next()
+            }
+            exact => exact,
+        }
     }
 
     /// Returns the values recorded since `earlier`, an older snapshot of the same series. The
