@@ -76,7 +76,7 @@
 //!
 //! | Sample | In the engine |
 //! |---|---|
-//! | Counter | A [float counter](crate::Kind::FloatCounter). If the application has an integer counter of that name, the series becomes part of that metric for as long as its value fits |
+//! | Counter | A [float counter](crate::Kind::FloatCounter). If the application has an integer counter of that name, the series becomes part of that metric and shows its whole part |
 //! | Gauge, state set or unknown type | A gauge |
 //! | Info | An info metric if the name ends in `_info` and the value is 1, otherwise a gauge |
 //! | tachometer histogram | A histogram with identical buckets. It exports the `le` bounds of all sources that have the metric |
@@ -85,6 +85,9 @@
 //! | Gauge histogram | `NAME_bucket{le}`, `NAME_gcount` and `NAME_gsum` as gauges |
 //! | Native histogram | `NAME_count`, `NAME_sum`, and `le` buckets if the response also has them. The native buckets are available only to receivers |
 //! | Summary | `NAME{quantile}` as a [summary](crate::Kind::Summary), `NAME_sum` as a gauge, `NAME_count` as a float counter |
+//!
+//! A tachometer histogram that has the name of a float histogram, or the reverse, is converted to the existing metric's
+//! buckets. So is a float histogram whose bounds differ from those of the application's.
 //!
 //! A counter or histogram that decreases is treated as reset at the source. Its series ends and a
 //! new one begins, so rates and pushed deltas are never negative.

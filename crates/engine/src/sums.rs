@@ -12,8 +12,10 @@ use crate::{Definition, Exemplar, HistogramSnapshot, Kind};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use tachometer_kernel::histogram::Extremes;
-use tachometer_model::definition::{add_scalars, is_histogram};
-use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
+use tachometer_model::definition::{add_scalars, is_counter, is_cumulative, is_histogram};
+use tachometer_model::layout::{
+    FamilyLayout, Labels, Layout, SeriesLayout, SeriesList, ValueSource,
+};
 use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::snapshot::{Columns, Snapshot, SnapshotExt as _};
@@ -46,16 +48,34 @@ impl SumOver {
             Some(prefix) => name.starts_with(prefix),
             None => name == pattern,
         };
-        let is_cumulative = match definition.kind {
-            // The parts of a summary stay with its quantiles and its sum, which are gauges.
-            Kind::Counter | Kind::FloatCounter => {
-                !name.ends_with("_count") && !name.ends_with("_bucket")
-            }
-            kind => is_histogram(kind),
-        };
-        let rules = self.0.iter().filter(|(_, pattern)| is_cumulative && matches(pattern));
+        let rules =
+            self.0.iter().filter(|(_, pattern)| is_cumulative(definition.kind) && matches(pattern));
         rules.map(|(label, _)| label.as_str()).collect()
     }
+
+    /// Returns the labels that `family` of `layout` is summed over.
+    fn labels_in(&self, layout: &Layout, family: &FamilyLayout) -> Vec<&str> {
+        if is_part(layout, family) { Vec::new() } else { self.labels(&family.definition) }
+    }
+}
+
+/// Whether `counter` has the counts of a summary, or of a histogram that is exported as separate series. It then keeps its
+/// labels, like the quantiles and the sum, which cannot be summed.
+fn is_part(layout: &Layout, counter: &FamilyLayout) -> bool {
+    let is_external = |family: &FamilyLayout| {
+        family.series.iter().any(|series| matches!(series.source, ValueSource::Outside(_)))
+    };
+    let name = &counter.definition.name;
+    let Some(stem) = name.strip_suffix("_count").or(name.strip_suffix("_bucket")) else {
+        return false;
+    };
+    let sibling = |suffix| family(layout, &format!("{stem}{suffix}")).filter(|it| is_external(it));
+    let has_buckets = sibling("_bucket").is_some_and(|it| has_any(it, &["le"]));
+    let is_summary = sibling("").is_some_and(|it| it.definition.kind == Kind::Summary)
+        || sibling("_sum").is_some_and(|it| it.series.iter().any(SeriesLayout::is_summary_sum));
+    is_counter(counter.definition.kind)
+        && is_external(counter)
+        && (has_buckets || is_summary && name.ends_with("_count"))
 }
 
 /// The labels of `series` that remain in its sum.
@@ -124,6 +144,19 @@ impl Ended {
             kind => sum.count = add_scalars(kind, sum.count, columns.scalars[series.value]),
         }
     }
+
+    fn subtract_baseline(&mut self, series: &SeriesLayout, over: &[&str]) {
+        let labels: Labels = remaining(series, over).into_iter().cloned().collect();
+        let Some(sum) = self.sums.get_mut(&labels) else { return };
+        if let Some(Ok(rest)) = series.baseline_histogram().map(|it| sum.histogram.since(it)) {
+            sum.histogram = rest;
+        } else if let Some(baseline) = series.baseline_count(&self.definition) {
+            sum.count = match self.definition.kind {
+                Kind::Counter => sum.count.saturating_sub(baseline),
+                _ => (f64::from_bits(sum.count) - f64::from_bits(baseline)).max(0.0).to_bits(),
+            };
+        }
+    }
 }
 
 /// A snapshot, and the series that ended before it.
@@ -158,6 +191,7 @@ impl Follower {
             let before = std::mem::replace(&mut seen.latest, now.clone());
             if before.columns().layout.id != now.columns().layout.id {
                 self.keep_ended(&mut seen, before.columns());
+                self.release_resumed(&mut seen, before.columns());
                 self.limit_ended(&mut seen);
             }
         }
@@ -166,7 +200,7 @@ impl Follower {
 
     fn keep_ended(&self, seen: &mut Seen, before: &Columns) {
         for old in &before.layout.families {
-            let (definition, over) = (&old.definition, self.over.labels(&old.definition));
+            let (definition, over) = (&old.definition, self.over.labels_in(&before.layout, old));
             if !seen.ended.contains_key(&definition.name) && !has_any(old, &over) {
                 continue;
             }
@@ -182,6 +216,23 @@ impl Follower {
                 Ended { definition: definition.clone(), bounds: old.bounds.clone(), sums };
             gone.into_iter().for_each(|series| ended.add(series, &over, before));
             all.insert(definition.name.clone(), ended);
+        }
+    }
+
+    /// Takes the baseline of each series that has resumed out of its sum, because the series has those values again.
+    fn release_resumed(&self, seen: &mut Seen, before: &Columns) {
+        for new in &seen.latest.columns().layout.families {
+            let definition = &new.definition;
+            if seen.ended_of(definition).is_none() {
+                continue;
+            }
+            let old = family(&before.layout, &definition.name).into_iter();
+            let started = missing(&new.series, old.flat_map(|old| &old.series));
+            for series in started.into_iter().filter(|series| series.baseline().is_some()) {
+                if let Some(ended) = Arc::make_mut(&mut seen.ended).get_mut(&definition.name) {
+                    ended.subtract_baseline(series, &self.over.labels(definition));
+                }
+            }
         }
     }
 
@@ -255,7 +306,7 @@ impl Plan {
         let mut families: Vec<_> = all.families.iter().chain(&only_ended).collect();
         families.sort_by_key(|family| &family.definition.name);
         for family in families {
-            let (definition, over) = (&family.definition, over.labels(&family.definition));
+            let (definition, over) = (&family.definition, over.labels_in(all, family));
             let mut series = Vec::new();
             let mut place = |mut sum: SeriesLayout, parts: &[usize]| {
                 if is_histogram(definition.kind) {

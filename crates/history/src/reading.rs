@@ -11,7 +11,7 @@ use std::ops::Range;
 use std::sync::Arc;
 #[cfg(feature = "promql")]
 use tachometer_engine::columns::Gain;
-use tachometer_engine::{HistogramSnapshot, Kind};
+use tachometer_engine::{Definition, HistogramSnapshot, Kind};
 
 /// Rows of one reading, shared by all of its series.
 #[derive(Clone, Debug)]
@@ -36,6 +36,8 @@ pub(crate) struct Reading {
     columns: Box<[Option<Chunk>]>,
     /// What a histogram had in the last row, if that is the tier's last.
     latest: Option<Arc<HistogramSnapshot>>,
+    /// See [`Series::has_resumed`].
+    has_resumed: bool,
 }
 
 impl Store {
@@ -86,6 +88,7 @@ impl Store {
                 rows: rows.clone(),
                 columns,
                 latest,
+                has_resumed: series.has_resumed,
             }
         })
     }
@@ -142,7 +145,9 @@ impl Reading {
 
     /// How much a counter rose in the rows after `after`.
     pub(crate) fn increase(&self, after: i64) -> u64 {
-        self.stretches(after, i64::MAX).iter().fold(0, |rose: u64, stretch| {
+        let gaps = self.gaps(after).map(|(last, first)| first.value().saturating_sub(last.value()));
+        let in_gaps = gaps.fold(0, u64::wrapping_add);
+        self.stretches(after, i64::MAX).iter().fold(in_gaps, |rose: u64, stretch| {
             let had = match (stretch.origin, stretch.before) {
                 (Origin::New, _) => 0,
                 (Origin::Continues, Some(before)) => before.value(),
@@ -156,6 +161,9 @@ impl Reading {
     pub(crate) fn float_increase(&self, after: i64) -> f64 {
         let exported = |bits| self.key.exported(bits);
         let mut rose = self.rise(after, i64::MAX, |cell| exported(cell.value()));
+        for (last, first) in self.gaps(after) {
+            rose += (exported(first.value()) - exported(last.value())).max(0.0);
+        }
         if self.key.definition.kind == Kind::Gauge {
             // Format 1 stored some counters as gauges, whose falls do not start a new run.
             let mut before = None;
@@ -169,6 +177,36 @@ impl Reading {
             });
         }
         rose
+    }
+
+    /// The last row before each interruption and the first after it, for those that end after `after`.
+    fn gaps(&self, after: i64) -> impl Iterator<Item = (Cell<&Chunk>, Cell<&Chunk>)> {
+        let stretches = if self.has_resumed { self.stretches(after, i64::MAX) } else { Vec::new() };
+        let resumed = stretches.into_iter().filter(|stretch| stretch.origin == Origin::Unknown);
+        resumed.filter_map(|stretch| Some((stretch.before?, stretch.first)))
+    }
+
+    /// What a histogram gained during each interruption that ends after `after`, as a histogram of `of`.
+    pub(crate) fn gained_in_gaps(&self, after: i64, of: &Definition) -> Vec<HistogramSnapshot> {
+        let is = &self.key.definition;
+        let contents = |cell: Cell<&Chunk>| {
+            let (part, chunk, run, row) = self.place(cell.time)?;
+            let (start, mut total) = (usize::from(run.start), Total::default());
+            chunk.base_at(start, run.origin, is.precision).iter().for_each(|base| total.add(base));
+            chunk.gained(part.block, is.precision, (start..row + 1, true), |_, gain| {
+                total.add(gain)
+            });
+            Some(total.converted(is, of))
+        };
+        let gained = self.gaps(after).filter_map(|(last, first)| {
+            let (last, first) = (contents(last)?, contents(first)?);
+            // If a count fell, the difference is the whole histogram.
+            first
+                .since(&last)
+                .ok()
+                .filter(|it| it.count().saturating_add(last.count()) == first.count())
+        });
+        gained.collect()
     }
 
     /// The sum of the values that a float histogram gained in the rows after `after` up to `to`.

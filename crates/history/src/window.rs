@@ -154,7 +154,8 @@ impl Window {
     }
 
     /// Returns the counter's increase over the window, summed across all series. A series that was
-    /// reset counts from zero.
+    /// reset counts from zero. What an external series counted while it could not be read is included if the window
+    /// starts before that interruption, and the process has not restarted since.
     ///
     /// For a float counter this is the whole part of [`Window::float_increase`].
     ///
@@ -304,6 +305,9 @@ impl<'a> WindowSeries<'a> {
         self.check("histogram", is_histogram)?;
         let (is, gained) = (self.definition(), self.0.gained(self.0.rows.after, i64::MAX));
         let mut histogram = gained.converted(is, of);
+        for more in self.0.gained_in_gaps(self.0.rows.after, of) {
+            histogram.merge(&more)?;
+        }
         histogram.set_time_unit(&of.name);
         Ok(histogram)
     }

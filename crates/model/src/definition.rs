@@ -369,10 +369,6 @@ pub trait DefinitionExt {
     /// Returns the sample names that the metric exports, which no other metric may use.
     fn claims(&self) -> impl Iterator<Item = String> + '_;
 
-    /// Returns `true` if this metric can represent `exported`. Only integer counters are
-    /// restricted.
-    fn holds(&self, exported: f64) -> bool;
-
     /// Converts an exported value to a snapshot's bits. Integer counters use their recorded unit.
     fn bits_of(&self, exported: f64) -> u64;
 }
@@ -428,16 +424,6 @@ impl DefinitionExt for Definition {
     fn claims(&self) -> impl Iterator<Item = String> + '_ {
         let suffixes: &[&str] = if is_histogram(self.kind) { &RESERVED } else { &[""] };
         suffixes.iter().map(|suffix| format!("{}{suffix}", self.name))
-    }
-
-    fn holds(&self, exported: f64) -> bool {
-        let recorded = exported * self.unit.divisor() as f64;
-        let is_precise = match self.unit {
-            Unit::Nanoseconds => true,
-            Unit::Billionths => (recorded.round() - recorded).abs() <= recorded * 1e-9,
-            _ => exported.fract() == 0.0,
-        };
-        self.kind != Kind::Counter || is_precise && (0.0..=u64::MAX as f64).contains(&recorded)
     }
 
     fn bits_of(&self, exported: f64) -> u64 {

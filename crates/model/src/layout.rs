@@ -56,6 +56,17 @@ pub enum ValueSource {
     Callback(Arc<Arc<dyn Fn() -> f64 + Send + Sync>>),
     /// An external series, whose value is stored in a [`Page`](crate::page::Page).
     Outside(Arc<Foreign>),
+    /// A series that continues an earlier registration. Its value is in its [storage](ValueSource::storage).
+    Resumed(Arc<(ValueSource, Predecessor)>),
+}
+
+/// An earlier registration that a series continues. To readers, both are the same series.
+#[derive(Clone, Debug)]
+pub struct Predecessor {
+    identity: Identity,
+    created_ns: u64,
+    /// Its final value, for readers that have seen it end.
+    pub baseline: Option<Baseline>,
 }
 
 impl fmt::Debug for ValueSource {
@@ -71,6 +82,7 @@ impl fmt::Debug for ValueSource {
             ValueSource::Process(statistic) => write!(f, "Process({statistic:?})"),
             ValueSource::Callback(_) => write!(f, "Callback"),
             ValueSource::Outside(foreign) => write!(f, "Outside({:?})", foreign.place),
+            ValueSource::Resumed(resumed) => write!(f, "Resumed({:?})", resumed.0),
         }
     }
 }
@@ -109,6 +121,16 @@ impl ValueSource {
         }
     }
 
+    /// Where the value is stored. This is never [`ValueSource::Resumed`].
+    pub fn storage(&self) -> &ValueSource {
+        if let ValueSource::Resumed(resumed) = self { &resumed.0 } else { self }
+    }
+
+    /// The earlier registration that the series continues.
+    pub fn predecessor(&self) -> Option<&Predecessor> {
+        if let ValueSource::Resumed(resumed) = self { Some(&resumed.1) } else { None }
+    }
+
     /// The first slot of the series, if it has one.
     pub fn slot(&self) -> Option<usize> {
         match self {
@@ -118,6 +140,7 @@ impl ValueSource {
             | ValueSource::Integer { slot, .. }
             | ValueSource::Buckets { slot, .. }
             | ValueSource::State(slot, _) => Some(*slot),
+            ValueSource::Resumed(resumed) => resumed.0.slot(),
             ValueSource::Process(_)
             | ValueSource::One
             | ValueSource::Callback(_)
@@ -213,6 +236,8 @@ impl SeriesLayout {
     /// A series that has no index yet.
     pub fn new(labels: Labels, source: ValueSource, life: u64, created: Duration) -> SeriesLayout {
         let created_ns = u64::try_from(created.as_nanos()).unwrap_or(u64::MAX);
+        let created_ns =
+            source.predecessor().map_or(created_ns, |it| it.created_ns.min(created_ns));
         SeriesLayout { labels, source, life, created_ns, value: 0 }
     }
 
@@ -225,7 +250,16 @@ impl SeriesLayout {
 
     /// See [`Identity`].
     pub fn identity(&self) -> Identity {
-        Identity { life: self.life, slot: self.source.slot() }
+        match self.source.predecessor() {
+            Some(predecessor) => predecessor.identity,
+            None => Identity { life: self.life, slot: self.source.slot() },
+        }
+    }
+
+    /// Describes this series to one that continues it. The baseline is this series' own.
+    pub fn to_predecessor(&self) -> Predecessor {
+        let baseline = self.baseline().cloned();
+        Predecessor { identity: self.identity(), created_ns: self.created_ns, baseline }
     }
 
     /// Returns a number that identifies the source of a scraped series within this layout, or
@@ -255,6 +289,8 @@ impl SeriesLayout {
     pub fn baseline_count(&self, definition: &Definition) -> Option<u64> {
         match self.baseline()? {
             Baseline::Count(count) => Some(definition.bits_of(*count)),
+            Baseline::Integer(count) if definition.kind == Kind::Counter => Some(*count),
+            Baseline::Integer(count) => Some((*count as f64).to_bits()),
             Baseline::Histogram(_) => None,
         }
     }
@@ -263,20 +299,23 @@ impl SeriesLayout {
     pub fn baseline_histogram(&self) -> Option<&Arc<HistogramSnapshot>> {
         match self.baseline()? {
             Baseline::Histogram(histogram) => Some(histogram),
-            Baseline::Count(_) => None,
+            Baseline::Count(_) | Baseline::Integer(_) => None,
         }
     }
 
-    fn baseline(&self) -> Option<&Baseline> {
-        let ValueSource::Outside(foreign) = &self.source else { return None };
-        foreign.baseline.as_ref()
+    /// Returns the last value of the interrupted series that this one resumes.
+    pub fn baseline(&self) -> Option<&Baseline> {
+        match &self.source {
+            ValueSource::Outside(external) => external.baseline.as_ref(),
+            source => source.predecessor()?.baseline.as_ref(),
+        }
     }
 
     /// Whether the series was zero when it was registered. A scraped series may have been counting long before.
     pub fn starts_at_zero(&self) -> bool {
         match &self.source {
             ValueSource::Outside(foreign) => foreign.starts_at_zero,
-            _ => true,
+            _ => self.baseline().is_none(),
         }
     }
 }

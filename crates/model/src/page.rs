@@ -86,6 +86,8 @@ pub struct Values {
 pub enum Baseline {
     /// The value of a counter or the sum of a summary, in the exported unit.
     Count(f64),
+    /// The value of a counter of integers without a unit.
+    Integer(u64),
     /// The contents of a histogram.
     Histogram(Arc<HistogramSnapshot>),
 }
@@ -167,6 +169,20 @@ impl Foreign {
             self.last_page.get_or_init(last);
         }
         is_unread
+    }
+
+    /// Returns the value of a counter or a gauge.
+    pub fn number(&self) -> Option<f64> {
+        let Place::Scalar(at) = self.place else { return None };
+        Some(Page::of(self).values().scalars[at])
+    }
+
+    /// Replaces the value of a counter or a gauge. It has ended, so nothing else sets its page.
+    pub fn set_number(&self, value: f64) {
+        let (page, Place::Scalar(at)) = (Page::of(self), self.place) else { return };
+        let mut values = Values::clone(&page.values());
+        values.scalars[at] = value;
+        page.set(values);
     }
 
     /// Adds the value of `other` to that of this series. Both have ended, so nothing else sets their pages.

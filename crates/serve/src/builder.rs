@@ -103,7 +103,7 @@ impl ListenerBuilder {
     /// `sum without (label)`. Each entry is a metric name, or a prefix followed by `*`. Can be
     /// called multiple times.
     ///
-    /// Gauges and up-down counters keep the label. A sum includes the final values of series that
+    /// Gauges, up-down counters, summaries and scraped `le` buckets keep the label. A sum includes the final values of series that
     /// have ended, so it does not fall when a scope is unregistered. Scrape filters apply to the
     /// sums. The history, rules, queries and push targets still see the individual series.
     ///

@@ -80,6 +80,7 @@ fn one<'a>(family: &'a SampleFamily, sample: &'a Sample, each: &mut impl FnMut(F
 fn kind(family: &SampleFamily, value: f64) -> Kind {
     match family.kind {
         SampleKind::Counter => Kind::FloatCounter,
+        SampleKind::Summary => Kind::Summary,
         SampleKind::Info if value == 1.0 && family.name.ends_with("_info") => Kind::Info,
         _ => Kind::Gauge,
     }

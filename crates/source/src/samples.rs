@@ -370,7 +370,9 @@ impl From<tachometer_export::JsonSnapshot> for Samples {
             });
             let kind = match family.kind {
                 Kind::Counter | Kind::FloatCounter => SampleKind::Counter,
-                Kind::UpDownCounter | Kind::Gauge | Kind::Summary => SampleKind::Gauge,
+                Kind::UpDownCounter | Kind::Gauge => SampleKind::Gauge,
+                // Its samples are the quantiles. The sum and the count are families of their own.
+                Kind::Summary => SampleKind::Summary,
                 Kind::Histogram | Kind::FloatHistogram => SampleKind::Histogram,
                 Kind::Info => SampleKind::Info,
                 Kind::StateSet => SampleKind::StateSet,

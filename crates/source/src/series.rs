@@ -130,7 +130,7 @@ impl SourceSeries {
                 continue;
             }
             let reason = match cause {
-                Cause::Conflict | Cause::Bounds => DropReason::Conflict,
+                Cause::Conflict | Cause::Bounds | Cause::Shape => DropReason::Conflict,
                 Cause::Duplicate => DropReason::Twice,
                 Cause::Invalid => DropReason::Invalid,
             };

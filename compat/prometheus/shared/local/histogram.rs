@@ -4,7 +4,8 @@ use super::LocalMetric;
 use super::map::{LocalMap, local_vec};
 use crate::shared::histogram::{Start, timer, timer_methods};
 use crate::{Histogram, HistogramVec};
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use tachometer_engine::standalone::LocalDetail;
 
 /// A histogram of one thread. It is flushed when it is dropped.
 #[derive(Debug)]
@@ -14,6 +15,8 @@ pub struct LocalHistogram {
     counts: Box<[Cell<u64>]>,
     count: Cell<u64>,
     sum: Cell<f64>,
+    /// It is borrowed already only if a global allocator records here, whose values then have only their buckets.
+    detail: RefCell<LocalDetail>,
 }
 
 /// Local histograms by label values.
@@ -31,7 +34,8 @@ impl Histogram {
     /// Returns a local histogram that flushes to this one.
     pub fn local(&self) -> LocalHistogram {
         let counts = vec![Cell::new(0); self.series().bounds().as_slice().len() + 1].into();
-        LocalHistogram { shared: self.clone(), counts, count: Cell::new(0), sum: Cell::new(0.0) }
+        let (count, sum, detail) = Default::default();
+        LocalHistogram { shared: self.clone(), counts, count, sum, detail }
     }
 }
 
@@ -42,6 +46,9 @@ impl LocalHistogram {
         self.counts[self.shared.series().bounds().bucket(v)].update(|count| count + 1);
         self.count.update(|count| count + 1);
         self.sum.update(|sum| sum + v);
+        if let Ok(mut detail) = self.detail.try_borrow_mut() {
+            detail.observe(self.shared.series(), v);
+        }
     }
 
     timer_methods!(LocalHistogramTimer);
@@ -51,12 +58,19 @@ impl LocalHistogram {
         self.counts.iter().for_each(|count| count.set(0));
         self.count.set(0);
         self.sum.set(0.0);
+        if let Ok(mut detail) = self.detail.try_borrow_mut() {
+            detail.clear();
+        }
     }
 
     /// Moves the values to the shared histogram.
     pub fn flush(&self) {
-        if self.count.get() > 0 {
-            self.shared.series().add_buckets(self.sum.get(), self.counts.iter().map(Cell::get));
+        if self.count.get() > 0
+            && let Ok(detail) = self.detail.try_borrow()
+        {
+            let counts = self.counts.iter().map(Cell::get);
+            self.shared.series().add_buckets(self.sum.get(), counts, &detail);
+            drop(detail);
             self.clear();
         }
     }

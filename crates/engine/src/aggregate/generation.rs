@@ -70,6 +70,7 @@ impl Generations {
         let cut = locks::cut(&mut cutter, self.cut_timeout);
         // The series that ended before the cut have their final values, unless a thread is stuck in an update.
         let ended = if cut.is_settled() { ended } else { 0 };
+        registry.settle_borrowed(ended, &cutter, last.columns());
         registry.merge_ended(ended, &mut cutter);
         if cut.is_complete() {
             registry.balance_overflows(&mut cutter);
@@ -92,6 +93,7 @@ impl Generations {
         self.sources.follow(&layout);
         let (mut columns, callbacks) = self.take(&mut cutter, (&cut, moment), base, columns);
         let (rejected, reasons) = self.rejected(&cutter);
+        registry.keep_final_values(ended, &columns);
         let removed = registry.remove_ended(ended);
         drop(cutter);
         // It may own callbacks, whose destructors may use the registry.
@@ -160,7 +162,10 @@ impl Generations {
                     Place::Scalar(at) => definition.bits_of(pages.values(foreign).scalars[at]),
                     Place::Histogram(_) => continue,
                 },
-                ValueSource::Head(_) | ValueSource::Pair(_) | ValueSource::Buckets { .. } => {
+                ValueSource::Head(_)
+                | ValueSource::Pair(_)
+                | ValueSource::Buckets { .. }
+                | ValueSource::Resumed(_) => {
                     continue;
                 }
             };

@@ -101,8 +101,8 @@ impl Sources {
     }
 
     fn add(&mut self, family: usize, kind: Kind, series: &SeriesLayout) {
-        let source = || Source { family: family as u32, source: series.source.clone() };
-        match series.source {
+        let source = || Source { family: family as u32, source: series.source.storage().clone() };
+        match *series.source.storage() {
             // A standalone series can be included twice, under different names.
             ValueSource::Cells(slot) if self.places.get(slot).is_none_or(|at| *at == NONE) => {
                 grow(&mut self.places, slot + 1, || NONE);

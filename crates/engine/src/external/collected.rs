@@ -49,7 +49,7 @@ pub enum CollectedValue {
 /// A [`Table`] that is filled from whole metric families. Its series are removed when it is dropped.
 #[derive(Debug)]
 pub struct Collected {
-    pub(super) table: Table,
+    pub(crate) table: Table,
     /// Whether to follow `metrics-exporter-prometheus`, which does not add `_sum` or `_count` to a
     /// summary's name if it already ends in that word.
     pub(crate) omits_repeated_suffixes: bool,

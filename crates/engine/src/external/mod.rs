@@ -6,6 +6,7 @@
 
 mod collected;
 mod publisher;
+pub(crate) mod reshape;
 mod table;
 mod update;
 

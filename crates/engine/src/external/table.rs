@@ -2,7 +2,8 @@
 
 use super::update::{SeriesKey, Update};
 use crate::registry::outside::{Cause, Placed, Refusal};
-use crate::{Kind, Registry, WeakRegistry};
+use crate::summary::FinalQuantile;
+use crate::{Definition, Kind, Registry, WeakRegistry};
 use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_model::page::{Baseline, Page, Place, Values};
@@ -36,6 +37,9 @@ pub struct Table {
     /// The float histograms that are published as `_bucket`, `_sum` and `_count` series, each with
     /// the number of the last update that set it.
     pub(super) split: HashMap<String, u64>,
+    /// The histograms that are [converted](super::reshape) for an existing metric, each with its definition and the number of
+    /// the last update that set it.
+    pub(super) reshaped: HashMap<String, (Arc<Definition>, u64)>,
     pub(super) free_scalars: Vec<usize>,
     pub(super) free_histograms: Vec<usize>,
     /// The number of updates that have begun.
@@ -83,6 +87,7 @@ impl Table {
             series: ByKey::default(),
             interrupted: ByKey::default(),
             split: HashMap::new(),
+            reshaped: HashMap::new(),
             free_scalars: Vec::new(),
             free_histograms: Vec::new(),
             turn: 0,
@@ -93,14 +98,16 @@ impl Table {
     /// the new values or none.
     ///
     /// All series of a float histogram have the same bounds. If those of one metric differ, in this table or between tables, it
-    /// is published as `_bucket`, `_sum` and `_count` series instead. `fill` is called again when that is first noticed.
+    /// is published as `_bucket`, `_sum` and `_count` series instead. A histogram that joins one of another kind, or
+    /// one of the application, is converted to that shape. `fill` is called again when either is first noticed.
     pub fn update(&mut self, fill: impl Fn(&mut Update<'_>)) -> Vec<Refusal> {
         let mut refusals = self.apply(&fill);
-        if refusals.iter().any(|refusal| refusal.cause == Cause::Bounds) {
+        if refusals.iter().any(|refusal| matches!(refusal.cause, Cause::Bounds | Cause::Shape)) {
             refusals = self.apply(&fill);
         }
         self.interrupted = ByKey::default();
         self.split.retain(|_, turn| *turn == self.turn);
+        self.reshaped.retain(|_, (_, turn)| *turn == self.turn);
         refusals
     }
 
@@ -130,6 +137,16 @@ impl Table {
         let mut bytes = Vec::new();
         key.write(&mut bytes);
         self.series.contains_key(&bytes[..])
+    }
+
+    /// Keeps the values behind the quantile `key`, which is about to [end](Table::end).
+    pub(crate) fn keep_quantile(&self, key: SeriesKey<'_>, values: FinalQuantile) {
+        let mut bytes = Vec::new();
+        key.write(&mut bytes);
+        let placed = self.series.get(&bytes[..]).and_then(|entry| entry.placed.as_ref());
+        if let Some((registry, placed)) = self.registry().zip(placed) {
+            registry.keep_quantile(placed, values);
+        }
     }
 
     fn apply(&mut self, fill: &dyn Fn(&mut Update<'_>)) -> Vec<Refusal> {

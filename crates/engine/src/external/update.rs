@@ -1,6 +1,7 @@
 //! One update of a table: decides for each value whether it continues a series or starts one.
 
 use super::LabelPairs;
+use super::reshape::reshape;
 use super::table::{Entry, Interrupted, Origin, Table};
 use crate::registry::outside::{Cause, NewSeries, Placed, Refusal};
 use crate::{Definition, Error, ExplicitBuckets, HistogramSnapshot, Kind, Unit};
@@ -123,8 +124,10 @@ pub struct Update<'a> {
 #[derive(Debug)]
 struct Pending {
     key: Box<[u8]>,
-    /// The [name](SeriesKey::name) of a float histogram.
+    /// The [name](SeriesKey::name) of a histogram.
     histogram: Option<String>,
+    /// The interrupted histogram that it resumes.
+    resumed: Option<Arc<HistogramSnapshot>>,
 }
 
 impl<'a> Update<'a> {
@@ -154,7 +157,32 @@ impl<'a> Update<'a> {
             let buckets = explicit.bounds().iter().copied().zip(counts);
             return self.set_parts(key, buckets, explicit.sum(), explicit.count(), &describe);
         }
-        self.set_one(key, kind, value, &describe, self.table.origin == Origin::Collected);
+        let is_counted_here = self.table.origin == Origin::Collected;
+        if let ExternalValue::Histogram(histogram) = value
+            && let Some((target, histogram)) = self.reshaped(key, histogram)
+        {
+            let describe = || ((*target).clone(), describe().1);
+            let value = ExternalValue::Histogram(&histogram);
+            return self.set_one(key, target.kind, value, &describe, is_counted_here);
+        }
+        self.set_one(key, kind, value, &describe, is_counted_here);
+    }
+
+    /// Converts `histogram` if it joins a metric of another shape, and returns it with that metric.
+    fn reshaped(
+        &mut self,
+        key: SeriesKey<'_>,
+        histogram: &HistogramSnapshot,
+    ) -> Option<(Arc<Definition>, Arc<HistogramSnapshot>)> {
+        let Table { reshaped, series, turn, .. } = &mut *self.table;
+        let (target, last_set) = reshaped.get_mut(key.name)?;
+        *last_set = *turn;
+        key.write(&mut self.key);
+        let last = match series.get(&self.key[..]).map(|entry| entry.place) {
+            Some(Place::Histogram(at)) => Some(&*self.values.histograms[at].histogram),
+            _ => None,
+        };
+        Some((target.clone(), Arc::new(reshape(histogram, target, last)?)))
     }
 
     /// Whether the histogram `name` is published in parts.
@@ -226,8 +254,12 @@ impl<'a> Update<'a> {
         foreign.starts_at_zero = is_counted_here && accumulates && last.is_none();
         foreign.baseline = last.map(|last| last.baseline);
         let (definition, labels) = describe();
-        let histogram = (kind == Kind::FloatHistogram).then(|| key.name.to_owned());
-        let pending = Pending { key: self.key[..].into(), histogram };
+        let histogram = is_histogram(kind).then(|| key.name.to_owned());
+        let resumed = match &foreign.baseline {
+            Some(Baseline::Histogram(last)) => Some(last.clone()),
+            _ => None,
+        };
+        let pending = Pending { key: self.key[..].into(), histogram, resumed };
         self.added.push((pending, NewSeries { definition, labels, foreign }));
     }
 
@@ -279,14 +311,29 @@ impl<'a> Update<'a> {
         }
         let (pending, added): (Vec<_>, Vec<_>) = added.into_iter().unzip();
         let results = registry.replace_foreign(discarded, added, || table.page.set(values));
-        for (Pending { key, histogram }, result) in pending.into_iter().zip(results) {
+        for (Pending { key, histogram, resumed }, result) in pending.into_iter().zip(results) {
             match result {
                 Ok(placed) => {
                     table.series.entry(key).and_modify(|entry| entry.placed = Some(placed));
                 }
                 Err(refusal) => {
-                    let split = histogram.filter(|_| refusal.cause == Cause::Bounds);
-                    table.split.extend(split.map(|name| (name, turn)));
+                    match (histogram, refusal.cause) {
+                        (Some(name), Cause::Bounds) => _ = table.split.insert(name, turn),
+                        (Some(name), Cause::Shape) => {
+                            if let Some(target) = registry.definition_of(&refusal.name) {
+                                let last = resumed.and_then(|last| reshape(&last, &target, None));
+                                table.interrupted.extend(last.map(|last| {
+                                    let baseline = Baseline::Histogram(Arc::new(last));
+                                    (
+                                        key.clone(),
+                                        Interrupted { kind: target.kind, total: None, baseline },
+                                    )
+                                }));
+                                table.reshaped.insert(name, (target, turn));
+                            }
+                        }
+                        _ => {}
+                    }
                     removed.extend(table.series.remove(&key));
                     refusals.push(refusal);
                 }
@@ -315,12 +362,15 @@ impl Entry {
             }
             (Place::Scalar(at), _, Some(number)) => {
                 let total = value.total(kind);
-                if !continues(total, self.total) || !placed.definition().holds(number) {
+                if !continues(total, self.total) {
                     return false;
                 }
                 // A NaN must not hide a later reset.
                 self.total = total.zip(self.total).map(|(now, then)| now.max(then));
-                values.scalars[at] = number;
+                // A counter of integers cannot show NaN, and zero would be a reset.
+                if !(number.is_nan() && placed.definition().kind == Kind::Counter) {
+                    values.scalars[at] = number;
+                }
             }
             _ => return false,
         }

@@ -1,24 +1,33 @@
 //! The registry's side of [standalone](crate::standalone) series, whose slots it only borrows.
 
 use super::held::Flag;
-use super::interner::Key;
-use super::{Definition, Life, Registry};
+use super::resume::note_discontinuity;
+use super::{Definition, Family, Kind, Life, Registry};
 use crate::standalone::Borrowed;
+use std::sync::Arc;
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::Slots;
-use tachometer_model::definition::is_cumulative;
+
+/// Why a standalone series ends. That decides whether a later registration can [continue](super::resume) it.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Ending {
+    /// It was removed from its map. A new series with its labels starts from zero.
+    Removed,
+    /// Its map was cleared, and may be refilled with the same totals.
+    Cleared,
+    /// Its metric is no longer included. It keeps its value, and may be included again.
+    Excluded,
+}
 
 impl Registry {
     /// Registers a series in the slots that `lend` returns. `definition` must be valid. Returns
-    /// `false` if the series is invalid or conflicts with another. Unless `may_wait` is set, it also
-    /// conflicts with an ended series that must be shown first.
+    /// `false` if the series is invalid or conflicts with another.
     ///
     /// An existing family keeps its help text.
     pub(crate) fn add_borrowed<'a>(
         &self,
         definition: &Definition,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
-        may_wait: bool,
         lend: impl FnOnce(&mut Slots) -> Borrowed,
     ) -> bool {
         let Ok(own) = self.own_labels(labels, definition) else { return false };
@@ -30,44 +39,71 @@ impl Registry {
             family.outside = true;
         }
         let family = &tables.families[&definition.name];
-        let shape = |of: &Definition| (of.kind, of.unit.divisor(), of.precision, of.buckets);
-        let is_taken = family.live(&labels).is_some()
-            || !may_wait
-                && is_cumulative(definition.kind)
-                && family.series.get(&Key::of(&labels)).is_some();
-        if shape(&family.definition) != shape(definition) || is_taken {
+        let is_widened =
+            (definition.kind, family.definition.kind) == (Kind::Counter, Kind::FloatCounter);
+        let shape = |of: &Definition| (of.unit.divisor(), of.precision, of.buckets);
+        let fits = (is_widened || definition.kind == family.definition.kind)
+            && shape(definition) == shape(&family.definition);
+        if !fits || family.live(&labels).is_some() {
             return false;
         }
-        let life = Life::borrowing(family.definition.clone(), lend(&mut slots), labels);
+        let borrowed = lend(&mut slots);
+        if is_widened {
+            borrowed.widen();
+        }
+        let registration = Life::borrowing(family.definition.clone(), borrowed, labels);
         tables.had_outside = true;
-        tables.insert(&life);
+        tables.resumption.resume(&registration);
+        tables.insert(&registration);
         true
     }
 
-    /// Ends the series that borrows `slot` and has `labels`, and returns whether there was one. With `at_once`, no snapshot shows its
-    /// final value, and the caller must hold the cutter's lock.
+    /// Turns the integer counter `name` into a float counter, so that standalone float series can join it. Returns `false`
+    /// unless all of its series are standalone.
+    pub(crate) fn widen_counter(&self, name: &str) -> bool {
+        let can_widen = |family: &Family| {
+            family.outside
+                && family.definition.kind == Kind::Counter
+                && family.all().all(|series| series.life.borrowed().is_some())
+        };
+        let setup = locks::setup();
+        if !self.inner.lock().families.get(name).is_some_and(can_widen) {
+            return false;
+        }
+        drop(setup);
+        let cutter = locks::cutter();
+        let _setup = locks::setup();
+        let mut tables = self.inner.lock();
+        if let Some(family) = tables.families.get_mut(name).filter(|it| can_widen(it)) {
+            let widened = Definition { kind: Kind::FloatCounter, ..(*family.definition).clone() };
+            family.definition = Arc::new(widened);
+            family.all().filter_map(|series| series.life.borrowed()).for_each(Borrowed::widen);
+            tables.edits.stop();
+            note_discontinuity(&cutter);
+        }
+        true
+    }
+
+    /// Ends the series that borrows `slot` and has `labels`, if there is one.
     pub(crate) fn end_borrowed<'a>(
         &self,
         definition: &Definition,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
         slot: usize,
-        at_once: bool,
-    ) -> bool {
-        let Ok(own) = self.own_labels(labels, definition) else { return false };
+        ending: Ending,
+    ) {
+        let Ok(own) = self.own_labels(labels, definition) else { return };
         self.inner.unregister(|tables, _| {
             let labels = tables.labels.intern_in(&self.scope, &own);
             let series = tables.families.get(&definition.name).and_then(|it| it.live(&labels));
-            let Some(series) = series.filter(|it| it.source().slot() == Some(slot)) else {
-                return false;
-            };
-            let life = series.life.clone();
-            if at_once {
-                life.set(Flag::Ended);
-                tables.remove(&life, &labels);
-            } else {
-                tables.push_ended(&life);
+            let Some(series) = series.filter(|it| it.source().slot() == Some(slot)) else { return };
+            let registration = series.life.clone();
+            match ending {
+                Ending::Removed => {}
+                Ending::Cleared => registration.set(Flag::Cleared),
+                Ending::Excluded => registration.set(Flag::Excluded),
             }
-            true
-        })
+            tables.push_ended(&registration);
+        });
     }
 }

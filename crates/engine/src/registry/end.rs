@@ -11,7 +11,7 @@ use super::interner::Key;
 use super::scan::CHUNK;
 use super::scope::Contents;
 use super::{HeldSlot, Hook, Inner, Kind, Life, Registry, Tables, checked_labels};
-use crate::standalone::Borrowed;
+use crate::standalone::{Borrowed, Type};
 use crate::tell::{Level, tell};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -146,12 +146,12 @@ impl Inner {
     pub(crate) fn merge_ended(&self, due: usize, cutter: &mut Cutter) {
         for start in (0..due).step_by(CHUNK) {
             let mut merges = Vec::new();
-            let tables = self.lock();
+            let mut quantiles = Vec::new();
+            let mut tables = self.lock();
             for life in tables.ended.range(start..due.min(start + CHUNK)) {
                 let family = tables.families.get(&life.definition.name);
                 let Some(family) = family.filter(|it| !it.waiting.is_empty()) else { continue };
-                // Quantiles cannot be added.
-                if life.definition.kind == Kind::Summary {
+                if life.is(Flag::Superseded) {
                     continue;
                 }
                 let width = width_of(&life.definition);
@@ -160,20 +160,31 @@ impl Inner {
                         .series
                         .get(&Key::of(labels))
                         .filter(|it| !Arc::ptr_eq(&it.life, life));
-                    // The totals of a standalone series are also what its handles read.
-                    if shown.is_some_and(|it| it.life.borrowed().is_some_and(Borrowed::is_shared)) {
+                    let Some(shown) = shown else { continue };
+                    if life.must_follow(&shown.life) {
                         if let Some(own) = life.borrowed() {
                             own.is_deferred.store(true, Relaxed);
                         }
-                        continue;
+                    } else if life.definition.kind == Kind::Summary
+                        && labels.get("quantile").is_some()
+                    {
+                        quantiles.push((life.clone(), shown.life.clone()));
+                    } else {
+                        let (from, to) = (life.source(index), shown.source());
+                        merges.push((from.storage().clone(), to.storage().clone(), width));
                     }
-                    merges.extend(shown.map(|it| (life.source(index), it.source(), width)));
                 }
             }
+            quantiles.iter().for_each(|(from, to)| tables.merge_quantile(from, to));
             drop(tables);
             for merge in merges {
                 match merge {
-                    (ValueSource::Cells(from), ValueSource::Cells(to), _) => {
+                    (ValueSource::Cells(from), ValueSource::Cells(to), _)
+                    | (
+                        ValueSource::Integer { slot: from, .. },
+                        ValueSource::Integer { slot: to, .. },
+                        _,
+                    ) => {
                         cutter.merge_scalar(from, to);
                     }
                     (
@@ -232,6 +243,23 @@ impl Tables {
         true
     }
 
+    /// Sets the ended quantile `to` to that of its own values and those of the later `from`. If the values are unknown, as for
+    /// another library's summary, the later quantile wins.
+    fn merge_quantile(&mut self, from: &Life, to: &Life) {
+        let (ValueSource::Outside(later), ValueSource::Outside(shown)) =
+            (from.source(0), to.source(0))
+        else {
+            return;
+        };
+        let more = self.final_quantiles.remove(&from.id());
+        match self.final_quantiles.get_mut(&to.id()).zip(more) {
+            Some((all, more)) => {
+                all.merge(&more).into_iter().for_each(|value| shown.set_number(value))
+            }
+            None => later.number().into_iter().for_each(|value| shown.set_number(value)),
+        }
+    }
+
     /// Marks `life` as ended and queues it for removal.
     pub(super) fn push_ended(&mut self, life: &Arc<Life>) {
         life.set(Flag::Ended);
@@ -249,6 +277,7 @@ impl Tables {
                 self.ended.push_back(life.clone());
                 continue;
             }
+            self.final_quantiles.remove(&life.id());
             life.labels().for_each(|labels| self.remove(life, labels));
             self.give_up(&life.definition.name);
         }
@@ -257,6 +286,17 @@ impl Tables {
 }
 
 impl Life {
+    /// Whether the final value of this registration cannot be added to that of `shown`, and needs a snapshot of its own.
+    fn must_follow(&self, shown: &Life) -> bool {
+        // The totals of a standalone series are also what its handles read.
+        let is_float = |it: &Borrowed| *it.series().of() == Type::FloatCounter;
+        self.can_return()
+            || shown.borrowed().is_some_and(|shown| {
+                shown.is_shared()
+                    || self.borrowed().is_some_and(|own| is_float(own) != is_float(shown))
+            })
+    }
+
     fn can_end(&self) -> bool {
         self.scope.is_some() && !self.is(Flag::Ended) && !self.is(Flag::Pinned)
     }

@@ -113,6 +113,12 @@ pub(super) enum Flag {
     Member = 4,
     /// So has a family that did not create it.
     Adopted = 8,
+    /// A standalone series has [ended](super::borrowed::Ending) because its map was cleared.
+    Cleared = 16,
+    /// A standalone series has ended because its metric was unregistered.
+    Excluded = 32,
+    /// A later registration [continues](super::resume) it, so it has no final value.
+    Superseded = 64,
 }
 
 /// The less common contents of a [`Life`].
@@ -148,11 +154,16 @@ fn narrow(slot: usize) -> u32 {
     u32::try_from(slot).expect("slots fit 32 bits")
 }
 
+/// Returns a new [ID](Life::id).
+pub(super) fn next_registration_id() -> u64 {
+    static IDS: AtomicU64 = AtomicU64::new(1);
+    // Relaxed: only unique. At ten million a second, 56 bits last for two centuries.
+    IDS.fetch_add(1, Ordering::Relaxed)
+}
+
 impl Life {
     fn new(definition: Arc<Definition>, scope: Option<Arc<Scope>>, content: Content) -> Arc<Life> {
-        static IDS: AtomicU64 = AtomicU64::new(1);
-        // Relaxed: only unique. At ten million a second, 56 bits last for two centuries.
-        let [id @ .., _] = IDS.fetch_add(1, Ordering::Relaxed).to_le_bytes();
+        let [id @ .., _] = next_registration_id().to_le_bytes();
         Arc::new(Life { id, definition, scope, flags: AtomicU8::new(0), content })
     }
 
@@ -183,11 +194,11 @@ impl Life {
         }
     }
 
-    /// A number that is unique in the process, and never zero.
+    /// A number that is unique in the process, and never zero. That of a standalone counter changes when its value falls.
     pub(super) fn id(&self) -> u64 {
         let mut bytes = [0; 8];
         bytes[..self.id.len()].copy_from_slice(&self.id);
-        u64::from_le_bytes(bytes)
+        self.borrowed().and_then(Borrowed::restarted_id).unwrap_or(u64::from_le_bytes(bytes))
     }
 
     #[inline]

@@ -6,7 +6,7 @@
 
 pub(crate) mod attached;
 mod bind;
-mod borrowed;
+pub(crate) mod borrowed;
 pub(crate) mod collectors;
 mod durations;
 mod end;
@@ -16,6 +16,7 @@ mod interner;
 pub(crate) mod layout;
 pub(crate) mod members;
 pub(crate) mod outside;
+pub(crate) mod resume;
 mod scan;
 mod scope;
 pub(crate) mod settings;

@@ -10,13 +10,14 @@ use super::held::Flag;
 use super::interner::Key;
 use super::{Definition, Family, Kind, Life, Registry, Tables, checked_labels};
 use crate::Error;
+use crate::external::reshape::can_reshape;
+use crate::summary::FinalQuantile;
 use std::sync::Arc;
 use tachometer_kernel::locks;
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::definition::is_counter;
 use tachometer_model::layout::{Labels, ValueSource};
 use tachometer_model::page::Foreign;
-use tachometer_model::page::Place;
 
 /// An external series to be added to a registry.
 #[derive(Debug)]
@@ -45,10 +46,12 @@ pub enum Cause {
     Invalid,
     /// The same update has set it already.
     Duplicate,
-    /// The registry has the same series, or a metric of that name that cannot hold its value.
+    /// The registry has the same series, or a metric of that name of another kind.
     Conflict,
     /// It is a float histogram, and other external series of its metric have other bounds.
     Bounds,
+    /// It is a histogram that can join the histogram with its name only after it is converted.
+    Shape,
 }
 
 /// A handle to an external series that has been added to a registry.
@@ -105,6 +108,18 @@ impl Registry {
         checked.into_iter().map(|checked| checked.and_then(enter)).collect()
     }
 
+    /// Returns the definition of the metric `name`.
+    pub(crate) fn definition_of(&self, name: &str) -> Option<Arc<Definition>> {
+        let _setup = locks::setup();
+        self.inner.lock().families.get(name).map(|family| family.definition.clone())
+    }
+
+    /// Keeps the `values` behind a quantile until it is removed. The caller must end it.
+    pub(crate) fn keep_quantile(&self, placed: &Placed, values: FinalQuantile) {
+        let _setup = locks::setup();
+        self.inner.lock().final_quantiles.insert(placed.life.id(), values);
+    }
+
     /// [Ends](super::end) series whose page has their final values, and is not set again.
     pub(crate) fn end_foreign(&self, all: &[Placed]) {
         self.inner.unregister(|tables, _| all.iter().for_each(|one| tables.push_ended(&one.life)));
@@ -123,33 +138,31 @@ pub fn needs_scrape_times(registry: &Registry) -> bool {
 
 impl Family {
     /// Whether an external series that has `definition` can join this family, which keeps its own definition.
-    fn admits(&self, definition: &Definition, foreign: &Foreign) -> bool {
+    ///
+    /// This never depends on the series' value. A float counter that joins a counter of integers shows its whole part.
+    fn admits(&self, definition: &Definition) -> bool {
         let known = &*self.definition;
         let has_same_shape =
             (known.unit, known.precision) == (definition.unit, definition.precision);
-        match (known.kind, definition.kind, foreign.place) {
-            (Kind::Counter | Kind::FloatCounter, kind, Place::Scalar(at)) if is_counter(kind) => {
-                known.holds(foreign.page.values().scalars[at])
-            }
+        match (known.kind, definition.kind) {
+            (own, other) if is_counter(own) && is_counter(other) => true,
             // Programs may disagree about a metric's type, or omit it. These kinds are all floats,
             // so no value is lost.
             (
                 Kind::FloatCounter | Kind::Gauge | Kind::Summary,
                 Kind::Counter | Kind::FloatCounter | Kind::Gauge | Kind::Summary,
-                _,
             ) if self.outside => true,
-            (Kind::Gauge, Kind::Gauge | Kind::Summary, _) => known.unit == definition.unit,
-            (Kind::Histogram, Kind::Histogram, _) => has_same_shape,
-            (Kind::FloatHistogram, Kind::FloatHistogram, _) => {
+            (Kind::Gauge, Kind::Gauge | Kind::Summary) => known.unit == definition.unit,
+            (Kind::Histogram, Kind::Histogram) => has_same_shape,
+            (Kind::FloatHistogram, Kind::FloatHistogram) => {
                 has_same_shape && known.bounds() == definition.bounds()
             }
-            (own, other, _) => own == other && known.unit == definition.unit,
+            (own, other) => own == other && known.unit == definition.unit,
         }
     }
 
     fn has_live_series(&self) -> bool {
-        let mut all = self.series.values().chain(self.waiting.values().flatten());
-        all.any(|series| !series.life.is(Flag::Ended))
+        self.all().any(|series| !series.life.is(Flag::Ended))
     }
 }
 
@@ -166,7 +179,7 @@ impl Tables {
             Refusal { name: definition.name.clone(), cause, error }
         };
         self.had_outside = true;
-        while let Some(other) = self.obstacle(&definition, &foreign) {
+        while let Some(other) = self.obstacle(&definition) {
             let known = other.definition.clone();
             let is_whole = |it: &Definition| it.kind == Kind::FloatHistogram;
             let is_part_of = |part: &Definition, whole: &Definition| {
@@ -179,7 +192,13 @@ impl Tables {
             }
             let can_split = other.outside
                 && (is_whole(&known) && is_whole(&definition) || is_part_of(&known, &definition));
-            let cause = if can_split { Cause::Bounds } else { Cause::Conflict };
+            let cause = if can_split {
+                Cause::Bounds
+            } else if known.name == definition.name && can_reshape(&definition, &known) {
+                Cause::Shape
+            } else {
+                Cause::Conflict
+            };
             return Err(refuse(cause, known.to_string()));
         }
         let labels = self.labels.intern(labels);
@@ -214,9 +233,9 @@ impl Tables {
     }
 
     /// Returns the family whose name conflicts with an external series or with one of its samples.
-    fn obstacle(&self, definition: &Definition, foreign: &Foreign) -> Option<&Family> {
+    fn obstacle(&self, definition: &Definition) -> Option<&Family> {
         match self.families.get(&definition.name) {
-            Some(family) => (!family.admits(definition, foreign)).then_some(family),
+            Some(family) => (!family.admits(definition)).then_some(family),
             None => self.families.get(definition.claims().find_map(|it| self.claims.get(&it))?),
         }
     }

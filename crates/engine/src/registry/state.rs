@@ -63,6 +63,10 @@ pub(crate) struct Tables {
     pub(super) member_keys: RecentKeys,
     /// Whether any series has ever come from [`outside`](super::outside).
     pub(super) had_outside: bool,
+    /// What standalone series need in order to continue earlier registrations.
+    pub(super) resumption: super::resume::Resumption,
+    /// The values behind the quantiles of summaries that have ended, by the ID of each quantile's registration.
+    pub(super) final_quantiles: BTreeMap<u64, crate::summary::FinalQuantile>,
     /// See [`request_scrape_times`](super::outside::request_scrape_times).
     pub(super) has_history: bool,
     /// The number of layouts that were started, modulo 2³².
@@ -109,6 +113,17 @@ pub(crate) struct Series {
 }
 
 impl Family {
+    /// All series, including those that wait.
+    pub(super) fn all(&self) -> impl Iterator<Item = &Series> {
+        self.series.values().chain(self.waiting.values().flatten())
+    }
+
+    /// The series of the interned `labels`, oldest first. Snapshots show the first one.
+    pub(super) fn queue(&self, labels: &Labels) -> impl Iterator<Item = &Series> {
+        let key = Key::of(labels);
+        self.series.get(&key).into_iter().chain(self.waiting.get(&key).into_iter().flatten())
+    }
+
     /// The series of the interned `labels` that has not ended.
     pub(super) fn live(&self, labels: &Labels) -> Option<&Series> {
         let key = Key::of(labels);

@@ -5,6 +5,7 @@
 //! threads. Only the process's first [`DENSE_SLOTS`] slots therefore start out in shards. Later
 //! series are *sparse*: they are updated [in the shared banks](apply_shared) until they become hot.
 
+use super::detail::LocalDetail;
 use super::metric::{Common, Type};
 use super::totals::next_birth;
 use crate::Precision;
@@ -14,6 +15,7 @@ use crate::record::float::cells::{BucketCells, accumulate};
 use crate::record::gauge;
 use crate::registry::held::{NO_DETAIL, retire_detail};
 use crate::registry::members::key::{hash_of, key_of, values_of};
+use crate::registry::resume::note_discontinuity;
 use crate::tell::{Level, tell};
 use std::any::Any;
 use std::fmt;
@@ -225,16 +227,24 @@ impl Series {
     }
 
     #[inline(always)]
-    fn bucket_cells(&self, slot: u32) -> BucketCells {
+    pub(super) fn bucket_cells(&self, slot: u32) -> BucketCells {
         BucketCells { slot, detail: self.detail.load(Ordering::Acquire), scale: self.common.scale }
     }
 
-    /// Adds values that were counted elsewhere to a histogram, as one update. `counts` has one entry for each bucket.
-    pub fn add_buckets(&self, sum: f64, counts: impl Iterator<Item = u64> + Clone) {
+    /// Adds values that were counted elsewhere to a histogram, as one update. `counts` has one entry for each bucket,
+    /// and `detail` has seen the same values.
+    pub fn add_buckets(
+        &self,
+        sum: f64,
+        counts: impl Iterator<Item = u64> + Clone,
+        detail: &LocalDetail,
+    ) {
         let slots = self.slot + 1..self.slot + self.common.of.words() as u32;
         let used = slots.zip(counts).filter(|(_, n)| *n != 0);
         let sum = Update::AddFloat { slot: self.slot, value: sum };
-        self.apply([sum].into_iter().chain(used.map(|(slot, n)| Update::Add { slot, n })));
+        let buckets = used.map(|(slot, n)| Update::Add { slot, n });
+        let detail = detail.updates(self.bucket_cells(self.slot).detail);
+        self.apply([sum].into_iter().chain(buckets).chain(detail));
     }
 
     /// Applies `updates` atomically, on the general path.
@@ -357,24 +367,35 @@ impl Series {
             || locks::cut(cutter, DEFAULT_CUT_TIMEOUT).is_complete()
     }
 
-    /// Resets a counter to zero. In each registry that includes it, an external series replaces it.
-    pub fn reset(self: &Arc<Self>) {
+    /// Resets a counter to zero. Snapshots show a new series if its value is then below that in the previous one.
+    pub fn reset(&self) {
         if let Some(mut words) = self.locked() {
             return words.fill(0);
         }
         if self.bits() == 0 {
             return;
         }
-        let views = self.common.views();
         let mut cutter = locks::cutter();
         if self.common.of.has_float_cell() {
             self.drain(&mut cutter);
         }
         cutter.clear(self.slot as usize);
-        // Under the cutter's lock, so that no snapshot shows the old series with a lower value.
-        for view in views.list.iter() {
-            view.restart(self);
-        }
+        note_discontinuity(&cutter);
+    }
+
+    /// Whether this series belongs to the same map as `old`, and none of its counts in the last cut is lower.
+    pub(crate) fn refills(&self, old: &Series, cutter: &Cutter) -> bool {
+        let pairs = self.slots().zip(old.slots());
+        let mut pairs = pairs.map(|(new, old)| (cutter.scalar(new), cutter.scalar(old)));
+        Arc::ptr_eq(&self.common, &old.common)
+            && match self.of() {
+                Type::FloatCounter => {
+                    pairs.all(|(new, old)| f64::from_bits(new) >= f64::from_bits(old))
+                }
+                // The sum can fall.
+                Type::Histogram(_) => pairs.skip(1).all(|(new, old)| new >= old),
+                _ => pairs.all(|(new, old)| new >= old),
+            }
     }
 }
 

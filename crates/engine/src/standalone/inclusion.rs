@@ -5,15 +5,13 @@
 //! that was evicted, is instead [published](Publisher) as an external series before each snapshot.
 //! The publisher exports what it can, such as a histogram whose bounds differ from those of its
 //! family, and reports the rest.
-//!
-//! The same goes for a counter that is reset, and for a counter or histogram that is created again
-//! right after its map was cleared. Programs do that to mirror a total, so the new value need not be
-//! an increase. An external series counts as reset only if its value falls.
 
+use super::borrowed::Borrowed;
 use super::cells::{DETAIL_PRECISION, Series};
 use super::metric::{Metric, Type};
 use crate::external::{CollectedFamily, CollectedValue, Publisher};
 use crate::limits::MAX_HELP_BYTES;
+use crate::registry::borrowed::Ending;
 use crate::registry::collectors::add_named_collector;
 use crate::registry::held::{NO_DETAIL, allot_detail};
 use crate::{Collector, Definition, Kind, Registry, Unit, WeakRegistry};
@@ -24,7 +22,6 @@ use tachometer_kernel::slots::Slots;
 use tachometer_kernel::sync::held::lock;
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::definition::explicit_definition;
-use tachometer_model::layout::ValueSource;
 
 /// How a metric appears in a registry.
 #[derive(Clone, Debug)]
@@ -98,7 +95,7 @@ impl Drop for Inclusion {
         let mut views = self.metric.common().views();
         views.list.retain(|view| !Arc::ptr_eq(view, &self.view));
         for series in self.metric.series() {
-            self.view.end(&series);
+            self.view.end(&series, Ending::Excluded);
         }
         drop(views);
         self.fallback.unregister();
@@ -117,43 +114,6 @@ pub(super) struct View {
     /// Locked only under [`locks::setup`] or [`locks::cutter`], which `fork` waits for.
     refused: Mutex<Vec<Weak<Series>>>,
     has_refused: AtomicBool,
-}
-
-/// The slots of a standalone series, as a registry holds them.
-#[derive(Debug)]
-pub(crate) struct Borrowed {
-    series: Arc<Series>,
-    view: Weak<View>,
-    /// Whether it has ended, but must stay until a snapshot has shown it. Used under the registry's lock.
-    pub(crate) is_deferred: AtomicBool,
-}
-
-impl Borrowed {
-    pub(crate) fn source(&self) -> ValueSource {
-        let slot = self.series.slot as usize;
-        match self.series.of() {
-            Type::Histogram(_) => {
-                // Relaxed: it was set under the registry's lock, before the series was registered.
-                ValueSource::Buckets { slot, detail: self.series.detail.load(Ordering::Relaxed) }
-            }
-            Type::SignedGauge => ValueSource::Integer { slot, is_signed: true },
-            Type::UnsignedGauge => ValueSource::Integer { slot, is_signed: false },
-            _ => ValueSource::Cells(slot),
-        }
-    }
-
-    /// Whether a handle, a map or another registry also has the slots.
-    pub(crate) fn is_shared(&self) -> bool {
-        Arc::strong_count(&self.series) > 1
-    }
-
-    /// Records that the registry has evicted the series while it is still live. The caller holds
-    /// the registry's lock.
-    pub(crate) fn evicted(&self) {
-        if let Some(view) = self.view.upgrade() {
-            view.refuse(&self.series);
-        }
-    }
 }
 
 impl View {
@@ -177,46 +137,30 @@ impl View {
                 // Release: pairs with the acquire by which an update learns of the slot.
                 series.detail.store(allot_detail(slots, &self.definition), Ordering::Release);
             }
-            Borrowed {
-                series: series.clone(),
-                view: Arc::downgrade(self),
-                is_deferred: AtomicBool::new(false),
-            }
+            Borrowed::new(series.clone(), Arc::downgrade(self))
         };
-        let may_wait = !series.common.was_cleared.load(Ordering::Relaxed);
-        let can_add = self.is_valid && !series.slots().is_empty();
-        if !(can_add
-            && registry.add_borrowed(&self.definition, self.labels(series), may_wait, lend))
-        {
+        let add = || registry.add_borrowed(&self.definition, self.labels(series), lend);
+        let widen =
+            || *series.of() == Type::FloatCounter && registry.widen_counter(&self.definition.name);
+        if !(self.is_valid && !series.slots().is_empty() && (add() || widen() && add())) {
             let _setup = locks::setup();
             self.refuse(series);
         }
     }
 
     /// Ends a series, whose final value the next snapshot shows.
-    pub(super) fn end(&self, series: &Arc<Series>) {
+    pub(super) fn end(&self, series: &Arc<Series>, ending: Ending) {
         if let Some(registry) = self.registry_of(series) {
             registry.end_borrowed(
                 &self.definition,
                 self.labels(series),
                 series.slot as usize,
-                false,
+                ending,
             );
         }
     }
 
-    /// Ends a series that was reset, and publishes it from now on. The caller holds the cutter's lock.
-    pub(super) fn restart(&self, series: &Arc<Series>) {
-        let (labels, slot) = (self.labels(series), series.slot as usize);
-        if self
-            .registry_of(series)
-            .is_some_and(|it| it.end_borrowed(&self.definition, labels, slot, true))
-        {
-            self.refuse(series);
-        }
-    }
-
-    fn refuse(&self, series: &Arc<Series>) {
+    pub(super) fn refuse(&self, series: &Arc<Series>) {
         lock(&self.refused).push(Arc::downgrade(series));
         self.has_refused.store(true, Ordering::Relaxed);
     }

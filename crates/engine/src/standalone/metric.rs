@@ -4,9 +4,10 @@ use super::cells::Series;
 use super::inclusion::View;
 use crate::record::float::bounds::Bounds;
 use crate::record::label_values::with_text;
+use crate::registry::borrowed::Ending;
 use crate::registry::members::key::{hash_of, is_key};
 use std::any::Any;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 use tachometer_kernel::locks;
 use tachometer_kernel::record::{Access, Entry, Inside};
@@ -69,8 +70,6 @@ pub(super) struct Common {
     pub(super) attachment: Box<dyn Any + Send + Sync>,
     /// The registries that include the metric. The lock also orders all changes to its set of series.
     views: Mutex<Vec<Arc<View>>>,
-    /// Whether the map was ever cleared. Relaxed: a stale `false` shows a new series one snapshot later.
-    pub(super) was_cleared: AtomicBool,
 }
 
 crate::debug! { Common { of } }
@@ -79,14 +78,7 @@ impl Common {
     fn new(of: Type, attachment: Box<dyn Any + Send + Sync>) -> Arc<Common> {
         let bounds = if let Type::Histogram(bounds) = &of { &bounds[..] } else { &[] };
         let (scale, bounds) = (detail_unit("", bounds).divisor() as f64, Bounds::new(bounds));
-        Arc::new(Common {
-            of,
-            bounds,
-            scale,
-            attachment,
-            views: Mutex::default(),
-            was_cleared: AtomicBool::new(false),
-        })
+        Arc::new(Common { of, bounds, scale, attachment, views: Mutex::default() })
     }
 
     pub(super) fn views(&self) -> Views<'_> {
@@ -201,23 +193,22 @@ impl SeriesMap {
 
     /// Removes the series of `values`, and returns whether it existed. Its handles keep working.
     pub fn remove(&self, values: &[&str]) -> bool {
-        self.remove_all(|| Vec::from_iter(self.find_locked(values))) > 0
+        self.remove_all(Ending::Removed, || Vec::from_iter(self.find_locked(values))) > 0
     }
 
     /// Removes all series.
     pub fn clear(&self) {
-        self.common.was_cleared.store(true, Ordering::Relaxed);
-        self.remove_all(|| self.table.to_vec());
+        self.remove_all(Ending::Cleared, || self.table.to_vec());
     }
 
-    fn remove_all(&self, find: impl FnOnce() -> Vec<Arc<Series>>) -> usize {
+    fn remove_all(&self, ending: Ending, find: impl FnOnce() -> Vec<Arc<Series>>) -> usize {
         let views = self.common.views();
         let removed = find();
         for series in &removed {
             self.table.remove(series);
             series.is_removed.store(true, Ordering::Relaxed);
             for view in views.list.iter() {
-                view.end(series);
+                view.end(series, ending);
             }
         }
         drop(views);

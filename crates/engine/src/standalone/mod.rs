@@ -7,14 +7,17 @@
 //! Locks are taken in this order: a metric's list of views, the cutter, the slots, a registry. No code of the application runs
 //! under any of them, or during a lookup.
 
+mod borrowed;
 mod cells;
+mod detail;
 mod inclusion;
 mod metric;
 mod totals;
 
 pub use crate::record::float::bounds::Bounds;
+pub(crate) use borrowed::Borrowed;
 pub use cells::{HistogramValue, Series};
-pub(crate) use inclusion::Borrowed;
+pub use detail::LocalDetail;
 pub use inclusion::{Description, Inclusion};
 pub use metric::{Metric, SeriesMap, Type};
 pub use totals::Totals;

@@ -1,11 +1,11 @@
 //! The series of a summary, which are recorded in shared atomics and published before each snapshot.
 
-use super::sketch::{Sketch, Window};
+use super::sketch::{FinalQuantile, Sketch, Window};
 use super::{Summary, SummarySettings};
 use crate::adapter::{add_collector_of, add_sweeper, attached};
 use crate::degraded::{Condition, Part};
 use crate::diagnostics::registry_condition;
-use crate::external::{Collected, CollectedFamily, CollectedValue, LabelPairs};
+use crate::external::{Collected, CollectedFamily, CollectedValue, LabelPairs, SeriesKey};
 use crate::registry::expiry::{Generation, Sweep};
 use crate::registry::{checked_labels, inherited};
 use crate::tell::Level;
@@ -254,7 +254,8 @@ impl Summaries {
 
     fn value(&self, series: &Series) -> CollectedValue {
         let ranks = &self.settings.quantiles;
-        let values = series.window.quantiles(&series.recorded.sketch, ranks).into_iter().flatten();
+        let values =
+            series.window.quantiles(series.recorded.sketch.bits, ranks).into_iter().flatten();
         let unknown = std::iter::repeat(if self.like_exporter { 0.0 } else { f64::NAN });
         let quantiles = ranks.iter().copied().zip(values.chain(unknown)).collect();
         CollectedValue::Summary { quantiles, sum: series.sum, count: series.count }
@@ -285,6 +286,15 @@ impl Drop for Summaries {
             &mut *self.state.lock().unwrap_or_else(PoisonError::into_inner);
         series.values_mut().for_each(|series| _ = self.update(series, self.time.get()));
         collected.update(&[self.read(series)]);
+        // The scope can be used and unregistered again before the next snapshot, which then shows the quantiles of both.
+        for (labels, series) in series {
+            let window = Arc::new(std::mem::take(&mut series.window));
+            for &quantile in &self.settings.quantiles {
+                let key = SeriesKey { bound: Some(quantile), ..SeriesKey::new(&self.name, labels) };
+                let (window, bits) = (window.clone(), series.recorded.sketch.bits);
+                collected.table.keep_quantile(key, FinalQuantile { window, bits, quantile });
+            }
+        }
         collected.end();
     }
 }

@@ -3,6 +3,8 @@
 pub(crate) mod family;
 mod sketch;
 
+pub(crate) use sketch::FinalQuantile;
+
 use crate::{Error, Registry};
 use family::{Recorded, Summaries};
 use std::sync::Arc;

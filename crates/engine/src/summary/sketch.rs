@@ -2,9 +2,9 @@
 
 use crate::Precision;
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::OnceLock;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::SeqCst;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_kernel::sync::held::Busy;
 
@@ -18,7 +18,7 @@ type Level<T> = Box<[OnceLock<T>]>;
 #[derive(Debug)]
 pub(super) struct Sketch {
     /// How many bits of the mantissa select a bucket in an octave.
-    bits: u32,
+    pub(super) bits: u32,
     octaves: Level<Level<Box<[AtomicU64]>>>,
     /// The [`rank`]s of the smallest and the largest value.
     min: AtomicU64,
@@ -106,7 +106,7 @@ impl Sketch {
 }
 
 /// The values of one part of a window.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Slice {
     /// `None` before the first snapshot, when the engine's time is not known yet.
     began: Option<Duration>,
@@ -122,7 +122,7 @@ impl Slice {
 }
 
 /// The recent values of a series, in slices that expire as a whole.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Window {
     slices: VecDeque<Slice>,
 }
@@ -152,7 +152,8 @@ impl Window {
     }
 
     /// The value of each of `quantiles`, or `None` if the window is empty. Quantiles 0 and 1 are the exact extremes.
-    pub(super) fn quantiles(&self, sketch: &Sketch, quantiles: &[f64]) -> Option<Vec<f64>> {
+    /// `bits` are those of the sketch.
+    pub(super) fn quantiles(&self, bits: u32, quantiles: &[f64]) -> Option<Vec<f64>> {
         let mut buckets: Vec<(u32, u64)> =
             self.slices.iter().flat_map(|slice| &slice.buckets).map(|(at, n)| (*at, *n)).collect();
         buckets.sort_unstable();
@@ -161,7 +162,7 @@ impl Window {
             count = count.saturating_add(bucket.1);
             bucket.1 = count;
         }
-        let shift = MANTISSA_BITS - sketch.bits;
+        let shift = MANTISSA_BITS - bits;
         let middle = |bucket: u32| u64::from(bucket) << shift | 1 << (shift - 1);
         // An extreme and its count can reach different slices if they are recorded during a drain.
         let extreme = |rank: u64, bucket: u32| match rank >> shift == u64::from(bucket) {
@@ -182,5 +183,33 @@ impl Window {
             if value.is_subnormal() { 0.0 } else { value }
         };
         Some(quantiles.iter().map(value).collect())
+    }
+}
+
+/// One quantile of a summary that has ended, with the values behind it.
+#[derive(Debug)]
+pub(crate) struct FinalQuantile {
+    pub(super) window: Arc<Window>,
+    pub(super) bits: u32,
+    pub(super) quantile: f64,
+}
+
+impl FinalQuantile {
+    /// Adds the values of a later summary of the same metric, and returns the quantile of all, if there are any.
+    pub(crate) fn merge(&mut self, later: &FinalQuantile) -> Option<f64> {
+        let window = Arc::make_mut(&mut self.window);
+        // The precision depends only on the name, so both have the same buckets.
+        for slice in &later.window.slices {
+            let Some(all) = window.slices.back_mut() else {
+                window.slices.push_back(slice.clone());
+                continue;
+            };
+            for (bucket, more) in &slice.buckets {
+                let count = all.buckets.entry(*bucket).or_default();
+                *count = count.saturating_add(*more);
+            }
+            (all.min, all.max) = (all.min.min(slice.min), all.max.max(slice.max));
+        }
+        window.quantiles(self.bits, &[self.quantile])?.pop()
     }
 }

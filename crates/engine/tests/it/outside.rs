@@ -126,16 +126,126 @@ fn each_refusal_has_its_cause() {
 }
 
 #[test]
-fn a_float_counter_joins_an_integer_counter_while_its_value_fits() {
+fn a_float_counter_that_joins_an_integer_counter_shows_its_whole_part() {
     let (registry, engine) = stand();
     registry.counter("a_total", "Mine.").unwrap().add(1);
-    let mut table = Table::new(&registry, Origin::Scraped);
-    for (value, total) in [(3.0, 4), (3.5, 1), (4.0, 5), (f64::NAN, 1), (-1.0, 1), (1e20, 1)] {
-        let refused = set(&mut table, &[("a_total", Kind::FloatCounter, "y", value)]);
+    let (mut table, mut last) = (Table::new(&registry, Origin::Scraped), engine.refresh());
+    for (value, whole, increase) in
+        [(0.5, 0, 0), (3.5, 3, 3), (f64::NAN, 3, 0), (4.0, 4, 1), (2.0, 2, 2)]
+    {
+        assert_eq!(set(&mut table, &[("a_total", Kind::FloatCounter, "y", value)]), []);
+        let now = engine.refresh();
+        assert_eq!(now.counter_with("a_total", &[("peer", "y")]), Ok(whole));
+        assert_eq!(now.since(&last).counter("a_total"), Ok(increase));
+        last = now;
+    }
+}
+
+#[test]
+fn a_histogram_joins_one_of_the_application_that_has_another_shape() {
+    let collected = |rounds: u64| {
+        // Each round has 0.25, 0.75 and 3.
+        let (buckets, sum) = (vec![(0.5, rounds), (1.0, 2 * rounds)], 4.0 * rounds as f64);
+        [family(
+            "wait_seconds",
+            [("a", CollectedValue::Histogram { buckets, sum, count: 3 * rounds })],
+        )]
+    };
+    for (is_float, is_first) in [(false, false), (false, true), (true, false), (true, true)] {
+        let (registry, engine) = stand();
+        let mut external = Collected::new(&registry);
+        if !is_first {
+            assert!(external.update(&collected(1)).is_empty());
+        }
+        let mut last = engine.refresh();
+        let own = registry.metric("wait_seconds", "Mine.");
+        if is_float {
+            own.float_histogram(&[0.1, 0.5, 2.0]).unwrap();
+        } else {
+            own.unit(Unit::Nanoseconds).histogram().unwrap();
+        }
+        for rounds in 2..5 {
+            assert!(external.update(&collected(rounds)).is_empty());
+            let now = engine.refresh();
+            let all = now.histogram_with("wait_seconds", &[("peer", "a")]).unwrap();
+            assert_eq!((all.count(), all.sum_exported()), (3 * rounds, 4.0 * rounds as f64));
+            let counts = all.explicit().map(|it| it.cumulative().to_vec());
+            assert_eq!(counts, is_float.then(|| vec![0, rounds, 2 * rounds]));
+            let added = now.since(&last).histogram("wait_seconds").unwrap();
+            let new_rounds = if is_first && rounds == 2 { 2 } else { 1 };
+            assert_eq!(added.count(), 3 * new_rounds);
+            assert!(rounds == 2 || added.sum_exported() == 4.0, "{}", added.sum_exported());
+            last = now;
+        }
+    }
+}
+
+#[test]
+fn merging_histograms_with_different_bounds_invents_nothing() {
+    let (registry, engine) = stand();
+    let of = |name, buckets: &[(f64, u64)], sum| {
+        family(name, [("a", CollectedValue::Histogram { buckets: buckets.into(), sum, count: 3 })])
+    };
+    let mut collected = Collected::new(&registry);
+    collected.update(&[
+        of("a", &[(1.0, 0), (10.0, 1), (100.0, 2)], 5_013.0),
+        of("b", &[(1.0, 1), (50.0, 2), (100.0, 3)], 72.5),
+        of("c", &[(7.0, 3)], 3.0),
+    ]);
+    let precise = registry.metric("d", "Mine.").float_histogram(&[3.0]).unwrap();
+    precise.record(2.0);
+    precise.record(20.0);
+    let now = engine.refresh();
+    for (other, bounds, cumulative, count, sum) in [
+        ("b", &[1.0, 100.0][..], &[1, 5][..], 6, 5_085.5),
+        ("c", &[], &[], 6, 5_016.0),
+        ("d", &[1.0, 10.0, 100.0], &[0, 2, 4], 5, 5_035.0),
+    ] {
+        for [left, right] in [["a", other], [other, "a"]] {
+            let mut all = (*now.histogram(left).unwrap()).clone();
+            all.merge(&now.histogram(right).unwrap()).unwrap();
+            let explicit = all.explicit().unwrap();
+            assert_eq!((explicit.bounds(), explicit.cumulative()), (bounds, cumulative));
+            assert_eq!(
+                (all.count(), all.sum_exported(), all.min(), all.max()),
+                (count, sum, None, None)
+            );
+            assert_eq!(all.quantile(0.5).is_none(), bounds.is_empty());
+        }
+    }
+}
+
+#[test]
+fn sums_skip_only_the_counters_that_are_parts_and_count_a_resumed_series_once() {
+    use tachometer_engine::columns::{LabelSums, SumOver};
+    let (registry, engine) = stand();
+    let mut over = SumOver::new();
+    over.add("peer", "*");
+    let mut sums = LabelSums::new(&engine.handle(), &over).unwrap();
+    for (name, peer) in
+        [("own_count", "a"), ("own_count", "b"), ("token_bucket", "a"), ("token_bucket", "b")]
+    {
+        registry.metric(name, "Mine.").label("peer", peer).counter().unwrap().add(2);
+    }
+    let publisher = Publisher::new(&registry);
+    for total in [10.0, 12.0] {
+        let [wait] = summary(9.0, 2);
+        let split = family("size", [("a", histogram(1.0, 2)), ("b", histogram(5.0, 3))]);
+        publisher.publish(&[
+            wait,
+            split,
+            family("their_count", [("a", CollectedValue::Counter(total))]),
+        ]);
+        let now = sums.of(&engine.refresh());
+        let is_summed = |name| now.select(name, &[]).next().unwrap().label("peer").is_none();
+        assert_eq!(["own_count", "token_bucket", "their_count"].map(is_summed), [true; 3]);
+        assert_eq!(["wait_count", "size_count", "size_bucket"].map(is_summed), [false; 3]);
         assert_eq!(
-            (engine.refresh().counter("a_total"), refused.len()),
-            (Ok(total), usize::from(total == 1))
+            (now.counter("own_count"), now.float_counter("their_count")),
+            (Ok(4), Ok(total))
         );
+        publisher.interrupt();
+        engine.refresh();
     }
 }
 

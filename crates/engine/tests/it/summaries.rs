@@ -45,3 +45,20 @@ fn no_value_is_lost_to_snapshots_and_the_window_empties() {
     assert!(p90().is_nan());
     assert_eq!(engine.refresh().counter("size_count"), Ok(20_000));
 }
+
+#[test]
+fn summaries_that_end_before_one_snapshot_are_merged() {
+    let registry = Registry::new();
+    let (engine, scope) = (by_hand(&registry), registry.scope([("peer", "a")]).unwrap());
+    for values in [&[5.0][..], &[], &[-1.0, 900.0], &[7.0, 6.0]] {
+        let summary = scope.summary("wait", "Wait.", SummarySettings::new()).unwrap();
+        assert!(values.iter().all(|value| summary.record(*value)));
+        scope.unregister();
+    }
+    let now = engine.refresh();
+    let [min, median, max] =
+        ["0", "0.5", "1"].map(|q| now.gauge_with("wait", &[("quantile", q)]).unwrap());
+    assert_eq!((min, max, now.counter("wait_count")), (-1.0, 900.0, Ok(5)));
+    assert!((median - 6.0).abs() <= 0.06, "{median}");
+    assert!(engine.refresh().is_empty());
+}

@@ -235,9 +235,9 @@ impl Store {
             self.by_key.insert(series.key.clone(), id);
         }
         if let Some(origin) = restart {
-            // What a scraped counter counted while it was absent is unknown.
-            // A histogram that is not read by its scrapes would count as reset when it resumes.
-            let resumes = one.baseline_histogram().is_some() && one.scraped_page().is_none();
+            // The first value is not an increase. After an interruption, readers compare it with the last one.
+            let resumes = one.baseline().is_some();
+            series.has_resumed |= resumes && !has_moved;
             let is_unknown = resumes || !one.starts_at_zero() && !is_histogram(definition.kind);
             self.restart(id, if is_unknown || has_moved { Origin::Unknown } else { origin });
         }

@@ -92,6 +92,8 @@ pub(crate) struct Series {
     /// Whether it is known to be zero when it starts, unlike a scraped series.
     #[cfg_attr(not(feature = "promql"), allow(dead_code, reason = "only queries need it"))]
     pub(crate) starts_at_zero: bool,
+    /// Whether it has returned with its total after an interruption, so that what it counted meanwhile is known.
+    pub(crate) has_resumed: bool,
     #[cfg(feature = "promql")]
     pub(crate) clock: crate::promql::scrapes::Clock,
     /// Whether the engine's last layout has it, unlike a series that rules record.
@@ -123,6 +125,7 @@ impl Series {
             reach: 0,
             owns_labels: true,
             starts_at_zero: true,
+            has_resumed: false,
             #[cfg(feature = "promql")]
             clock: crate::promql::scrapes::Clock::UNKNOWN,
             in_layout: false,

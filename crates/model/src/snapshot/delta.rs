@@ -2,13 +2,15 @@
 
 use super::SnapshotExt as _;
 use super::{HistogramSnapshot, Snapshot, Value};
-use crate::Error;
+use crate::layout::SeriesLayout;
+use crate::{Definition, Error, Kind};
 use std::time::Duration;
 
 /// The change between two snapshots of one engine.
 ///
 /// A series that is missing from the earlier snapshot counts from zero. A series whose value
-/// decreased, because it expired and came back, counts as new.
+/// decreased, because it expired and came back, counts as new. A series that returns with its total after an
+/// interruption, such as a failed poll, counts from its last value before that.
 #[derive(Clone, Copy, Debug)]
 pub struct Delta<'a> {
     earlier: &'a Snapshot,
@@ -65,8 +67,8 @@ impl<'a> Delta<'a> {
         // Return the snapshot's error if there is no such series.
         self.later.float_counter_with(name, labels)?;
         let (mut whole, mut float) = (0_u64, 0.0);
-        for series in self.later.select(name, labels) {
-            match (series.value, self.before(&series)) {
+        for (of, series) in self.later.matching(name, labels) {
+            match (self.later.value(of, series), self.before(of, series)) {
                 (Value::Counter(now), Some(Value::Counter(then))) if now >= then => {
                     whole = whole.wrapping_add(now - then);
                 }
@@ -112,9 +114,9 @@ impl<'a> Delta<'a> {
     ) -> Result<HistogramSnapshot, Error> {
         let all = self.later.histogram_with(name, labels)?;
         let mut total = HistogramSnapshot::empty(all.precision(), all.unit());
-        for series in self.later.select(name, labels) {
-            let Value::Histogram(now) = series.value else { continue };
-            match self.before(&series) {
+        for (of, series) in self.later.matching(name, labels) {
+            let Value::Histogram(now) = self.later.value(of, series) else { continue };
+            match self.before(of, series) {
                 Some(Value::Histogram(then)) => total.merge(&now.since(then)?)?,
                 _ => total.merge(now)?,
             }
@@ -122,9 +124,17 @@ impl<'a> Delta<'a> {
         Ok(total)
     }
 
-    /// Returns the value of the same series in the earlier snapshot. A predecessor with the same
-    /// labels does not match.
-    fn before(&self, series: &super::SeriesView<'_>) -> Option<Value<'a>> {
-        self.earlier.same(series)
+    /// Returns the value of the same series in the earlier snapshot, or else its baseline. Another
+    /// series with the same labels does not match.
+    fn before(&self, of: &'a Definition, series: &'a SeriesLayout) -> Option<Value<'a>> {
+        let same = self.earlier.same(&self.later.view(of, series));
+        let same = same.filter(|it| matches!(it, Value::Counter(_)) == (of.kind == Kind::Counter));
+        same.or_else(|| match of.kind {
+            Kind::Counter => series.baseline_count(of).map(Value::Counter),
+            Kind::FloatCounter => {
+                series.baseline_count(of).map(|bits| Value::FloatCounter(f64::from_bits(bits)))
+            }
+            _ => series.baseline_histogram().map(Value::Histogram),
+        })
     }
 }

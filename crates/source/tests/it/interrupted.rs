@@ -30,7 +30,11 @@ fn samples(count: u64) -> Samples {
 
 /// One snapshot for each of the `counts` of a source. `None` is a failed poll.
 fn polled(counts: &[Option<u64>], settings: PollSettings) -> Vec<Arc<Snapshot>> {
-    let (stand, (next, source)) = (Stand::new(false), fed("a"));
+    polled_in(&Stand::new(false), counts, settings)
+}
+
+fn polled_in(stand: &Stand, counts: &[Option<u64>], settings: PollSettings) -> Vec<Arc<Snapshot>> {
+    let (next, source) = fed("a");
     stand.sources.add(source, settings.interval(Duration::from_secs(1))).unwrap();
     let poll = |count: &Option<u64>| {
         *next.lock().unwrap() = count.map(samples);
@@ -145,5 +149,27 @@ fn an_included_counter_does_not_increase_by_returning() {
         let answer = Query::parse(query).unwrap().instant(&history, now_ms, &Settings::default());
         let Answer::Vector(samples) = answer.unwrap() else { panic!("{query} is not a vector") };
         assert_eq!(samples[0].value.as_float(), Some(0.0), "{query}");
+    }
+}
+
+#[test]
+fn windows_and_deltas_have_what_was_counted_during_a_failure() {
+    let counts = [Some(100), Some(102), None, None, Some(110), None, Some(130), Some(132)];
+    for is_polled in [false, true] {
+        let stand = Stand::new(false);
+        let history = History::builder().start(&stand.engine).unwrap();
+        let all = if is_polled {
+            polled_in(&stand, &counts, PollSettings::new())
+        } else {
+            included(&stand, &counts)
+        };
+        let window =
+            |name| history.between(name, &[], all[0].unix_time(), all[7].unix_time()).unwrap();
+        assert_eq!(window("n_total").float_increase(), Ok(32.0), "{is_polled}");
+        let histogram = window("h").histogram().unwrap();
+        let sum = if is_polled { 7.0 * 32.0 } else { 16.0 };
+        assert_eq!((histogram.count(), histogram.sum_exported()), (32, sum), "{is_polled}");
+        let delta = all[4].since(&all[3]);
+        assert_eq!((delta.counter("n_total"), delta.histogram("h").unwrap().count()), (Ok(8), 8));
     }
 }

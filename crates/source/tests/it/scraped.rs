@@ -266,16 +266,16 @@ fn deltas_continue_across_a_counters_first_fraction() {
 }
 
 #[test]
-fn a_fraction_in_one_of_the_applications_counters_is_reported() {
+fn a_fraction_in_one_of_the_applications_counters_is_truncated() {
     let stand = Stand::new(false);
     stand.registry.counter("n_total", "Local.").unwrap().add(1);
     let target = Target::new(&stand, "a", every(1));
-    for (value, total) in [(3.0, 4), (3.5, 1), (3.75, 1)] {
+    for (value, total) in [(3.0, 4), (3.5, 4), (4.25, 5)] {
         target.count(value);
         stand.after(1);
         assert_eq!(stand.engine.refresh().counter("n_total"), Ok(total));
     }
-    assert_eq!(stand.sources.status()[0].left_out.len(), 1);
+    assert!(stand.sources.status()[0].left_out.is_empty());
 }
 
 #[test]
@@ -364,4 +364,44 @@ fn float_histograms_of_peers_keep_their_detail_or_their_own_bounds() {
     assert_eq!(now.counter("slo_seconds_count"), Ok(3));
     assert_eq!(relay("d", -1.0).counter("slo_seconds_count"), Ok(4));
     assert!(stand.sources.status().iter().all(|source| source.left_out.is_empty()));
+}
+
+#[test]
+fn a_scraped_summary_is_exported_as_a_summary() {
+    use tachometer::source::{PageFormat, PollSettings, Samples};
+    use tachometer::{
+        Encoder, JsonEncoder, Kind, OpenMetricsEncoder, OtlpEncoder, ProtobufEncoder,
+        SummarySettings, TextEncoder,
+    };
+    let peer = crate::Stand::new(false);
+    let summary = peer.registry.summary("wait_seconds", "Wait.", SummarySettings::new()).unwrap();
+    let encoders: [(_, Box<dyn Encoder>); 4] = [
+        (PageFormat::Text, Box::new(TextEncoder::new())),
+        (PageFormat::OpenMetrics, Box::new(OpenMetricsEncoder::new())),
+        (PageFormat::Protobuf, Box::new(ProtobufEncoder::new())),
+        (PageFormat::Json, Box::new(JsonEncoder::new())),
+    ];
+    for (format, mut encoder) in encoders {
+        let (stand, (next, source)) = (crate::Stand::new(false), crate::set::fed("a"));
+        stand.sources.add(source, PollSettings::new()).unwrap();
+        for value in [None, Some(2.0), Some(-7.5)] {
+            assert!(value.is_none_or(|value| summary.record(value)));
+            let body = encoder.to_vec(&peer.engine.refresh());
+            *next.lock().unwrap() = Some(Samples::parse(format, &body).unwrap());
+            stand.after(15);
+            let now = stand.engine.refresh();
+            assert_eq!(
+                now.select("wait_seconds", &[]).next().unwrap().definition.kind,
+                Kind::Summary
+            );
+            for (body, expected) in [
+                (TextEncoder::new().to_vec(&now), "# TYPE wait_seconds summary"),
+                (OpenMetricsEncoder::new().to_vec(&now), "# TYPE wait_seconds summary"),
+                (OtlpEncoder::json().to_vec(&now), "\"quantileValues\""),
+            ] {
+                let body = String::from_utf8(body).unwrap();
+                assert!(body.contains(expected), "{format:?}: {body}");
+            }
+        }
+    }
 }

@@ -15,12 +15,11 @@ mod program;
 mod samples;
 mod snapshots;
 
-use catalogue::{Kind, Series};
+use catalogue::Series;
 use exports::Receiver;
 use model::{Model, State};
 use operations::{Operation, Update};
 use program::{IDLE_TIMEOUT, Program};
-use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
@@ -79,7 +78,6 @@ struct Run {
     receivers: Vec<Receiver>,
     /// Each snapshot so far, and what it should contain.
     taken: Vec<(Arc<Snapshot>, State)>,
-    were_reset: BTreeSet<Series>,
 }
 
 impl Run {
@@ -94,33 +92,11 @@ impl Run {
         let sums = LabelSums::new(&engine.handle(), &over).unwrap();
         let (model, receivers) = (Model::default(), exports::receivers());
         let taken = vec![(engine.refresh(), State::new())];
-        Run {
-            random,
-            clock,
-            engine,
-            program,
-            model,
-            history,
-            sums,
-            receivers,
-            taken,
-            were_reset: BTreeSet::new(),
-        }
+        Run { random, clock, engine, program, model, history, sums, receivers, taken }
     }
 
     fn apply(&mut self, operation: Operation) {
         match operation {
-            // As in Prometheus, a reset is only known by the fall between two snapshots.
-            Operation::Update(series, Update::Reset)
-            | Operation::UpdateOnThread(series, Update::Reset) => {
-                self.check(self.refresh_after(1), true);
-                self.program.update(series, Update::Reset);
-                self.model.update(series, Update::Reset);
-                self.check(self.refresh_after(1), true);
-                self.were_reset.insert(series);
-            }
-            // Such a series is read like a custom collector, which has no final value.
-            Operation::Remove(series) if self.were_reset.contains(&series) => {}
             Operation::Update(series, update) => {
                 self.program.update(series, update);
                 self.model.update(series, update);
@@ -130,10 +106,6 @@ impl Run {
                 self.model.update(series, update);
             }
             Operation::Remove(series) => {
-                // The quantiles of two summaries that end before one snapshot cannot be merged: it shows those of the first.
-                if series.0.kind == Kind::Summary && self.model.would_merge(series) {
-                    self.check(self.refresh_after(1), true);
-                }
                 self.program.remove(series);
                 self.model.remove(series);
             }
@@ -143,12 +115,29 @@ impl Run {
                 self.check(self.refresh_after(seconds), is_delivered);
             }
             Operation::Expire => self.expire(),
+            Operation::RegisterAgain { series, snapshots } => {
+                self.register_again(series, snapshots)
+            }
         }
     }
 
     fn refresh_after(&self, seconds: u64) -> Arc<Snapshot> {
         self.clock.advance(Duration::from_secs(seconds));
         self.engine.refresh()
+    }
+
+    fn register_again(&mut self, series: Series, snapshots: u64) {
+        const SNAPSHOT: Operation = Operation::Snapshot { seconds: 1, is_delivered: true };
+        self.apply(SNAPSHOT);
+        self.program.set_registered(series.0, false);
+        for _ in 0..snapshots {
+            self.apply(SNAPSHOT);
+            self.model.set_absent(Some(series.0));
+        }
+        self.apply(Operation::Update(series, Update::Record(1.0)));
+        self.program.set_registered(series.0, true);
+        self.model.set_absent(None);
+        self.apply(SNAPSHOT);
     }
 
     /// Lets the adapter's series expire. The snapshot in which each one disappears is not specified.

@@ -1,6 +1,6 @@
 //! The plain model: the list of values that each series has received.
 
-use crate::catalogue::{Api, Kind, Series};
+use crate::catalogue::{Api, Kind, Metric, Series};
 use crate::operations::Update;
 use std::collections::BTreeMap;
 
@@ -9,6 +9,8 @@ use std::collections::BTreeMap;
 pub struct Life {
     id: usize,
     pub values: Vec<f64>,
+    /// The number of values that it had when its metric was last unregistered.
+    baseline: Option<usize>,
 }
 
 /// The series of one snapshot.
@@ -19,6 +21,9 @@ pub struct Model {
     live: State,
     /// The series that appear with their final values in the next snapshot.
     removed: State,
+    /// Each series as its last snapshot had it.
+    shown: State,
+    absent: Option<Metric>,
     lives: usize,
 }
 
@@ -31,14 +36,10 @@ impl Model {
         }
         let life = self.live.entry(series).or_insert_with(|| {
             self.lives += 1;
-            Life { id: self.lives, values: Vec::new() }
+            Life { id: self.lives, values: Vec::new(), baseline: None }
         });
         match update {
-            Update::Reset if life.values.iter().all(|value| *value == 0.0) => {}
-            Update::Reset => {
-                self.lives += 1;
-                *life = Life { id: self.lives, values: Vec::new() };
-            }
+            Update::Reset => life.values.clear(),
             Update::Set(value) => life.values = vec![value],
             Update::Record(value) => {
                 let is_accepted = match (metric.api, metric.kind) {
@@ -53,13 +54,38 @@ impl Model {
 
     /// A series that is removed again before the next snapshot adds to the final values, so nothing is lost.
     pub fn remove(&mut self, series: Series) {
-        let Some(Life { id, values }) = self.live.remove(&series) else { return };
-        self.removed.entry(series).or_insert(Life { id, values: Vec::new() }).values.extend(values);
+        self.detect_reset(series);
+        let Some(Life { id, values, baseline }) = self.live.remove(&series) else { return };
+        self.removed
+            .entry(series)
+            .or_insert(Life { id, values: Vec::new(), baseline })
+            .values
+            .extend(values);
     }
 
-    /// Whether removing `series` would add it to one that was removed before.
-    pub fn would_merge(&self, series: Series) -> bool {
-        self.live.contains_key(&series) && self.removed.contains_key(&series)
+    /// As in Prometheus, a counter that was reset is a new series only if it is lower than in its last snapshot.
+    fn detect_reset(&mut self, series: Series) {
+        let Some((life, shown)) = self.live.get_mut(&series).zip(self.shown.get(&series)) else {
+            return;
+        };
+        if series.0.kind.prometheus_type() != "counter" || life.id != shown.id {
+            return;
+        }
+        let increase = life.values.iter().sum::<f64>() - shown.values.iter().sum::<f64>();
+        if increase < 0.0 {
+            self.lives += 1;
+            (life.id, life.baseline) = (self.lives, None);
+        } else {
+            life.values = [&shown.values[..], &[increase]].concat();
+        }
+    }
+
+    /// Leaves a metric that was unregistered out of snapshots. Its series keep their values.
+    pub fn set_absent(&mut self, metric: Option<Metric>) {
+        self.absent = metric;
+        for (_, life) in self.live.iter_mut().filter(|(series, _)| Some(series.0) == metric) {
+            life.baseline = Some(life.values.len());
+        }
     }
 
     pub fn has_removed_series(&self) -> bool {
@@ -75,8 +101,13 @@ impl Model {
 
     /// Returns what a snapshot contains if it is taken now.
     pub fn snapshot(&mut self) -> State {
+        for series in Vec::from_iter(self.live.keys().copied()) {
+            self.detect_reset(series);
+        }
         let mut state = self.live.clone();
+        state.retain(|series, _| Some(series.0) != self.absent);
         state.append(&mut self.removed);
+        self.shown.extend(state.clone());
         state
     }
 }
@@ -95,7 +126,8 @@ pub type Increases = BTreeMap<Series, Increase>;
 pub fn increases(earlier: &State, later: &State) -> Increases {
     let increase = |(series, life): (&Series, &Life)| {
         let known = earlier.get(series).filter(|it| it.id == life.id);
-        let (old, new) = life.values.split_at(known.map_or(0, |it| it.values.len()));
+        let (old, new) =
+            life.values.split_at(known.map(|it| it.values.len()).or(life.baseline).unwrap_or(0));
         (*series, Increase { values: new.to_vec(), follows_nan: old.iter().any(|it| it.is_nan()) })
     };
     later.iter().filter(|((metric, _), _)| !metric.kind.is_level()).map(increase).collect()
@@ -104,10 +136,17 @@ pub fn increases(earlier: &State, later: &State) -> Increases {
 /// What the counters and histograms received after the first of `states`, including those that have ended since.
 pub fn totals(states: &[&State]) -> Increases {
     let mut totals = Increases::new();
-    for (series, increase) in states.windows(2).flat_map(|pair| increases(pair[0], pair[1])) {
-        if series.0.kind.is_cumulative() {
-            let total = totals.entry(series).or_default();
-            total.values.extend(increase.values);
+    for at in 1..states.len() {
+        let all = increases(states[at - 1], states[at]).into_iter();
+        for (series, increase) in all.filter(|(series, _)| series.0.kind.is_cumulative()) {
+            let (life, total) = (&states[at][&series], totals.entry(series).or_default());
+            // If the period starts while a metric is unregistered, its updates may be older than that.
+            let has_series = |state: &&State| state.get(&series).is_some_and(|it| it.id == life.id);
+            if life.baseline.is_none() || states[..at].iter().any(has_series) {
+                total.values.extend(increase.values);
+            } else {
+                total.follows_nan |= life.values.iter().any(|value| value.is_nan());
+            }
             total.follows_nan |= increase.follows_nan;
         }
     }

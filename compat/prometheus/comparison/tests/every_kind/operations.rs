@@ -18,6 +18,8 @@ pub enum Operation {
     Snapshot { seconds: u64, is_delivered: bool },
     /// Advances the clock beyond the adapter's idle timeout.
     Expire,
+    /// Unregisters a metric of the `prometheus` package, takes snapshots, updates this series and registers the metric again.
+    RegisterAgain { series: Series, snapshots: u64 },
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -52,6 +54,11 @@ pub fn generate(random: &mut Random) -> Vec<Operation> {
             }
             6..18 if series.0.api != Api::Adapter => Operation::Remove(series),
             18..24 => Operation::UpdateOnThread(series, update(random, series.0, unusual_one_in)),
+            24..28 if series.0.api == Api::DropIn => {
+                let snapshots = random.below(4);
+                elapsed += snapshots + 2;
+                Operation::RegisterAgain { series, snapshots }
+            }
             _ => Operation::Update(series, update(random, series.0, unusual_one_in)),
         });
     }
@@ -65,7 +72,7 @@ fn pick<T: Copy>(random: &mut Random, all: &[T]) -> T {
 
 /// An update that the API of `metric` accepts without a panic.
 fn update(random: &mut Random, Metric { api, kind, .. }: Metric, unusual_one_in: u64) -> Update {
-    if api == Api::DropIn && kind.prometheus_type() == "counter" && random.below(8) == 0 {
+    if api == Api::DropIn && kind.prometheus_type() == "counter" && random.below(4) == 0 {
         return Update::Reset;
     }
     let is_unsigned = kind == Kind::Counter

@@ -1,6 +1,6 @@
 //! Applies operations to real metrics.
 
-use crate::catalogue::{Api, HDR_BOUNDS, Kind, SUMMARY_QUANTILES, Series};
+use crate::catalogue::{Api, HDR_BOUNDS, Kind, Metric, SUMMARY_QUANTILES, Series};
 use crate::operations::Update::{self, Record, Reset, Set};
 use ours14::{CounterVec, GaugeVec, HistogramOpts, HistogramVec, IntCounterVec, IntGaugeVec, Opts};
 use std::collections::BTreeMap;
@@ -40,6 +40,22 @@ impl Program {
             Api::DropIn => self.drop_in.update(metric.kind, key, update),
             Api::Adapter => self.adapter.update((metric, key), update),
         }
+    }
+
+    /// Registers or unregisters a metric of the `prometheus` package.
+    pub fn set_registered(&self, metric: Metric, is_registered: bool) {
+        let DropIn { registry, counters, float_counters, int_gauges, gauges, explicit } =
+            &self.drop_in;
+        let collector: Box<dyn ours14::core::Collector> = match metric.kind {
+            Kind::Counter => Box::new(counters.clone()),
+            Kind::FloatCounter => Box::new(float_counters.clone()),
+            Kind::IntGauge => Box::new(int_gauges.clone()),
+            Kind::Gauge => Box::new(gauges.clone()),
+            Kind::Explicit => Box::new(explicit.clone()),
+            other => unreachable!("{other:?}"),
+        };
+        if is_registered { registry.register(collector) } else { registry.unregister(collector) }
+            .unwrap();
     }
 
     pub fn remove(&mut self, (metric, key): Series) {
@@ -128,7 +144,7 @@ impl Native {
 
 struct DropIn {
     /// Dropping it would end the series.
-    _registry: ours14::Registry,
+    registry: ours14::Registry,
     counters: IntCounterVec,
     float_counters: CounterVec,
     int_gauges: IntGaugeVec,
@@ -153,7 +169,7 @@ impl DropIn {
         registry.register(Box::new(int_gauges.clone())).unwrap();
         registry.register(Box::new(gauges.clone())).unwrap();
         registry.register(Box::new(explicit.clone())).unwrap();
-        DropIn { _registry: registry, counters, float_counters, int_gauges, gauges, explicit }
+        DropIn { registry, counters, float_counters, int_gauges, gauges, explicit }
     }
 
     fn update(&self, kind: Kind, key: &str, update: Update) {

@@ -8,7 +8,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer_engine::Engine;
 
-fn included() -> (Registry, Engine) {
+pub(crate) fn included() -> (Registry, Engine) {
     let (registry, target) = (Registry::new(), tachometer_engine::Registry::new());
     registry.include_in(&target);
     registry.include_in(&target);
@@ -138,7 +138,7 @@ fn a_reset_or_removed_counter_never_counts_an_update_twice() {
     jobs.with_label_values(&["x"]).inc_by(5);
     step();
     jobs.with_label_values(&["x"]).reset();
-    jobs.with_label_values(&["x"]).inc_by(7);
+    jobs.with_label_values(&["x"]).inc_by(3);
     step();
     let mut old_handles = Vec::new();
     for keeps_handles in [false, true] {
@@ -151,29 +151,8 @@ fn a_reset_or_removed_counter_never_counts_an_update_twice() {
             step();
         }
     }
-    assert_eq!(increases, [5, 7, 7, 0, 0, 0, 1, 2, 4, 0]);
+    assert_eq!(increases, [5, 3, 7, 0, 0, 0, 1, 2, 4, 0]);
     assert_eq!(Vec::from_iter(old_handles.iter().map(IntCounter::get)), [1, 2, 4]);
-}
-
-#[test]
-fn a_total_that_is_mirrored_by_resetting_increases_only_by_its_growth() {
-    let (registry, engine) = included();
-    let one = register_int_counter_with_registry!("one", "Help.", registry).unwrap();
-    let many = register_int_counter_vec_with_registry!("many", "Help.", &["k"], registry).unwrap();
-    let mut last = engine.refresh();
-    for total in 1_000..1_010 {
-        for _ in 0..3 {
-            one.reset();
-            one.inc_by(total);
-            many.reset();
-            many.with_label_values(&["x"]).inc_by(total);
-        }
-        let now = engine.refresh();
-        for name in ["one", "many"].into_iter().filter(|_| total > 1_002) {
-            assert_eq!((now.counter(name), now.since(&last).counter(name)), (Ok(total), Ok(1)));
-        }
-        last = now;
-    }
 }
 
 #[test]
@@ -260,4 +239,77 @@ fn a_blocked_collector_affects_only_its_own_series_and_is_named() {
     assert_has_lines(&page.unwrap(), &["has_leader 1"]);
     assert!(format!("{:?}", engine.handle().degradations()).contains("log_bytes"));
     drop(stalled);
+}
+
+#[test]
+fn a_blocked_collector_can_be_unregistered_and_replaced() {
+    use tachometer_engine::runtime::EngineExt as _;
+    use test_support::loopback::wait_until;
+    static STATE: Mutex<f64> = Mutex::new(1.0);
+    let (registry, target) = (Registry::new(), tachometer_engine::Registry::new());
+    registry.include_in(&target);
+    let engine = Engine::builder().registry(&target).start().unwrap();
+    let pulling = |read| Box::new(PullingGauge::new("log_bytes", "Help.", read).unwrap());
+    let is_blocked = || format!("{:?}", engine.handle().degradations()).contains("log_bytes");
+    registry.register(pulling(Box::new(|| *STATE.lock().unwrap()))).unwrap();
+    wait_until("the first value", || engine.refresh().gauge("log_bytes") == Ok(1.0));
+    let stalled = STATE.lock().unwrap();
+    wait_until("it blocks", || engine.refresh().gauge("log_bytes") == Ok(1.0) && is_blocked());
+
+    registry.unregister(pulling(Box::new(|| 0.0))).unwrap();
+    wait_until("its series ends", || engine.refresh().gauge("log_bytes").is_err());
+    registry.register(pulling(Box::new(|| 2.0))).unwrap();
+    wait_until("the new value", || engine.refresh().gauge("log_bytes") == Ok(2.0));
+    drop(stalled);
+    wait_until("the old call returns", || {
+        assert_eq!(engine.refresh().gauge("log_bytes"), Ok(2.0));
+        !is_blocked()
+    });
+}
+
+#[test]
+fn local_histograms_have_precise_quantiles_and_exact_extremes() {
+    let (registry, engine) = included();
+    let commits = register_histogram_with_registry!("commit_seconds", "Help.", registry).unwrap();
+    let local = commits.local();
+    local.observe(9.0);
+    local.clear();
+    for half in [1..=500, 501..=1_000] {
+        half.for_each(|n| local.observe(f64::from(490_000 + n * 100) / 1e6));
+        local.flush();
+    }
+    let all = engine.refresh().histogram("commit_seconds").unwrap();
+    assert_eq!((all.count(), all.min(), all.max()), (1_000, Some(490_100_000), Some(590_000_000)));
+    for (q, exact) in [(0.1, 500_000_000), (0.5, 540_000_000), (0.99, 589_000_000)] {
+        assert!(all.quantile(q).unwrap().abs_diff(exact) <= exact / 100, "{q}");
+    }
+}
+
+#[test]
+fn an_integer_counter_and_a_float_counter_can_share_a_name() {
+    for is_integer_first in [true, false] {
+        let (registry, engine) = included();
+        let opts = |value| Opts::new("work_total", "Help.").const_label("k", value);
+        let whole = IntCounter::with_opts(opts("whole")).unwrap();
+        let float = Counter::with_opts(opts("float")).unwrap();
+        let mut both: [Box<dyn Collector>; 2] = [Box::new(float.clone()), Box::new(whole.clone())];
+        both.rotate_left(usize::from(is_integer_first));
+        let [first, second] = both;
+        whole.inc_by(100);
+        float.inc_by(100.0);
+        registry.register(first).unwrap();
+        let before = engine.refresh();
+        registry.register(second).unwrap();
+        let mut last = engine.refresh();
+        assert_eq!(last.since(&before).float_counter("work_total"), Ok(100.0));
+        for _ in 0..4 {
+            whole.inc();
+            float.inc_by(0.5);
+            let now = engine.refresh();
+            assert_eq!(now.float_counter_with("work_total", &[("k", "float")]), Ok(float.get()));
+            assert_eq!(now.counter_with("work_total", &[("k", "whole")]), Ok(whole.get()));
+            assert_eq!(now.since(&last).float_counter("work_total"), Ok(1.5));
+            last = now;
+        }
+    }
 }

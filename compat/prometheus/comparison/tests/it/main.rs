@@ -7,6 +7,7 @@ mod engine;
 mod extras;
 #[cfg(feature = "protobuf")]
 mod protobuf;
+mod resets;
 mod threads;
 
 use std::time::Duration;

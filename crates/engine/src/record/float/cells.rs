@@ -50,7 +50,7 @@ impl BucketCells {
     ///
     /// Rounding may move a value by 0.2 %. With buckets that are 0.8 % wide, quantiles are then within 1 %.
     #[inline(always)]
-    fn in_detail(self, value: f64) -> Option<u64> {
+    pub(crate) fn in_detail(self, value: f64) -> Option<u64> {
         if self.detail == NO_DETAIL {
             return None;
         }

@@ -108,7 +108,11 @@ impl Updater<'_> {
                 return None;
             }
             let source = edit.source.clone()?;
-            added.push((at, SeriesLayout::new(labels, source, edit.life, self.created)));
+            let mut new = SeriesLayout::new(labels, source, edit.life, self.created);
+            if gone.binary_search(&at).is_ok() && series[at].identity() == new.identity() {
+                new.created_ns = series[at].created_ns;
+            }
+            added.push((at, new));
         }
         added.sort_unstable_by(|a, b| a.0.cmp(&b.0).then_with(|| a.1.labels.cmp(&b.1.labels)));
         if added.windows(2).any(|pair| pair[0].1.labels == pair[1].1.labels) {

@@ -78,10 +78,17 @@ impl Matching {
         self.histograms.reset(later.histograms, |at| Some(at as u32));
         for &Position { family, at } in &changes.added {
             let family = &later.families[family];
-            self.start(&family.definition, &family.series[at]);
+            let (definition, series) = (&family.definition, &family.series[at]);
+            match series.source.predecessor().and_then(|_| find_same(earlier, definition, series)) {
+                Some(same) => self.link(definition, series, Some(same.value)),
+                None => self.start(definition, series),
+            }
         }
         for &position in &changes.removed {
-            self.end(earlier, later, position, false);
+            let family = &earlier.families[position.family];
+            if find_same(later, &family.definition, &family.series[position.at]).is_none() {
+                self.end(earlier, later, position, false);
+            }
         }
     }
 
@@ -194,6 +201,17 @@ impl Matching {
 /// differ, because the first duration changes the unit.
 fn is_same_type(left: &Definition, right: &Definition) -> bool {
     left.kind == right.kind && (left.unit == right.unit || is_histogram(left.kind))
+}
+
+/// The series of `layout` that has the name, labels, type and identity of `series`.
+fn find_same<'a>(
+    layout: &'a Layout,
+    definition: &Definition,
+    series: &SeriesLayout,
+) -> Option<&'a SeriesLayout> {
+    let (family, found) = find(layout, &definition.name, &series.labels)?;
+    (found.identity() == series.identity() && is_same_type(&family.definition, definition))
+        .then_some(found)
 }
 
 /// The series with this name and exactly these labels.

@@ -1,0 +1,119 @@
+//! Metrics that are reset, refilled or registered again.
+
+use crate::engine::included;
+use ours14::*;
+use std::time::Duration;
+use tachometer::{History, ManualClock};
+use tachometer_engine::columns::{Cursor, SnapshotExt as _, Tracked};
+
+#[test]
+fn a_total_that_is_mirrored_by_resetting_increases_only_by_its_growth() {
+    let (registry, target) = (Registry::new(), tachometer_engine::Registry::new());
+    registry.include_in(&target);
+    let clock = ManualClock::at(Duration::from_secs(1_000));
+    let engine = test_support::by_hand_with(&target, &clock);
+    let history = History::builder().start(&engine).unwrap();
+    let one = register_int_counter_with_registry!("one", "Help.", registry).unwrap();
+    let many = register_counter_vec_with_registry!("many", "Help.", &["k"], registry).unwrap();
+    let sizes = register_histogram_vec_with_registry!("sizes", "Help.", &["k"], registry).unwrap();
+    let mut handles = Vec::new();
+    let mut mirror = |total: u64| {
+        for _ in 0..1 + total % 3 {
+            one.reset();
+            one.inc_by(total);
+            many.reset();
+            many.with_label_values(&["x"]).inc_by(total as f64);
+            handles.push(many.with_label_values(&["x"]));
+            sizes.reset();
+            (0..total).for_each(|_| sizes.with_label_values(&["x"]).observe(0.5));
+        }
+        clock.advance(Duration::from_secs(1));
+        engine.refresh()
+    };
+    let (first, mut cursor) = (mirror(100), Cursor::new(Tracked::Values));
+    cursor.advance(&first);
+    for total in 101..110 {
+        let now = mirror(total);
+        let (since, window) = (now.since(&first), |name| {
+            history.between(name, &[], first.unix_time(), now.unix_time()).unwrap()
+        });
+        for name in ["one", "many"] {
+            assert_eq!((now.counter(name), since.counter(name)), (Ok(total), Ok(total - 100)));
+            assert_eq!(window(name).increase(), Ok(total - 100));
+        }
+        assert_eq!(since.histogram("sizes").unwrap().count(), total - 100);
+        assert_eq!(window("sizes").count(), Ok(total - 100));
+        assert!(now.series().map(|it| it.created).eq(first.series().map(|it| it.created)));
+
+        let (diff, families) = (cursor.diff(&now), &now.columns().layout.families);
+        assert_eq!(
+            (diff.float_counter(families[0].series[0].value).amount(), diff.ended()),
+            (1.0, &[][..])
+        );
+        cursor.advance(&now);
+    }
+}
+
+#[test]
+fn a_vector_that_is_refilled_with_less_starts_again_and_loses_nothing() {
+    let (registry, engine) = included();
+    let jobs = register_int_counter_vec_with_registry!("jobs", "Help.", &["k"], registry).unwrap();
+    jobs.with_label_values(&["x"]).inc_by(5);
+    let first = engine.refresh();
+    jobs.with_label_values(&["x"]).inc_by(4);
+    jobs.reset();
+    jobs.with_label_values(&["x"]).inc_by(2);
+    let (second, third) = (engine.refresh(), engine.refresh());
+    assert_eq!(second.since(&first).counter("jobs"), Ok(4));
+    assert_eq!(third.since(&second).counter("jobs"), Ok(2));
+}
+
+#[test]
+fn counters_stay_in_the_cut_after_a_reset() {
+    let (registry, engine) = included();
+    let one = register_int_counter_with_registry!("one", "Help.", registry).unwrap();
+    let many = register_int_counter_vec_with_registry!("many", "Help.", &["k"], registry).unwrap();
+    one.inc();
+    many.with_label_values(&["x"]).inc();
+    engine.refresh();
+    one.reset();
+    many.reset();
+    let both = [one, many.with_label_values(&["x"])];
+    // This runs after the collectors that were added before it, and before the cut.
+    engine.registry().before_snapshots(move || both.iter().for_each(IntCounter::inc));
+    for total in 1..4 {
+        let now = engine.refresh();
+        assert_eq!((now.counter("one"), now.counter("many")), (Ok(total), Ok(total)));
+    }
+}
+
+#[test]
+fn a_counter_that_is_registered_again_continues_unless_it_was_reset() {
+    // Whether it is reset before or after it is registered again.
+    for reset in [None, Some(false), Some(true)] {
+        for gap in 0..4 {
+            let (registry, engine) = included();
+            let jobs = register_int_counter_with_registry!("jobs", "Help.", registry).unwrap();
+            jobs.inc_by(1_000);
+            let mut earlier = vec![engine.refresh()];
+            registry.unregister(Box::new(jobs.clone())).unwrap();
+            earlier.extend((0..gap).map(|_| engine.refresh()));
+            for is_registered in [false, true] {
+                if is_registered {
+                    registry.register(Box::new(jobs.clone())).unwrap();
+                }
+                if reset == Some(is_registered) {
+                    jobs.reset();
+                }
+            }
+            jobs.inc_by(7);
+            let now = engine.refresh();
+            assert_eq!(now.counter("jobs"), Ok(jobs.get()));
+            let series = &now.columns().layout.families[0].series[0];
+            assert!(reset.is_none() || series.starts_at_zero(), "{reset:?}, {gap}");
+            for earlier in &earlier {
+                assert_eq!(now.since(earlier).counter("jobs"), Ok(7), "{reset:?}, {gap}");
+            }
+        }
+    }
+}

@@ -1,0 +1,84 @@
+//! Converts an external histogram to the shape of an existing metric with its name, so that it can join that metric.
+//!
+//! The count and the sum are kept. A value that is known only by its bucket counts as that bucket's upper bound.
+
+use crate::{Definition, HistogramSnapshot, Kind};
+use tachometer_model::definition::{DefinitionExt as _, shape_of};
+use tachometer_model::snapshot::histogram::HistogramExt as _;
+use tachometer_model::snapshot::histogram::parts::{Parts, Sums};
+
+/// Whether histograms of `from` can be converted to `to`, although their shapes differ.
+pub(crate) fn can_reshape(from: &Definition, to: &Definition) -> bool {
+    match (from.kind, to.kind) {
+        (Kind::FloatHistogram, Kind::FloatHistogram) => true,
+        (Kind::FloatHistogram, Kind::Histogram) | (Kind::Histogram, Kind::FloatHistogram) => {
+            from.unit.divisor() == to.unit.divisor()
+        }
+        _ => false,
+    }
+}
+
+/// Returns `histogram` as one of the metric `target`, if that is necessary and possible. `last` is the previous result for
+/// the same series.
+pub(super) fn reshape(
+    histogram: &HistogramSnapshot,
+    target: &Definition,
+    last: Option<&HistogramSnapshot>,
+) -> Option<HistogramSnapshot> {
+    let has_same_scale = histogram.unit().divisor() == target.unit.divisor();
+    let counts = match (histogram.explicit(), target.kind) {
+        (Some(explicit), Kind::FloatHistogram) => {
+            let count_up_to = |bound: &f64| {
+                let below = explicit.bounds().partition_point(|own| own <= bound);
+                explicit.cumulative()[..below].last().copied().unwrap_or(0)
+            };
+            target.bounds().iter().map(count_up_to).collect()
+        }
+        (None, Kind::FloatHistogram) if has_same_scale => {
+            histogram.cumulative(&target.recorded_bounds())
+        }
+        (Some(_), _) if has_same_scale => return Some(to_hdr(histogram, target, last)),
+        _ => return None,
+    };
+    Some(HistogramSnapshot::from_explicit(
+        target,
+        counts,
+        histogram.count(),
+        histogram.sum_exported(),
+    ))
+}
+
+fn to_hdr(
+    histogram: &HistogramSnapshot,
+    target: &Definition,
+    last: Option<&HistogramSnapshot>,
+) -> HistogramSnapshot {
+    let (precision, unit, shape) = (target.precision, target.unit, shape_of(target.precision));
+    let assemble = |buckets: &[(usize, u64)], sum| {
+        Parts { precision, unit, buckets, sums: Sums::Total(sum), extremes: None }.assemble()
+    };
+    let mut buckets = Vec::<(usize, u64)>::new();
+    for (low, high, count) in histogram.buckets() {
+        let (octave, index) = shape.locate(if high == u64::MAX { low } else { high });
+        let ordinal = shape.first_ordinal(octave) + index;
+        match buckets.last_mut() {
+            Some(previous) if previous.0 == ordinal => {
+                previous.1 = previous.1.saturating_add(count)
+            }
+            _ => buckets.push((ordinal, count)),
+        }
+    }
+    let whole = assemble(&buckets, histogram.sum());
+    let last = last.filter(|last| last.explicit().is_none() && last.precision() == precision);
+    let Some((last, added)) = last.and_then(|it| Some((it, whole.counts().since(it.counts())?)))
+    else {
+        return whole;
+    };
+    // Differences subtract the sums of each octave, so the increase of the sum must go to the octaves of the new values.
+    let added: Vec<_> = HistogramSnapshot::new(precision, unit, added).cells().ordinals().collect();
+    let mut next = last.clone();
+    match next.merge(&assemble(&added, histogram.sum().saturating_sub(last.sum()))) {
+        Ok(()) => next,
+        Err(_) => whole,
+    }
+}

@@ -1,0 +1,261 @@
+//! Decides whether a [standalone](crate::standalone) counter or histogram continues an earlier series or starts a new one.
+//!
+//! Unlike other series, a standalone one can be reset, and keeps its value while it is unregistered. The rules are applied after
+//! each cut, so these series stay in the cut:
+//!
+//! - A counter that is reset starts a new series only if it is below its value in the last snapshot, as in Prometheus. Programs
+//!   mirror a total by resetting a counter and adding the total.
+//! - For the same reason, a series that is created after its map was cleared continues the old one if no count is lower.
+//! - A series that is registered again continues itself. Its final value is the baseline for readers that have seen it end.
+
+use super::held::{Flag, next_registration_id};
+use super::interner::Key;
+use super::layout::Edit;
+use super::scan::CHUNK;
+use super::{Inner, Kind, Life, Tables};
+use crate::standalone::{Borrowed, Series};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+use tachometer_kernel::cut::Cutter;
+use tachometer_model::definition::{is_counter, is_cumulative};
+use tachometer_model::layout::{FamilyLayout, Labels, Predecessor, SeriesLayout, ValueSource};
+use tachometer_model::page::Baseline;
+use tachometer_model::snapshot::Columns;
+
+/// How often a standalone counter of this process was reset or widened. Relaxed: it is used under the cutter's lock.
+static DISCONTINUITIES: AtomicU64 = AtomicU64::new(0);
+
+/// Makes each engine compare its counters with its last snapshot after the next cut.
+pub(crate) fn note_discontinuity(_locked: &Cutter) {
+    DISCONTINUITIES.fetch_add(1, Ordering::Relaxed);
+}
+
+/// The state of these rules in one registry.
+#[derive(Debug, Default)]
+pub(super) struct Resumption {
+    /// The value of [`DISCONTINUITIES`] at the last snapshot.
+    discontinuities: u64,
+    /// The series that were unregistered and still exist.
+    absent: BTreeMap<AbsentKey, (Weak<Series>, Predecessor)>,
+    /// The size of `absent` at which the series that were dropped are pruned.
+    prune_at: usize,
+    /// The registrations that were given a baseline since the last cut.
+    resumed: Vec<Weak<Life>>,
+}
+
+/// The address of a series, and the name and labels of its registration.
+type AbsentKey = (usize, String, Labels);
+
+fn labels_of(registration: &Life) -> &Labels {
+    registration.labels().next().expect("a standalone registration has one series")
+}
+
+fn absent_key(registration: &Life, borrowed: &Borrowed) -> AbsentKey {
+    let address = Arc::as_ptr(borrowed.series()).addr();
+    (address, registration.definition.name.clone(), labels_of(registration).clone())
+}
+
+/// Whether a counter whose slot holds `bits` is below the baseline of `predecessor`.
+fn is_below(series: &Series, bits: u64, predecessor: &Predecessor) -> bool {
+    match predecessor.baseline {
+        Some(Baseline::Integer(count)) => bits < count,
+        Some(Baseline::Count(count)) => has_fallen(series.of().number(bits), count),
+        _ => false,
+    }
+}
+
+/// Only a reset makes a float counter a number again after it was NaN.
+fn has_fallen(now: f64, then: f64) -> bool {
+    now < then || then.is_nan() && !now.is_nan()
+}
+
+/// Describes `series` with its value in `columns` as the baseline.
+fn final_state(kind: Kind, series: &SeriesLayout, columns: &Columns) -> Predecessor {
+    let mut predecessor = series.to_predecessor();
+    predecessor.baseline = Some(match kind {
+        Kind::Counter => Baseline::Integer(columns.scalars[series.value]),
+        Kind::FloatCounter => Baseline::Count(f64::from_bits(columns.scalars[series.value])),
+        _ => Baseline::Histogram(columns.histograms[series.value].clone()),
+    });
+    predecessor
+}
+
+impl Resumption {
+    /// If the series of `registration` was unregistered before and has not been reset, makes it continue from there.
+    pub(super) fn resume(&mut self, registration: &Arc<Life>) {
+        let Some(borrowed) = registration.borrowed().filter(|_| !self.absent.is_empty()) else {
+            return;
+        };
+        if let Some((_, predecessor)) = self.absent.remove(&absent_key(registration, borrowed))
+            && !is_below(borrowed.series(), borrowed.series().bits(), &predecessor)
+        {
+            borrowed.continue_from(predecessor);
+            self.resumed.push(Arc::downgrade(registration));
+        }
+    }
+
+    fn remember(&mut self, registration: &Life, borrowed: &Borrowed, last: Predecessor) {
+        if self.absent.len() >= self.prune_at {
+            self.absent.retain(|_, (series, _)| series.strong_count() > 0);
+            self.prune_at = 2 * self.absent.len() + 1;
+        }
+        let series = Arc::downgrade(borrowed.series());
+        self.absent.insert(absent_key(registration, borrowed), (series, last));
+    }
+}
+
+impl Inner {
+    /// Applies the rules after a cut. The first `due` registrations had ended before it, and `last` is the previous snapshot.
+    pub(crate) fn settle_borrowed(&self, due: usize, cutter: &Cutter, last: &Columns) {
+        let mut tables = self.lock();
+        if !tables.had_outside {
+            return;
+        }
+        let count = DISCONTINUITIES.load(Ordering::Relaxed);
+        let must_compare =
+            std::mem::replace(&mut tables.resumption.discontinuities, count) != count;
+        for registration in std::mem::take(&mut tables.resumption.resumed) {
+            if let Some(registration) = registration.upgrade() {
+                tables.restart_if_below_baseline(&registration, cutter);
+            }
+        }
+        drop(tables);
+        if must_compare {
+            let counters = last.layout.families.iter().filter(|it| is_counter(it.definition.kind));
+            counters.for_each(|family| self.compare_counters(family, cutter, last));
+        }
+        for start in (0..due).step_by(CHUNK) {
+            let mut tables = self.lock();
+            for at in start..due.min(start + CHUNK) {
+                let ended = tables.ended[at].clone();
+                tables.supersede(&ended, cutter);
+            }
+        }
+    }
+
+    /// Restarts the standalone counters of `family` that have fallen since `last`. Those that were widened get a baseline,
+    /// because readers do not compare values of different kinds.
+    fn compare_counters(&self, family: &FamilyLayout, cutter: &Cutter, last: &Columns) {
+        let (name, kind) = (&family.definition.name, family.definition.kind);
+        let is_widened =
+            self.lock().families.get(name).is_some_and(|it| it.definition.kind != kind);
+        let fell = |series: &SeriesLayout| {
+            let then = last.scalars[series.value];
+            match (series.source.storage(), kind) {
+                (ValueSource::Cells(slot), Kind::Counter) => cutter.scalar(*slot) < then,
+                (ValueSource::Cells(slot), _) => {
+                    has_fallen(f64::from_bits(cutter.scalar(*slot)), f64::from_bits(then))
+                }
+                (ValueSource::Integer { slot, .. }, _) => {
+                    has_fallen(cutter.scalar(*slot) as f64, f64::from_bits(then))
+                }
+                _ => false,
+            }
+        };
+        let changed = family.series.iter().filter(|series| is_widened || fell(series));
+        let changed: BTreeMap<_, _> = changed.map(|series| (series.life, series)).collect();
+        if changed.is_empty() {
+            return;
+        }
+        let mut tables = self.lock();
+        let all = tables.families.get(name).into_iter().flat_map(|family| family.series.values());
+        let found = all.filter_map(|it| Some((*changed.get(&it.life.id())?, it.life.clone())));
+        let found: Vec<_> = found.collect();
+        for (series, registration) in found {
+            if fell(series) {
+                tables.restart(&registration);
+            } else if let Some(borrowed) = registration.borrowed() {
+                borrowed.continue_from(final_state(kind, series, last));
+            }
+        }
+    }
+
+    /// Keeps the final values in `columns` of those among the first `due` ended series that can be registered again. The
+    /// caller holds the cutter's lock.
+    pub(crate) fn keep_final_values(&self, due: usize, columns: &Columns) {
+        let (mut absent, mut names) = (BTreeMap::new(), BTreeSet::new());
+        for start in (0..due).step_by(CHUNK) {
+            let tables = self.lock();
+            let ended = tables.ended.range(start..due.min(start + CHUNK));
+            for registration in ended.filter(|it| it.can_return()) {
+                names.insert(registration.definition.name.clone());
+                absent.insert(registration.id(), registration.clone());
+            }
+        }
+        let families = columns.layout.families.iter();
+        for family in families.filter(|it| names.contains(&it.definition.name)) {
+            for series in &family.series {
+                let Some(ended) = absent.get(&series.life) else { continue };
+                let last = final_state(family.definition.kind, series, columns);
+                self.lock().keep_final_value(ended, last);
+            }
+        }
+    }
+}
+
+impl Life {
+    /// Whether this is a standalone counter or histogram that was unregistered, and that the application still has.
+    pub(super) fn can_return(&self) -> bool {
+        self.is(Flag::Excluded)
+            && is_cumulative(self.definition.kind)
+            && self.borrowed().is_some_and(Borrowed::is_shared)
+    }
+}
+
+impl Tables {
+    fn keep_final_value(&mut self, ended: &Life, last: Predecessor) {
+        let Some(borrowed) = ended.borrowed() else { return };
+        self.resumption.remember(ended, borrowed, last);
+        // It may have been registered again already.
+        let family = self.families.get(&ended.definition.name);
+        let waiting = family.into_iter().flat_map(|it| it.queue(labels_of(ended)).skip(1));
+        waiting.for_each(|series| self.resumption.resume(&series.life));
+    }
+
+    fn restart_if_below_baseline(&mut self, registration: &Arc<Life>, cutter: &Cutter) {
+        let source = registration.source(0);
+        if let Some(borrowed) = registration.borrowed()
+            && let Some((slot, predecessor)) = source.slot().zip(source.predecessor())
+            && is_below(borrowed.series(), cutter.scalar(slot), predecessor)
+        {
+            self.restart(registration);
+        }
+    }
+
+    /// Makes a standalone series a new one to readers.
+    fn restart(&mut self, registration: &Arc<Life>) {
+        let Some(borrowed) = registration.borrowed() else { return };
+        let Some(family) = self.families.get(&registration.definition.name) else { return };
+        let labels = labels_of(registration);
+        let shown = family.series.get(&Key::of(labels));
+        let shown = shown.filter(|it| Arc::ptr_eq(&it.life, registration));
+        if let Some(series) = shown {
+            self.edits.push(|| Edit::remove(labels, series));
+        }
+        borrowed.restart(next_registration_id());
+        if let Some(series) = shown {
+            self.edits.push(|| Edit::add(&family.definition, None, labels, series));
+        }
+    }
+
+    /// Replaces `ended` by the registration that waits behind it, if that continues it.
+    fn supersede(&mut self, ended: &Arc<Life>, cutter: &Cutter) {
+        let Some(old) = ended.borrowed() else { return };
+        let Some(family) = self.families.get(&ended.definition.name) else { return };
+        let labels = labels_of(ended);
+        let next = family.queue(labels).skip_while(|it| !Arc::ptr_eq(&it.life, ended)).nth(1);
+        let Some(new) = next.and_then(|it| it.life.borrowed()) else { return };
+        if Arc::ptr_eq(old.series(), new.series())
+            || ended.is(Flag::Cleared) && new.series().refills(old.series(), cutter)
+        {
+            // The layout carries over the creation time.
+            let series =
+                SeriesLayout::new(labels.clone(), ended.source(0), ended.id(), Duration::MAX);
+            new.continue_from(series.to_predecessor());
+            ended.set(Flag::Superseded);
+            self.remove(ended, labels);
+        }
+    }
+}

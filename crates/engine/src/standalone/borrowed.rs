@@ -1,0 +1,98 @@
+//! A standalone series as one registry holds it.
+
+use super::cells::Series;
+use super::inclusion::View;
+use super::metric::Type;
+use once_cell::race::OnceBox;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, Weak};
+use tachometer_kernel::sync::held::{Held, lock};
+use tachometer_model::layout::{Predecessor, ValueSource};
+
+/// The slots of a standalone series, and its state in one registry. The state is used under the registry's lock.
+#[derive(Debug)]
+pub(crate) struct Borrowed {
+    series: Arc<Series>,
+    view: Weak<View>,
+    /// Whether it has ended, but must stay until a snapshot has shown it.
+    pub(crate) is_deferred: AtomicBool,
+    /// Whether it is a counter of integers in a family of float counters.
+    is_widened: AtomicBool,
+    /// Allocated on first use, because most series never need it.
+    lineage: OnceBox<Mutex<Lineage>>,
+}
+
+/// The outcome of the [rules](crate::registry::resume) for a series that was reset or registered again.
+#[derive(Debug, Default)]
+struct Lineage {
+    restarted_id: Option<u64>,
+    predecessor: Option<Predecessor>,
+}
+
+impl Borrowed {
+    pub(super) fn new(series: Arc<Series>, view: Weak<View>) -> Borrowed {
+        let (is_deferred, is_widened, lineage) = Default::default();
+        Borrowed { series, view, is_deferred, is_widened, lineage }
+    }
+
+    pub(crate) fn series(&self) -> &Arc<Series> {
+        &self.series
+    }
+
+    pub(crate) fn source(&self) -> ValueSource {
+        let slot = self.series.slot as usize;
+        let storage = match self.series.of() {
+            Type::Histogram(_) => {
+                // Relaxed: it was set under the registry's lock, before the series was registered.
+                ValueSource::Buckets { slot, detail: self.series.detail.load(Ordering::Relaxed) }
+            }
+            Type::SignedGauge => ValueSource::Integer { slot, is_signed: true },
+            Type::UnsignedGauge => ValueSource::Integer { slot, is_signed: false },
+            Type::Counter if self.is_widened.load(Ordering::Relaxed) => {
+                ValueSource::Integer { slot, is_signed: false }
+            }
+            _ => ValueSource::Cells(slot),
+        };
+        match self.lineage.get().and_then(|it| lock(it).predecessor.clone()) {
+            Some(predecessor) => ValueSource::Resumed(Arc::new((storage, predecessor))),
+            None => storage,
+        }
+    }
+
+    /// Makes snapshots show a counter of integers as a float.
+    pub(crate) fn widen(&self) {
+        self.is_widened.store(true, Ordering::Relaxed);
+    }
+
+    /// Makes the series the same as `predecessor` to readers.
+    pub(crate) fn continue_from(&self, predecessor: Predecessor) {
+        self.lineage().predecessor = Some(predecessor);
+    }
+
+    /// Makes the series a new one to readers, with the registration ID `id`.
+    pub(crate) fn restart(&self, id: u64) {
+        *self.lineage() = Lineage { restarted_id: Some(id), predecessor: None };
+    }
+
+    /// The ID of the last [restart](Borrowed::restart).
+    pub(crate) fn restarted_id(&self) -> Option<u64> {
+        lock(self.lineage.get()?).restarted_id
+    }
+
+    fn lineage(&self) -> Held<'_, Lineage> {
+        lock(self.lineage.get_or_init(Box::default))
+    }
+
+    /// Whether a handle, a map or another registry also has the slots.
+    pub(crate) fn is_shared(&self) -> bool {
+        Arc::strong_count(&self.series) > 1
+    }
+
+    /// Records that the registry has evicted the series while it is still live. The caller holds
+    /// the registry's lock.
+    pub(crate) fn evicted(&self) {
+        if let Some(view) = self.view.upgrade() {
+            view.refuse(&self.series);
+        }
+    }
+}
