@@ -10,7 +10,7 @@ pub(crate) mod reshape;
 mod table;
 mod update;
 
-pub use crate::registry::outside::{Cause, Refusal, needs_scrape_times, request_scrape_times};
+pub use crate::registry::external::{Cause, Refusal, needs_scrape_times, request_scrape_times};
 pub use collected::{Collected, CollectedFamily, CollectedValue};
 pub use publisher::{Publisher, is_process_metric};
 pub use table::{Origin, Table};

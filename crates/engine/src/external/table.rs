@@ -1,7 +1,7 @@
 //! Keeps track of which external series exist, and where their values are on the page.
 
 use super::update::{SeriesKey, Update};
-use crate::registry::outside::{Cause, Placed, Refusal};
+use crate::registry::external::{Cause, Placed, Refusal};
 use crate::summary::FinalQuantile;
 use crate::{Definition, Kind, Registry, WeakRegistry};
 use std::collections::HashMap;
@@ -163,7 +163,7 @@ impl Table {
     pub(super) fn end(&mut self) {
         let all: Vec<_> = self.series.drain().filter_map(|(_, entry)| entry.placed).collect();
         if let Some(registry) = self.registry() {
-            registry.end_foreign(&all);
+            registry.end_external(&all);
         }
     }
 
@@ -175,7 +175,7 @@ impl Table {
             all.extend(entry.placed);
         }
         if let Some(registry) = self.registry().filter(|_| !all.is_empty()) {
-            registry.replace_foreign(all, Vec::new(), || ());
+            registry.replace_external(all, Vec::new(), || ());
         }
     }
 

@@ -3,7 +3,7 @@
 use super::LabelPairs;
 use super::reshape::reshape;
 use super::table::{Entry, Interrupted, Origin, Table};
-use crate::registry::outside::{Cause, NewSeries, Placed, Refusal};
+use crate::registry::external::{Cause, NewSeries, Placed, Refusal};
 use crate::{Definition, Error, ExplicitBuckets, HistogramSnapshot, Kind, Unit};
 use std::sync::Arc;
 use tachometer_model::definition::DefinitionExt as _;
@@ -236,7 +236,7 @@ impl<'a> Update<'a> {
                 entry.turn = *turn;
                 return;
             }
-            let was_shown = |placed: &Placed| placed.is_evicted() && placed.foreign().was_read();
+            let was_shown = |placed: &Placed| placed.is_evicted() && placed.value().was_read();
             if entry.placed.as_ref().is_some_and(was_shown) {
                 let last = entry.interrupted(&self.values);
                 interrupted.extend(last.map(|last| (self.key[..].into(), last)));
@@ -250,17 +250,17 @@ impl<'a> Update<'a> {
         self.removed.extend(self.table.series.insert(self.key[..].into(), entry));
 
         let accumulates = total.is_some() || is_histogram(kind);
-        let mut foreign = Foreign::new(self.table.page.clone(), place, value.role());
-        foreign.starts_at_zero = is_counted_here && accumulates && last.is_none();
-        foreign.baseline = last.map(|last| last.baseline);
+        let mut external = Foreign::new(self.table.page.clone(), place, value.role());
+        external.starts_at_zero = is_counted_here && accumulates && last.is_none();
+        external.baseline = last.map(|last| last.baseline);
         let (definition, labels) = describe();
         let histogram = is_histogram(kind).then(|| key.name.to_owned());
-        let resumed = match &foreign.baseline {
+        let resumed = match &external.baseline {
             Some(Baseline::Histogram(last)) => Some(last.clone()),
             _ => None,
         };
         let pending = Pending { key: self.key[..].into(), histogram, resumed };
-        self.added.push((pending, NewSeries { definition, labels, foreign }));
+        self.added.push((pending, NewSeries { definition, labels, external }));
     }
 
     /// Stores `value` in a free place.
@@ -302,15 +302,15 @@ impl<'a> Update<'a> {
         let stays = |placed: &Placed| {
             table.origin == Origin::Collected
                 && !placed.is_evicted()
-                && placed.foreign().freeze_if_unread()
+                && placed.value().freeze_if_unread()
         };
         let all = removed.iter_mut().filter_map(|entry| entry.placed.take());
         let (ended, discarded): (Vec<_>, Vec<_>) = all.partition(stays);
         if !ended.is_empty() {
-            registry.end_foreign(&ended);
+            registry.end_external(&ended);
         }
         let (pending, added): (Vec<_>, Vec<_>) = added.into_iter().unzip();
-        let results = registry.replace_foreign(discarded, added, || table.page.set(values));
+        let results = registry.replace_external(discarded, added, || table.page.set(values));
         for (Pending { key, histogram, resumed }, result) in pending.into_iter().zip(results) {
             match result {
                 Ok(placed) => {

@@ -36,7 +36,7 @@ impl Registry {
         let labels = tables.labels.intern_in(&self.scope, &own);
         if !tables.families.contains_key(&definition.name) {
             let Ok(family) = tables.family(definition) else { return false };
-            family.outside = true;
+            family.is_external = true;
         }
         let family = &tables.families[&definition.name];
         let is_widened =
@@ -52,7 +52,7 @@ impl Registry {
             borrowed.widen();
         }
         let registration = Life::borrowing(family.definition.clone(), borrowed, labels);
-        tables.had_outside = true;
+        tables.had_external = true;
         tables.resumption.resume(&registration);
         tables.insert(&registration);
         true
@@ -62,7 +62,7 @@ impl Registry {
     /// unless all of its series are standalone.
     pub(crate) fn widen_counter(&self, name: &str) -> bool {
         let can_widen = |family: &Family| {
-            family.outside
+            family.is_external
                 && family.definition.kind == Kind::Counter
                 && family.all().all(|series| series.life.borrowed().is_some())
         };

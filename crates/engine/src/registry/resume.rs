@@ -110,7 +110,7 @@ impl Inner {
     /// Applies the rules after a cut. The first `due` registrations had ended before it, and `last` is the previous snapshot.
     pub(crate) fn settle_borrowed(&self, due: usize, cutter: &Cutter, last: &Columns) {
         let mut tables = self.lock();
-        if !tables.had_outside {
+        if !tables.had_external {
             return;
         }
         let count = DISCONTINUITIES.load(Ordering::Relaxed);

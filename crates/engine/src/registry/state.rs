@@ -61,13 +61,13 @@ pub(crate) struct Tables {
     pub(super) edits: EditLog,
     pub(super) labels: Interner,
     pub(super) member_keys: RecentKeys,
-    /// Whether any series has ever come from [`outside`](super::outside).
-    pub(super) had_outside: bool,
+    /// Whether the registry has ever had an external or a standalone series.
+    pub(super) had_external: bool,
     /// What standalone series need in order to continue earlier registrations.
     pub(super) resumption: super::resume::Resumption,
     /// The values behind the quantiles of summaries that have ended, by the ID of each quantile's registration.
     pub(super) final_quantiles: BTreeMap<u64, crate::summary::FinalQuantile>,
-    /// See [`request_scrape_times`](super::outside::request_scrape_times).
+    /// See [`request_scrape_times`](super::external::request_scrape_times).
     pub(super) has_history: bool,
     /// The number of layouts that were started, modulo 2³².
     pub(super) epoch: u32,
@@ -98,8 +98,8 @@ pub(crate) struct Family {
     pub(super) waiting: BTreeMap<Key, Vec<Series>>,
     /// Its families with dynamic labels, by scope.
     pub(super) dynamic: SortedMap<Key, Arc<Members>>,
-    /// Only [`outside`](super::outside) has registered it.
-    pub(crate) outside: bool,
+    /// Whether only external and standalone series have registered it.
+    pub(crate) is_external: bool,
 }
 
 #[derive(Debug)]
@@ -141,8 +141,8 @@ impl Series {
         self.life.labels().nth(self.index as usize).expect("each series has labels")
     }
 
-    /// Whether it came from [`outside`](super::outside).
-    pub(super) fn is_foreign(&self) -> bool {
+    /// Whether it is an [external](super::external) series.
+    pub(super) fn is_external(&self) -> bool {
         matches!(self.source(), ValueSource::Outside(..))
     }
 
@@ -240,10 +240,10 @@ impl Tables {
                 series,
                 waiting,
                 dynamic,
-                outside: false,
+                is_external: false,
             }
         });
-        family.outside = false;
+        family.is_external = false;
         family
     }
 
@@ -296,8 +296,8 @@ impl Tables {
                     family.series.insert(Key::of(labels), series);
                 }
                 // What the ended series has counted must be shown first.
-                // The sum of a summary is a gauge from outside, and stays with its count.
-                Some(ended) if is_cumulative(definition.kind) || ended.is_foreign() => {
+                // The sum of a summary is an external gauge, and stays with its count.
+                Some(ended) if is_cumulative(definition.kind) || ended.is_external() => {
                     family.waiting.entry(Key::of(labels)).or_default().push(series);
                 }
                 // A newer value supersedes the final one.

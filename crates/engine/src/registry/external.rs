@@ -25,7 +25,7 @@ pub(crate) struct NewSeries {
     pub(crate) definition: Definition,
     /// In any order. They take precedence over those of the scope.
     pub(crate) labels: Vec<(String, String)>,
-    pub(crate) foreign: Foreign,
+    pub(crate) external: Foreign,
 }
 
 /// An external series that was left out.
@@ -74,9 +74,9 @@ impl Placed {
     }
 
     /// Where the value of the series is.
-    pub(crate) fn foreign(&self) -> Arc<Foreign> {
+    pub(crate) fn value(&self) -> Arc<Foreign> {
         match self.life.source(0) {
-            ValueSource::Outside(foreign) => foreign,
+            ValueSource::Outside(external) => external,
             _ => unreachable!("only external series are placed"),
         }
     }
@@ -85,16 +85,16 @@ impl Placed {
 impl Registry {
     /// Calls `set_values`, removes series and adds others, with no snapshot in between. Returns one
     /// result for each series in `added`.
-    pub(crate) fn replace_foreign(
+    pub(crate) fn replace_external(
         &self,
         removed: Vec<Placed>,
         added: Vec<NewSeries>,
         set_values: impl FnOnce(),
     ) -> Vec<Result<Placed, Refusal>> {
-        let check = |NewSeries { definition, labels, foreign }| {
+        let check = |NewSeries { definition, labels, external }| {
             let all = super::inherited(&self.scope, &labels).chain(&labels).cloned().collect();
             match definition.check().and_then(|()| checked_labels(all, definition.kind)) {
-                Ok(labels) => Ok((definition, labels, foreign)),
+                Ok(labels) => Ok((definition, labels, external)),
                 Err(error) => Err(Refusal { name: definition.name, cause: Cause::Invalid, error }),
             }
         };
@@ -104,7 +104,7 @@ impl Registry {
         set_values();
         removed.into_iter().for_each(|placed| self.inner.lock().leave(&placed));
         let enter =
-            |(definition, labels, foreign)| self.inner.lock().enter(definition, labels, foreign);
+            |(definition, labels, external)| self.inner.lock().enter(definition, labels, external);
         checked.into_iter().map(|checked| checked.and_then(enter)).collect()
     }
 
@@ -121,7 +121,7 @@ impl Registry {
     }
 
     /// [Ends](super::end) series whose page has their final values, and is not set again.
-    pub(crate) fn end_foreign(&self, all: &[Placed]) {
+    pub(crate) fn end_external(&self, all: &[Placed]) {
         self.inner.unregister(|tables, _| all.iter().for_each(|one| tables.push_ended(&one.life)));
     }
 }
@@ -151,7 +151,7 @@ impl Family {
             (
                 Kind::FloatCounter | Kind::Gauge | Kind::Summary,
                 Kind::Counter | Kind::FloatCounter | Kind::Gauge | Kind::Summary,
-            ) if self.outside => true,
+            ) if self.is_external => true,
             (Kind::Gauge, Kind::Gauge | Kind::Summary) => known.unit == definition.unit,
             (Kind::Histogram, Kind::Histogram) => has_same_shape,
             (Kind::FloatHistogram, Kind::FloatHistogram) => {
@@ -171,14 +171,14 @@ impl Tables {
         &mut self,
         definition: Definition,
         labels: Labels,
-        foreign: Foreign,
+        external: Foreign,
     ) -> Result<Placed, Refusal> {
         let refuse = |cause, existing: String| {
             let error =
                 Error::Conflict { existing, refused: format!("{definition}, from a source") };
             Refusal { name: definition.name.clone(), cause, error }
         };
-        self.had_outside = true;
+        self.had_external = true;
         while let Some(other) = self.obstacle(&definition) {
             let known = other.definition.clone();
             let is_whole = |it: &Definition| it.kind == Kind::FloatHistogram;
@@ -186,11 +186,11 @@ impl Tables {
                 is_whole(whole) && part.name.strip_suffix("_bucket") == Some(&whole.name)
             };
             // The table of an evicted histogram then finds the parts here, and publishes its own.
-            if other.outside && (!other.has_live_series() || is_part_of(&definition, &known)) {
+            if other.is_external && (!other.has_live_series() || is_part_of(&definition, &known)) {
                 self.evict_family(&known.name);
                 continue;
             }
-            let can_split = other.outside
+            let can_split = other.is_external
                 && (is_whole(&known) && is_whole(&definition) || is_part_of(&known, &definition));
             let cause = if can_split {
                 Cause::Bounds
@@ -206,7 +206,7 @@ impl Tables {
             Some(family) => family,
             None => {
                 let family = self.checked_family(&definition);
-                family.outside = true;
+                family.is_external = true;
                 family
             }
         };
@@ -215,7 +215,7 @@ impl Tables {
             return Err(refuse(Cause::Conflict, format!("{known} with the same labels")));
         }
         // HDR buckets give the count at any bound, so each source gets the bounds that it exports.
-        let more = (family.outside && known.kind == Kind::Histogram).then(|| {
+        let more = (family.is_external && known.kind == Kind::Histogram).then(|| {
             tachometer_model::bounds::extended(known.buckets, definition.buckets, known.unit)
         });
         let extended = more.flatten().map(|buckets| Definition { buckets, ..(**known).clone() });
@@ -223,7 +223,7 @@ impl Tables {
         if let Some(extended) = extended {
             family.definition = Arc::new(extended);
         }
-        let source = ValueSource::Outside(Arc::new(foreign));
+        let source = ValueSource::Outside(Arc::new(external));
         let life = Life::without_slot(family.definition.clone(), source, None, labels.clone());
         if has_changed {
             self.edits.stop();
@@ -254,30 +254,32 @@ impl Tables {
         self.give_up(name);
     }
 
-    /// Makes room for a definition of the program's own: drops what came from outside and has its name, or one of the names of
+    /// Makes room for a metric of the application: drops each external metric that has its name, or one of the names of
     /// its series, and differs from it.
     pub(crate) fn make_room(&mut self, definition: &Definition) {
-        // A family of the program's own has all its names already.
-        if !self.had_outside || self.families.get(&definition.name).is_some_and(|it| !it.outside) {
+        // A family of the application has all its names already.
+        if !self.had_external
+            || self.families.get(&definition.name).is_some_and(|it| !it.is_external)
+        {
             return;
         }
         let claimed = definition.claims().filter_map(|claim| self.claims.get(&claim).cloned());
         let names: Vec<String> = claimed.chain([definition.name.clone()]).collect();
         for name in names {
-            let other = |family: &Family| family.outside && *family.definition != *definition;
+            let other = |family: &Family| family.is_external && *family.definition != *definition;
             if self.families.get(&name).is_some_and(other) {
                 self.evict_family(&name);
             }
         }
     }
 
-    /// Drops the series of these interned labels, if it came from outside.
+    /// Drops the series of these interned labels, if it is external or standalone.
     pub(crate) fn evict(&mut self, name: &str, labels: &Labels) {
-        // The series that takes its place may be from outside too.
-        while self.had_outside
+        // The series that takes its place may be external too.
+        while self.had_external
             && let Some(series) =
                 self.families.get(name).and_then(|it| it.series.get(&Key::of(labels)))
-            && (series.is_foreign() || series.life.borrowed().is_some())
+            && (series.is_external() || series.life.borrowed().is_some())
         {
             self.remove(&series.life.clone(), labels);
         }
