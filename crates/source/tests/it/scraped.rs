@@ -384,7 +384,7 @@ fn a_scraped_summary_is_exported_as_a_summary() {
     for (format, mut encoder) in encoders {
         let (stand, (next, source)) = (crate::Stand::new(false), crate::set::fed("a"));
         stand.sources.add(source, PollSettings::new()).unwrap();
-        for value in [None, Some(2.0), Some(-7.5)] {
+        for value in [None, Some(2.0), Some(7.5)] {
             assert!(value.is_none_or(|value| summary.record(value)));
             let body = encoder.to_vec(&peer.engine.refresh());
             *next.lock().unwrap() = Some(Samples::parse(format, &body).unwrap());

@@ -128,6 +128,8 @@ impl Run {
 
     fn register_again(&mut self, series: Series, snapshots: u64) {
         const SNAPSHOT: Operation = Operation::Snapshot { seconds: 1, is_delivered: true };
+        // A histogram that was never registered has only its buckets.
+        self.apply(Operation::Update(series, Update::Record(2.0)));
         self.apply(SNAPSHOT);
         self.program.set_registered(series.0, false);
         for _ in 0..snapshots {

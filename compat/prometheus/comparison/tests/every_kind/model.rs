@@ -83,8 +83,8 @@ impl Model {
     /// Leaves a metric that was unregistered out of snapshots. Its series keep their values.
     pub fn set_absent(&mut self, metric: Option<Metric>) {
         self.absent = metric;
-        for (_, life) in self.live.iter_mut().filter(|(series, _)| Some(series.0) == metric) {
-            life.baseline = Some(life.values.len());
+        for (series, life) in self.live.iter_mut().filter(|(series, _)| Some(series.0) == metric) {
+            life.baseline = Some(self.shown[series].values.len());
         }
     }
 
