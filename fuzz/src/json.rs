@@ -124,7 +124,9 @@ fn check_operations(histogram: &HistogramSnapshot) {
     assert_eq!((twice.min(), twice.max()), (histogram.min(), histogram.max()));
     let since = twice.since(histogram).expect("the same precision");
     assert_eq!((since.count(), since.sum()), (histogram.count(), histogram.sum()));
-    assert_eq!(histogram.quantile(0.5).is_none(), histogram.is_empty());
+    let has_no_bounds = histogram.explicit().is_some_and(|it| it.bounds().is_empty());
+    let is_unknown = histogram.is_empty() || has_no_bounds && histogram.max().is_none();
+    assert_eq!(histogram.quantile(0.5).is_none(), is_unknown);
     let counted: u64 = histogram.buckets().map(|(_, _, count)| count).sum();
     assert_eq!(counted, histogram.count());
 }
