@@ -87,6 +87,7 @@ fn flatten_sample<'a>(
 fn kind(family: &SampleFamily, value: f64) -> Kind {
     match family.kind {
         SampleKind::Counter => Kind::FloatCounter,
+        SampleKind::Summary => Kind::Summary,
         SampleKind::Info if value == 1.0 && family.name.ends_with("_info") => Kind::Info,
         _ => Kind::Gauge,
     }

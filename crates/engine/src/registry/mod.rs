@@ -6,16 +6,17 @@
 
 pub(crate) mod attached;
 mod bind;
-mod borrowed;
+pub(crate) mod borrowed;
 pub(crate) mod collectors;
 mod durations;
 mod end;
 pub(crate) mod expiry;
+pub(crate) mod external;
 pub(crate) mod held;
 mod interner;
 pub(crate) mod layout;
 pub(crate) mod members;
-pub(crate) mod outside;
+pub(crate) mod resume;
 mod scan;
 mod scope;
 pub(crate) mod settings;
