@@ -22,8 +22,8 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! With the `full` feature, `tachometer::start("127.0.0.1:9464")` replaces the line that starts the
-//! engine. It also serves `/metrics`, queries, alerts and a dashboard.
+//! In a service, enable the `full` feature and call `tachometer::start("127.0.0.1:9464")` instead of
+//! starting the engine yourself. It also serves `/metrics`, queries, alerts and a dashboard.
 //!
 //! # Recording
 //!
@@ -48,44 +48,15 @@
 //!
 //! # Consistency
 //!
-//! A snapshot that [is complete](Snapshot::is_complete) is a consistent cut of all counters,
-//! up-down counters, histograms, gauges and state sets:
+//! A snapshot that [is complete](Snapshot::is_complete) is a *consistent cut* of the counters,
+//! gauges and histograms that the program records. If one update happens before another, even on a
+//! different thread, the snapshot does not contain the later one without the earlier one. It also
+//! contains all updates of a [`group`] or none.
 //!
-//! 1. It contains each thread's updates up to some point in that thread's execution, and none
-//!    after it.
-//! 2. If one update happens before another, even on a different thread, it does not contain the
-//!    later update without the earlier one. For example, `finished` does not exceed `started`.
-//! 3. It contains all updates of a [`group`] or none, and a histogram's count, sum and buckets
-//!    describe the same observations. A group counts as one update at the moment when it closes.
-//! 4. It contains every update that finished before the snapshot was requested.
-//!
-//! Point 4 also holds for an incomplete snapshot, and for the one from [`Engine::stop`]. In every
-//! snapshot, no update is counted twice, and counts do not decrease while their series exists. A
-//! snapshot does not correspond to one instant of wall-clock time: of two concurrent updates, it
-//! may contain either one without the other.
-//!
-//! A snapshot waits for updates and groups that are in progress. A preempted thread can delay it by
-//! up to [`MAX_PREEMPTION`](limits::MAX_PREEMPTION) without making it inconsistent.
-//!
-//! The guarantee has these exceptions:
-//!
-//! - **Incomplete snapshots.** If a thread blocks or spins inside an update or a group for the
-//!   [cut timeout](EngineBuilder::cut_timeout), the engine publishes the snapshot, marks it
-//!   incomplete and [names the threads](Snapshot::stragglers). Points 1 to 3 do not hold for it.
-//!   Groups of more than [`MAX_STAGED_UPDATES`](limits::MAX_STAGED_UPDATES) updates can have the
-//!   same effect if they follow each other without a pause.
-//! - **Messages sent inside a group.** If [`Snapshot::deferred_groups`] is not zero, the snapshot
-//!   may contain the receiver's updates without the sender's group. Close the group first, then
-//!   send. Messages *received* inside a group are always covered.
-//! - **Values that are read, not recorded.** Callback gauges and the engine's own overflow and loss
-//!   counters are read after the cut, and can be newer than the other series. Summaries, custom
-//!   collectors and included registries are read before it, and can be older.
-//! - **Exhausted limits.** If there is no memory for an observation's bucket, the observation is
-//!   dropped and counted as lost. In a full [`Family`] of up-down counters, an increment can be
-//!   recorded in the overflow series and the matching decrement in a new series.
-//!
-//! In the repository, `docs/concepts.md` explains the guarantee and `docs/verification.md`
-//! describes how it is tested. The crate documentation of `tachometer-kernel` has the protocol.
+//! The guarantee does not cover summaries, callback gauges, custom collectors or included
+//! registries. It has further exceptions, such as messages that are sent inside a group, and a
+//! thread that blocks inside a group makes snapshots incomplete. `docs/concepts.md` in the
+//! repository states the guarantee and all of its exceptions.
 //!
 //! # Cost
 //!
@@ -121,6 +92,19 @@
 //! If a sandbox forbids `membarrier` later, the process switches to fences and logs a warning.
 //! Snapshots stay consistent. [`barrier_mode`] reports the change, but `tachometer_info` keeps the
 //! mode that was in use when the engine started.
+//!
+//! # Reading the source
+//!
+//! This crate contains only documentation and re-exports. The hot path, from [`Counter::inc`] to
+//! the addition in memory, is in three files of the repository:
+//!
+//! 1. `crates/engine/src/record/counter.rs` has the handle, which passes its slot to the kernel.
+//! 2. `crates/kernel/src/record/fast.rs` marks the thread as updating, and checks that its buffer
+//!    is still open.
+//! 3. `crates/kernel/src/bank/scalars.rs` adds to the counter in that buffer.
+//!
+//! `crates/kernel/src/lib.rs` describes the protocol of the cut, `docs/architecture.md` the other
+//! crates, and `docs/verification.md` how they are tested.
 
 #![forbid(unsafe_code)]
 #![warn(missing_docs)]
