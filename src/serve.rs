@@ -1,6 +1,9 @@
 //! An HTTP listener that serves metrics to scrapers, health probes and browsers. Requires the
 //! `http` feature.
 //!
+//! Most programs should call `tachometer::start` (feature `start`), which starts a listener together
+//! with everything that it serves. Use this module to serve less, or from your own HTTP server.
+//!
 //! | Path | Response |
 //! |---|---|
 //! | `/metrics` | A fresh snapshot in the client's preferred format and content encoding (`Accept`, `Accept-Encoding`). Falls back to the text format 0.0.4 if the client accepts no supported format. |

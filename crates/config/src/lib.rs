@@ -218,8 +218,9 @@ impl From<ConfigFile> for Config {
 impl Config {
     /// Parses and validates a TOML configuration.
     ///
-    /// A `Config` cannot hold `[budget]`, `[queries]`, `[formats]` or `[scrape]`, so this logs a
-    /// warning if `text` changes one of them. [`Config::load_all`] returns those sections too.
+    /// Prefer [`Config::load_all`]. A `Config` cannot hold `[budget]`, `[queries]`, `[formats]`,
+    /// `[scrape]` or `[rules.external_labels]`, so this discards those sections, and logs a warning
+    /// if `text` changes one of them.
     ///
     /// # Errors
     /// Returns an error, with the line number, if `text` is not valid TOML or has an unknown key or
@@ -274,8 +275,10 @@ impl Config {
     /// Loads the configuration file at `path` and applies overrides from the environment.
     ///
     /// Relative paths in the file are resolved against its directory first, and then against the
-    /// working directory. Like [`Config::parse`], this logs a warning for sections that it
-    /// discards.
+    /// working directory.
+    ///
+    /// Prefer [`Config::load_all`]. Like [`Config::parse`], this discards some sections, and logs a
+    /// warning if the file changes one of them.
     ///
     /// # Errors
     /// Returns an error if the file cannot be read, is larger than [`MAX_CONFIG_BYTES`], or is

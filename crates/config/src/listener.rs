@@ -144,6 +144,9 @@ impl ListenerConfig {
     /// Starts the configured listener, which serves the snapshots of `engine`. Returns `None` if it
     /// is disabled.
     ///
+    /// This applies only `[listener]`. Most programs should call `tachometer::start_from_file`
+    /// (feature `start`), which applies the whole file.
+    ///
     /// ```
     /// use tachometer::config::Config;
     /// use tachometer::{Engine, Registry};
@@ -179,7 +182,7 @@ impl ListenerConfig {
     /// Binds `builder` to the configured address, regardless of `enabled`.
     ///
     /// Use this after adding what a file cannot configure, such as a query source, rules or health
-    /// checks.
+    /// checks. `tachometer::start_from_file` (feature `start`) adds those for you.
     ///
     /// # Errors
     /// See [`ListenerBuilder::bind`].
