@@ -33,7 +33,11 @@ fn polled(counts: &[Option<u64>], settings: PollSettings) -> Vec<Arc<Snapshot>> 
     polled_in(&Fixture::new(false), counts, settings)
 }
 
-fn polled_in(fixture: &Fixture, counts: &[Option<u64>], settings: PollSettings) -> Vec<Arc<Snapshot>> {
+fn polled_in(
+    fixture: &Fixture,
+    counts: &[Option<u64>],
+    settings: PollSettings,
+) -> Vec<Arc<Snapshot>> {
     let (next, source) = settable_source("a");
     fixture.sources.add(source, settings.interval(Duration::from_secs(1))).unwrap();
     let poll = |count: &Option<u64>| {

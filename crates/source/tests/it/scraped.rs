@@ -391,7 +391,8 @@ fn a_scraped_summary_is_exported_as_a_summary() {
         (PageFormat::Json, Box::new(JsonEncoder::new())),
     ];
     for (format, mut encoder) in encoders {
-        let (fixture, (next, source)) = (crate::Fixture::new(false), crate::set::settable_source("a"));
+        let (fixture, (next, source)) =
+            (crate::Fixture::new(false), crate::set::settable_source("a"));
         fixture.sources.add(source, PollSettings::new()).unwrap();
         for value in [None, Some(2.0), Some(7.5)] {
             assert!(value.is_none_or(|value| summary.record(value)));
