@@ -1,4 +1,4 @@
-//! JSON strings, the escapes of Prometheus text, and hexadecimal digits.
+//! Escaping for JSON strings and Prometheus text, and hexadecimal encoding.
 
 /// Writes `text` as a JSON string, quotes included, piece by piece through `push`.
 pub fn json_string(text: &str, mut push: impl FnMut(&str)) {
@@ -29,7 +29,7 @@ pub(crate) fn json(out: &mut Vec<u8>, text: &str) {
     json_string(text, |part| out.extend_from_slice(part.as_bytes()));
 }
 
-/// Escapes a help text of a Prometheus page, or a label's value (which also escapes quotes).
+/// Escapes Prometheus help text or, if `quotes` is set, a label value.
 pub(crate) fn prometheus(out: &mut Vec<u8>, text: &str, quotes: bool) {
     for &byte in text.as_bytes() {
         match byte {
@@ -41,7 +41,7 @@ pub(crate) fn prometheus(out: &mut Vec<u8>, text: &str, quotes: bool) {
     }
 }
 
-/// Writes `bytes` as lower-case hexadecimal digits, two for each.
+/// Writes `bytes` as lower-case hexadecimal, two digits per byte.
 pub fn hex(out: &mut [u8], bytes: &[u8]) {
     const DIGITS: &[u8; 16] = b"0123456789abcdef";
     for (pair, byte) in out.chunks_exact_mut(2).zip(bytes) {

@@ -1,26 +1,26 @@
-//! Exemplars in the formats of Prometheus: which one a bucket shows, and its labels.
+//! Selects the exemplar for a Prometheus bucket and formats its labels.
 
 use crate::escape::hex;
 use tachometer_engine::Exemplar;
 
-/// The labels of an exemplar. With their hexadecimal values they have 63 characters; OpenMetrics allows 128.
+/// The label names of an exemplar. Names and values total 63 characters; OpenMetrics allows 128.
 pub(crate) const TRACE_ID: &str = "trace_id";
 pub(crate) const SPAN_ID: &str = "span_id";
 
-/// The latest exemplar with a value in bucket `at`: above the bound before, and not above its own.
+/// Returns the latest exemplar whose value is in `(bounds[at - 1], bounds[at]]`.
 pub(crate) fn of_bucket<'a>(
     exemplars: &'a [Exemplar],
     bounds: &[u64],
     at: usize,
 ) -> Option<&'a Exemplar> {
-    // They ascend.
+    // Exemplars are sorted by value.
     let upto = |bound: u64| exemplars.partition_point(|one| one.value <= bound);
     let from = at.checked_sub(1).map_or(0, |before| upto(bounds[before]));
     let to = bounds.get(at).map_or(exemplars.len(), |&bound| upto(bound));
     exemplars[from..to].iter().max_by_key(|one| (one.unix_time, one.value))
 }
 
-/// The values of both labels.
+/// Returns the trace ID and the span ID in hexadecimal.
 pub(crate) fn ids(exemplar: &Exemplar) -> ([u8; 32], [u8; 16]) {
     let (mut trace, mut span) = ([0; 32], [0; 16]);
     hex(&mut trace, &exemplar.trace_id);

@@ -1,8 +1,10 @@
-//! Reads Protocol buffers field by field (<https://protobuf.dev/programming-guides/encoding/>).
+//! Reads protobuf messages field by field (<https://protobuf.dev/programming-guides/encoding/>).
 //!
-//! There is no schema: callers pick fields by number and pass over the rest, as the format wants it.
+//! There is no schema: callers select fields by number and skip unknown ones, as the format
+//! requires.
 
-/// The fields of a message, in order. Iteration stops at the first malformed field; [`Fields::end`] tells.
+/// An iterator over the fields of a message. It stops at the first malformed field, which
+/// [`Fields::end`] reports.
 #[derive(Clone, Debug)]
 pub struct Fields<'a> {
     rest: &'a [u8],
@@ -20,7 +22,7 @@ pub struct Field<'a> {
     pub raw: &'a [u8],
 }
 
-/// What a field holds, as far as its wire type says.
+/// The value of a field, by wire type.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Value<'a> {
     /// A variable-length integer.
@@ -34,12 +36,12 @@ pub enum Value<'a> {
 }
 
 impl<'a> Field<'a> {
-    /// The bytes, text or message in it, if it is field `number`.
+    /// Returns the payload if this is the length-delimited field `number`.
     pub fn bytes(self, number: u64) -> Option<&'a [u8]> {
         if self.number == number { self.value.bytes().ok() } else { None }
     }
 
-    /// The integer in it, if it is field `number`.
+    /// Returns the value if this is the integer field `number`.
     pub fn uint(self, number: u64) -> Option<u64> {
         if self.number == number { self.value.uint().ok() } else { None }
     }
@@ -50,11 +52,11 @@ impl<'a> Value<'a> {
     pub fn uint(self) -> Result<u64, String> {
         match self {
             Value::Varint(value) => Ok(value),
-            other => Err(other.instead_of("a number")),
+            other => Err(other.type_error("a number")),
         }
     }
 
-    /// A `sint32` or `sint64`.
+    /// Returns a `sint32` or `sint64`.
     pub fn sint(self) -> Result<i64, String> {
         self.uint().map(from_zigzag)
     }
@@ -63,7 +65,7 @@ impl<'a> Value<'a> {
     pub fn double(self) -> Result<f64, String> {
         match self {
             Value::Fixed64(bits) => Ok(f64::from_bits(bits)),
-            other => Err(other.instead_of("a double")),
+            other => Err(other.type_error("a double")),
         }
     }
 
@@ -71,7 +73,7 @@ impl<'a> Value<'a> {
     pub fn bytes(self) -> Result<&'a [u8], String> {
         match self {
             Value::Bytes(bytes) => Ok(bytes),
-            other => Err(other.instead_of("a string or a message")),
+            other => Err(other.type_error("a string or a message")),
         }
     }
 
@@ -81,7 +83,7 @@ impl<'a> Value<'a> {
         Ok(text.to_owned())
     }
 
-    /// Appends the `sint64`s of a repeated field, which holds one or is packed.
+    /// Appends the values of a repeated `sint64` field, packed or not.
     pub fn sints(self, out: &mut Vec<i64>) -> Result<(), String> {
         if let Value::Varint(value) = self {
             out.push(from_zigzag(value));
@@ -94,7 +96,7 @@ impl<'a> Value<'a> {
         Ok(())
     }
 
-    /// Appends the doubles of a repeated field, which holds one or is packed.
+    /// Appends the values of a repeated `double` field, packed or not.
     pub fn doubles(self, out: &mut Vec<f64>) -> Result<(), String> {
         if let Value::Fixed64(bits) = self {
             out.push(f64::from_bits(bits));
@@ -109,7 +111,7 @@ impl<'a> Value<'a> {
         }
     }
 
-    fn instead_of(self, expected: &str) -> String {
+    fn type_error(self, expected: &str) -> String {
         let found = match self {
             Value::Varint(_) => "a number",
             Value::Fixed64(_) => "64 bits",
@@ -126,7 +128,7 @@ impl<'a> Fields<'a> {
         Fields { rest: message, error: None }
     }
 
-    /// After the last field: fails if a malformed one ended the iteration.
+    /// Returns an error if iteration stopped at a malformed field.
     pub fn end(self) -> Result<(), String> {
         self.error.map_or(Ok(()), Err)
     }
@@ -143,7 +145,7 @@ impl<'a> Fields<'a> {
             }
             2 => Value::Bytes(delimited(&mut self.rest)?),
             5 => take(&mut self.rest, 4).map(|_| Value::Fixed32)?,
-            // Groups, which are deprecated, or nothing at all.
+            // Deprecated groups and undefined wire types.
             other => return Err(format!("field {} has wire type {other}", tag >> 3)),
         };
         let raw = &before[..before.len() - self.rest.len()];
@@ -162,12 +164,12 @@ impl<'a> Iterator for Fields<'a> {
     }
 }
 
-/// Takes a variable-length integer off the start of `bytes`.
+/// Consumes a varint from the start of `bytes`.
 pub fn varint(bytes: &mut &[u8]) -> Result<u64, String> {
     let mut value = 0u64;
     for (at, &byte) in bytes.iter().enumerate().take(10) {
         let part = u64::from(byte & 0x7F);
-        // The tenth byte has room for one bit.
+        // The tenth byte can hold only one bit.
         if at == 9 && part > 1 {
             break;
         }
@@ -185,7 +187,7 @@ pub fn varint(bytes: &mut &[u8]) -> Result<u64, String> {
     Err(reason.to_owned())
 }
 
-/// Takes a length and as many bytes off the start of `bytes`.
+/// Consumes a length-prefixed payload from the start of `bytes`.
 pub fn delimited<'a>(bytes: &mut &'a [u8]) -> Result<&'a [u8], String> {
     let len = varint(bytes)?;
     take(bytes, len)
@@ -209,7 +211,7 @@ mod tests {
     use crate::wire::Wire as _;
 
     #[test]
-    fn what_was_written_is_read() {
+    fn fields_round_trip() {
         let mut message = Vec::new();
         message.uint(1, u64::MAX);
         message.double(2, 0.5);
@@ -229,7 +231,7 @@ mod tests {
 
     #[test]
     fn a_malformed_field_ends_the_iteration() {
-        for (message, sound) in [
+        for (message, valid_fields) in [
             (&b"\x08\x01\x08"[..], 1),
             (b"\x08\x01\x12\x05abc", 1),
             (b"\x08\x80", 0),
@@ -239,7 +241,7 @@ mod tests {
             (b"\x12\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01abc", 0),
         ] {
             let mut fields = Fields::of(message);
-            assert_eq!(fields.by_ref().count(), sound, "{message:?}");
+            assert_eq!(fields.by_ref().count(), valid_fields, "{message:?}");
             assert!(fields.end().is_err(), "{message:?}");
         }
     }

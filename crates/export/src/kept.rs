@@ -1,6 +1,6 @@
-//! Keeps encoded histograms, so that one that did not change since the last page is copied instead of encoded again.
+//! Caches encoded histograms, so that an unchanged histogram is copied instead of encoded again.
 //!
-//! The engine numbers the states of a histogram: within a layout, equal versions mean equal counts.
+//! The engine versions each histogram: within a layout, equal versions imply equal counts.
 
 use std::sync::Arc;
 use tachometer_engine::columns::SnapshotExt as _;
@@ -8,21 +8,21 @@ use tachometer_engine::{Exemplar, Snapshot};
 
 use crate::limits::MAX_KEPT_BYTES;
 
-/// The encoded histograms of one encoder, [`MAX_KEPT_BYTES`] at most.
+/// One encoder's cache of encoded histograms, limited to [`MAX_KEPT_BYTES`].
 #[derive(Debug, Default)]
 pub(crate) struct Kept {
-    /// For each histogram of the layout.
+    /// One entry per histogram in the layout.
     histograms: Vec<Encoded>,
-    /// Memory reserved for their bytes.
+    /// The total capacity of the entries' buffers, in bytes.
     reserved: usize,
 }
 
 #[derive(Debug, Default)]
 struct Encoded {
-    /// The version that was encoded last, and its exemplars.
+    /// The version and exemplars that were last encoded.
     version: Option<u64>,
     exemplars: Option<Arc<[Exemplar]>>,
-    /// Empty if the bytes are not kept.
+    /// Empty if the encoding is not cached.
     bytes: Vec<u8>,
 }
 
@@ -30,7 +30,7 @@ impl Encoded {
     fn is_current(&self, snapshot: &Snapshot, at: usize) -> bool {
         let same_exemplars = match (&self.exemplars, &snapshot.columns().exemplars[at]) {
             (None, None) => true,
-            (Some(mine), Some(theirs)) => Arc::ptr_eq(mine, theirs),
+            (Some(cached), Some(current)) => Arc::ptr_eq(cached, current),
             _ => false,
         };
         same_exemplars && self.version == Some(snapshot.columns().versions[at])
@@ -38,28 +38,29 @@ impl Encoded {
 }
 
 impl Kept {
-    /// Forgets everything, for a layout with so many histograms.
+    /// Clears the cache and sizes it for a layout with `histograms` histograms.
     pub(crate) fn begin(&mut self, histograms: usize) {
         self.histograms.clear();
         self.histograms.resize_with(histograms, Encoded::default);
         self.reserved = 0;
     }
 
-    /// Appends histogram `at` as it was kept; returns `false` if it changed or was not kept.
+    /// Appends the cached encoding of histogram `at`. Returns `false` if it is stale or missing.
     #[inline]
     pub(crate) fn repeat(&self, snapshot: &Snapshot, at: usize, out: &mut Vec<u8>) -> bool {
         let last = &self.histograms[at];
-        let is_kept = !last.bytes.is_empty() && last.is_current(snapshot, at);
-        if is_kept {
+        let is_hit = !last.bytes.is_empty() && last.is_current(snapshot, at);
+        if is_hit {
             out.extend_from_slice(&last.bytes);
         }
-        is_kept
+        is_hit
     }
 
-    /// Takes note of how histogram `at` was encoded.
+    /// Records the encoding of histogram `at`.
     ///
-    /// The bytes are kept from the second time on that a histogram is encoded unchanged: one that changes from page to page
-    /// costs no copy. Memory for them is reserved the first time, so that a warm encoder does not allocate.
+    /// The bytes are cached only when the same version is encoded a second time, so a histogram
+    /// that always changes is never copied. The memory is reserved the first time, so that a warm
+    /// encoder does not allocate.
     pub(crate) fn keep(&mut self, snapshot: &Snapshot, at: usize, encoded: &[u8]) {
         let last = &mut self.histograms[at];
         last.bytes.clear();
@@ -79,7 +80,7 @@ impl Kept {
         }
     }
 
-    /// Appends histogram `at`: as it was kept, or else as `encode` writes it.
+    /// Appends histogram `at` from the cache, or calls `encode` on a miss.
     #[inline]
     pub(crate) fn append(
         &mut self,

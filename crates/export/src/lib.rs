@@ -58,7 +58,7 @@ use std::io;
 use tachometer_engine::diagnostics::REJECTED_RECORDS as REJECTED;
 use tachometer_engine::{Kind, Snapshot};
 
-/// The names of types in CSV and JSON.
+/// The names of metric types in CSV and JSON.
 const KINDS: [(&str, Kind); 9] = [
     ("counter", Kind::Counter),
     ("up_down_counter", Kind::UpDownCounter),
@@ -75,7 +75,7 @@ fn name_of<T: PartialEq>(names: &[(&'static str, T)], value: T) -> &'static str 
     names.iter().find(|(_, other)| *other == value).map_or("", |(name, _)| name)
 }
 
-/// The family of [`REJECTED`] in OpenMetrics, which has no suffix there.
+/// The OpenMetrics family name of [`REJECTED`], which omits the `_total` suffix.
 const REJECTED_FAMILY: &str = "tachometer_rejected_records";
 const REJECTED_HELP: &str =
     "What static handles recorded that could not be registered as they stand.";
@@ -132,7 +132,7 @@ pub trait Encoder: Send + fmt::Debug {
     /// Encodes `snapshot` and appends the result to `page`.
     fn encode(&mut self, snapshot: &Snapshot, page: &mut Vec<u8>) {
         let mut sink = Sink::memory(page);
-        self.encode_into(snapshot, &mut sink).expect("memory takes whatever is written");
+        self.encode_into(snapshot, &mut sink).expect("writing to memory cannot fail");
     }
 
     /// Encodes `snapshot` and writes it to `writer` in chunks, using `buffer` as scratch space.
@@ -149,7 +149,7 @@ pub trait Encoder: Send + fmt::Debug {
         buffer.clear();
         let mut sink = Sink { buffer, writer: Some(writer) };
         self.encode_into(snapshot, &mut sink)?;
-        sink.hand_on()
+        sink.flush()
     }
 
     /// Encodes `snapshot` into a new buffer.
@@ -195,11 +195,11 @@ impl<'a> Sink<'a> {
     /// Returns any error from the writer.
     #[inline]
     pub fn pause(&mut self) -> io::Result<()> {
-        if self.buffer.len() < Self::FULL { Ok(()) } else { self.hand_on() }
+        if self.buffer.len() < Self::FULL { Ok(()) } else { self.flush() }
     }
 
     #[cold]
-    fn hand_on(&mut self) -> io::Result<()> {
+    fn flush(&mut self) -> io::Result<()> {
         if let Some(writer) = &mut self.writer {
             writer.write_all(self.buffer)?;
             self.buffer.clear();

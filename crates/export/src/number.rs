@@ -1,6 +1,7 @@
-//! Numbers in the exported unit, as decimal digits and as floats.
+//! Converts values to the exported unit, as decimal text or as floats.
 //!
-//! Counts and sums are exact: nanoseconds are written as seconds to the last digit. Gauges are floats to begin with.
+//! Counts and sums are exact: nanoseconds are written as seconds with every digit. Gauges are
+//! already floats.
 
 use std::io::Write as _;
 use std::time::Duration;
@@ -8,10 +9,12 @@ use tachometer_engine::{Kind, Unit};
 
 pub(crate) use tachometer_engine::naming::canonical_bound as canonical;
 
-/// Prometheus' normal NaN. Another NaN marks the end of a series, so a gauge must never be sent with its own bits.
+/// Prometheus' normal NaN. A different NaN is the staleness marker, so a gauge's own NaN bits must
+/// never be sent.
 const NAN: f64 = f64::from_bits(0x7ff8_0000_0000_0001);
 
-/// The value of a scalar as a float, for formats that have nothing else. Exact up to 2⁵³ recorded units.
+/// Returns a scalar as a float, for formats that have only floats. The result is exact up to 2⁵³
+/// recorded units.
 #[inline]
 pub(crate) fn exported(bits: u64, kind: Kind, unit: Unit) -> f64 {
     let recorded = match kind {
@@ -60,7 +63,7 @@ pub(crate) fn seconds(out: &mut Vec<u8>, time: Duration) {
 #[inline]
 fn fraction(out: &mut Vec<u8>, rest: u64, divisor: u64) {
     if rest != 0 {
-        // The added divisor is a leading one, which keeps the zeros behind it.
+        // Adding the divisor prepends a 1, which preserves the fraction's leading zeros.
         let mut digits = itoa::Buffer::new();
         let digits = digits.format(divisor + rest);
         out.push(b'.');
@@ -85,7 +88,8 @@ fn count(out: &mut Vec<u8>, bits: u64, kind: Kind, unit: Unit) -> bool {
     true
 }
 
-/// Writes the value of a scalar as Prometheus text has it: without an exponent, and with words for what is not finite.
+/// Writes a scalar in Prometheus text: without an exponent, and as `NaN`, `+Inf` or `-Inf` if it is
+/// not finite.
 #[inline]
 pub(crate) fn prometheus(out: &mut Vec<u8>, bits: u64, kind: Kind, unit: Unit) {
     if count(out, bits, kind, unit) {
@@ -94,7 +98,7 @@ pub(crate) fn prometheus(out: &mut Vec<u8>, bits: u64, kind: Kind, unit: Unit) {
     positional(out, f64::from_bits(bits) / unit.divisor() as f64);
 }
 
-/// Writes a float without an exponent, and with Prometheus' words for what is not finite.
+/// Writes a float without an exponent, or as `NaN`, `+Inf` or `-Inf`.
 #[inline]
 pub(crate) fn positional(out: &mut Vec<u8>, value: f64) {
     if !value.is_finite() {
@@ -102,7 +106,7 @@ pub(crate) fn positional(out: &mut Vec<u8>, value: f64) {
     } else if is_whole(value) {
         integer(out, value as i64);
     } else {
-        // Writing to a vector does not fail.
+        // Writing to a `Vec` cannot fail.
         let _ = write!(out, "{value}");
     }
 }
@@ -119,7 +123,7 @@ pub(crate) fn finite(out: &mut Vec<u8>, bits: u64, kind: Kind, unit: Unit) -> bo
     value.is_finite()
 }
 
-/// Writes a finite float in the fewest digits that give it back: `3`, `0.1`, `-0.0`, `1e300`.
+/// Writes a finite float with the fewest digits that round-trip: `3`, `0.1`, `-0.0`, `1e300`.
 pub(crate) fn float(out: &mut Vec<u8>, value: f64) {
     if is_whole(value) && (value != 0.0 || value.is_sign_positive()) {
         integer(out, value as i64);
@@ -132,7 +136,7 @@ fn is_whole(value: f64) -> bool {
     value == value.trunc() && value.abs() < 1e15
 }
 
-/// Prometheus' word for a float that is not finite.
+/// Returns Prometheus' spelling of a non-finite float.
 pub(crate) fn not_finite(value: f64) -> &'static str {
     match value {
         f64::INFINITY => "+Inf",

@@ -1,7 +1,7 @@
-//! OpenMetrics 1.0 as text (<https://prometheus.io/docs/specs/om/open_metrics_spec/>).
+//! The OpenMetrics 1.0 text format (<https://prometheus.io/docs/specs/om/open_metrics_spec/>).
 //!
-//! Adds to the Prometheus text ([`super::text`]): units, the time since which a counter or histogram counts, and exemplars.
-//! Numbers are the same to the last digit.
+//! It extends the Prometheus text format ([`super::text`]) with units, start times and exemplars.
+//! Numbers are formatted identically.
 
 mod allowed;
 mod names;
@@ -59,22 +59,23 @@ use tachometer_engine::{Definition, Exemplar, Kind, Snapshot, Unit};
 pub struct OpenMetricsEncoder {
     created: bool,
     template: Template<Number>,
-    /// For each histogram that may have exemplars, the index of its family, which has the bounds.
+    /// For each histogram that may have exemplars, the index of the family that holds its bounds.
     families: Vec<Option<usize>>,
-    /// The ID of the layout that `summaries` are of.
+    /// The ID of the layout that `summaries` was computed from.
     layout: u64,
     summaries: Summaries,
-    /// The families that the template has without a type, because of their values.
+    /// The families that the template renders as `unknown` because of their values.
     untyped: Vec<usize>,
     rejected: Option<Header>,
 }
 
-/// Whether encoders write `_created` that are not told. Relaxed: nothing else hangs on it.
-static CREATED: AtomicBool = AtomicBool::new(true);
+/// Whether new encoders write `_created` lines. Accesses are `Relaxed` because the flag publishes
+/// no other data.
+static CREATED_BY_DEFAULT: AtomicBool = AtomicBool::new(true);
 
 /// Sets whether the OpenMetrics encoders that this process creates afterwards write `_created` lines.
-pub fn created_by_default(wanted: bool) {
-    CREATED.store(wanted, Ordering::Relaxed);
+pub fn created_by_default(enabled: bool) {
+    CREATED_BY_DEFAULT.store(enabled, Ordering::Relaxed);
 }
 
 impl Default for OpenMetricsEncoder {
@@ -90,7 +91,7 @@ impl OpenMetricsEncoder {
 
     /// Creates an encoder.
     pub fn new() -> Self {
-        let created = CREATED.load(Ordering::Relaxed);
+        let created = CREATED_BY_DEFAULT.load(Ordering::Relaxed);
         let (template, families, layout, summaries, untyped, rejected) = Default::default();
         OpenMetricsEncoder { created, template, families, layout, summaries, untyped, rejected }
     }
@@ -100,8 +101,8 @@ impl OpenMetricsEncoder {
     /// Prometheus uses these lines as start times if it runs with
     /// `--enable-feature=created-timestamp-zero-ingestion`. Otherwise, it stores each one as a
     /// separate series.
-    pub fn created(mut self, wanted: bool) -> Self {
-        self.created = wanted;
+    pub fn created(mut self, enabled: bool) -> Self {
+        self.created = enabled;
         self.template = Template::default();
         self
     }
@@ -125,14 +126,14 @@ impl Encoder for OpenMetricsEncoder {
         if self.template.begin(layout) {
             self.render(layout);
         }
-        self.template.write(snapshot, sink, |page, number| {
+        self.template.write(snapshot, sink, |out, number| {
             if let Number::Bucket(at, bound) = number
                 && let Some(exemplars) = &snapshot.columns().exemplars[at]
                 && let Some(family) = self.families[at]
             {
                 let bounds = &layout.families[family].bounds;
                 if let Some(exemplar) = of_bucket(exemplars, bounds, bound) {
-                    write_exemplar(page, exemplar, snapshot.columns().histograms[at].unit());
+                    write_exemplar(out, exemplar, snapshot.columns().histograms[at].unit());
                 }
             }
         })?;
@@ -152,30 +153,30 @@ impl OpenMetricsEncoder {
     fn render(&mut self, layout: &Layout) {
         let headers = Headers::of(layout, &self.summaries, &self.untyped);
         (self.families, self.rejected) = (vec![None; layout.histograms], headers.rejected);
-        let mut page = Renderer { template: &mut self.template, created: self.created };
+        let mut renderer = Renderer { template: &mut self.template, created: self.created };
         for (at, (family, header)) in layout.families.iter().zip(headers.families).enumerate() {
             let Some(header) = header else { continue };
             if is_histogram(family.definition.kind) && header.kind == UNKNOWN {
-                page.untyped_histograms(family);
+                renderer.untyped_histograms(family);
                 continue;
             }
-            write_header(&mut page.template.fixed, &family.definition, &header);
+            write_header(&mut renderer.template.fixed, &family.definition, &header);
             match (header.kind, self.summaries.role(at)) {
                 ("summary", Role::Quantiles(summary)) => {
-                    page.summary(&header.name, &self.summaries.all[summary]);
+                    renderer.summary(&header.name, &self.summaries.all[summary]);
                 }
                 ("histogram", _) => {
                     for series in &family.series {
                         self.families[series.value] = Some(at);
                         for suffix in HISTOGRAM_SUFFIXES {
-                            page.histogram_samples(&family.definition, series, suffix);
+                            renderer.histogram_samples(&family.definition, series, suffix);
                         }
-                        page.created(&header.name, series);
+                        renderer.created(&header.name, series);
                     }
                 }
                 _ => {
-                    for series in in_page_order(family) {
-                        page.scalar(&family.definition, &header, series);
+                    for series in in_output_order(family) {
+                        renderer.scalar(&family.definition, &header, series);
                     }
                 }
             }
@@ -183,7 +184,7 @@ impl OpenMetricsEncoder {
     }
 }
 
-/// Renders the samples of a page.
+/// Renders samples into a template.
 struct Renderer<'a> {
     template: &'a mut Template<Number>,
     created: bool,
@@ -217,7 +218,7 @@ impl Renderer<'_> {
         }
     }
 
-    /// Renders those samples of a histogram whose names end in `suffix`.
+    /// Renders the samples of a histogram whose names end in `suffix`.
     fn histogram_samples(&mut self, definition: &Definition, series: &SeriesLayout, suffix: &str) {
         let (name, at) = ((definition.name.as_str(), suffix), series.value);
         match suffix {
@@ -233,7 +234,7 @@ impl Renderer<'_> {
         }
     }
 
-    /// Renders a family of histograms as three families without a type.
+    /// Renders a histogram family as three families of type `unknown`.
     fn untyped_histograms(&mut self, FamilyLayout { definition, series, .. }: &FamilyLayout) {
         for suffix in HISTOGRAM_SUFFIXES {
             let header = Header::new(&format!("{}{suffix}", definition.name), UNKNOWN);
@@ -253,21 +254,21 @@ impl Renderer<'_> {
     }
 }
 
-fn write_header(page: &mut Vec<u8>, definition: &Definition, Header { name, kind }: &Header) {
-    page.extend_from_slice(format!("# TYPE {name} {kind}\n").as_bytes());
+fn write_header(out: &mut Vec<u8>, definition: &Definition, Header { name, kind }: &Header) {
+    out.extend_from_slice(format!("# TYPE {name} {kind}\n").as_bytes());
     let ends_in = |unit: &&str| name.strip_suffix(unit).is_some_and(|stem| stem.ends_with('_'));
     if let Some(unit) = definition.unit.suffix().filter(ends_in) {
-        page.extend_from_slice(format!("# UNIT {name} {unit}\n").as_bytes());
+        out.extend_from_slice(format!("# UNIT {name} {unit}\n").as_bytes());
     }
     if !definition.help.is_empty() {
-        page.extend_from_slice(format!("# HELP {name} ").as_bytes());
-        escape(page, &definition.help, true);
-        page.push(b'\n');
+        out.extend_from_slice(format!("# HELP {name} ").as_bytes());
+        escape(out, &definition.help, true);
+        out.push(b'\n');
     }
 }
 
-/// The series of a family. The states of one state set stand together.
-fn in_page_order(family: &FamilyLayout) -> Vec<&SeriesLayout> {
+/// Returns the series of a family in output order, which groups the states of each state set.
+fn in_output_order(family: &FamilyLayout) -> Vec<&SeriesLayout> {
     let mut all: Vec<&SeriesLayout> = family.series.iter().collect();
     if family.definition.kind == Kind::StateSet {
         let others = |series: &SeriesLayout| -> Vec<(String, String)> {
@@ -283,14 +284,14 @@ fn in_page_order(family: &FamilyLayout) -> Vec<&SeriesLayout> {
     all
 }
 
-fn write_exemplar(page: &mut Vec<u8>, exemplar: &Exemplar, unit: Unit) {
-    // In one piece: a page can have thousands.
+fn write_exemplar(out: &mut Vec<u8>, exemplar: &Exemplar, unit: Unit) {
+    // Append the labels in one call, because a scrape can contain thousands of exemplars.
     let mut text =
         *b" # {trace_id=\"................................\",span_id=\"................\"} ";
     hex(&mut text[14..46], &exemplar.trace_id);
     hex(&mut text[57..73], &exemplar.span_id);
-    page.extend_from_slice(&text);
-    decimal(page, exemplar.value.into(), unit.divisor());
-    page.push(b' ');
-    seconds(page, exemplar.unix_time);
+    out.extend_from_slice(&text);
+    decimal(out, exemplar.value.into(), unit.divisor());
+    out.push(b' ');
+    seconds(out, exemplar.unix_time);
 }

@@ -1,9 +1,11 @@
-//! The Prometheus protobuf exposition: `io.prometheus.client.MetricFamily` messages, each behind its length
+//! The Prometheus protobuf exposition format: length-prefixed `io.prometheus.client.MetricFamily`
+//! messages
 //! (<https://github.com/prometheus/client_model/blob/master/io/prometheus/client/metrics.proto>).
 //!
-//! One message has a histogram twice: with its `le` buckets, and as a native histogram with buckets about as fine as its HDR
-//! ones. A scalar has eight bytes whatever its value, so a family of scalars keeps its length and is written series by series.
-//! A family of histograms or summaries is written whole, since its length goes in front.
+//! Each histogram is encoded both with its `le` buckets and as a native histogram, whose buckets
+//! are about as fine as the HDR ones. A scalar always takes eight bytes, so a scalar family has a
+//! fixed length and can be streamed series by series. A histogram or summary family is buffered
+//! whole, because its length comes first.
 
 mod histogram;
 
@@ -61,22 +63,22 @@ use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 pub struct ProtobufEncoder {
     template: Template<Mark>,
     summaries: Summaries,
-    /// The length of each family of histograms or summaries on the last page.
+    /// The length of each histogram or summary family in the previous output.
     families: Vec<usize>,
     kept: Kept,
     writer: Writer,
 }
 
-/// What the fixed bytes in front of a mark are, or what follows them.
+/// Describes the pre-rendered bytes before a mark, or the value that follows them.
 #[derive(Clone, Copy, Debug)]
 enum Mark {
     /// The eight bytes of scalar `.0` follow.
     Scalar(usize, Kind, Unit),
-    /// The bytes head the family of histograms `.0`. Two marks for each of its series follow.
+    /// The bytes are the header of histogram family `.0`. Two marks per series follow.
     Family(usize),
-    /// The bytes are the labels of a histogram, or its creation time as a field.
+    /// The bytes are a histogram's labels or its creation time field.
     Histogram,
-    /// The bytes head the family of the summary `.0`.
+    /// The bytes are the header of summary `.0`.
     Summary(usize),
 }
 
@@ -173,7 +175,7 @@ impl Encoder for ProtobufEncoder {
                         }
                     });
                 }
-                Mark::Histogram => unreachable!("taken together with its family"),
+                Mark::Histogram => unreachable!("histogram marks are consumed with their family"),
             }
             sink.pause()?;
         }
@@ -182,7 +184,7 @@ impl Encoder for ProtobufEncoder {
     }
 }
 
-/// Renders a family of scalars, its length in front.
+/// Renders a scalar family with its length prefix.
 fn scalars(template: &mut Template<Mark>, family: &FamilyLayout) {
     let Definition { kind, unit, .. } = *family.definition;
     let metric_type = if is_counter(kind) { metric_type::COUNTER } else { metric_type::GAUGE };
@@ -196,14 +198,14 @@ fn scalars(template: &mut Template<Mark>, family: &FamilyLayout) {
     template.fixed.varint(whole.len() as u64);
     let mut from = 0;
     for (series, end) in family.series.iter().zip(ends) {
-        // Without the value, which comes last.
+        // Leave out the value, which comes last.
         template.fixed.extend_from_slice(&whole[from..end - size_of::<f64>()]);
         template.mark(Mark::Scalar(series.value, kind, unit));
         from = end;
     }
 }
 
-/// Renders the head of a family of histograms, and what is fixed of each of them.
+/// Renders the header of a histogram family and the constant fields of each series.
 fn histograms(template: &mut Template<Mark>, at: usize, family: &FamilyLayout) {
     template.fixed.extend_from_slice(&head(&family.definition, metric_type::HISTOGRAM));
     template.mark(Mark::Family(at));
@@ -217,7 +219,7 @@ fn histograms(template: &mut Template<Mark>, at: usize, family: &FamilyLayout) {
     }
 }
 
-/// The fields of a family without its series.
+/// Encodes the fields of a family other than its series.
 fn head(definition: &Definition, metric_type: u64) -> Vec<u8> {
     let mut out = Vec::new();
     out.bytes(family::NAME, definition.name.as_bytes());
@@ -230,7 +232,7 @@ fn head(definition: &Definition, metric_type: u64) -> Vec<u8> {
     out
 }
 
-/// A `Metric` with a scalar. Its last eight bytes are the value.
+/// Writes a scalar `Metric`. Its last eight bytes are the value.
 fn scalar<'a>(
     out: &mut Vec<u8>,
     labels: impl Iterator<Item = (&'a str, &'a str)>,
@@ -240,7 +242,9 @@ fn scalar<'a>(
 ) {
     const CREATED: u32 = 3;
     out.message(family::METRIC, |out| {
-        labels.for_each(|(k, v)| out.pair(metric::LABEL, k.as_bytes(), v.as_bytes()));
+        for (k, v) in labels {
+            out.pair(metric::LABEL, k.as_bytes(), v.as_bytes());
+        }
         match kind {
             kind if is_counter(kind) => out.message(metric::COUNTER, |out| {
                 out.message(CREATED, |out| timestamp(out, created));
@@ -251,7 +255,7 @@ fn scalar<'a>(
     });
 }
 
-/// A `Metric` with a `Summary`.
+/// Writes a `Metric` with a `Summary`.
 fn summary(out: &mut Vec<u8>, point: &SummaryPoint, snapshot: &Snapshot) {
     const COUNT: u32 = 1;
     const SUM: u32 = 2;
@@ -275,13 +279,13 @@ fn summary(out: &mut Vec<u8>, point: &SummaryPoint, snapshot: &Snapshot) {
     });
 }
 
-/// A `google.protobuf.Timestamp`.
+/// Writes a `google.protobuf.Timestamp`.
 fn timestamp(out: &mut Vec<u8>, time: Duration) {
     out.uint(1, time.as_secs());
     out.uint(2, time.subsec_nanos().into());
 }
 
-/// Writes the family of what refused `static` handles recorded, if there is one.
+/// Writes the family that counts updates through rejected `static` handles, if there are any.
 fn rejected(out: &mut Vec<u8>, snapshot: &Snapshot) {
     if snapshot.rejected_records().is_empty() {
         return;

@@ -1,4 +1,5 @@
-//! What formats without histograms show of one: its sum, extremes and chosen quantiles, by name.
+//! The statistics that represent a histogram in formats without a histogram type: sum, extremes and
+//! selected quantiles.
 
 use crate::number;
 use tachometer_engine::columns::{Cursor, Diff, HistogramExt as _, Tracked};
@@ -6,7 +7,8 @@ use tachometer_engine::{Error, HistogramSnapshot, Snapshot};
 
 use crate::limits::MAX_QUANTILES;
 
-/// What encoders with quantiles have in common: `new`, and the choice of quantiles, whose names are like `$name`.
+/// Implements `new` and `quantiles` for an encoder. `$name` is the example quantile name in the
+/// documentation.
 macro_rules! with_quantiles {
     ($encoder:ident, $name:literal) => {
         impl $encoder {
@@ -15,7 +17,7 @@ macro_rules! with_quantiles {
                 Self::default()
             }
 
-            #[doc = concat!("Which quantiles a histogram has, from 0 to 1: 0.999 becomes `", $name, "`.")]
+            #[doc = concat!("Sets the quantiles to export per histogram, from 0 to 1. 0.999 becomes `", $name, "`.")]
             ///
             /// # Errors
             ///
@@ -141,7 +143,8 @@ impl Previous {
     }
 }
 
-/// The digits of the percentage without a point: `p50`, `p05`, `p999`; `p0` and `p100` for the extremes.
+/// Returns the name of a quantile, such as `p50`, `p05` or `p999`. The extremes are `p0` and
+/// `p100`.
 fn name(q: f64) -> String {
     if q == 0.0 {
         return "p0".to_owned();
@@ -157,10 +160,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_those_that_people_use() {
+    fn quantiles_have_conventional_names() {
         let names = [0.0, 0.01, 0.05, 0.1, 0.5, 0.9, 0.95, 0.99, 0.999, 0.9999, 1.0].map(name);
-        let wanted =
+        let expected =
             ["p0", "p01", "p05", "p10", "p50", "p90", "p95", "p99", "p999", "p9999", "p100"];
-        assert_eq!(names, wanted);
+        assert_eq!(names, expected);
     }
 }

@@ -1,8 +1,9 @@
-//! The name and labels of each series as a line format writes them: Influx, Graphite, StatsD and CSV.
+//! Renders each series' name and labels for the line formats: InfluxDB, Graphite, StatsD and CSV.
 //!
-//! Some formats cannot carry every label value, so two series may be written alike, and a reader would take them for one. The
-//! first keeps its text; each further one gets a label [`COLLISION`] with a hash of its real name and labels, which is the
-//! same in every process. A series whose labels are longer than readers accept has that label alone.
+//! Some formats cannot represent every label value, so two series may render identically and be
+//! merged by the receiver. The first keeps its text. Each later one gets a [`COLLISION`] label with
+//! a hash of its real name and labels, which is stable across processes. If a series' labels are
+//! too long for the receiver, that label replaces them.
 
 use super::template::Template;
 use std::collections::HashSet;
@@ -11,7 +12,7 @@ use tachometer_engine::columns::Layout;
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Kind, Unit};
 
-/// The label that tells apart series that a format would write alike.
+/// The label that distinguishes series that would otherwise render identically.
 const COLLISION: &str = "collision";
 
 /// The rendered names and labels of all series; each is followed by the values of its [`Row`].
@@ -42,25 +43,26 @@ impl<'a> Named<'a> {
         Named { kind: *kind, unit: *unit, name, labels, collision: None }
     }
 
-    /// FNV-1a of name and labels, in hexadecimal.
+    /// Returns the FNV-1a hash of the name and labels, in hexadecimal.
     fn hash(self) -> String {
         let labels = self.labels.iter().flat_map(|(name, value)| [name.as_str(), value.as_str()]);
         tachometer_input::text::fingerprint(std::iter::once(self.name).chain(labels))
     }
 
     pub(super) fn labels(self) -> impl Iterator<Item = (&'a str, &'a str)> {
-        let own = self.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-        // A label of that name is in the hash.
-        let own = own.filter(move |(name, _)| self.collision.is_none() || *name != COLLISION);
-        own.chain(self.collision.map(|hash| (COLLISION, hash)))
+        let labels = self.labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+        // An existing `collision` label is dropped, because the hash covers it.
+        let labels = labels.filter(move |(name, _)| self.collision.is_none() || *name != COLLISION);
+        labels.chain(self.collision.map(|hash| (COLLISION, hash)))
     }
 
-    /// As [`Named::labels`], without those whose value is empty, for formats that forbid it.
+    /// Like [`Named::labels`], but skips empty values, which some formats forbid.
     pub(super) fn filled(self) -> impl Iterator<Item = (&'a str, &'a str)> {
         self.labels().filter(|(_, value)| !value.is_empty())
     }
 
-    /// A label's name, with as many underscores behind it as make it neither `reserved` nor the name of another label.
+    /// Returns `name`, with underscores appended if it is `reserved`, until it differs from every
+    /// label name.
     pub(super) fn free(self, name: &str, reserved: &[&str]) -> String {
         let mut free = name.to_owned();
         if reserved.contains(&name) {
@@ -74,11 +76,12 @@ impl<'a> Named<'a> {
 }
 
 impl Rows {
-    /// Renders all series of `layout`, each in at most `longest` bytes, unless that was done before. Whether it rendered.
+    /// Renders each series of `layout` in at most `max_bytes` bytes. Returns `false` if the layout
+    /// was already rendered.
     pub(super) fn fit(
         &mut self,
         layout: &Layout,
-        longest: usize,
+        max_bytes: usize,
         render: impl Fn(&mut Vec<u8>, Named<'_>),
     ) -> bool {
         if !self.begin(layout) {
@@ -93,7 +96,7 @@ impl Rows {
                 let from = self.fixed.len();
                 let mut named = Named::of(definition, &series.labels);
                 render(&mut self.fixed, named);
-                let too_long = self.fixed.len() - from > longest;
+                let too_long = self.fixed.len() - from > max_bytes;
                 // Compared by hash: a false match only adds a label.
                 if too_long || !taken.insert(hasher.hash_one(&self.fixed[from..])) {
                     self.fixed.truncate(from);
@@ -112,7 +115,8 @@ impl Rows {
     }
 }
 
-/// Renders each bound of each histogram family for which `is_wanted`, by the index of the family. The last bound is not `+Inf`.
+/// Renders the bounds of each histogram family whose kind `is_wanted`, indexed by family. `+Inf` is
+/// not included.
 pub(super) fn bound_texts(
     layout: &Layout,
     is_wanted: impl Fn(Kind) -> bool,
@@ -125,7 +129,7 @@ pub(super) fn bound_texts(
     layout.families.iter().map(|family| texts(&family.definition)).collect()
 }
 
-/// Calls `write` with name, index and count of each refused `static` handle.
+/// Calls `write` with the name, index and count of each rejected `static` handle.
 pub(super) fn rejected(all: &[(String, u64)], mut write: impl FnMut(Named<'_>, usize, u64)) {
     for (index, (metric, count)) in all.iter().enumerate() {
         let labels = [("index", index.to_string()), ("metric", metric.clone())];

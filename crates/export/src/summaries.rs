@@ -1,8 +1,9 @@
 //! Reassembles summaries, for the formats that have such a type.
 //!
-//! A snapshot holds a summary `x` as three families: its quantiles `x`, `x_sum` and `x_count`. They are a summary only if each
-//! label set has both a sum and a count, since a receiver would read a missing one as zero. Otherwise, for example after a filter,
-//! they are exported as the gauges and the counter that they are.
+//! A snapshot stores a summary `x` as three families: its quantiles `x`, `x_sum` and `x_count`.
+//! They are reassembled only if every label set has both a sum and a count, because a receiver
+//! would read a missing one as zero. Otherwise, for example after filtering, they are exported as
+//! plain gauges and a counter.
 
 use crate::number::exported;
 use std::collections::BTreeMap;
@@ -37,11 +38,11 @@ pub(crate) struct SummaryPoint {
     /// In ascending order.
     pub(crate) quantiles: Vec<(f64, Scalar)>,
     pub(crate) sum: Scalar,
-    /// It has the labels and the start time of the point.
+    /// Also provides the labels and start time of the point.
     pub(crate) count: Scalar,
 }
 
-/// A series with what is needed to read its value.
+/// A series, with the kind and unit needed to read its value.
 #[derive(Clone, Debug)]
 pub(crate) struct Scalar {
     pub(crate) series: SeriesLayout,
@@ -49,14 +50,14 @@ pub(crate) struct Scalar {
     pub(crate) unit: Unit,
 }
 
-/// What a family is to the summaries of its layout.
+/// The role of a family in a summary.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Role {
-    /// It is not part of one.
+    /// Not part of a summary.
     Independent,
-    /// It has the quantiles of the summary with this index.
+    /// Holds the quantiles of the summary with this index.
     Quantiles(usize),
-    /// It has the sums or the counts of the summary with this index.
+    /// Holds the sums or counts of the summary with this index.
     Total(usize),
 }
 
@@ -92,7 +93,7 @@ pub(crate) fn is_total(family: &FamilyLayout) -> bool {
     !is_histogram(family.definition.kind) && !is_summary(&family.definition)
 }
 
-/// Groups the series by their labels. Returns `None` if one of them does not fit.
+/// Groups the series by label set. Returns `None` if they do not form a valid summary.
 fn points(
     quantiles: &FamilyLayout,
     sums: &FamilyLayout,

@@ -90,7 +90,9 @@ fn render_all(template: &mut Template<Number>, families: &[FamilyLayout]) {
         samples(template, family);
         if is_summary(&family.definition) {
             let totals = totals(family).into_iter().filter_map(|name| parts[&name]);
-            totals.for_each(|total| samples(template, total));
+            for total in totals {
+                samples(template, total);
+            }
         }
     }
 }

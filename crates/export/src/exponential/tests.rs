@@ -9,14 +9,16 @@ fn snapshot(precision: Precision, unit: Unit, values: &[u64]) -> Arc<HistogramSn
     let name = if unit == Unit::Nanoseconds { "wait_seconds" } else { "wait" };
     let metric = registry.metric(name, "Waited.").unit(unit).precision(precision);
     let histogram = metric.histogram().unwrap();
-    values.iter().for_each(|&value| histogram.record(value));
+    for &value in values.iter() {
+        histogram.record(value);
+    }
     let clock = tachometer_engine::ManualClock::at(std::time::Duration::ZERO);
     let engine =
         tachometer_engine::Engine::builder().registry(&registry).manual(&clock).start().unwrap();
     Arc::clone(engine.refresh().histogram(name).as_ref().unwrap())
 }
 
-/// Index and count of each bucket that has a count, ascending.
+/// Returns the index and count of each non-empty bucket, in ascending order.
 fn buckets<T: Sum>(cumulative: &mut Cumulative<T>, block: usize) -> Vec<(i32, u64)> {
     let first = cumulative.first;
     let counts = cumulative.upto(block).windows(2).map(|pair| pair[1].minus(pair[0]).count());
@@ -24,7 +26,7 @@ fn buckets<T: Sum>(cumulative: &mut Cumulative<T>, block: usize) -> Vec<(i32, u6
 }
 
 #[test]
-fn powers_of_two_are_upper_ends() {
+fn powers_of_two_are_upper_bounds() {
     for schema in [3, 6, 8] {
         for power in -30i32..64 {
             let value = f64::from(power).exp2();
@@ -35,7 +37,7 @@ fn powers_of_two_are_upper_ends() {
 }
 
 #[test]
-fn each_cell_is_added_to_the_bucket_of_its_index_whatever_was_there_before() {
+fn fill_maps_each_cell_to_its_bucket_and_discards_earlier_counts() {
     let (mut small, mut large) = (Cumulative::<u32>::default(), Cumulative::<u64>::default());
     let far = [0, 1, 1, 3, 250, 1 << 40, (1 << 40) + (1 << 39), u64::MAX];
     let dense: Vec<u64> = (0..3_000).map(|at| 90 + at * at).collect();
@@ -44,15 +46,15 @@ fn each_cell_is_added_to_the_bucket_of_its_index_whatever_was_there_before() {
             for unit in [Unit::None, Unit::Nanoseconds] {
                 let histogram = snapshot(precision, unit, values);
                 let indexes = indexes(precision, unit);
-                let mut wanted = std::collections::BTreeMap::new();
+                let mut expected = std::collections::BTreeMap::new();
                 for (ordinal, count) in histogram.cells().ordinals().filter(|cell| cell.0 > 0) {
-                    *wanted.entry(i32::from(indexes[ordinal])).or_insert(0) += count;
+                    *expected.entry(i32::from(indexes[ordinal])).or_insert(0) += count;
                 }
-                let wanted = Vec::from_iter(wanted);
+                let expected = Vec::from_iter(expected);
                 small.fill(&histogram);
                 large.fill(&histogram);
-                assert_eq!(buckets(&mut small, 64), wanted);
-                assert_eq!(buckets(&mut large, 64), wanted);
+                assert_eq!(buckets(&mut small, 64), expected);
+                assert_eq!(buckets(&mut large, 64), expected);
                 assert_eq!(small.upto(64).len() % 64, 1);
                 let zeros = values.iter().filter(|value| **value == 0).count() as u64;
                 assert_eq!((small.zeros, large.zeros), (zeros, zeros));
@@ -62,22 +64,22 @@ fn each_cell_is_added_to_the_bucket_of_its_index_whatever_was_there_before() {
 }
 
 #[test]
-fn no_bucket_is_passed_over_but_among_small_values() {
+fn only_small_values_skip_buckets() {
     for precision in PRECISIONS {
         for unit in [Unit::None, Unit::Nanoseconds] {
             let table = Table::new(precision, unit);
             let shape = shape_of(precision);
             let large = &table.indexes[shape.linear_max() as usize..];
             assert!(large.windows(2).all(|pair| (0..=1).contains(&(pair[1] - pair[0]))));
-            assert!((PART % 16, shape.buckets(1) % 16) == (0, 0), "written by sixteen");
+            assert!((CHUNK % 16, shape.buckets(1) % 16) == (0, 0), "the loop is unrolled by 16");
             let parts = table.indexes[shape.buckets(0)..].chunks(shape.buckets(1));
-            for (octave, places) in
-                parts.zip(table.places[shape.buckets(0)..].chunks(shape.buckets(1)))
+            for (octave, offsets) in
+                parts.zip(table.offsets[shape.buckets(0)..].chunks(shape.buckets(1)))
             {
-                for (indexes, places) in octave.chunks(PART).zip(places.chunks(PART)) {
-                    let right =
-                        |(index, place): (&i16, &u8)| index - indexes[0] == i16::from(*place);
-                    assert!(indexes.iter().zip(places).all(right));
+                for (indexes, offsets) in octave.chunks(CHUNK).zip(offsets.chunks(CHUNK)) {
+                    let is_consistent =
+                        |(index, offset): (&i16, &u8)| index - indexes[0] == i16::from(*offset);
+                    assert!(indexes.iter().zip(offsets).all(is_consistent));
                 }
             }
         }
@@ -85,7 +87,7 @@ fn no_bucket_is_passed_over_but_among_small_values() {
 }
 
 #[test]
-fn a_round_value_is_in_the_bucket_that_it_ends_as_in_a_classic_histogram() {
+fn a_power_of_two_lands_in_the_bucket_that_it_bounds() {
     for precision in PRECISIONS {
         for (value, unit, exported) in
             [(4_096, Unit::None, 4_096f64), (1_000_000_000, Unit::Nanoseconds, 1.0)]

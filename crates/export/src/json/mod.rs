@@ -1,4 +1,4 @@
-//! Snapshots as JSON, whole and without loss, and back.
+//! Lossless JSON encoding and parsing of snapshots.
 
 pub mod node;
 mod read;
@@ -68,13 +68,13 @@ use tachometer_engine::{Buckets, ExplicitBuckets, HistogramSnapshot, Kind, Snaps
 /// ```
 #[derive(Debug, Default)]
 pub struct JsonEncoder {
-    /// Marks have a value's type, and its index among the snapshot's scalars or histograms.
+    /// Each mark holds a value's kind and its index among the snapshot's scalars or histograms.
     template: Template<(Kind, usize)>,
     hdr: HdrV2,
 }
 
-/// The largest integer up to which a float holds all.
-const EXACT: u64 = 1 << 53;
+/// An `f64` represents every integer up to this one exactly.
+const MAX_EXACT_INTEGER: u64 = 1 << 53;
 
 impl JsonEncoder {
     /// The `Content-Type` of the format.
@@ -109,22 +109,22 @@ impl Encoder for JsonEncoder {
             snapshot.moving_shards(),
         )?;
         for (fixed, (kind, at)) in self.template.parts() {
-            let page = &mut *sink.buffer;
-            page.extend_from_slice(fixed);
+            let out = &mut *sink.buffer;
+            out.extend_from_slice(fixed);
             match kind {
-                Kind::Counter => integer(page, false, snapshot.columns().scalars[at]),
+                Kind::Counter => integer(out, false, snapshot.columns().scalars[at]),
                 Kind::UpDownCounter => {
                     let value = snapshot.columns().scalars[at] as i64;
-                    integer(page, value < 0, value.unsigned_abs());
+                    integer(out, value < 0, value.unsigned_abs());
                 }
                 kind if is_histogram(kind) => {
                     let values = &snapshot.columns().histograms[at];
                     match values.explicit() {
-                        Some(buckets) => explicit(page, buckets, &values.detail(), &mut self.hdr),
-                        None => histogram(page, values, &mut self.hdr),
+                        Some(buckets) => explicit(out, buckets, &values.detail(), &mut self.hdr),
+                        None => histogram(out, values, &mut self.hdr),
                     }
                 }
-                _ => float(page, f64::from_bits(snapshot.columns().scalars[at])),
+                _ => float(out, f64::from_bits(snapshot.columns().scalars[at])),
             }
             sink.pause()?;
         }
@@ -196,7 +196,7 @@ fn render(
             fixed.push(b':');
             string(fixed, value);
         }
-        // Writing to a vector does not fail.
+        // Writing to a `Vec` cannot fail.
         let _ = write!(fixed, "}},\"created_ns\":\"{}\",\"value\":", one.created().as_nanos());
         template.mark((definition.kind, one.value));
         template.fixed.push(b'}');
@@ -214,7 +214,7 @@ const UNITS: [(&str, Unit); 6] = [
 ];
 
 fn integer(out: &mut Vec<u8>, negative: bool, value: u64) {
-    let quote = value > EXACT;
+    let quote = value > MAX_EXACT_INTEGER;
     if quote {
         out.push(b'"');
     }
@@ -228,9 +228,10 @@ fn integer(out: &mut Vec<u8>, negative: bool, value: u64) {
 }
 
 fn float(out: &mut Vec<u8>, value: f64) {
-    match value.is_finite() {
-        true => number::float(out, value),
-        false => string(out, number::not_finite(value)),
+    if value.is_finite() {
+        number::float(out, value)
+    } else {
+        string(out, number::not_finite(value))
     }
 }
 

@@ -1,4 +1,4 @@
-//! JSON with the way to each of its values, so that an error says where it is.
+//! JSON values that track their path, so that errors can report a location.
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
@@ -16,7 +16,7 @@ pub struct Node<'a> {
     value: Json<'a>,
     parent: Option<&'a Node<'a>>,
     step: Step<'a>,
-    /// What the page should be.
+    /// The kind of document, for error messages.
     what: &'static str,
 }
 
@@ -40,7 +40,7 @@ impl fmt::Display for Node<'_> {
     }
 }
 
-/// Keeps the first 40 characters that are written to it, and fails at the next.
+/// A writer that keeps the first 40 characters and fails on any more.
 struct Excerpt(String);
 
 impl fmt::Write for Excerpt {
@@ -51,15 +51,15 @@ impl fmt::Write for Excerpt {
     }
 }
 
-/// Reads JSON of up to [`MAX_JSON_BYTES`].
-pub fn parse(page: &[u8], what: &'static str) -> Result<Document, Error> {
+/// Parses a JSON document of up to [`MAX_JSON_BYTES`].
+pub fn parse(input: &[u8], what: &'static str) -> Result<Document, Error> {
     let unreadable = |at: String, reason| Error::Unreadable { what, at, reason };
-    if page.len() > MAX_JSON_BYTES {
+    if input.len() > MAX_JSON_BYTES {
         let reason =
-            format!("the document has {} bytes, but the limit is {MAX_JSON_BYTES}", page.len());
+            format!("the document has {} bytes, but the limit is {MAX_JSON_BYTES}", input.len());
         return Err(unreadable("its end".to_owned(), reason));
     }
-    Document::parse(page).map_err(|error| {
+    Document::parse(input).map_err(|error| {
         unreadable(format!("line {} column {}", error.line, error.column), error.reason)
     })
 }
@@ -77,7 +77,7 @@ impl Node<'_> {
         Error::Unreadable { what: self.what, at: self.to_string(), reason: reason.into() }
     }
 
-    /// Creates an error that says that `what` was expected here.
+    /// Creates an error reporting that `what` was expected here.
     pub fn expected(&self, what: &str) -> Error {
         let mut found = Excerpt(String::new());
         let ellipsis = if write!(found, "{}", self.value).is_err() { "…" } else { "" };
@@ -92,12 +92,12 @@ impl Node<'_> {
         Ok(Node { value, parent: Some(self), step: Step::Field(name), what: self.what })
     }
 
-    /// A field that may be absent or `null`.
+    /// Returns a member of an object, or `None` if it is absent or `null`.
     pub fn optional<'b>(&'b self, name: &'b str) -> Option<Node<'b>> {
         self.field(name).ok().filter(|node| !node.value.is_null())
     }
 
-    /// The items of a list.
+    /// Returns the elements of an array.
     pub(crate) fn items(&self) -> Result<impl Iterator<Item = Node<'_>>, Error> {
         let items = self.value.as_array().ok_or_else(|| self.expected("a list"))?;
         Ok(items.enumerate().map(|(index, value)| Node {
@@ -127,7 +127,7 @@ impl Node<'_> {
         self.value.as_number()?.as_u64()
     }
 
-    /// A number, or a string of its digits.
+    /// Returns `number` if it is present, and otherwise parses this node as a string of digits.
     pub(crate) fn digits<T: std::str::FromStr>(
         &self,
         number: Option<T>,
@@ -164,22 +164,22 @@ impl Node<'_> {
         }
     }
 
-    /// A sum of as many values as a histogram can have.
+    /// Returns a histogram's sum, which is bounded by the maximum count times the maximum value.
     pub(crate) fn sum(&self) -> Result<u128, Error> {
         let sum = self.digits(self.as_u64().map(u128::from), "an integer, as a string,")?;
-        let most = u128::from(MAX_JSON_COUNT) << 64;
-        if sum > most { Err(self.error(format!("the value exceeds {most}"))) } else { Ok(sum) }
+        let max = u128::from(MAX_JSON_COUNT) << 64;
+        if sum > max { Err(self.error(format!("the value exceeds {max}"))) } else { Ok(sum) }
     }
 
     /// Returns a duration, written as a string of nanoseconds.
     pub fn time(&self) -> Result<Duration, Error> {
         const SECOND: u128 = 1_000_000_000;
-        let all = self.digits(self.as_u64().map(u128::from), "nanoseconds, as a string,")?;
-        let seconds = u64::try_from(all / SECOND).map_err(|_| self.expected("a time"))?;
-        Ok(Duration::new(seconds, (all % SECOND) as u32))
+        let nanos = self.digits(self.as_u64().map(u128::from), "nanoseconds, as a string,")?;
+        let seconds = u64::try_from(nanos / SECOND).map_err(|_| self.expected("a time"))?;
+        Ok(Duration::new(seconds, (nanos % SECOND) as u32))
     }
 
-    /// The values of an object, by name.
+    /// Reads each member of an object.
     pub fn entries<T>(
         &self,
         read: impl Fn(Node<'_>) -> Result<T, Error>,

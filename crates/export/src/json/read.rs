@@ -1,8 +1,10 @@
-//! Reads what [`JsonEncoder`](super::JsonEncoder) writes. Any input is safe: the reader never panics, takes at most
-//! [`MAX_JSON_BYTES`](crate::limits::MAX_JSON_BYTES), and its errors say where in the page they are.
+//! Parses the output of [`JsonEncoder`](super::JsonEncoder). The parser is safe on untrusted input:
+//! it never panics, accepts at most [`MAX_JSON_BYTES`](crate::limits::MAX_JSON_BYTES), and reports
+//! the location of each error.
 //!
-//! A few hundred bytes of a compressed histogram can become 450 KB of buckets. So a large page is read twice: first to measure it,
-//! keeping only its beginning, and again if it fits [`MAX_DECODED_BYTES`].
+//! A compressed histogram of a few hundred bytes can expand to 450 KB of buckets, so a large
+//! document is read twice. The first pass measures it and keeps only the first series. The second
+//! pass runs only if the result fits in [`MAX_DECODED_BYTES`].
 
 use super::node::{self, Node};
 use super::{LATEST_VERSION, UNITS};
@@ -16,8 +18,8 @@ use tachometer_engine::{Error, ExplicitBuckets, HistogramSnapshot, Kind, Snapsho
 use tachometer_input::Allowance;
 use tachometer_input::limits::MAX_DECODED_BYTES;
 
-/// Bytes of series that are kept before the page is known to fit [`MAX_DECODED_BYTES`].
-const TRIAL_BYTES: usize = 32 << 20;
+/// The bytes of series that the first pass may keep, before the total size is known.
+const FIRST_PASS_BYTES: usize = 32 << 20;
 
 /// A snapshot parsed from JSON. See [`JsonEncoder`](super::JsonEncoder) for an example.
 #[derive(Clone, Debug, PartialEq)]
@@ -93,8 +95,8 @@ impl JsonSnapshot {
     ///   observations;
     /// - the result would need more than [`MAX_DECODED_BYTES`] of memory.
     pub fn parse(page: &[u8]) -> Result<JsonSnapshot, Error> {
-        let value = node::parse(page, WHAT)?;
-        read_snapshot(&Node::root(&value, WHAT))
+        let value = node::parse(page, DOCUMENT_KIND)?;
+        read_snapshot(&Node::root(&value, DOCUMENT_KIND))
     }
 }
 
@@ -105,14 +107,15 @@ pub fn decoded_bytes(snapshot: &Snapshot) -> usize {
     let series = columns.layout.families.iter().flat_map(|family| {
         family.series.iter().map(|series| series_bytes(&family.definition.name, &series.labels))
     });
-    // A bucket counts as 8 bytes in memory and takes at most 9 decompressed. The headers in memory are the larger ones.
+    // A bucket counts as 8 bytes in memory and takes at most 9 when decompressed. The in-memory
+    // headers are larger than the encoded ones.
     let histograms = columns.histograms.iter().map(|histogram| histogram.cells());
     let histograms = histograms.map(|cells| cells.widest_heap() + cells.stored_buckets());
     let explicit = columns.histograms.iter().filter_map(|histogram| histogram.explicit());
     series.chain(histograms).chain(explicit.map(|it| explicit_bytes(it.bounds()))).sum()
 }
 
-/// The memory of explicit buckets: their bounds and counts, and the headers of their three allocations.
+/// Returns the memory used by explicit buckets: bounds, counts and three allocation headers.
 fn explicit_bytes(bounds: &[f64]) -> usize {
     size_of::<ExplicitBuckets>() + 4 * size_of::<usize>() + 2 * size_of_val(bounds)
 }
@@ -138,7 +141,7 @@ pub fn read_snapshot(root: &Node<'_>) -> Result<JsonSnapshot, Error> {
     })
 }
 
-const WHAT: &str = "JSON snapshot";
+const DOCUMENT_KIND: &str = "JSON snapshot";
 
 fn families(list: &Node<'_>) -> Result<Vec<JsonFamily>, Error> {
     let read = |keep_bytes| {
@@ -146,20 +149,21 @@ fn families(list: &Node<'_>) -> Result<Vec<JsonFamily>, Error> {
         let families = list.each(|node| family(&node, &allowance, keep_bytes))?;
         Ok::<_, Error>((allowance.used() <= keep_bytes).then_some(families))
     };
-    match read(TRIAL_BYTES)? {
+    match read(FIRST_PASS_BYTES)? {
         Some(families) => Ok(families),
         None => Ok(read(MAX_DECODED_BYTES)?.expect("the allowance is not exceeded")),
     }
 }
 
-/// The memory of a series without its buckets. Whoever lists series repeats the family's name for each.
+/// Returns the memory used by a series, excluding buckets. The family name is included because
+/// callers that list series copy it for each one.
 fn series_bytes<'a>(name: &str, labels: impl IntoIterator<Item = &'a (String, String)>) -> usize {
     let label = |pair: &(String, String)| size_of_val(pair) + pair.0.len() + pair.1.len();
     size_of::<JsonSeries>() + name.len() + labels.into_iter().map(label).sum::<usize>()
 }
 
-/// Counts `bytes` for what is at `node`.
-fn take(allowance: &Allowance, bytes: usize, node: &Node<'_>) -> Result<(), Error> {
+/// Charges `bytes` to the allowance. An error points at `node`.
+fn charge(allowance: &Allowance, bytes: usize, node: &Node<'_>) -> Result<(), Error> {
     allowance.take(bytes).map_err(|_| {
         node.error(format!(
             "the metrics expand to more than {MAX_DECODED_BYTES} bytes in memory; \
@@ -168,7 +172,8 @@ fn take(allowance: &Allowance, bytes: usize, node: &Node<'_>) -> Result<(), Erro
     })
 }
 
-/// Reads a family. Series are only measured once more than `keep_bytes` of the allowance are used.
+/// Reads a family. Once more than `keep_bytes` of the allowance is used, further series are
+/// measured but not kept.
 fn family(node: &Node<'_>, allowance: &Allowance, keep_bytes: usize) -> Result<JsonFamily, Error> {
     let kind = named(&node.field("type")?, &KINDS)?;
     let unit = named(&node.field("unit")?, &UNITS)?;
@@ -178,7 +183,7 @@ fn family(node: &Node<'_>, allowance: &Allowance, keep_bytes: usize) -> Result<J
         Kind::FloatHistogram => Some(node.field("bounds")?),
         _ => node.optional("bounds").filter(|_| is_histogram(kind)),
     };
-    // One more than the limit is enough to be found invalid.
+    // Reading one bound past the limit is enough to detect that there are too many.
     let limit = if kind == Kind::FloatHistogram { MAX_ADAPTER_BUCKETS } else { MAX_BUCKETS };
     let read = |list: Node<'_>| list.items()?.take(limit + 1).map(|one| one.float()).collect();
     let bounds: Option<Vec<f64>> = bounds.map(read).transpose()?;
@@ -197,7 +202,7 @@ fn family(node: &Node<'_>, allowance: &Allowance, keep_bytes: usize) -> Result<J
                 histogram.set_exported_bounds(bounds);
             }
         }
-        take(allowance, series_bytes(&name, &series.labels), &node)?;
+        charge(allowance, series_bytes(&name, &series.labels), &node)?;
         if allowance.used() <= keep_bytes {
             all.push(series);
         }
@@ -206,13 +211,13 @@ fn family(node: &Node<'_>, allowance: &Allowance, keep_bytes: usize) -> Result<J
     Ok(JsonFamily { name, kind, unit, help, series: all })
 }
 
-/// The value whose name is in `node`.
+/// Looks up the string at `node` in `names`.
 fn named<T: Copy>(node: &Node<'_>, names: &[(&str, T)]) -> Result<T, Error> {
     let text = node.text()?;
     let known = names.iter().find(|(name, _)| *name == text).map(|(_, value)| *value);
     known.ok_or_else(|| {
         let names: Vec<&str> = names.iter().map(|(name, _)| *name).collect();
-        let (last, others) = names.split_last().expect("there are some");
+        let (last, others) = names.split_last().expect("`names` is not empty");
         node.error(format!("{} or {last} was expected", others.join(", ")))
     })
 }
@@ -260,7 +265,7 @@ fn float_histogram(
         return Err(list.error(format!("the counts must not fall, nor exceed the count, {count}")));
     }
     let detail = histogram(&node.field("detail")?, unit, allowance)?;
-    take(allowance, explicit_bytes(bounds), node)?;
+    charge(allowance, explicit_bytes(bounds), node)?;
     let sum = node.field("sum")?.float()?;
     Ok(detail.with_received_explicit(bounds.to_vec(), cumulative.into(), count, sum))
 }
@@ -285,14 +290,14 @@ fn histogram(
     let octaves = match node.optional("octave_sums") {
         None => None,
         Some(sums) => {
-            let wanted = octaves_of(precision, &buckets);
-            if sums.items()?.count() != wanted {
+            let expected = octaves_of(precision, &buckets);
+            if sums.items()?.count() != expected {
                 return Err(sums.error(format!(
-                    "expected {wanted} sums, one for each power-of-two range that hdr uses"
+                    "expected {expected} sums, one for each power-of-two range that hdr uses"
                 )));
             }
             let read = sums.each(|node| node.sum())?;
-            // Each is below the limit, and there are at most 60.
+            // This cannot overflow: there are at most 60 sums, each within the limit.
             if read.iter().sum::<u128>() != total {
                 return Err(
                     sums.error(format!("the partial sums do not add up to the sum, {total}"))
@@ -305,11 +310,11 @@ fn histogram(
     let extremes = match (min, max) {
         _ if counted == 0 => None,
         (Some(min), Some(max)) => {
-            let (least, most) = (min.unsigned()?, max.unsigned()?);
-            if least > most {
-                return Err(min.error(format!("the minimum exceeds the maximum, {most}")));
+            let (lowest, highest) = (min.unsigned()?, max.unsigned()?);
+            if lowest > highest {
+                return Err(min.error(format!("the minimum exceeds the maximum, {highest}")));
             }
-            Some((least, most))
+            Some((lowest, highest))
         }
         _ => hdr_v2::extremes(precision, &buckets),
     };
@@ -319,6 +324,6 @@ fn histogram(
     }
     let histogram = Parts { precision, unit, buckets: &buckets, sums, extremes }.assemble();
     // Buckets count at full width, which merging can give them. Runs of empty buckets take no memory, but time to decompress.
-    take(allowance, histogram.cells().widest_heap().max(inflated_bytes), node)?;
+    charge(allowance, histogram.cells().widest_heap().max(inflated_bytes), node)?;
     Ok(histogram)
 }

@@ -3,7 +3,7 @@ use std::time::Duration;
 use tachometer_engine::{Engine, ManualClock, Registry};
 
 #[test]
-fn what_stands_still_is_encoded_twice_and_then_kept() {
+fn an_unchanged_histogram_is_encoded_twice_and_then_cached() {
     let registry = Registry::new();
     let wait = registry.histogram("wait", "Waited.").unwrap();
     registry.histogram("still", "Nothing.").unwrap();
@@ -12,8 +12,8 @@ fn what_stands_still_is_encoded_twice_and_then_kept() {
     let engine = engine.start().unwrap();
     let (mut kept, mut encoded) = (Kept::default(), Vec::new());
     kept.begin(2);
-    // By name: still, wait.
-    let mut page = |record: bool, trace: u8| {
+    // Histograms are sorted by name: `still`, then `wait`.
+    let mut scrape = |record: bool, trace: u8| {
         match (record, trace) {
             (false, _) => {}
             (true, 0) => wait.record(5),
@@ -30,18 +30,18 @@ fn what_stands_still_is_encoded_twice_and_then_kept() {
         }
         (out, encoded.clone())
     };
-    assert_eq!(page(true, 0), (vec![7, 0, 0, 1, 1], vec![0, 1]));
-    assert_eq!(page(true, 0), (vec![7, 0, 0, 1, 2], vec![0, 1]));
-    assert_eq!(page(true, 0), (vec![7, 0, 0, 1, 3], vec![1]));
-    assert_eq!(page(false, 0), (vec![7, 0, 0, 1, 3], vec![1]));
-    assert_eq!(page(false, 0), (vec![7, 0, 0, 1, 3], vec![]));
-    assert_eq!(page(true, 3), (vec![7, 0, 0, 1, 4], vec![1]));
-    assert_eq!(page(false, 0), (vec![7, 0, 0, 1, 4], vec![1]));
-    assert_eq!(page(false, 0), (vec![7, 0, 0, 1, 4], vec![]));
+    assert_eq!(scrape(true, 0), (vec![7, 0, 0, 1, 1], vec![0, 1]));
+    assert_eq!(scrape(true, 0), (vec![7, 0, 0, 1, 2], vec![0, 1]));
+    assert_eq!(scrape(true, 0), (vec![7, 0, 0, 1, 3], vec![1]));
+    assert_eq!(scrape(false, 0), (vec![7, 0, 0, 1, 3], vec![1]));
+    assert_eq!(scrape(false, 0), (vec![7, 0, 0, 1, 3], vec![]));
+    assert_eq!(scrape(true, 3), (vec![7, 0, 0, 1, 4], vec![1]));
+    assert_eq!(scrape(false, 0), (vec![7, 0, 0, 1, 4], vec![1]));
+    assert_eq!(scrape(false, 0), (vec![7, 0, 0, 1, 4], vec![]));
 }
 
 #[test]
-fn what_is_too_much_is_encoded_each_time() {
+fn a_histogram_that_exceeds_the_cache_is_encoded_every_time() {
     let registry = Registry::new();
     registry.histogram("still", "Nothing.").unwrap();
     let clock = ManualClock::at(Duration::from_secs(9));

@@ -23,7 +23,7 @@ fn decimals_are_exact() {
 }
 
 #[test]
-fn floats_come_back() {
+fn floats_round_trip() {
     let values = [0.0, -0.0, 1.0, -17.0, 0.1, 1e15, -1e14, 1e300, 5e-324, f64::MAX, f64::MIN];
     for value in values {
         let text = text(|out| float(out, value));
@@ -33,7 +33,7 @@ fn floats_come_back() {
 }
 
 #[test]
-fn a_gauge_cannot_pretend_to_be_the_end_of_its_series() {
+fn a_gauge_is_never_exported_as_a_staleness_marker() {
     let stale = 0x7ff0_0000_0000_0002;
     assert!(f64::from_bits(stale).is_nan());
     assert_eq!(exported(stale, Kind::Gauge, Unit::None).to_bits(), NAN.to_bits());
@@ -41,7 +41,7 @@ fn a_gauge_cannot_pretend_to_be_the_end_of_its_series() {
 
 #[test]
 fn bounds_are_canonical() {
-    // The specification's own examples, and what Go's %g makes of others.
+    // The specification's examples, and other values as Go's `%g` formats them.
     for (bound, text) in [
         (0.0, "0.0"),
         (0.001, "0.001"),

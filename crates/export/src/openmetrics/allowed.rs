@@ -1,19 +1,21 @@
 //! Finds the families whose values OpenMetrics does not allow for their type.
 //!
-//! A counter and the sum of a histogram or summary must be neither negative nor NaN, a quantile must not be negative, and a histogram
-//! with a negative bound must have no sum. A strict parser rejects the whole page otherwise. Only floats can break these rules.
+//! A counter and the sum of a histogram or summary must be neither negative nor NaN, a quantile
+//! must not be negative, and a histogram with a negative bound must have no sum. Otherwise a strict
+//! parser rejects the whole response. Only floats can break these rules.
 
 use crate::summaries::{Role, Summaries, SummaryPoint};
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{Kind, Snapshot};
 
-/// Returns the indices of these families in ascending order. `summaries` are those of the snapshot's layout.
+/// Returns the indices of such families in ascending order. `summaries` must match the snapshot's
+/// layout.
 pub(super) fn forbidden(snapshot: &Snapshot, summaries: &Summaries) -> impl Iterator<Item = usize> {
     let columns = snapshot.columns();
-    let is_total = |value: f64| value >= 0.0;
-    let is_summary = move |point: &SummaryPoint| {
-        is_total(point.sum.value(snapshot))
-            && is_total(point.count.value(snapshot))
+    let is_valid_total = |value: f64| value >= 0.0;
+    let is_valid_summary = move |point: &SummaryPoint| {
+        is_valid_total(point.sum.value(snapshot))
+            && is_valid_total(point.count.value(snapshot))
             && !point.quantiles.iter().any(|(_, quantile)| quantile.value(snapshot) < 0.0)
     };
     let families = columns.layout.families.iter().enumerate();
@@ -21,13 +23,17 @@ pub(super) fn forbidden(snapshot: &Snapshot, summaries: &Summaries) -> impl Iter
         let (definition, mut values) =
             (&family.definition, family.series.iter().map(|it| it.value));
         let is_allowed = match definition.kind {
-            Kind::FloatCounter => values.all(|at| is_total(f64::from_bits(columns.scalars[at]))),
+            Kind::FloatCounter => {
+                values.all(|at| is_valid_total(f64::from_bits(columns.scalars[at])))
+            }
             Kind::FloatHistogram => {
                 definition.buckets.bounds(definition.unit).iter().all(|bound| *bound >= 0.0)
-                    && values.all(|at| is_total(columns.histograms[at].sum_exported()))
+                    && values.all(|at| is_valid_total(columns.histograms[at].sum_exported()))
             }
             _ => match summaries.role(at) {
-                Role::Quantiles(summary) => summaries.all[summary].points.iter().all(is_summary),
+                Role::Quantiles(summary) => {
+                    summaries.all[summary].points.iter().all(is_valid_summary)
+                }
                 _ => true,
             },
         };

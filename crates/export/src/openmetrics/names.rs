@@ -1,5 +1,5 @@
-//! Chooses the type of each family on an OpenMetrics page, where a type reserves names beyond those of its samples
-//! (<https://prometheus.io/docs/specs/om/open_metrics_spec/#metricfamily>).
+//! Chooses the OpenMetrics type of each family. A type reserves more names than those of its
+//! samples (<https://prometheus.io/docs/specs/om/open_metrics_spec/#metricfamily>).
 //!
 //! A counter `x_total` also reserves `x` and `x_created`, for example. Samples keep the names that they have in the other formats, so
 //! if another family needs such a name, the counter gives up its type and is written as `unknown`, without a `_created` line. The
@@ -11,7 +11,7 @@ use std::collections::HashSet;
 use tachometer_engine::columns::{Layout, is_counter, is_histogram};
 use tachometer_engine::{Definition, Kind};
 
-/// The name and type of a family on the page.
+/// The name and type of a family in the output.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Header {
     pub(super) name: String,
@@ -21,7 +21,7 @@ pub(super) struct Header {
 /// The type of a family that can have any name and any values.
 pub(super) const UNKNOWN: &str = "unknown";
 
-/// The suffixes of a histogram's samples, in the order of the page.
+/// The suffixes of a histogram's samples, in output order.
 pub(super) const HISTOGRAM_SUFFIXES: [&str; 3] = ["_bucket", "_count", "_sum"];
 
 impl Header {
@@ -29,8 +29,8 @@ impl Header {
         Header { name: name.to_owned(), kind }
     }
 
-    /// The header of a family that is not part of a summary, regardless of other families.
-    fn natural(definition: &Definition) -> Header {
+    /// Returns the header of a family that is not part of a summary, ignoring name conflicts.
+    fn preferred(definition: &Definition) -> Header {
         let name = definition.name.as_str();
         let without = |suffix| name.strip_suffix(suffix).filter(|stem| !stem.is_empty());
         match definition.kind {
@@ -63,17 +63,17 @@ impl Header {
     }
 }
 
-/// The headers of a page.
+/// The headers of all families in a layout.
 #[derive(Debug)]
 pub(super) struct Headers {
     /// In the order of the layout. A sum or count is `None` if it is written with its summary.
     pub(super) families: Vec<Option<Header>>,
-    /// That of [`REJECTED`], unless the program has a metric of that name.
+    /// The header of [`REJECTED`], or `None` if the application has a metric with that name.
     pub(super) rejected: Option<Header>,
 }
 
 impl Headers {
-    /// `untyped` has the families, in ascending order, whose values their type does not allow.
+    /// `untyped` lists, in ascending order, the families whose values are invalid for their type.
     pub(super) fn of(layout: &Layout, summaries: &Summaries, untyped: &[usize]) -> Headers {
         let definition = |at: usize| &*layout.families[at].definition;
         let mut taken = HashSet::new();
@@ -82,14 +82,15 @@ impl Headers {
             taken.extend(suffixes.iter().map(|suffix| format!("{name}{suffix}")));
         }
         let has_rejected = taken.insert(REJECTED.to_owned());
-        let mut choose = |wanted: Header, name: &str, is_allowed: bool| {
-            let is_typed = is_allowed && wanted.reserve(name, &mut taken);
-            if is_typed { wanted } else { Header::new(name, UNKNOWN) }
+        let mut choose = |candidate: Header, name: &str, is_allowed: bool| {
+            let is_typed = is_allowed && candidate.reserve(name, &mut taken);
+            if is_typed { candidate } else { Header::new(name, UNKNOWN) }
         };
         let rejected = Header::new(REJECTED_FAMILY, "counter");
         let rejected = has_rejected.then(|| choose(rejected, REJECTED, true));
 
-        // The types that have the most to lose choose first. A summary's name sorts before those of its totals.
+        // The types that lose most by becoming `unknown` reserve their names first. A summary sorts
+        // before its sum and count.
         let rank = |at: usize| match definition(at).kind {
             kind if is_histogram(kind) => 0,
             kind if is_counter(kind) => 2,
@@ -100,15 +101,15 @@ impl Headers {
         let mut families: Vec<Option<Header>> = vec![None; order.len()];
         for at in order {
             let name = &definition(at).name;
-            let wanted = match summaries.role(at) {
+            let candidate = match summaries.role(at) {
                 Role::Quantiles(_) => Header::new(name, "summary"),
                 Role::Total(summary) => match &families[summaries.all[summary].family] {
                     Some(header) if header.kind == "summary" => continue,
-                    _ => Header::natural(definition(at)),
+                    _ => Header::preferred(definition(at)),
                 },
-                Role::Independent => Header::natural(definition(at)),
+                Role::Independent => Header::preferred(definition(at)),
             };
-            families[at] = Some(choose(wanted, name, untyped.binary_search(&at).is_err()));
+            families[at] = Some(choose(candidate, name, untyped.binary_search(&at).is_err()));
         }
         Headers { families, rejected }
     }

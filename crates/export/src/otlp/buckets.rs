@@ -1,9 +1,10 @@
-//! Exponential buckets of OTLP: a scale, the index of the first bucket, and the counts from there on.
+//! OTLP exponential buckets: a scale, the index of the first bucket, and consecutive counts.
 //!
-//! Bucket `i` holds the values in `(b^i, b^(i+1)]` with `b = 2^(2^-scale)`; Prometheus gives it the index `i + 1`. The
-//! neighbours `2j` and `2j + 1` are bucket `j` of the next coarser scale, so too many buckets become half as many without
-//! splitting a count. The first and the last bucket with a count determine the scale. Each bucket is then the sum of a range
-//! of the histogram's cells, whose ends are in a table.
+//! Bucket `i` holds the values in `(b^i, b^(i+1)]` with `b = 2^(2^-scale)`; Prometheus gives it the
+//! index `i + 1`. Buckets `2j` and `2j + 1` merge into bucket `j` of the next coarser scale, so the
+//! number of buckets can be halved without splitting a count. The first and last non-empty buckets
+//! determine the scale. Each bucket is then the sum of a range of HDR cells, which is looked up in
+//! a table.
 
 use crate::exponential;
 use once_cell::race::OnceBox;
@@ -11,7 +12,7 @@ use tachometer_engine::columns::shape_of;
 use tachometer_engine::columns::{Extremes, bucket_bounds};
 use tachometer_engine::{HistogramSnapshot, Precision, Unit};
 
-/// The buckets of one point. Keep one: it is filled again and again.
+/// The buckets of one data point. Reuse it to avoid allocations.
 #[derive(Debug, Default)]
 pub(super) struct Buckets {
     pub(super) scale: i32,
@@ -20,11 +21,12 @@ pub(super) struct Buckets {
     pub(super) counts: Vec<u64>,
 }
 
-/// A cell: its octave, and its index there.
+/// The position of an HDR cell: its octave (power-of-two range) and its index in that octave.
 type Cell = (usize, usize);
 
 impl Buckets {
-    /// Sets the buckets, at most `limit`, to those of `octaves`, which ascend. Returns the first and last cell with a count.
+    /// Fills at most `limit` buckets from `octaves`, which must be in ascending order. Returns the
+    /// first and last non-empty cells.
     pub(super) fn fill<'a>(
         &mut self,
         (precision, unit): (Precision, Unit),
@@ -37,7 +39,7 @@ impl Buckets {
         if first == (0, 0) {
             self.zero_count = octaves.clone().next().map_or(0, |(_, cells)| cells[0]);
         }
-        // The first count of a value above zero.
+        // The first non-empty cell above zero.
         let positive = match first {
             (0, 0) => octaves.clone().find_map(|(octave, cells)| {
                 let from = usize::from(octave == 0);
@@ -64,7 +66,7 @@ fn is_occupied(count: &u64) -> bool {
     *count > 0
 }
 
-/// The first and the last cell with a count.
+/// Returns the first and last non-empty cells.
 pub(super) fn occupied_ends<'a>(
     mut octaves: impl DoubleEndedIterator<Item = (usize, &'a [u64])> + Clone,
 ) -> Option<(Cell, Cell)> {
@@ -76,8 +78,10 @@ pub(super) fn occupied_ends<'a>(
     Some((octaves.find_map(first)?, last))
 }
 
-/// The smallest and the largest value of a difference whose first and last counts are at `ends`: those of the cells, or
-/// exactly where they are `seen` to be in them, or to be `now`'s of all time.
+/// Returns the minimum and maximum of a delta whose first and last non-empty cells are `ends`.
+///
+/// An extreme is exact if `seen` has a value in that cell. Otherwise it is the cell's bound,
+/// clamped to the all-time extreme of `now`.
 pub(super) fn extremes_between(
     ends: Option<(Cell, Cell)>,
     now: &HistogramSnapshot,
@@ -92,25 +96,25 @@ pub(super) fn extremes_between(
     Some((min.unwrap_or(low.max(all_min)), max.unwrap_or(high.min(all_max))))
 }
 
-/// Which cells are in which bucket, at one scale.
+/// Maps HDR cells to buckets at one scale.
 #[derive(Debug)]
 struct Table {
-    /// Steps of scale from the precision's own.
+    /// How many steps coarser this scale is than the finest one for the precision.
     shift: i32,
-    /// By ordinal: OTLP's index. That of zero means nothing.
+    /// The OTLP index of each cell, by ordinal. The entry for zero is a placeholder.
     indexes: Vec<i32>,
-    /// By bucket, from that of ordinal 1 on: the ordinal after its last cell.
+    /// The ordinal just past each bucket's last cell, starting with the bucket of ordinal 1.
     ends: Vec<usize>,
 }
 
-/// From the finest scale, 256 buckets an octave, to one bucket for all values up to 1 and one for those above.
+/// The number of scales, from 256 buckets per power of two down to two buckets that split at 1.
 const SHIFTS: usize = 16;
-/// Three precisions; recorded in the exported unit, or in nanoseconds.
+/// Three precisions, each recorded either in the exported unit or in nanoseconds.
 const SHAPES: usize = 6;
 
 impl Table {
-    /// The finest table that is `fine` enough, or else the coarsest there is.
-    fn of(precision: Precision, unit: Unit, fine: impl Fn(&Table) -> bool) -> &'static Table {
+    /// Returns the finest table that `fits`, or the coarsest if none does.
+    fn of(precision: Precision, unit: Unit, fits: impl Fn(&Table) -> bool) -> &'static Table {
         static TABLES: [[OnceBox<Table>; SHIFTS]; SHAPES] =
             [const { [const { OnceBox::new() }; SHIFTS] }; SHAPES];
         let scaled = unit.divisor() != 1;
@@ -121,11 +125,11 @@ impl Table {
         let mut last = None;
         for table in tables {
             last = Some(table);
-            if fine(table) {
+            if fits(table) {
                 break;
             }
         }
-        last.expect("there are several")
+        last.expect("`SHIFTS` is not zero")
     }
 
     fn new(precision: Precision, unit: Unit, shift: i32) -> Table {
@@ -143,13 +147,13 @@ impl Table {
         Table { shift, indexes, ends }
     }
 
-    /// How many buckets there are from one cell to another.
+    /// Returns the number of buckets that the ordinals `from..=to` span.
     fn buckets(&self, from: usize, to: usize) -> usize {
         (self.indexes[to] - self.indexes[from]) as usize + 1
     }
 
-    /// Adds `cells`, of which the first is that of ordinal `base`, to the buckets from `offset` on; only those of the ordinals
-    /// from `from` to `to`.
+    /// Adds the cells with ordinals in `from..to` to `counts`. `base` is the ordinal of `cells[0]`,
+    /// and `offset` is the index of `counts[0]`.
     fn add(
         &self,
         counts: &mut [u64],
@@ -165,20 +169,20 @@ impl Table {
         let mut cells = &cells[at - base..end - base];
         let bucket = (self.indexes[at] - self.indexes[0]) as usize;
         let counts = &mut counts[(self.indexes[at] - offset) as usize..];
-        for (count, &stretch) in counts.iter_mut().zip(&self.ends[bucket..]) {
-            if stretch >= end {
+        for (count, &bucket_end) in counts.iter_mut().zip(&self.ends[bucket..]) {
+            if bucket_end >= end {
                 *count += sum(cells);
                 break;
             }
-            let (mine, others) = cells.split_at(stretch - at);
-            *count += sum(mine);
-            (at, cells) = (stretch, others);
+            let (in_bucket, remaining) = cells.split_at(bucket_end - at);
+            *count += sum(in_bucket);
+            (at, cells) = (bucket_end, remaining);
         }
     }
 }
 
-/// The sum of a few cells. A bucket has from one to some dozens: too few for what a compiler makes of a plain loop, which is
-/// good for hundreds.
+/// Sums a short slice. A bucket has at most a few dozen cells, and the compiler optimizes a plain
+/// loop for hundreds.
 #[inline(always)]
 fn sum(cells: &[u64]) -> u64 {
     let (eights, rest) = cells.as_chunks::<8>();
@@ -203,7 +207,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_cell_is_in_the_bucket_that_ends_behind_it() {
+    fn every_cell_is_within_the_range_of_its_bucket() {
         for precision in [Precision::One, Precision::Two, Precision::Three] {
             for unit in [Unit::None, Unit::Nanoseconds] {
                 for shift in 0..SHIFTS as i32 {

@@ -1,7 +1,8 @@
-//! Metrics that no plan has: series that ended, and what refused `static` handles recorded.
+//! Metrics outside the request plan: end markers, and update counts of rejected `static` handles.
 //!
-//! A series that ended gets one last point without a value, whose flags say so. Otherwise a receiver that keeps the last value
-//! of each series would show it for minutes. A stream of deltas needs no such end: it stops when no more points come.
+//! A series that has ended gets a final point that is flagged as having no value. Otherwise a
+//! receiver that keeps the last value of each series would show it for minutes. A delta stream
+//! needs no marker, because it ends when its points stop.
 
 use super::plan::{SummaryMetric, by_metric, nanoseconds};
 use super::{Settings, Temporality};
@@ -25,13 +26,14 @@ pub(super) struct ExtraMetric {
 #[derive(Debug)]
 pub(super) struct ExtraPoint {
     pub(super) labels: Labels,
-    /// When the series began, in nanoseconds since 1970-01-01 UTC.
+    /// The start time of the series, in nanoseconds since the Unix epoch.
     pub(super) created: Option<u64>,
     /// `None` for a series that ended.
     pub(super) count: Option<u64>,
 }
 
-/// The metrics that mark the ends of series. A series that was replaced is the same stream with a later start, and needs none.
+/// The metrics that mark series as ended. A replaced series needs no marker, because it is the same
+/// stream with a later start time.
 #[derive(Debug, Default)]
 pub(super) struct EndMarkers {
     pub(super) metrics: Vec<ExtraMetric>,
@@ -53,7 +55,7 @@ impl EndMarkers {
                 (&layout.families[index], &layout.families[index].definition);
             match summaries.role(index) {
                 Role::Independent => {}
-                // The point of a summary ends with its count.
+                // A summary's point ends when its count series does.
                 Role::Total(at) if summaries.all[at].counts == index => {
                     let summary = &summaries.all[at];
                     let points = positions.iter().map(|it| summary.points[it.at].clone());
@@ -70,8 +72,8 @@ impl EndMarkers {
                 continue;
             }
             let series = Vec::from_iter(positions.iter().map(|it| &family.series[it.at]));
-            for these in by_metric(definition, &series, settings) {
-                let points = these.iter().map(|one| ExtraPoint {
+            for chunk in by_metric(definition, &series, settings) {
+                let points = chunk.iter().map(|one| ExtraPoint {
                     labels: one.labels.clone(),
                     created: (!is_gauge(definition.kind)).then(|| nanoseconds(one.created())),
                     count: None,
@@ -84,7 +86,7 @@ impl EndMarkers {
     }
 }
 
-/// The metric of what refused `static` handles recorded.
+/// Builds the metric that counts updates through rejected `static` handles.
 pub(super) fn rejected(rejected: &[(String, u64)]) -> ExtraMetric {
     let points = rejected.iter().enumerate().map(|(index, (name, count))| {
         let labels = [("index", index.to_string()), ("metric", name.clone())];

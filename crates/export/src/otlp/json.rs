@@ -1,8 +1,8 @@
 //! OTLP metrics as JSON: proto3's mapping with OTLP's exceptions
 //! (<https://opentelemetry.io/docs/specs/otlp/#json-protobuf-encoding>).
 //!
-//! Names in lowerCamelCase; 64-bit integers are strings, enumerations numbers, identifiers of traces and spans hexadecimal;
-//! floats that JSON has no number for are `"NaN"`, `"Infinity"` and `"-Infinity"`.
+//! Names are in lowerCamelCase. 64-bit integers are strings, enums are numbers, and trace and span
+//! IDs are hexadecimal. Non-finite floats are `"NaN"`, `"Infinity"` and `"-Infinity"`.
 
 use super::buckets::Buckets;
 use super::extra::{ExtraMetric, NO_RECORDED_VALUE};
@@ -19,15 +19,16 @@ use tachometer_engine::columns::{is_counter, is_gauge};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, Exemplar, Kind, Snapshot};
 
-/// What stands around the parts of a request.
+/// The prefix and suffix that enclose the parts of a request.
 pub(super) const OPEN: &[u8] = b"{\"resourceMetrics\":[";
 pub(super) const CLOSE: &[u8] = b"]}";
 
 #[derive(Debug, Default)]
 pub(super) struct Json {
-    /// A part up to its first metric.
+    /// The prefix of a part, up to its first metric.
     part: Vec<u8>,
-    /// A metric up to its first point; a point up to behind its attributes.
+    /// The prefix of each metric (up to its first point) and of each point (through its
+    /// attributes).
     metrics: Vec<u8>,
 }
 
@@ -39,9 +40,9 @@ impl Format for Json {
         part.extend_from_slice(b"{\"resource\":{");
         attributes(part, &settings.resource);
         part.extend_from_slice(b"},\"scopeMetrics\":[{\"scope\":{");
-        named(part, b"name", SCOPE_NAME);
+        string_field(part, b"name", SCOPE_NAME);
         part.push(b',');
-        named(part, b"version", env!("CARGO_PKG_VERSION"));
+        string_field(part, b"version", env!("CARGO_PKG_VERSION"));
         if !settings.scope.is_empty() {
             part.push(b',');
             attributes(part, &settings.scope);
@@ -135,7 +136,7 @@ impl Format for Json {
     ) {
         let value = |series: &Scalar| snapshot.map_or(0.0, |snapshot| series.value(snapshot));
         separate(out, first);
-        texts(out, &metric.definition);
+        metadata(out, &metric.definition);
         out.extend_from_slice(b",\"summary\":{\"dataPoints\":[");
         for (index, point) in metric.points.iter().enumerate() {
             separate(out, index == 0);
@@ -154,7 +155,7 @@ impl Format for Json {
             }
             out.push(b']');
             if snapshot.is_none() {
-                small(out, b",\"flags\":", NO_RECORDED_VALUE as i32);
+                int32(out, b",\"flags\":", NO_RECORDED_VALUE as i32);
             }
             out.push(b'}');
         }
@@ -180,9 +181,9 @@ impl Format for Json {
 }
 
 fn exponential(out: &mut Vec<u8>, buckets: &Buckets) {
-    small(out, b",\"scale\":", buckets.scale);
+    int32(out, b",\"scale\":", buckets.scale);
     integer(out, b",\"zeroCount\":\"", buckets.zero_count);
-    small(out, b",\"positive\":{\"offset\":", buckets.offset);
+    int32(out, b",\"positive\":{\"offset\":", buckets.offset);
     out.extend_from_slice(b",\"bucketCounts\":[");
     for (index, &count) in buckets.counts.iter().enumerate() {
         separate(out, index == 0);
@@ -205,21 +206,21 @@ fn explicit(out: &mut Vec<u8>, buckets: Explicit<'_>) {
     out.push(b']');
 }
 
-/// A metric up to behind its name, description and unit.
-fn texts(out: &mut Vec<u8>, definition: &Definition) {
+/// Opens a metric and writes its name, description and unit.
+fn metadata(out: &mut Vec<u8>, definition: &Definition) {
     out.push(b'{');
-    named(out, b"name", &definition.name);
+    string_field(out, b"name", &definition.name);
     for (key, text) in [(&b"description"[..], &*definition.help), (b"unit", ucum(definition))] {
         if !text.is_empty() {
             out.push(b',');
-            named(out, key, text);
+            string_field(out, key, text);
         }
     }
 }
 
-/// A metric up to its first point.
+/// Writes a metric up to its first point.
 fn head(out: &mut Vec<u8>, definition: &Definition, temporality: Temporality) {
-    texts(out, definition);
+    metadata(out, definition);
     let is_gauge = is_gauge(definition.kind);
     out.extend_from_slice(match definition.kind {
         _ if is_gauge => b",\"gauge\":{",
@@ -228,7 +229,7 @@ fn head(out: &mut Vec<u8>, definition: &Definition, temporality: Temporality) {
         _ => b",\"sum\":{",
     });
     if !is_gauge {
-        small(out, b"\"aggregationTemporality\":", temporality_number(temporality) as i32);
+        int32(out, b"\"aggregationTemporality\":", temporality_number(temporality) as i32);
         out.push(b',');
     }
     if is_counter(definition.kind) {
@@ -237,7 +238,7 @@ fn head(out: &mut Vec<u8>, definition: &Definition, temporality: Temporality) {
     out.extend_from_slice(b"\"dataPoints\":[");
 }
 
-/// A point up to behind its attributes.
+/// Opens a point and writes its attributes.
 fn open_point(out: &mut Vec<u8>, labels: &Labels) {
     out.push(b'{');
     if !labels.is_empty() {
@@ -246,7 +247,7 @@ fn open_point(out: &mut Vec<u8>, labels: &Labels) {
     }
 }
 
-/// The times and the value of a scalar's point; without one, a flag that says so.
+/// Writes a scalar point's timestamps and its value, or the no-value flag, and closes the point.
 fn end_point(out: &mut Vec<u8>, start: Option<u64>, time: u64, number: Option<Number>) {
     if let Some(start) = start {
         integer(out, b"\"startTimeUnixNano\":\"", start);
@@ -255,7 +256,7 @@ fn end_point(out: &mut Vec<u8>, start: Option<u64>, time: u64, number: Option<Nu
     integer(out, b"\"timeUnixNano\":\"", time);
     match number {
         Some(number) => value(out, number),
-        None => small(out, b",\"flags\":", NO_RECORDED_VALUE as i32),
+        None => int32(out, b",\"flags\":", NO_RECORDED_VALUE as i32),
     }
     out.push(b'}');
 }
@@ -280,37 +281,37 @@ fn separate(out: &mut Vec<u8>, first: bool) {
     }
 }
 
-/// `"attributes":[…]`
+/// Writes `"attributes":[…]`.
 fn attributes(out: &mut Vec<u8>, attributes: &[(String, String)]) {
     out.extend_from_slice(b"\"attributes\":[");
     for (index, (key, value)) in attributes.iter().enumerate() {
         separate(out, index == 0);
         out.push(b'{');
-        named(out, b"key", key);
+        string_field(out, b"key", key);
         out.extend_from_slice(b",\"value\":{");
-        named(out, b"stringValue", value);
+        string_field(out, b"stringValue", value);
         out.extend_from_slice(b"}}");
     }
     out.push(b']');
 }
 
-/// `"key":"text"`
-fn named(out: &mut Vec<u8>, key: &[u8], text: &str) {
+/// Writes `"key":"text"`.
+fn string_field(out: &mut Vec<u8>, key: &[u8], text: &str) {
     out.push(b'"');
     out.extend_from_slice(key);
     out.extend_from_slice(b"\":");
     escape::json(out, text);
 }
 
-/// `key`, which ends in the opening quote, and a 64-bit integer: those are strings.
+/// Writes `key` and a 64-bit integer as a string. `key` must include the opening quote.
 fn integer(out: &mut Vec<u8>, key: &[u8], value: impl itoa::Integer) {
     out.extend_from_slice(key);
     number::integer(out, value);
     out.push(b'"');
 }
 
-/// `key` and an integer of 32 bits.
-fn small(out: &mut Vec<u8>, key: &[u8], value: i32) {
+/// Writes `key` and a 32-bit integer.
+fn int32(out: &mut Vec<u8>, key: &[u8], value: i32) {
     out.extend_from_slice(key);
     number::integer(out, value);
 }
@@ -322,15 +323,15 @@ fn value(out: &mut Vec<u8>, number: Number) {
     }
 }
 
-/// `key` and a float: the shortest text that is read back as it.
+/// Writes `key` and the shortest representation of `value` that round-trips.
 fn float(out: &mut Vec<u8>, key: &[u8], value: f64) {
     out.extend_from_slice(key);
-    // Writing to a vector does not fail.
+    // Writing to a `Vec` cannot fail.
     let _ = match value {
         _ if value.is_nan() => out.write_all(b"\"NaN\""),
         f64::INFINITY => out.write_all(b"\"Infinity\""),
         f64::NEG_INFINITY => out.write_all(b"\"-Infinity\""),
-        // Of a float's forms the one that has an exponent where it is long; both are JSON.
+        // Unlike `Display`, `Debug` uses an exponent for long numbers. Both are valid JSON.
         _ => write!(out, "{value:?}"),
     };
 }

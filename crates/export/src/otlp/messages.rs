@@ -1,4 +1,4 @@
-//! OTLP's protobuf messages that are written in several places: metrics, attributes, exemplars.
+//! Shared writers for OTLP protobuf messages: metrics, attributes and exemplars.
 
 use super::Temporality;
 use super::plan::{number, ucum};
@@ -7,7 +7,7 @@ use crate::wire::Wire;
 use tachometer_engine::columns::{is_counter, is_gauge};
 use tachometer_engine::{Definition, Exemplar, Kind};
 
-/// Field numbers. A name begins with its message, unless the field is the same in all messages that have it.
+/// Field numbers. Each name is prefixed with its message, unless all messages use the same number.
 pub(super) mod field {
     pub const REQUEST_RESOURCE_METRICS: u32 = 1;
     pub const RESOURCE: u32 = 1;
@@ -67,16 +67,16 @@ pub(super) mod field {
     pub const EXEMPLAR_AS_INT: u32 = 6;
 }
 
-/// Bytes of a field of eight bytes with its tag.
-pub(super) const FIXED: usize = 9;
+/// The length of a 64-bit field, including its tag.
+pub(super) const FIXED64_LEN: usize = 9;
 
-pub(super) fn texts(out: &mut Vec<u8>, definition: &Definition) {
+pub(super) fn metadata(out: &mut Vec<u8>, definition: &Definition) {
     out.bytes(field::NAME, definition.name.as_bytes());
     out.bytes(field::DESCRIPTION, definition.help.as_bytes());
     out.bytes(field::UNIT, ucum(definition).as_bytes());
 }
 
-/// The field of `Metric` that has the points of `kind`.
+/// Returns the field of `Metric` that holds points of `kind`.
 pub(super) fn data_field(kind: Kind) -> u32 {
     match kind {
         _ if is_gauge(kind) => field::GAUGE,
@@ -86,7 +86,7 @@ pub(super) fn data_field(kind: Kind) -> u32 {
     }
 }
 
-/// The field that has the attributes of a point of `kind`.
+/// Returns the field that holds the attributes of a point of `kind`.
 pub(super) fn attributes_field(kind: Kind) -> u32 {
     match kind {
         Kind::Histogram => field::HISTOGRAM_ATTRIBUTES,
@@ -95,7 +95,7 @@ pub(super) fn attributes_field(kind: Kind) -> u32 {
     }
 }
 
-/// The fields of a `HistogramDataPoint` from its count to its bounds.
+/// Writes the count, sum, bucket counts and bounds of a `HistogramDataPoint`.
 pub(super) fn explicit_buckets(out: &mut Vec<u8>, buckets: Explicit<'_>, sum: f64) {
     out.fixed64(field::COUNT, buckets.count);
     out.double(field::HISTOGRAM_SUM, sum);
@@ -107,7 +107,7 @@ pub(super) fn explicit_buckets(out: &mut Vec<u8>, buckets: Explicit<'_>, sum: f6
     }
 }
 
-/// A whole metric, which ends with its points.
+/// Writes a complete metric, with `points` as its last bytes.
 pub(super) fn metric(
     out: &mut Vec<u8>,
     definition: &Definition,
@@ -116,7 +116,7 @@ pub(super) fn metric(
 ) {
     let kind = definition.kind;
     out.message(field::METRICS, |out| {
-        texts(out, definition);
+        metadata(out, definition);
         out.message(data_field(kind), |out| {
             if !is_gauge(kind) {
                 out.uint(field::TEMPORALITY, number(temporality));
@@ -127,26 +127,27 @@ pub(super) fn metric(
     });
 }
 
-/// A `KeyValue` of each label. An empty value is written as an empty string: without it there would be no value.
+/// Writes a `KeyValue` for each label. An empty string is written explicitly, because omitting it
+/// would leave the value unset.
 pub(super) fn attributes<'a>(
     out: &mut Vec<u8>,
     field: u32,
     labels: impl IntoIterator<Item = &'a (String, String)>,
 ) {
-    labels.into_iter().for_each(|(key, value)| {
+    for (key, value) in labels {
         out.message(field, |out| {
             out.bytes(field::KEY, key.as_bytes());
             out.message(field::VALUE, |out| {
                 out.message(field::STRING_VALUE, |out| out.extend_from_slice(value.as_bytes()));
             });
         });
-    });
+    }
 }
 
-/// The length of an exemplar: time and value, the trace, and the span if there is one.
+/// Returns the encoded length of an exemplar: time, value, trace ID and optional span ID.
 pub(super) fn exemplar_len(exemplar: &Exemplar) -> usize {
     let span = if exemplar.span_id == [0; 8] { 0 } else { 2 + exemplar.span_id.len() };
-    2 * FIXED + 2 + exemplar.trace_id.len() + span
+    2 * FIXED64_LEN + 2 + exemplar.trace_id.len() + span
 }
 
 pub(super) fn exemplar(out: &mut Vec<u8>, time: u64, value: Number, exemplar: &Exemplar) {

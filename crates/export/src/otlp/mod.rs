@@ -1,14 +1,18 @@
-//! OpenTelemetry's metrics, as protobuf and as JSON
+//! OpenTelemetry metrics, as protobuf and as JSON
 //! (`opentelemetry.proto.collector.metrics.v1.ExportMetricsServiceRequest`,
-//! <https://opentelemetry.io/docs/specs/otlp/>, <https://opentelemetry.io/docs/specs/otel/metrics/data-model/>).
+//! <https://opentelemetry.io/docs/specs/otlp/>,
+//! <https://opentelemetry.io/docs/specs/otel/metrics/data-model/>).
 //!
-//! [`walk`] computes every point of a snapshot; [`protobuf`] and [`json`] write them. What does not change from one snapshot to
-//! the next ([`plan`]) is rendered once for each layout. A cursor keeps what the receiver has
-//! acknowledged, and [`buckets`] makes exponential buckets of what was recorded since.
+//! [`walk`] computes the data points of a snapshot, and [`protobuf`] and [`json`] write them. The
+//! bytes that are the same in every snapshot ([`plan`]) are rendered once per layout. A cursor
+//! tracks the last acknowledged snapshot, and [`buckets`] converts the observations since then to
+//! exponential buckets.
 //!
-//! A request is a sequence of `ResourceMetrics` of at most about [`Sink::FULL`] bytes and one series each: a protobuf message
-//! has its length in front, so only whole parts can be handed on. All parts have the same resource and scope, and a family with
-//! many series is spread over several. Receivers identify series by resource, scope, name and attributes, not by their place.
+//! A request is a sequence of *parts*. Each is a `ResourceMetrics` of at most about [`Sink::FULL`]
+//! bytes plus one series. A protobuf message is length-prefixed, so only complete parts can be
+//! flushed. All parts have the same resource and scope, and a large family spans several. This is
+//! safe because receivers identify a series by resource, scope, name and attributes, not by
+//! position.
 
 mod buckets;
 mod extra;
@@ -105,18 +109,18 @@ pub enum Temporality {
 pub struct OtlpEncoder {
     settings: Settings,
     encoding: Encoding,
-    /// The layout that `plan` is for; zero for none.
+    /// The ID of the layout that `plan` was built for, or zero.
     layout: u64,
     plan: RequestPlan,
-    /// At the last snapshot that was delivered.
+    /// Positioned at the last delivered snapshot.
     cursor: Cursor,
-    /// Used again for each histogram.
-    memory: (Buckets, HistogramIncrease),
+    /// Scratch space for the current histogram.
+    scratch: (Buckets, HistogramIncrease),
     /// See [`Walk::ends`].
     ends: Vec<(usize, usize)>,
 }
 
-/// What does not come from the snapshot.
+/// The encoder's configuration.
 #[derive(Debug)]
 struct Settings {
     temporality: Temporality,
@@ -126,7 +130,7 @@ struct Settings {
 }
 
 impl Settings {
-    /// From when on metrics of a kind count.
+    /// Returns the temporality used for metrics of `kind`.
     fn temporality_of(&self, kind: Kind) -> Temporality {
         match kind {
             Kind::UpDownCounter => Temporality::Cumulative,
@@ -178,7 +182,7 @@ impl OtlpEncoder {
             layout: 0,
             plan: RequestPlan::default(),
             cursor: Cursor::new(Tracked::Series),
-            memory: Default::default(),
+            scratch: Default::default(),
             ends: Vec::new(),
         }
     }
@@ -187,12 +191,12 @@ impl OtlpEncoder {
     #[must_use]
     pub fn temporality(mut self, temporality: Temporality) -> Self {
         self.settings.temporality = temporality;
-        // Other streams, of which the receiver has nothing.
+        // Changing the temporality starts new streams, so nothing has been acknowledged.
         self.cursor = Cursor::new(match temporality {
             Temporality::Cumulative => Tracked::Series,
             Temporality::Delta => Tracked::Values,
         });
-        self.forget();
+        self.invalidate_plan();
         self
     }
 
@@ -204,8 +208,8 @@ impl OtlpEncoder {
     /// Returns an error if the key is empty or too long, the value is too long, or there would be
     /// more than [`MAX_OTLP_ATTRIBUTES`] attributes.
     pub fn resource(mut self, key: &str, value: &str) -> Result<Self, Error> {
-        set(&mut self.settings.resource, "resource", key, value)?;
-        self.forget();
+        set_attribute(&mut self.settings.resource, "resource", key, value)?;
+        self.invalidate_plan();
         Ok(self)
     }
 
@@ -216,8 +220,8 @@ impl OtlpEncoder {
     ///
     /// Returns the same errors as [`OtlpEncoder::resource`].
     pub fn scope(mut self, key: &str, value: &str) -> Result<Self, Error> {
-        set(&mut self.settings.scope, "scope", key, value)?;
-        self.forget();
+        set_attribute(&mut self.settings.scope, "scope", key, value)?;
+        self.invalidate_plan();
         Ok(self)
     }
 
@@ -239,11 +243,11 @@ impl OtlpEncoder {
             return Err(Error::InvalidSetting { setting: "max_buckets", reason });
         }
         self.settings.max_buckets = buckets;
-        self.forget();
+        self.invalidate_plan();
         Ok(self)
     }
 
-    fn forget(&mut self) {
+    fn invalidate_plan(&mut self) {
         self.layout = 0;
         self.plan = RequestPlan::default();
     }
@@ -322,15 +326,17 @@ impl Encoder for OtlpEncoder {
             };
             self.layout = layout.id;
         }
-        let OtlpEncoder { settings, plan, cursor, memory, ends, .. } = self;
+        let OtlpEncoder { settings, plan, cursor, scratch, ends, .. } = self;
         let diff = cursor.diff(snapshot);
         let ended = &EndMarkers::of(diff, settings);
         match &mut self.encoding {
             Encoding::Protobuf(format) => {
-                Walk { format, snapshot, plan, diff, ended, settings, memory, ends }.write(sink)?;
+                Walk { format, snapshot, plan, diff, ended, settings, scratch, ends }
+                    .write(sink)?;
             }
             Encoding::Json(format) => {
-                Walk { format, snapshot, plan, diff, ended, settings, memory, ends }.write(sink)?;
+                Walk { format, snapshot, plan, diff, ended, settings, scratch, ends }
+                    .write(sink)?;
             }
         }
         self.cursor.stage(snapshot);
@@ -339,22 +345,25 @@ impl Encoder for OtlpEncoder {
 }
 
 /// Adds or replaces an attribute.
-fn set(
+fn set_attribute(
     attributes: &mut Vec<(String, String)>,
-    of: &str,
+    owner: &str,
     key: &str,
     value: &str,
 ) -> Result<(), Error> {
     if key.is_empty() || key.len() > MAX_NAME_BYTES {
         let reason = format!(
-            "it has {} bytes, but a key of the {of} must have 1 to {MAX_NAME_BYTES}",
+            "it has {} bytes, but a key of the {owner} must have 1 to {MAX_NAME_BYTES}",
             key.len()
         );
         return Err(Error::InvalidName { name: key.to_owned(), reason });
     }
     if value.len() > MAX_LABEL_VALUE_BYTES {
         return Err(Error::TooMany {
-            what: format!("bytes in the value of attribute {key:?} of the {of} ({})", value.len()),
+            what: format!(
+                "bytes in the value of attribute {key:?} of the {owner} ({})",
+                value.len()
+            ),
             limit: MAX_LABEL_VALUE_BYTES,
             advice: "shorten the value",
         });
@@ -365,7 +374,7 @@ fn set(
     }
     if attributes.len() == MAX_OTLP_ATTRIBUTES {
         return Err(Error::TooMany {
-            what: format!("attributes of the {of}, when adding {key:?}"),
+            what: format!("attributes of the {owner}, when adding {key:?}"),
             limit: MAX_OTLP_ATTRIBUTES,
             advice: "remove attributes that no query uses",
         });
@@ -374,7 +383,7 @@ fn set(
     Ok(())
 }
 
-/// What the specification has a service be called that was given no name.
+/// Returns the default service name that the specification prescribes.
 fn unknown_service() -> String {
     let path = std::env::current_exe().ok();
     match path.as_deref().and_then(std::path::Path::file_name) {

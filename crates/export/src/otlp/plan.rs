@@ -1,4 +1,5 @@
-//! What stays the same from one snapshot to the next: which series are in which `Metric`, and their rendered text.
+//! The layout-dependent part of a request: the assignment of series to metrics, and their
+//! pre-rendered bytes.
 
 use super::extra::ExtraMetric;
 use super::walk::{HistogramPoint, NumberPoint};
@@ -14,7 +15,7 @@ use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 pub(super) struct RequestPlan {
     pub(super) metrics: Vec<Metric>,
     pub(super) points: Vec<Point>,
-    /// They follow the other metrics, and are rendered for each request.
+    /// Summaries follow the other metrics, and are rendered for each request.
     pub(super) summaries: Vec<SummaryMetric>,
 }
 
@@ -42,28 +43,29 @@ impl SummaryMetric {
 pub(super) struct Metric {
     pub(super) kind: Kind,
     pub(super) unit: Unit,
-    /// Where the format rendered it.
+    /// The position of the pre-rendered bytes in the format's buffer.
     pub(super) text: Range<usize>,
-    /// Of [`RequestPlan::points`].
+    /// A range of [`RequestPlan::points`].
     pub(super) points: Range<usize>,
 }
 
 #[derive(Debug)]
 pub(super) struct Point {
-    /// Where the format rendered it.
+    /// The position of the pre-rendered bytes in the format's buffer.
     pub(super) text: Range<usize>,
     /// Index among the snapshot's scalars, or among its histograms.
     pub(super) value: usize,
-    /// When the series began, in nanoseconds since 1970-01-01 UTC.
+    /// The start time of the series, in nanoseconds since the Unix epoch.
     pub(super) created: u64,
 }
 
-/// One of the two encodings. What depends on the layout only is rendered once, the rest written for each snapshot.
+/// An OTLP encoding. Bytes that depend only on the layout are rendered once, and the rest are
+/// written for each snapshot.
 pub(super) trait Format {
-    /// Forgets everything, and renders what stands around the metrics of `layout`.
+    /// Clears all cached state, and renders the resource and scope for `layout`.
     fn begin_layout(&mut self, settings: &Settings, layout: &Layout);
 
-    /// Renders a metric with these series. Returns where it is, and pushes where each series is.
+    /// Renders a metric and returns its byte range. Pushes the range of each series to `points`.
     fn render_metric(
         &mut self,
         definition: &Definition,
@@ -72,29 +74,31 @@ pub(super) trait Format {
         points: &mut Vec<Range<usize>>,
     ) -> Range<usize>;
 
-    /// Begins and ends a request.
+    /// Opens a request, which `close` ends.
     fn open(&self, _: &mut Vec<u8>) {}
     fn close(&self, _: &mut Vec<u8>) {}
 
-    /// Begins a `ResourceMetrics` with one `ScopeMetrics`, and ends the one that began at `at`.
+    /// Opens a `ResourceMetrics` with one `ScopeMetrics`. `close_part` takes its start offset.
     fn open_part(&self, out: &mut Vec<u8>, first: bool);
     fn close_part(&self, out: &mut Vec<u8>, at: usize);
 
-    /// Begins a metric, and ends the one that began at `at`.
+    /// Opens a metric. `close_metric` takes its start offset.
     fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric, first: bool);
     fn close_metric(&self, out: &mut Vec<u8>, metric: &Metric, at: usize);
 
-    /// Writes the point of a scalar. `place` is where its metric began, and whether it is the metric's first point.
+    /// Writes a scalar point. `place` holds the metric's start offset and whether this is its first
+    /// point.
     fn number(&self, out: &mut Vec<u8>, place: (usize, bool), point: NumberPoint<'_>);
 
-    /// Writes the last point of an unchanged histogram again, with other times. Returns `false` if it was not kept.
+    /// Copies the cached point of an unchanged histogram and updates its timestamps. Returns
+    /// `false` on a cache miss.
     fn repeat(&self, _: &mut Vec<u8>, _: &Snapshot, _: &Point, _times: [u64; 2]) -> bool {
         false
     }
 
     fn histogram(&mut self, out: &mut Vec<u8>, first: bool, point: &HistogramPoint<'_>);
 
-    /// Writes a metric of summaries with their values in `snapshot`, or else as ended.
+    /// Writes a summary metric with its values in `snapshot`, or end markers if that is `None`.
     fn summary(
         &self,
         out: &mut Vec<u8>,
@@ -104,14 +108,15 @@ pub(super) trait Format {
         snapshot: Option<&Snapshot>,
     );
 
-    /// Writes a metric that the plan does not have.
+    /// Writes a metric that is not in the plan.
     fn extra(&self, out: &mut Vec<u8>, first: bool, time: u64, metric: &ExtraMetric);
 }
 
-/// The UCUM name of the exported unit. Without a unit it is empty: `1` would say that it is a ratio.
+/// Returns the UCUM name of the exported unit. A unitless metric gets an empty name, because `1`
+/// denotes a ratio.
 pub(super) fn ucum(definition: &Definition) -> &'static str {
     match definition.unit {
-        // This is only how its HDR buckets are stored.
+        // Here the unit only describes how the HDR buckets are stored.
         Unit::Billionths if definition.kind == Kind::FloatHistogram => "",
         Unit::None => "",
         Unit::Nanoseconds | Unit::Seconds => "s",
@@ -120,7 +125,7 @@ pub(super) fn ucum(definition: &Definition) -> &'static str {
     }
 }
 
-/// OTLP's number for a temporality.
+/// Returns the OTLP enum value of a temporality.
 pub(super) fn number(temporality: Temporality) -> u64 {
     match temporality {
         Temporality::Delta => 1,
@@ -128,12 +133,12 @@ pub(super) fn number(temporality: Temporality) -> u64 {
     }
 }
 
-/// About the most bytes of a scalar's point, and of an attribute, besides their texts.
+/// Approximate upper bounds on the size of a scalar point and of an attribute, excluding strings.
 const POINT_BYTES: usize = 64;
 const ATTRIBUTE_BYTES: usize = 16;
-/// The usual most bytes of a bucket's count.
+/// A typical upper bound on the size of a bucket count.
 const COUNT_BYTES: usize = 3;
-/// The bytes of an explicit bucket or a quantile.
+/// The size of an explicit bucket or a quantile.
 const PAIR_BYTES: usize = 20;
 
 impl RequestPlan {
@@ -186,12 +191,12 @@ pub(super) fn by_metric<'a>(
     split(series, move |one| point_bytes(&one.labels).saturating_add(buckets))
 }
 
-/// About the bytes of a point, without buckets or quantiles.
+/// Estimates the size of a point, excluding buckets and quantiles.
 fn point_bytes(labels: &Labels) -> usize {
     POINT_BYTES + labels.iter().map(|(k, v)| k.len() + v.len() + ATTRIBUTE_BYTES).sum::<usize>()
 }
 
-/// Divides points among metrics, each with as many as fill about half a part of a request, at least one.
+/// Splits points into non-empty chunks, one per metric, that each fill about half of a part.
 fn split<T>(mut rest: &[T], bytes_of: impl Fn(&T) -> usize) -> impl Iterator<Item = &[T]> {
     std::iter::from_fn(move || {
         let mut bytes = 0usize;
@@ -199,13 +204,13 @@ fn split<T>(mut rest: &[T], bytes_of: impl Fn(&T) -> usize) -> impl Iterator<Ite
             bytes = bytes.saturating_add(bytes_of(one));
             bytes <= Sink::FULL / 2
         };
-        let (these, others) = rest.split_at_checked(rest.iter().take_while(fits).count().max(1))?;
+        let (chunk, others) = rest.split_at_checked(rest.iter().take_while(fits).count().max(1))?;
         rest = others;
-        Some(these)
+        Some(chunk)
     })
 }
 
-/// A time since 1970-01-01 UTC in OTLP's unit.
+/// Converts a time since the Unix epoch to nanoseconds, saturating.
 pub(super) fn nanoseconds(time: std::time::Duration) -> u64 {
     u64::try_from(time.as_nanos()).unwrap_or(u64::MAX)
 }

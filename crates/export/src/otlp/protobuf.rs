@@ -1,16 +1,19 @@
 //! OTLP metrics as protobuf
 //! (<https://github.com/open-telemetry/opentelemetry-proto/blob/main/opentelemetry/proto/metrics/v1/metrics.proto>).
 //!
-//! The point of a scalar has the same length whatever its value: times and values have a fixed width. So a whole metric is
-//! rendered with its lengths, copied, and patched with each number. The point of a histogram is written behind its computed
-//! length. Metrics of histograms, and parts, get their length when they end, in four bytes that are left for it: decoders
-//! accept variable-length integers with leading zeros.
+//! A scalar point has a fixed length, because timestamps and values have a fixed width. A scalar
+//! metric is therefore rendered once, including its lengths, and then copied and patched for each
+//! snapshot.
+//!
+//! A histogram point's length is computed before the point is written. Histogram metrics and parts
+//! reserve four bytes for their length and fill them in when they are closed, which works because
+//! decoders accept zero-padded varints.
 
 use super::buckets::Buckets;
 use super::extra::{ExtraMetric, NO_RECORDED_VALUE};
 use super::messages::{
-    FIXED, attributes, attributes_field, data_field, exemplar, exemplar_len, explicit_buckets,
-    field, metric, texts,
+    FIXED64_LEN, attributes, attributes_field, data_field, exemplar, exemplar_len,
+    explicit_buckets, field, metadata, metric,
 };
 use super::plan::{Format, Metric, Point, SummaryMetric, nanoseconds, number};
 use super::walk::{Explicit, HistogramPoint, Number, NumberPoint, PointBuckets};
@@ -23,26 +26,26 @@ use tachometer_engine::columns::{Layout, SeriesLayout};
 use tachometer_engine::columns::{is_gauge, is_histogram};
 use tachometer_engine::{Definition, Kind, Snapshot};
 
-/// Rendered bytes, and kept histograms.
+/// Pre-rendered bytes and cached histograms.
 #[derive(Debug, Default)]
 pub(super) struct Protobuf {
     /// The resource of a `ResourceMetrics`, and the scope of its `ScopeMetrics`.
     resource: Vec<u8>,
     scope: Vec<u8>,
-    /// Whole metrics of scalars. Of histograms, what stands in front of a metric's points, and the points' attributes.
+    /// Complete scalar metrics, and the metric prefixes and point attributes of histograms.
     metrics: Vec<u8>,
     /// The bucket counts of the current point.
     packed: Vec<u8>,
     kept: Kept,
 }
 
-/// The tag of a field of eight bytes, which is one byte.
+/// Returns the one-byte tag of a 64-bit field.
 const fn tag64(field: u32) -> u8 {
     (field << 3 | 1) as u8
 }
 
-/// Bytes that are left for a length that is not known yet.
-const LENGTH: usize = 4;
+/// The number of bytes reserved for a length that is not known yet.
+const PADDED_LEN: usize = 4;
 
 impl Format for Protobuf {
     fn begin_layout(&mut self, settings: &Settings, layout: &Layout) {
@@ -69,9 +72,9 @@ impl Format for Protobuf {
     ) -> Range<usize> {
         let from = self.metrics.len();
         if is_histogram(definition.kind) {
-            texts(&mut self.metrics, definition);
+            metadata(&mut self.metrics, definition);
             self.metrics.varint((data_field(definition.kind) << 3 | 2).into());
-            self.metrics.extend_from_slice(&[0; LENGTH]);
+            self.metrics.extend_from_slice(&[0; PADDED_LEN]);
             self.metrics.uint(field::TEMPORALITY, number(temporality));
             let head = from..self.metrics.len();
             for one in series {
@@ -81,11 +84,11 @@ impl Format for Protobuf {
             }
             return head;
         }
-        let (mut rendered, starts) = (Vec::new(), !is_gauge(definition.kind));
+        let (mut rendered, has_start) = (Vec::new(), !is_gauge(definition.kind));
         for one in series {
             rendered.message(field::POINTS, |out| {
                 attributes(out, field::NUMBER_ATTRIBUTES, &one.labels);
-                if starts {
+                if has_start {
                     out.fixed64(field::START, 0);
                 }
                 out.fixed64(field::TIME, 0);
@@ -94,31 +97,33 @@ impl Format for Protobuf {
             points.push(0..rendered.len());
         }
         metric(&mut self.metrics, definition, temporality, &rendered);
-        // A metric ends with its points.
+        // The points are the last bytes of the metric.
         let before = self.metrics.len() - rendered.len() - from;
-        points.iter_mut().for_each(|point| point.end += before);
+        for point in points.iter_mut() {
+            point.end += before;
+        }
         from..self.metrics.len()
     }
 
     fn open_part(&self, out: &mut Vec<u8>, _: bool) {
         out.varint((field::REQUEST_RESOURCE_METRICS << 3 | 2).into());
-        out.extend_from_slice(&[0; LENGTH]);
+        out.extend_from_slice(&[0; PADDED_LEN]);
         out.extend_from_slice(&self.resource);
         out.varint((field::SCOPE_METRICS << 3 | 2).into());
-        out.extend_from_slice(&[0; LENGTH]);
+        out.extend_from_slice(&[0; PADDED_LEN]);
         out.extend_from_slice(&self.scope);
     }
 
     fn close_part(&self, out: &mut Vec<u8>, at: usize) {
         set_length(out, at + 1);
-        set_length(out, at + 1 + LENGTH + self.resource.len() + 1);
+        set_length(out, at + 1 + PADDED_LEN + self.resource.len() + 1);
     }
 
     #[inline]
     fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric, _: bool) {
         if is_histogram(metric.kind) {
             out.varint((field::METRICS << 3 | 2).into());
-            out.extend_from_slice(&[0; LENGTH]);
+            out.extend_from_slice(&[0; PADDED_LEN]);
         }
         out.extend_from_slice(&self.metrics[metric.text.clone()]);
     }
@@ -127,25 +132,25 @@ impl Format for Protobuf {
     fn close_metric(&self, out: &mut Vec<u8>, metric: &Metric, at: usize) {
         if is_histogram(metric.kind) {
             set_length(out, at + 1);
-            // The histogram's length is followed by its temporality, two bytes, which ends the text.
-            set_length(out, at + 1 + LENGTH + metric.text.len() - 2 - LENGTH);
+            // The prefix ends with the histogram's length and two bytes of temporality.
+            set_length(out, at + 1 + PADDED_LEN + metric.text.len() - 2 - PADDED_LEN);
         }
     }
 
     #[inline]
     fn number(&self, out: &mut Vec<u8>, (at, _): (usize, bool), point: NumberPoint<'_>) {
         let end = at + point.text.end;
-        let fields = &mut out[end - 3 * FIXED..end];
+        let fields = &mut out[end - 3 * FIXED64_LEN..end];
         if let Some(start) = point.start {
-            fields[1..FIXED].copy_from_slice(&start.to_le_bytes());
+            fields[1..FIXED64_LEN].copy_from_slice(&start.to_le_bytes());
         }
-        fields[FIXED + 1..2 * FIXED].copy_from_slice(&point.time.to_le_bytes());
+        fields[FIXED64_LEN + 1..2 * FIXED64_LEN].copy_from_slice(&point.time.to_le_bytes());
         let (tag, bits) = match point.number {
             Number::Int(value) => (tag64(field::NUMBER_AS_INT), value as u64),
             Number::Double(value) => (tag64(field::NUMBER_AS_DOUBLE), value.to_bits()),
         };
-        fields[2 * FIXED] = tag;
-        fields[2 * FIXED + 1..].copy_from_slice(&bits.to_le_bytes());
+        fields[2 * FIXED64_LEN] = tag;
+        fields[2 * FIXED64_LEN + 1..].copy_from_slice(&bits.to_le_bytes());
     }
 
     fn repeat(
@@ -159,11 +164,11 @@ impl Format for Protobuf {
         if !self.kept.repeat(snapshot, point.value, out) {
             return false;
         }
-        // Tag, length and attributes stand before the two times.
+        // The two timestamps follow the tag, the length and the attributes.
         let is_continued = |byte: &&u8| **byte >= 0x80;
         let length = 1 + out[begin + 1..].iter().take_while(is_continued).count();
         let at = begin + 1 + length + point.text.len();
-        for (field, time) in out[at..].chunks_exact_mut(FIXED).zip(times) {
+        for (field, time) in out[at..].chunks_exact_mut(FIXED64_LEN).zip(times) {
             field[1..].copy_from_slice(&time.to_le_bytes());
         }
         true
@@ -204,7 +209,7 @@ impl Format for Protobuf {
             out.uint(field::SUMMARY_FLAGS, snapshot.map_or(NO_RECORDED_VALUE, |_| 0));
         };
         out.message(field::METRICS, |out| {
-            texts(out, &metric.definition);
+            metadata(out, &metric.definition);
             out.message(field::SUMMARY, |out| {
                 for one in &metric.points {
                     out.message(field::POINTS, |out| point(out, one));
@@ -249,15 +254,22 @@ impl Protobuf {
             0 => 0,
             packed => offset + 1 + varint_len(packed as u64) + packed,
         };
-        // Start, time, count and sum always; the rest where it says something.
-        let extremes = point.extremes.map_or(0, |_| 2 * FIXED);
-        let zeros = if buckets.zero_count == 0 { 0 } else { FIXED };
+        // Start, time, count and sum are always written. Other fields are omitted if unset.
+        let extremes = point.extremes.map_or(0, |_| 2 * FIXED64_LEN);
+        let zeros = if buckets.zero_count == 0 { 0 } else { FIXED64_LEN };
         let scale = uint_len(zigzag(buckets.scale.into()));
-        let around = if packed == 0 { 0 } else { 1 + varint_len(positive as u64) + positive };
+        let positive_field =
+            if packed == 0 { 0 } else { 1 + varint_len(positive as u64) + positive };
         let exemplars = point.exemplars().into_iter().flatten();
         let exemplar_bytes: usize =
             exemplars.clone().map(|(_, _, one)| 2 + exemplar_len(one)).sum();
-        let len = attributes.len() + 4 * FIXED + scale + zeros + around + exemplar_bytes + extremes;
+        let len = attributes.len()
+            + 4 * FIXED64_LEN
+            + scale
+            + zeros
+            + positive_field
+            + exemplar_bytes
+            + extremes;
 
         out.length(field::POINTS, len);
         let from = out.len();
@@ -275,17 +287,19 @@ impl Protobuf {
             out.sint(field::OFFSET, buckets.offset.into());
             out.bytes(field::BUCKET_COUNTS, &self.packed);
         }
-        exemplars.for_each(|(time, value, one)| exemplar(out, time, value, one));
+        for (time, value, one) in exemplars {
+            exemplar(out, time, value, one);
+        }
         if let Some((min, max)) = point.extremes {
             out.double(field::MIN, min);
             out.double(field::MAX, max);
         }
-        debug_assert_eq!(out.len() - from, len, "the length in front is that of what follows");
+        debug_assert_eq!(out.len() - from, len, "the length prefix must match the point");
     }
 
     fn explicit(&self, out: &mut Vec<u8>, point: &HistogramPoint<'_>, buckets: Explicit<'_>) {
-        let likely = point.text.len() + 2 * size_of_val(buckets.bounds) + 6 * FIXED;
-        out.message_like(field::POINTS, likely, |out| {
+        let estimated_len = point.text.len() + 2 * size_of_val(buckets.bounds) + 6 * FIXED64_LEN;
+        out.message_like(field::POINTS, estimated_len, |out| {
             out.extend_from_slice(&self.metrics[point.text.clone()]);
             out.fixed64(field::START, point.start);
             out.fixed64(field::TIME, point.time);
@@ -298,21 +312,22 @@ impl Protobuf {
     }
 }
 
-/// The length of an integer field whose number is below 16; nothing is written for zero.
+/// Returns the length of an integer field numbered below 16. A zero is omitted.
 fn uint_len(value: u64) -> usize {
     if value == 0 { 0 } else { 1 + varint_len(value) }
 }
 
-/// Writes the number of bytes behind the four at `at` into them.
+/// Fills in the four-byte length at `at` with the number of bytes that follow it.
 ///
-/// Four bytes hold up to 256 MiB. A part has at most [`super::Sink::FULL`] bytes and one metric, a metric half of that or one
-/// point, and a point a megabyte of buckets for the finest and widest histogram, and attributes within [`crate::limits`].
+/// Four bytes can express 256 MiB, which is enough. A part holds at most [`super::Sink::FULL`]
+/// bytes plus one metric, and a metric holds half of that or a single point. The largest point has
+/// a megabyte of buckets, plus attributes within [`crate::limits`].
 #[inline]
 fn set_length(out: &mut [u8], at: usize) {
-    let len = out.len() - at - LENGTH;
-    debug_assert!(len < 1 << (7 * LENGTH), "{len} bytes of one part");
-    for byte in 0..LENGTH {
-        let more = if byte + 1 < LENGTH { 0x80 } else { 0 };
+    let len = out.len() - at - PADDED_LEN;
+    debug_assert!(len < 1 << (7 * PADDED_LEN), "{len} bytes of one part");
+    for byte in 0..PADDED_LEN {
+        let more = if byte + 1 < PADDED_LEN { 0x80 } else { 0 };
         out[at + byte] = (len >> (7 * byte)) as u8 & 0x7F | more;
     }
 }
@@ -323,8 +338,8 @@ mod tests {
 
     #[test]
     fn padded_lengths() {
-        let mut out = vec![0; LENGTH + 300];
+        let mut out = vec![0; PADDED_LEN + 300];
         set_length(&mut out, 0);
-        assert_eq!(out[..LENGTH], [0xAC, 0x82, 0x80, 0x00]);
+        assert_eq!(out[..PADDED_LEN], [0xAC, 0x82, 0x80, 0x00]);
     }
 }

@@ -8,17 +8,17 @@ use tachometer_engine::Snapshot;
 #[derive(Debug)]
 pub struct OtlpRequests {
     encoder: OtlpEncoder,
-    /// For each request of the last snapshot: the end of its metrics in the plan, and whether it was
-    /// delivered.
+    /// For each request of the last snapshot: the plan index just past its last metric, and whether
+    /// it was delivered.
     requests: Vec<(usize, bool)>,
     /// The number of those requests that are not settled yet.
-    open: usize,
+    unsettled: usize,
 }
 
 impl OtlpRequests {
     /// Wraps an encoder that has not been used for another receiver.
     pub fn new(encoder: OtlpEncoder) -> OtlpRequests {
-        OtlpRequests { encoder, requests: Vec::new(), open: 0 }
+        OtlpRequests { encoder, requests: Vec::new(), unsettled: 0 }
     }
 
     /// Returns the `Content-Type` of the requests.
@@ -39,10 +39,10 @@ impl OtlpRequests {
         self.encoder.layout = 0;
     }
 
-    /// Returns the request bodies for `snapshot`. Each has at most `most` bytes, unless one metric
-    /// alone has more.
-    pub fn encode(&mut self, snapshot: &Snapshot, most: usize) -> Vec<Vec<u8>> {
-        let page = self.encoder.to_vec(snapshot);
+    /// Returns the request bodies for `snapshot`. Each has at most `max_bytes` bytes, unless a single
+    /// metric is larger.
+    pub fn encode(&mut self, snapshot: &Snapshot, max_bytes: usize) -> Vec<Vec<u8>> {
+        let encoded = self.encoder.to_vec(snapshot);
         let (open, close) = match self.encoder.encoding {
             Encoding::Protobuf(_) => (&b""[..], &b""[..]),
             Encoding::Json(_) => (json::OPEN, json::CLOSE),
@@ -52,14 +52,14 @@ impl OtlpRequests {
         self.requests.clear();
         for (at, &(end, metrics)) in ends.iter().enumerate() {
             let next = ends.get(at + 1).map(|next| next.0 - from + open.len() + close.len());
-            if from < end && next.is_none_or(|next| next > most) {
-                let parts = &page[from..end];
+            if from < end && next.is_none_or(|next| next > max_bytes) {
+                let parts = &encoded[from..end];
                 bodies.push([open, parts.strip_prefix(b",").unwrap_or(parts), close].concat());
                 self.requests.push((metrics, false));
                 from = end;
             }
         }
-        self.open = bodies.len();
+        self.unsettled = bodies.len();
         bodies
     }
 
@@ -73,8 +73,8 @@ impl OtlpRequests {
         if let Some(request) = self.requests.get_mut(index) {
             request.1 = delivered;
         }
-        self.open = self.open.saturating_sub(1);
-        if self.open == 0 {
+        self.unsettled = self.unsettled.saturating_sub(1);
+        if self.unsettled == 0 {
             self.commit_delivered();
         }
     }
@@ -88,7 +88,9 @@ impl OtlpRequests {
         for &(to, delivered) in &self.requests {
             for metric in plan.metrics[from..to].iter().filter(|_| !delivered) {
                 let points = &plan.points[metric.points.clone()];
-                points.iter().for_each(|point| cursor.rollback_series(metric.kind, point.value));
+                for point in points.iter() {
+                    cursor.rollback_series(metric.kind, point.value);
+                }
             }
             from = to;
         }

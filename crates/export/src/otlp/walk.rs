@@ -19,23 +19,23 @@ pub(super) enum Number {
 }
 
 impl From<u64> for Number {
-    /// A count: an integer where OTLP's 64 signed bits hold it.
+    /// Converts a count to an integer if it fits in an `i64`, and to a double otherwise.
     fn from(count: u64) -> Number {
         i64::try_from(count).map_or(Number::Double(count as f64), Number::Int)
     }
 }
 
-/// A point of a scalar. Times are in nanoseconds since 1970-01-01 UTC.
+/// A scalar data point. Times are in nanoseconds since the Unix epoch.
 #[derive(Debug)]
 pub(super) struct NumberPoint<'a> {
     pub(super) text: &'a Range<usize>,
-    /// When it began to count, if it counts.
+    /// The start time, or `None` for a gauge.
     pub(super) start: Option<u64>,
     pub(super) time: u64,
     pub(super) number: Number,
 }
 
-/// A point of a histogram. Values are in the exported unit.
+/// A histogram data point. Values are in the exported unit.
 #[derive(Debug)]
 pub(super) struct HistogramPoint<'a> {
     pub(super) text: &'a Range<usize>,
@@ -48,7 +48,8 @@ pub(super) struct HistogramPoint<'a> {
     pub(super) snapshot: &'a Snapshot,
     /// Index among the snapshot's histograms.
     pub(super) at: usize,
-    /// Whether the point has everything that the series ever recorded, and so changes only with the histogram.
+    /// Whether the point covers the series' whole lifetime, and so changes only when the histogram
+    /// does.
     pub(super) is_cumulative: bool,
     /// Only exemplars after this time belong to the point.
     pub(super) exemplars_after: Option<u64>,
@@ -65,13 +66,14 @@ pub(super) enum PointBuckets<'a> {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Explicit<'a> {
     pub(super) bounds: &'a [f64],
-    /// The counts up to the bounds. Missing ones are zero.
+    /// The cumulative count at each bound. Missing entries are zero.
     pub(super) cumulative: &'a [u64],
     pub(super) count: u64,
 }
 
 impl Explicit<'_> {
-    /// The buckets of a series that has ended. Prometheus marks only those as stale that the last point lists.
+    /// Returns the buckets for an end marker. Prometheus marks a bucket as stale only if the final
+    /// point lists it.
     pub(super) fn ended(definition: &Definition) -> Explicit<'static> {
         Explicit { bounds: definition.buckets.bounds(definition.unit), cumulative: &[], count: 0 }
     }
@@ -85,18 +87,20 @@ impl Explicit<'_> {
 }
 
 impl HistogramPoint<'_> {
-    /// The exemplars of the point with their times and values; `None` if the histogram has none at all.
+    /// Returns the point's exemplars with their times and values, or `None` if the histogram has no
+    /// exemplars.
     pub(super) fn exemplars(
         &self,
     ) -> Option<impl Iterator<Item = (u64, Number, &Exemplar)> + Clone> {
         let all = self.snapshot.columns().exemplars[self.at].as_ref()?;
         let timed = all.iter().map(|one| (nanoseconds(one.unix_time), one));
-        let mine = timed.filter(|(time, _)| self.exemplars_after.is_none_or(|after| *time > after));
-        Some(mine.map(|(time, one)| (time, counted(one.value, self.unit), one)))
+        let in_range =
+            timed.filter(|(time, _)| self.exemplars_after.is_none_or(|after| *time > after));
+        Some(in_range.map(|(time, one)| (time, exported_count(one.value, self.unit), one)))
     }
 }
 
-/// Everything that a request is made from.
+/// The inputs for encoding one request.
 pub(super) struct Walk<'a, F> {
     pub(super) format: &'a mut F,
     pub(super) snapshot: &'a Snapshot,
@@ -104,8 +108,9 @@ pub(super) struct Walk<'a, F> {
     pub(super) diff: Diff<'a>,
     pub(super) ended: &'a EndMarkers,
     pub(super) settings: &'a Settings,
-    pub(super) memory: &'a mut (Buckets, HistogramIncrease),
-    /// Where each part ends in the buffer, and how many metrics of the plan are written by then.
+    pub(super) scratch: &'a mut (Buckets, HistogramIncrease),
+    /// For each part: its end offset in the buffer, and the number of planned metrics written so
+    /// far.
     pub(super) ends: &'a mut Vec<(usize, usize)>,
 }
 
@@ -117,26 +122,26 @@ impl<F: Format> Walk<'_, F> {
         let mut parts = Parts::default();
         self.ends.clear();
         for (index, metric) in plan.metrics.iter().enumerate() {
-            let first = parts.enter(self.format, sink.buffer);
+            let first = parts.ensure_open(self.format, sink.buffer);
             self.metric(sink.buffer, metric, time, first);
-            if parts.leave(self.format, sink)? {
+            if parts.close_if_full(self.format, sink)? {
                 self.ends.push((sink.buffer.len(), index + 1));
             }
         }
         let live = plan.summaries.iter().map(|metric| (metric, Some(self.snapshot)));
         for (metric, values) in live.chain(ended.summaries.iter().map(|metric| (metric, None))) {
-            let first = parts.enter(self.format, sink.buffer);
+            let first = parts.ensure_open(self.format, sink.buffer);
             self.format.summary(sink.buffer, first, time, metric, values);
-            if parts.leave(self.format, sink)? {
+            if parts.close_if_full(self.format, sink)? {
                 self.ends.push((sink.buffer.len(), plan.metrics.len()));
             }
         }
-        let refused = self.snapshot.rejected_records();
-        let refused = (!refused.is_empty()).then(|| rejected(refused));
-        for metric in ended.metrics.iter().chain(&refused) {
-            let first = parts.enter(self.format, sink.buffer);
+        let rejections = self.snapshot.rejected_records();
+        let rejections = (!rejections.is_empty()).then(|| rejected(rejections));
+        for metric in ended.metrics.iter().chain(&rejections) {
+            let first = parts.ensure_open(self.format, sink.buffer);
             self.format.extra(sink.buffer, first, time, metric);
-            if parts.leave(self.format, sink)? {
+            if parts.close_if_full(self.format, sink)? {
                 self.ends.push((sink.buffer.len(), plan.metrics.len()));
             }
         }
@@ -165,7 +170,7 @@ impl<F: Format> Walk<'_, F> {
         self.format.close_metric(out, metric, at);
     }
 
-    /// The time from which a scalar counts, and its value.
+    /// Returns the start time and value of a scalar.
     #[inline]
     fn number(&self, metric: &Metric, point: &Point) -> (Option<u64>, Number) {
         let bits = self.snapshot.columns().scalars[point.value];
@@ -173,7 +178,10 @@ impl<F: Format> Walk<'_, F> {
         match metric.kind {
             Kind::Counter => {
                 let increase = self.diff.counter(point.value);
-                (Some(self.start(increase.change, point)), counted(increase.amount(), metric.unit))
+                (
+                    Some(self.start(increase.change, point)),
+                    exported_count(increase.amount(), metric.unit),
+                )
             }
             Kind::FloatCounter => {
                 let increase = self.diff.float_counter(point.value);
@@ -194,7 +202,7 @@ impl<F: Format> Walk<'_, F> {
         }
     }
 
-    /// The time from which an increase counts.
+    /// Returns the start time of an increase.
     #[inline]
     fn start(&self, change: Change, point: &Point) -> u64 {
         if change.is_continued() { nanoseconds(self.diff.earlier_time()) } else { point.created }
@@ -209,9 +217,9 @@ impl<F: Format> Walk<'_, F> {
         if is_cumulative && self.format.repeat(out, snapshot, point, times) {
             return;
         }
-        let change = diff.histogram(point.value, &mut self.memory.1);
+        let change = diff.histogram(point.value, &mut self.scratch.1);
         let start = self.start(change, point);
-        let (exponential, increase) = &mut *self.memory;
+        let (exponential, increase) = &mut *self.scratch;
         let (count, octaves) = (increase.count(), increase.octaves());
         let (ends, buckets) = match now.explicit() {
             Some(explicit) => {
@@ -254,27 +262,28 @@ impl<F: Format> Walk<'_, F> {
 /// The parts of a request, each a `ResourceMetrics`.
 #[derive(Debug, Default)]
 struct Parts {
-    /// Where the open part began.
+    /// The start offset of the open part.
     begin: Option<usize>,
-    /// How many were closed.
-    done: usize,
+    /// The number of closed parts.
+    closed: usize,
 }
 
 impl Parts {
-    /// Opens a part unless one is open. Returns whether it has no metric yet.
+    /// Opens a part unless one is open. Returns `true` if the part is new.
     #[inline]
-    fn enter<F: Format>(&mut self, format: &F, out: &mut Vec<u8>) -> bool {
+    fn ensure_open<F: Format>(&mut self, format: &F, out: &mut Vec<u8>) -> bool {
         if self.begin.is_some() {
             return false;
         }
         self.begin = Some(out.len());
-        format.open_part(out, self.done == 0);
+        format.open_part(out, self.closed == 0);
         true
     }
 
-    /// Called behind a metric: closes the part if it is long enough, so that the sink can hand it on. Returns whether it did.
+    /// Closes the current part if it is full, so that the sink can flush it. Call this after each
+    /// metric. Returns `true` if the part was closed.
     #[inline]
-    fn leave<F: Format>(&mut self, format: &F, sink: &mut Sink<'_>) -> io::Result<bool> {
+    fn close_if_full<F: Format>(&mut self, format: &F, sink: &mut Sink<'_>) -> io::Result<bool> {
         let begin = self.begin.unwrap_or(sink.buffer.len());
         if sink.buffer.len() - begin < Sink::FULL {
             return Ok(false);
@@ -286,14 +295,15 @@ impl Parts {
     fn end<F: Format>(&mut self, format: &F, out: &mut Vec<u8>) {
         if let Some(begin) = self.begin.take() {
             format.close_part(out, begin);
-            self.done += 1;
+            self.closed += 1;
         }
     }
 }
 
-/// A count in the exported unit. Nanoseconds are always doubles, so that whole seconds do not change the type of a stream.
+/// Converts a count to the exported unit. Scaled units always give doubles, so that a whole number
+/// of seconds does not change the stream's type.
 #[inline]
-fn counted(count: u64, unit: Unit) -> Number {
+fn exported_count(count: u64, unit: Unit) -> Number {
     match unit {
         Unit::Nanoseconds | Unit::Billionths => {
             Number::Double(count as f64 / unit.divisor() as f64)

@@ -1,7 +1,9 @@
-//! Translates the native histograms of a request that waits into classic ones, for a receiver that turns out to take no others.
+//! Converts the native histograms in a queued request to classic ones, for a receiver that turns
+//! out not to support them.
 //!
-//! Count and sum are exact. A bound counts the native buckets that lie wholly below it: so it never counts more than what is sent
-//! of the same histogram later, which a receiver would take for a reset.
+//! The count and sum are exact. A bound counts only the native buckets that lie entirely below it.
+//! It therefore never exceeds a later sample of the same histogram, which a receiver would
+//! interpret as a reset.
 
 use super::{RemoteWriteEncoder, RemoteWriteVersion, older};
 use crate::fields::{Fields, Value};
@@ -18,22 +20,24 @@ pub fn fall_back_to_classic(
     version: RemoteWriteVersion,
 ) -> Option<Vec<u8>> {
     encoder.messages.form.classic = true;
-    let (layout, newer) = (&encoder.messages.layout, version == RemoteWriteVersion::V2);
+    let (layout, is_v2) = (&encoder.messages.layout, version == RemoteWriteVersion::V2);
     let unpacked = older::unpacked(body)?;
-    let native = if newer { older::message(&unpacked)? } else { unpacked };
+    let native = if is_v2 { older::message(&unpacked)? } else { unpacked };
     let (mut out, mut found) = (Vec::with_capacity(native.len() * 2), false);
     for field in Fields::of(&native) {
         let series = field.bytes(1);
         let histograms = || series.into_iter().flat_map(Fields::of).filter_map(|f| f.bytes(4));
-        let samples = series.is_some_and(|series| Fields::of(series).any(|f| f.number == 2));
+        let has_samples = series.is_some_and(|series| Fields::of(series).any(|f| f.number == 2));
         match series {
             Some(series) if histograms().next().is_some() => {
                 found = true;
-                let of = Series::of(series)?;
-                histograms().try_for_each(|histogram| of.classic(histogram, layout, &mut out))?;
+                let series = Series::of(series)?;
+                for histogram in histograms() {
+                    series.classic(histogram, layout, &mut out)?;
+                }
             }
-            // Exemplars of a native histogram: it has no series of that name any more.
-            Some(_) if !samples => {}
+            // Drop a native histogram's exemplars, because no series has that name any more.
+            Some(_) if !has_samples => {}
             _ => out.extend_from_slice(field.raw),
         }
     }
@@ -42,7 +46,7 @@ pub fn fall_back_to_classic(
 
 struct Series<'a> {
     name: &'a [u8],
-    others: Vec<(&'a [u8], &'a [u8])>,
+    labels_without_name: Vec<(&'a [u8], &'a [u8])>,
 }
 
 impl<'a> Series<'a> {
@@ -51,12 +55,12 @@ impl<'a> Series<'a> {
         let labels = Fields::of(series).filter_map(|field| field.bytes(1));
         let labels =
             labels.map(|label| Some((text(label, 1)?, text(label, 2).unwrap_or_default())));
-        let mut others = labels.collect::<Option<Vec<_>>>()?;
-        let name = others.iter().position(|label| label.0 == b"__name__")?;
-        Some(Series { name: others.remove(name).1, others })
+        let mut labels_without_name = labels.collect::<Option<Vec<_>>>()?;
+        let name = labels_without_name.iter().position(|label| label.0 == b"__name__")?;
+        Some(Series { name: labels_without_name.remove(name).1, labels_without_name })
     }
 
-    /// Writes a histogram as series of samples; `None` if it is malformed.
+    /// Writes a native histogram as classic series. Returns `None` if it is malformed.
     fn classic(&self, histogram: &[u8], layout: &Layout, out: &mut Vec<u8>) -> Option<()> {
         let (mut count, mut sum, mut schema, mut zeros, mut time) = (0, 0.0f64, 0, 0, 0);
         let (mut spans, mut deltas) = (Vec::new(), Vec::new());
@@ -67,55 +71,62 @@ impl<'a> Series<'a> {
                 (4, value) => schema = value.sint().ok()?,
                 (6, value) => zeros = value.uint().ok()?,
                 (11, Value::Bytes(span)) => {
-                    let of = |at| Fields::of(span).find(|field| field.number == at);
-                    let offset = of(1).map_or(Ok(0), |field| field.value.sint()).ok()?;
-                    spans.push((offset, of(2).map_or(Ok(0), |field| field.value.uint()).ok()?));
+                    let span_field = |at| Fields::of(span).find(|field| field.number == at);
+                    let offset = span_field(1).map_or(Ok(0), |field| field.value.sint()).ok()?;
+                    spans.push((
+                        offset,
+                        span_field(2).map_or(Ok(0), |field| field.value.uint()).ok()?,
+                    ));
                 }
                 (12, value) => value.sints(&mut deltas).ok()?,
                 (15, value) => time = value.uint().ok()?,
                 _ => {}
             }
         }
-        // The upper ends of the buckets, and how many values there are up to them.
-        let (mut upto, mut index, mut in_bucket) = (vec![(0.0, zeros)], 0i64, 0i64);
+        // The upper bound and cumulative count of each bucket.
+        let (mut cumulative, mut index, mut in_bucket) = (vec![(0.0, zeros)], 0i64, 0i64);
         let mut deltas = deltas.into_iter();
         for (offset, length) in spans {
             index += offset;
             for delta in deltas.by_ref().take(usize::try_from(length).ok()?) {
                 in_bucket = in_bucket.wrapping_add(delta);
                 let end = (index as f64 * (-schema as f64).exp2()).exp2();
-                let below = upto.last().map_or(0, |last| last.1);
-                upto.push((end, below.wrapping_add(in_bucket as u64)));
+                let below = cumulative.last().map_or(0, |last| last.1);
+                cumulative.push((end, below.wrapping_add(in_bucket as u64)));
                 index += 1;
             }
         }
-        // The marker that ends a series of native histograms is its sum: it ends all series of the classic one.
+        // A native histogram carries its staleness marker in the sum. Copy it to every classic
+        // series.
         let value = |count: u64| if sum.is_nan() { sum } else { count as f64 };
         let definitions = layout.families.iter().map(|family| &family.definition);
         for definition in definitions.filter(|family| family.name.as_bytes() == self.name) {
             for &bound in definition.buckets.bounds(definition.unit) {
-                let count = upto[..upto.partition_point(|(end, _)| *end <= bound)].last();
+                let count =
+                    cumulative[..cumulative.partition_point(|(end, _)| *end <= bound)].last();
                 let count = value(count.map_or(0, |last| last.1));
-                self.sample(out, "_bucket", Some(&canonical(bound)), (count, time));
+                self.sample(out, "_bucket", Some(&canonical(bound)), count, time);
             }
         }
-        self.sample(out, "_bucket", Some("+Inf"), (value(count), time));
-        self.sample(out, "_sum", None, (sum, time));
-        self.sample(out, "_count", None, (value(count), time));
+        self.sample(out, "_bucket", Some("+Inf"), value(count), time);
+        self.sample(out, "_sum", None, sum, time);
+        self.sample(out, "_count", None, value(count), time);
         Some(())
     }
 
-    fn sample(&self, out: &mut Vec<u8>, suffix: &str, le: Option<&str>, at: (f64, u64)) {
+    fn sample(&self, out: &mut Vec<u8>, suffix: &str, le: Option<&str>, value: f64, time: u64) {
         let name = [self.name, suffix.as_bytes()].concat();
-        let mut labels = self.others.clone();
+        let mut labels = self.labels_without_name.clone();
         labels.push((b"__name__", &name));
         labels.extend(le.map(|le| (&b"le"[..], le.as_bytes())));
         labels.sort_unstable();
         out.message(1, |out| {
-            labels.iter().for_each(|(name, value)| out.pair(1, name, value));
+            for (name, value) in labels.iter() {
+                out.pair(1, name, value);
+            }
             out.message(2, |out| {
-                out.double(1, at.0);
-                out.uint(2, at.1);
+                out.double(1, value);
+                out.uint(2, time);
             });
         });
     }

@@ -1,19 +1,20 @@
-//! Translates a request of 2.0 into 1.0, for requests that are waiting when a receiver turns out to know only the latter.
+//! Converts remote write 2.0 requests to 1.0, for requests that are already queued when a receiver
+//! turns out to support only 1.0.
 //!
-//! Both have the same content, except that 2.0 has each string once, and metadata and a creation time with each series. So the
-//! request is all that is needed.
+//! Both versions carry the same data, except that 2.0 interns strings and attaches metadata and a
+//! creation time to each series. The conversion therefore needs only the request.
 
 use crate::fields::{Field, Fields, varint};
 use crate::limits::MAX_REMOTE_WRITE_BYTES;
 use crate::wire::Wire as _;
 use std::collections::HashSet;
 
-/// Translates a compressed body; `None` if it is no request of 2.0.
+/// Converts a compressed body. Returns `None` if it is not a valid 2.0 request.
 pub fn body(body: &[u8]) -> Option<Vec<u8>> {
     snap::raw::Encoder::new().compress_vec(&message(&unpacked(body)?)?).ok()
 }
 
-/// Counts the samples and histograms in the compressed body of a request of 2.0.
+/// Counts the samples and histograms in the compressed body of a 2.0 request.
 pub fn points(body: &[u8]) -> Option<u64> {
     let message = unpacked(body)?;
     let series = Fields::of(&message).filter_map(|field| field.bytes(5));
@@ -22,7 +23,7 @@ pub fn points(body: &[u8]) -> Option<u64> {
 }
 
 pub(super) fn unpacked(body: &[u8]) -> Option<Vec<u8>> {
-    // The length is only claimed: no request is longer than this.
+    // The declared length is untrusted, and no valid request exceeds the limit.
     let len = snap::raw::decompress_len(body).ok()?;
     if len > MAX_REMOTE_WRITE_BYTES {
         return None;
@@ -30,17 +31,17 @@ pub(super) fn unpacked(body: &[u8]) -> Option<Vec<u8>> {
     snap::raw::Decoder::new().decompress_vec(body).ok()
 }
 
-/// As [`body`], without compression.
-pub(super) fn message(newer: &[u8]) -> Option<Vec<u8>> {
-    let symbols: Vec<&[u8]> = Fields::of(newer).filter_map(|field| field.bytes(4)).collect();
+/// Like [`body`], but for an uncompressed message.
+pub(super) fn message(v2_request: &[u8]) -> Option<Vec<u8>> {
+    let symbols: Vec<&[u8]> = Fields::of(v2_request).filter_map(|field| field.bytes(4)).collect();
     let mut families = Families { symbols: &symbols, seen: HashSet::new(), metadata: Vec::new() };
-    let mut out = Vec::with_capacity(newer.len() * 2);
-    let mut fields = Fields::of(newer);
+    let mut out = Vec::with_capacity(v2_request.len() * 2);
+    let mut fields = Fields::of(v2_request);
     for field in &mut fields {
         let Some(series) = field.bytes(5) else { continue };
-        let mut sound = Some(());
-        out.message(1, |out| sound = families.series(series, out));
-        sound?;
+        let mut status = Some(());
+        out.message(1, |out| status = families.series(series, out));
+        status?;
     }
     out.extend_from_slice(&families.metadata);
     fields.end().ok().map(|()| out)
@@ -48,13 +49,13 @@ pub(super) fn message(newer: &[u8]) -> Option<Vec<u8>> {
 
 struct Families<'a> {
     symbols: &'a [&'a [u8]],
-    /// The families that `metadata` has already.
+    /// The families that are already in `metadata`.
     seen: HashSet<&'a [u8]>,
     metadata: Vec<u8>,
 }
 
 impl<'a> Families<'a> {
-    /// Writes a `TimeSeries`; `None` if it is malformed.
+    /// Writes a `TimeSeries`. Returns `None` if it is malformed.
     fn series(&mut self, series: &'a [u8], out: &mut Vec<u8>) -> Option<()> {
         let mut fields = Fields::of(series);
         let mut name = None;
@@ -69,15 +70,15 @@ impl<'a> Families<'a> {
                 2 => {
                     scalar = true;
                     // The third field is the creation time.
-                    without(3, field.bytes(2)?, 2, out)?;
+                    copy_without(3, field.bytes(2)?, 2, out)?;
                 }
-                3 => without(17, field.bytes(3)?, 4, out)?,
+                3 => copy_without(17, field.bytes(3)?, 4, out)?,
                 4 => self.exemplar(field.bytes(4)?, out)?,
                 _ => {}
             }
         }
-        let described = Fields::of(series).filter_map(|field| field.bytes(5)).last();
-        if let (Some(name), Some(metadata)) = (name, described) {
+        let metadata_field = Fields::of(series).filter_map(|field| field.bytes(5)).last();
+        if let (Some(name), Some(metadata)) = (name, metadata_field) {
             self.describe(name, scalar, is_quantile, metadata)?;
         }
         fields.end().ok()
@@ -104,19 +105,19 @@ impl<'a> Families<'a> {
     }
 
     fn exemplar(&self, exemplar: &[u8], out: &mut Vec<u8>) -> Option<()> {
-        let mut sound = Some(());
+        let mut status = Some(());
         out.message(3, |out| {
             for field in Fields::of(exemplar) {
                 match field.bytes(1) {
-                    Some(refs) => sound = sound.and(self.labels(refs, out, |_, _| {})),
+                    Some(refs) => status = status.and(self.labels(refs, out, |_, _| {})),
                     None => out.extend_from_slice(field.raw),
                 }
             }
         });
-        sound
+        status
     }
 
-    /// Adds the metadata of a family, once.
+    /// Adds a family's metadata unless it was already added.
     fn describe(
         &mut self,
         name: &'a [u8],
@@ -127,10 +128,10 @@ impl<'a> Families<'a> {
         let uint = |number| Fields::of(metadata).find_map(|field: Field<'_>| field.uint(number));
         let kind = uint(1).unwrap_or(0);
         let suffixes = [&b"_bucket"[..], b"_sum", b"_count"];
-        let whole = suffixes.iter().find_map(|suffix| name.strip_suffix(*suffix));
-        // A histogram that consists of samples is a classic one, whose family has several series.
+        let stem = suffixes.iter().find_map(|suffix| name.strip_suffix(*suffix));
+        // A histogram made of samples is a classic one, whose series names have suffixes.
         let is_part = scalar && kind == HISTOGRAM || kind == SUMMARY && !is_quantile;
-        let name = whole.filter(|_| is_part).unwrap_or(name);
+        let name = stem.filter(|_| is_part).unwrap_or(name);
         let [help, unit] = [self.symbol(uint(3).unwrap_or(0))?, self.symbol(uint(4).unwrap_or(0))?];
         if self.seen.insert(name) {
             self.metadata.message(3, |out| {
@@ -144,15 +145,15 @@ impl<'a> Families<'a> {
     }
 }
 
-// The numbers of the types in both versions.
+// The metric type numbers, which are the same in both versions.
 const HISTOGRAM: u64 = 3;
 const SUMMARY: u64 = 5;
 
-/// Writes `message` as field `number`, without the field `left_out`, which 1.0 does not have.
-fn without(left_out: u64, message: &[u8], number: u32, out: &mut Vec<u8>) -> Option<()> {
+/// Writes `message` as field `number`, omitting the field `omitted`, which 1.0 does not have.
+fn copy_without(omitted: u64, message: &[u8], number: u32, out: &mut Vec<u8>) -> Option<()> {
     let mut fields = Fields::of(message);
     out.message(number, |out| {
-        for field in (&mut fields).filter(|field| field.number != left_out) {
+        for field in (&mut fields).filter(|field| field.number != omitted) {
             out.extend_from_slice(field.raw);
         }
     });
@@ -164,7 +165,7 @@ mod tests {
     use super::*;
 
     /// A request with a counter that has an exemplar.
-    fn newer() -> Vec<u8> {
+    fn v2_request() -> Vec<u8> {
         let mut out = Vec::new();
         for symbol in ["", "__name__", "n_total", "Help.", "trace_id", "abc"] {
             out.message(4, |out| out.extend_from_slice(symbol.as_bytes()));
@@ -191,20 +192,20 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_request_gives_none() {
-        let newer = newer();
-        // Where it is cut between fields it is a whole message all the same.
+    fn invalid_requests_are_rejected() {
+        let v2_request = v2_request();
+        // A message that is truncated between fields is still valid.
         let mut ends = vec![0];
-        ends.extend(Fields::of(&newer).map(|field| field.raw.len()));
+        ends.extend(Fields::of(&v2_request).map(|field| field.raw.len()));
         (1..ends.len()).for_each(|at| ends[at] += ends[at - 1]);
-        for end in 0..newer.len() {
-            assert_eq!(message(&newer[..end]).is_some(), ends.contains(&end), "{end}");
+        for end in 0..v2_request.len() {
+            assert_eq!(message(&v2_request[..end]).is_some(), ends.contains(&end), "{end}");
         }
-        let mut foreign = Vec::new();
-        foreign.message(5, |out| {
+        let mut dangling = Vec::new();
+        dangling.message(5, |out| {
             out.message(1, |out| [1, 9].into_iter().for_each(|at| out.varint(at)))
         });
-        assert_eq!(message(&foreign), None, "symbols that are not there");
+        assert_eq!(message(&dangling), None, "a reference to a missing symbol");
         assert_eq!(body(b"\xff\xff\xff\xff\x0f"), None, "a length of 4 GiB");
         assert_eq!(body(b"not snappy"), None);
     }

@@ -1,4 +1,5 @@
-//! The symbol table of a request of 2.0: strings of the plan and ids of exemplars, numbered in the order of their first use.
+//! The symbol table of a 2.0 request: the plan's strings and exemplar IDs, numbered in order of
+//! first use.
 
 use super::plan::SeriesPlan;
 use crate::escape::hex;
@@ -9,17 +10,17 @@ use tachometer_engine::Exemplar;
 /// `Request.symbols`
 pub(super) const SYMBOLS: u32 = 4;
 
-/// The symbols of one request. Keep one: its memory is used again.
+/// The symbols of one request. Reuse it to avoid allocations.
 #[derive(Debug, Default)]
 pub(super) struct Symbols {
-    /// For each symbol of the plan its number in the request; zero if it is not used.
+    /// The number of each of the plan's symbols in this request, or zero if it is unused.
     numbers: Vec<u32>,
     ids: HashMap<Id, u32>,
     used: Vec<Used>,
     bytes: usize,
 }
 
-/// A state of the table to go back to.
+/// A checkpoint for [`Symbols::undo`].
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Mark {
     used: usize,
@@ -32,7 +33,7 @@ enum Used {
     Id(Id),
 }
 
-/// The id of a trace or span, written in hexadecimal digits.
+/// A trace or span ID, which is written in hexadecimal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum Id {
     Trace([u8; 16]),
@@ -56,14 +57,14 @@ impl Id {
 }
 
 impl Symbols {
-    /// The length of all symbols in the request.
+    /// Returns the encoded length of the symbols.
     pub(super) fn bytes(&self) -> usize {
         self.bytes
     }
 
     #[inline]
     pub(super) fn number(&mut self, plan: &SeriesPlan, symbol: u32) -> u64 {
-        // The empty string comes first in both.
+        // The empty string is symbol 0 in both the plan and the request.
         if symbol == 0 {
             return 0;
         }
@@ -76,7 +77,7 @@ impl Symbols {
         u64::from(*number)
     }
 
-    /// The labels of an exemplar, sorted by name.
+    /// Returns the symbol numbers of an exemplar's labels, sorted by name.
     pub(super) fn exemplar(&mut self, plan: &SeriesPlan, exemplar: &Exemplar) -> [u64; 4] {
         let [trace_id, span_id] = plan.ids.map(|name| self.number(plan, name));
         let trace = self.id(plan, Id::Trace(exemplar.trace_id));
@@ -91,7 +92,7 @@ impl Symbols {
         let Symbols { ids, used, bytes, .. } = self;
         let number = ids.entry(id).or_insert_with(|| {
             used.push(Used::Id(id));
-            // Tag and length have a byte each.
+            // The tag and the length take one byte each.
             *bytes += 2 + id.with_text(<[u8]>::len);
             used.len() as u32
         });
@@ -102,18 +103,20 @@ impl Symbols {
         Mark { used: self.used.len(), bytes: self.bytes }
     }
 
-    /// Removes what was added since `mark`.
+    /// Removes the symbols added since `mark`.
     pub(super) fn undo(&mut self, mark: Mark) {
         let Symbols { numbers, ids, used, .. } = self;
-        used.drain(mark.used..).for_each(|used| match used {
-            Used::Symbol(symbol) => numbers[symbol as usize] = 0,
-            Used::Id(id) => drop(ids.remove(&id)),
-        });
+        for used in used.drain(mark.used..) {
+            match used {
+                Used::Symbol(symbol) => numbers[symbol as usize] = 0,
+                Used::Id(id) => drop(ids.remove(&id)),
+            }
+        }
         self.bytes = mark.bytes;
     }
 
     pub(super) fn clear(&mut self, plan: &SeriesPlan) {
-        // The empty string is always there.
+        // The table always contains the empty string.
         let bytes = if plan.symbols.len() > 0 { plan.symbols.field(0).len() } else { 0 };
         self.undo(Mark { used: 0, bytes });
         self.numbers.resize(plan.symbols.len(), 0);

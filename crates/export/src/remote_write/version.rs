@@ -1,4 +1,4 @@
-//! The two versions of the protocol: what a request says about itself, and what an answer means.
+//! The two protocol versions, their request headers and the handling of responses.
 
 /// A version of Prometheus remote write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -1,4 +1,4 @@
-//! Turns the difference of a histogram into values with sample rates.
+//! Converts a histogram delta to values with sample rates.
 
 use crate::limits::MAX_STATSD_LINES;
 use once_cell::race::OnceBox;
@@ -7,11 +7,12 @@ use tachometer_engine::Precision;
 use tachometer_engine::columns::bucket_bounds;
 use tachometer_engine::columns::shape_of;
 
-/// Calls `line` with the middle of each bucket, in the recorded unit, and its count. If there are more than
-/// [`MAX_STATSD_LINES`] buckets, neighbours are joined, with the mean of their middles. No value is outside of the extremes.
+/// Calls `line` with each bucket's midpoint, in the recorded unit, and its count. If there are more
+/// than [`MAX_STATSD_LINES`] buckets, adjacent ones are merged and use the mean of their midpoints.
+/// Values are clamped to `extremes`.
 ///
-/// `octaves` are ascending octaves with their cells.
-pub(super) fn each<'a>(
+/// `octaves` yields the power-of-two ranges and their cells in ascending order.
+pub(super) fn by_bucket<'a>(
     precision: Precision,
     octaves: impl Iterator<Item = (usize, &'a [u64])> + Clone,
     extremes: (u64, u64),
@@ -19,35 +20,36 @@ pub(super) fn each<'a>(
 ) {
     let shift = shift(precision, octaves.clone());
     let mut bin = Bin { key: usize::MAX, count: 0, sum: 0 };
-    for (ordinal, middle, count) in middles(precision, octaves, extremes) {
+    for (ordinal, midpoint, count) in midpoints(precision, octaves, extremes) {
         let key = ordinal >> shift;
         if key != bin.key {
             bin.write(&mut line);
             bin = Bin { key, count: 0, sum: 0 };
         }
-        bin.add(middle, count);
+        bin.add(midpoint, count);
     }
     bin.write(&mut line);
 }
 
-/// As [`each`], but each line stands for as many values as the others, or one more: the smallest, the next ones, and so on.
-pub(super) fn even<'a>(
+/// Like [`by_bucket`], but divides the sorted observations evenly among the lines, so that counts differ
+/// by at most one.
+pub(super) fn by_rank<'a>(
     precision: Precision,
     octaves: impl Iterator<Item = (usize, &'a [u64])> + Clone,
     extremes: (u64, u64),
     mut line: impl FnMut(u64, u64),
 ) {
-    let all: u64 = octaves.clone().flat_map(|(_, cells)| cells).sum();
-    let lines = all.min(MAX_STATSD_LINES as u64);
-    // Values in the lines up to that of a key.
-    let upto = |key: usize| (u128::from(all) * (key as u128 + 1) / u128::from(lines)) as u64;
-    let (mut bin, mut done) = (Bin { key: 0, count: 0, sum: 0 }, 0);
-    for (_, middle, mut count) in middles(precision, octaves, extremes) {
+    let total: u64 = octaves.clone().flat_map(|(_, cells)| cells).sum();
+    let lines = total.min(MAX_STATSD_LINES as u64);
+    // The number of observations in lines `0..=key`.
+    let upto = |key: usize| (u128::from(total) * (key as u128 + 1) / u128::from(lines)) as u64;
+    let (mut bin, mut assigned) = (Bin { key: 0, count: 0, sum: 0 }, 0);
+    for (_, midpoint, mut count) in midpoints(precision, octaves, extremes) {
         while count > 0 {
-            let some = count.min(upto(bin.key) - done);
-            bin.add(middle, some);
-            (count, done) = (count - some, done + some);
-            if done == upto(bin.key) {
+            let taken = count.min(upto(bin.key) - assigned);
+            bin.add(midpoint, taken);
+            (count, assigned) = (count - taken, assigned + taken);
+            if assigned == upto(bin.key) {
                 bin.write(&mut line);
                 bin = Bin { key: bin.key + 1, count: 0, sum: 0 };
             }
@@ -55,8 +57,8 @@ pub(super) fn even<'a>(
     }
 }
 
-/// The lines in an order in which any stretch has some of all of them, and the last is from the middle: that of their positions with
-/// the bits reversed.
+/// Returns the lines in bit-reversed order, so that any consecutive run samples the whole
+/// distribution. The last line comes from the middle.
 pub(super) fn scattered<T: Copy>(lines: &[T; MAX_STATSD_LINES]) -> impl Iterator<Item = T> {
     const { assert!(MAX_STATSD_LINES.is_power_of_two()) };
     let unused = usize::BITS - MAX_STATSD_LINES.ilog2();
@@ -64,8 +66,9 @@ pub(super) fn scattered<T: Copy>(lines: &[T; MAX_STATSD_LINES]) -> impl Iterator
         .map(move |at| lines[(at.reverse_bits() >> unused) ^ (MAX_STATSD_LINES / 2)])
 }
 
-/// Ordinal, middle and count of each bucket that has any. No middle is outside of the extremes.
-fn middles<'a>(
+/// Returns the ordinal, midpoint and count of each non-empty bucket. Midpoints are clamped to the
+/// extremes.
+fn midpoints<'a>(
     precision: Precision,
     octaves: impl Iterator<Item = (usize, &'a [u64])>,
     (min, max): (u64, u64),
@@ -98,7 +101,7 @@ impl Bin {
             return;
         }
         let (sum, count) = (self.sum + u128::from(self.count / 2), self.count);
-        // The usual case: a division of 128 bits takes ten times as long.
+        // Prefer 64-bit division, which is ten times as fast as 128-bit division.
         let mean = match u64::try_from(sum) {
             Ok(sum) => sum / count,
             Err(_) => (sum / u128::from(count)) as u64,
@@ -107,11 +110,12 @@ impl Bin {
     }
 }
 
-/// The logarithm of how many neighbours are joined: as few as possible. Octaves begin at multiples of powers of two, so that joined
-/// buckets have the same relative width everywhere.
+/// Returns the base-2 logarithm of the smallest merge factor that fits the line limit. Octaves
+/// start at multiples of powers of two, so merged buckets have the same relative width everywhere.
 fn shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &'a [u64])>) -> u32 {
-    // For each bit the number of neighbours that differ in it as their highest: they are joined from the next shift on.
-    let mut apart = [0usize; usize::BITS as usize];
+    // `boundaries[bit]` counts adjacent non-empty buckets whose highest differing bit is `bit`. Any
+    // larger shift merges them.
+    let mut boundaries = [0usize; usize::BITS as usize];
     let mut last = None;
     for (octave, cells) in octaves {
         let first = shape_of(precision).first_ordinal(octave);
@@ -119,13 +123,13 @@ fn shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &'a [u6
             let ordinal = first + index;
             if let Some(last) = last.replace(ordinal) {
                 let differ: usize = last ^ ordinal;
-                apart[differ.ilog2() as usize] += 1;
+                boundaries[differ.ilog2() as usize] += 1;
             }
         }
     }
     let mut bins = usize::from(last.is_some());
     for shift in (0..usize::BITS).rev() {
-        bins += apart[shift as usize];
+        bins += boundaries[shift as usize];
         if bins > MAX_STATSD_LINES {
             return shift + 1;
         }
@@ -133,8 +137,9 @@ fn shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &'a [u6
     0
 }
 
-/// Writes the sample rate for `count`: receivers compute one over it, and some truncate that to an integer, so it is never less than
-/// `count`. It has no exponent, which some receivers cannot read.
+/// Writes the sample rate for `count`. Some receivers truncate its reciprocal to an integer, so the
+/// reciprocal is never less than `count`. There is no exponent, because some receivers cannot parse
+/// one.
 pub(super) fn rate(out: &mut Vec<u8>, count: u64) {
     match Rates::shared().of(count) {
         Some(rate) => out.extend_from_slice(rate),
@@ -142,23 +147,24 @@ pub(super) fn rate(out: &mut Vec<u8>, count: u64) {
     }
 }
 
-/// Rendered rates of small counts: finding the shortest digits of a float takes much longer than the rest of a line.
+/// Pre-rendered rates for small counts. Formatting a float takes much longer than writing the rest
+/// of a line.
 #[derive(Debug)]
 struct Rates {
     text: Vec<u8>,
-    /// The end of each count's text; those of zero and one are empty.
+    /// The end offset of each count's text. The texts for zero and one are empty.
     ends: Vec<usize>,
 }
 
 impl Rates {
     /// Higher counts are rare in one bucket.
-    const KEPT: u64 = 2_048;
+    const CACHED_COUNTS: u64 = 2_048;
 
     fn shared() -> &'static Rates {
         static RATES: OnceBox<Rates> = OnceBox::new();
         RATES.get_or_init(|| {
             let mut rates = Rates { text: Vec::new(), ends: vec![0, 0] };
-            for count in 2..Self::KEPT {
+            for count in 2..Self::CACHED_COUNTS {
                 write_rate(&mut rates.text, count);
                 rates.ends.push(rates.text.len());
             }
@@ -167,7 +173,7 @@ impl Rates {
     }
 
     fn of(&self, count: u64) -> Option<&[u8]> {
-        if !(2..Self::KEPT).contains(&count) {
+        if !(2..Self::CACHED_COUNTS).contains(&count) {
             return None;
         }
         let at = count as usize;
@@ -180,7 +186,7 @@ fn write_rate(out: &mut Vec<u8>, count: u64) {
     while 1.0 / rate < count as f64 {
         rate = rate.next_down();
     }
-    // Writing to a vector does not fail.
+    // Writing to a `Vec` cannot fail.
     let _ = write!(out, "{rate}");
 }
 
@@ -189,7 +195,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rates_give_the_count_back() {
+    fn the_reciprocal_of_a_rate_is_the_count() {
         let near = (1..60).flat_map(|bit| [(1u64 << bit) - 1, 1 << bit, (1 << bit) + 1]);
         for count in (2..100_000).chain(near.filter(|&count| count < 1 << 52)) {
             let mut text = Vec::new();

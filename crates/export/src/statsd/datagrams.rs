@@ -1,4 +1,4 @@
-//! Splits a page into datagrams at line ends.
+//! Splits encoded output into datagrams at line boundaries.
 
 /// An iterator that splits encoded lines into datagrams. Each datagram contains as many whole lines
 /// as fit, without a trailing newline.
@@ -27,7 +27,7 @@ impl<'a> Iterator for Datagrams<'a> {
         }
         let end = match self.rest.len() <= self.limit {
             true => self.rest.len(),
-            // The line end itself need not fit.
+            // The trailing newline does not count towards the limit.
             false => end_of_lines(self.rest, self.limit),
         };
         let (datagram, rest) = self.rest.split_at(end);
@@ -36,19 +36,20 @@ impl<'a> Iterator for Datagrams<'a> {
     }
 }
 
-/// The end of the last line that ends at `limit` or before; without one, the end of the first line. `page` is longer than `limit`.
+/// Returns the end of the last line that ends at or before `limit`, or of the first line if there
+/// is no such line. `page` must be longer than `limit`.
 pub fn end_of_lines(page: &[u8], limit: usize) -> usize {
     let Some(end) = page[..=limit].iter().rposition(|&byte| byte == b'\n') else {
         return page.iter().position(|&byte| byte == b'\n').unwrap_or(page.len());
     };
     let begin = page[..end].iter().rposition(|&byte| byte == b'\n');
     let last = &page[begin.map_or(0, |at| at + 1)..end];
-    // `name:0|g`, with or without tags, and behind it `name:-`
+    // Do not separate `name:0|g`, with or without tags, from a following `name:-`.
     let zeroed = last.windows(4).position(|four| four == b":0|g").map(|at| &last[..=at]);
-    let sets =
+    let is_negative_next =
         |name: &[u8]| page[end + 1..].strip_prefix(name).is_some_and(|rest| rest.starts_with(b"-"));
     match begin {
-        Some(begin) if zeroed.is_some_and(sets) => begin,
+        Some(begin) if zeroed.is_some_and(is_negative_next) => begin,
         _ => end,
     }
 }
@@ -63,10 +64,10 @@ mod tests {
     }
 
     #[test]
-    fn lines_stay_whole() {
+    fn lines_are_never_split() {
         assert_eq!(datagrams("", 10), [""; 0]);
         assert_eq!(datagrams("a:1|c\n", 10), ["a:1|c"]);
-        // A label's value may end in blanks.
+        // A label value may end in spaces.
         assert_eq!(datagrams("a:1|c|#b: \n", 10), ["a:1|c|#b: "]);
         assert_eq!(datagrams("a:1|c\nb:1|c\nc:1|c\n", 11), ["a:1|c\nb:1|c", "c:1|c"]);
         assert_eq!(datagrams("a:1|c\nb:1|c\nc:1|c\n", 10), ["a:1|c", "b:1|c", "c:1|c"]);

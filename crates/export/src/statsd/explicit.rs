@@ -1,4 +1,5 @@
-//! Writes the increase of a float histogram as the counters `_bucket`, `_sum` and `_count`, which need no knowledge of its values.
+//! Writes the increase of a float histogram as the counters `_bucket`, `_sum` and `_count`, which
+//! do not depend on the individual observations.
 
 use super::{Dialect, Line};
 use crate::number;
@@ -32,20 +33,25 @@ impl Dialect {
     ) {
         let counts = increase.cumulative().iter().copied().chain([increase.count()]);
         for (label, count) in bucket_labels.iter().zip(counts).filter(|(_, count)| *count > 0) {
-            line.part("_bucket", Some(label), |out| number::integer(out, count));
+            line.suffixed_counter("_bucket", Some(label), |out| number::integer(out, count));
         }
         if let Some(sum) = self.float_amount(increase.sum(), increase.earlier_sum(), sum) {
-            line.part("_sum", None, |out| number::float(out, sum));
+            line.suffixed_counter("_sum", None, |out| number::float(out, sum));
         }
         if increase.count() > 0 {
-            line.part("_count", None, |out| number::integer(out, increase.count()));
+            line.suffixed_counter("_count", None, |out| number::integer(out, increase.count()));
         }
     }
 }
 
 impl Line<'_> {
-    /// Writes a counter whose name has `suffix`, and which has one more `label`.
-    fn part(&mut self, suffix: &str, label: Option<&str>, value: impl FnOnce(&mut Vec<u8>)) {
+    /// Writes a counter line with `suffix` appended to the name and an optional extra `label`.
+    fn suffixed_counter(
+        &mut self,
+        suffix: &str,
+        label: Option<&str>,
+        value: impl FnOnce(&mut Vec<u8>),
+    ) {
         let Line { name, path, tags, is_plain, .. } = *self;
         let out = &mut *self.out;
         for text in [name, suffix.as_bytes(), path] {

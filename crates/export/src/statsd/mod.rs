@@ -1,8 +1,9 @@
 //! StatsD (<https://github.com/statsd/statsd/blob/master/docs/metric_types.md>) and its dialect DogStatsD
 //! (<https://docs.datadoghq.com/developers/dogstatsd/datagram_shell/>).
 //!
-//! A StatsD server adds up what it receives, so counters and histograms are sent as differences to the last snapshot that was
-//! delivered. The sender tells which one that was: see [`StatsdEncoder::acknowledge`].
+//! A StatsD server sums the values it receives, so counters and histograms are sent as deltas from
+//! the last delivered snapshot. The sender identifies that snapshot with
+//! [`StatsdEncoder::acknowledge`].
 
 mod bins;
 mod datagrams;
@@ -92,9 +93,9 @@ pub struct StatsdEncoder {
     rows: Rows,
     /// By family; see [`Dialect::bucket_labels`].
     bucket_labels: Vec<Vec<String>>,
-    /// At the last snapshot that was sent.
+    /// Positioned at the last acknowledged snapshot.
     cursor: Cursor,
-    /// The rejected records of that snapshot.
+    /// The update counts of rejected handles in that snapshot.
     sent_rejected: Vec<(String, u64)>,
     increase: HistogramIncrease,
 }
@@ -104,7 +105,7 @@ pub struct StatsdEncoder {
 struct Dialect {
     plain: bool,
     whole_counters: bool,
-    /// The type of histograms.
+    /// The StatsD type of histogram lines.
     histogram: &'static str,
 }
 
@@ -189,10 +190,10 @@ impl StatsdEncoder {
     }
 
     fn fit(&mut self, snapshot: &Snapshot) {
-        // Room for value, type and sample rate, or for a suffix and a bound, beside the name and tags.
-        const ROOM: usize = 96;
+        // Bytes reserved for the value, type and sample rate, or for a suffix and a bound.
+        const RESERVED_BYTES: usize = 96;
         let (layout, dialect) = (&snapshot.columns().layout, self.dialect);
-        if self.rows.fit(layout, self.datagram_bytes - ROOM, dialect.identity()) {
+        if self.rows.fit(layout, self.datagram_bytes - RESERVED_BYTES, dialect.identity()) {
             let families = layout.families.iter();
             self.bucket_labels = families.map(|it| dialect.bucket_labels(&it.definition)).collect();
         }
@@ -200,12 +201,12 @@ impl StatsdEncoder {
 }
 
 impl Dialect {
-    /// The function that renders a series' name and labels.
+    /// Returns the function that renders a series' name and labels.
     fn identity(self) -> fn(&mut Vec<u8>, Named<'_>) {
         if self.plain { dotted } else { tagged }
     }
 
-    /// `identity` is the rendered name and labels of a metric whose name has `name` bytes.
+    /// `identity` is the rendered name and labels, and `name` is the length of the name.
     fn line<'a>(self, out: &'a mut Vec<u8>, identity: &'a [u8], name: usize) -> Line<'a> {
         let (name, labels) = identity.split_at(name);
         let (path, tags) = if self.plain { (labels, &[][..]) } else { (&[][..], labels) };
@@ -216,27 +217,30 @@ impl Dialect {
         match row.kind {
             Kind::Counter => {
                 let increase = diff.counter(row.at);
-                let (part, divisor) = match self.whole_counters {
-                    true => (row.unit.divisor(), 1),
-                    false => (1, row.unit.divisor()),
+                let (step, divisor) = if self.whole_counters {
+                    (row.unit.divisor(), 1)
+                } else {
+                    (1, row.unit.divisor())
                 };
-                let rose = increase.to / part - increase.from / part;
-                if rose > 0 {
-                    line.write("c", |out| number::decimal(out, rose.into(), divisor));
+                let delta = increase.to / step - increase.from / step;
+                if delta > 0 {
+                    line.write("c", |out| number::decimal(out, delta.into(), divisor));
                 }
             }
             Kind::FloatCounter => {
                 let increase = diff.float_counter(row.at);
-                if let Some(rose) = self.float_amount(increase.amount(), increase.from, increase.to)
+                if let Some(delta) =
+                    self.float_amount(increase.amount(), increase.from, increase.to)
                 {
-                    line.write("c", |out| number::float(out, rose));
+                    line.write("c", |out| number::float(out, delta));
                 }
             }
             _ => self.gauge(snapshot.columns().scalars[row.at], row, line),
         }
     }
 
-    /// The amount to send for a float total that has gained `amount` between `from` and `to`, unless it is zero or not finite.
+    /// Returns the amount to send for a float total that grew by `amount` from `from` to `to`, or
+    /// `None` if it is zero or not finite.
     fn float_amount(&self, amount: f64, from: f64, to: f64) -> Option<f64> {
         let amount = if self.whole_counters { to.trunc() - from.trunc() } else { amount };
         (amount.is_finite() && amount != 0.0).then_some(amount)
@@ -259,7 +263,7 @@ impl Dialect {
         line.end("g", 1);
     }
 
-    /// Writes the lines of a difference, `octaves`, up to `now`.
+    /// Writes the lines for `octaves`, a delta that ends at `now`.
     fn histogram<'a>(
         &self,
         now: &HistogramSnapshot,
@@ -278,9 +282,10 @@ impl Dialect {
             lines[len] = (value, count);
             len += 1;
         };
-        match self.plain {
-            true => bins::even(now.precision(), octaves, extremes, keep),
-            false => bins::each(now.precision(), octaves, extremes, keep),
+        if self.plain {
+            bins::by_rank(now.precision(), octaves, extremes, keep);
+        } else {
+            bins::by_bucket(now.precision(), octaves, extremes, keep);
         }
         for (value, count) in bins::scattered(&lines).filter(|(_, count)| *count > 0) {
             line.begin();
@@ -323,14 +328,14 @@ impl Encoder for StatsdEncoder {
         }
         let sent = &self.sent_rejected;
         rejected(snapshot.rejected_records(), |named, index, count| {
-            let then =
-                sent.get(index).filter(|then| then.0 == snapshot.rejected_records()[index].0);
-            let rose = count.saturating_sub(then.map_or(0, |then| then.1));
-            if rose > 0 {
+            let previous =
+                sent.get(index).filter(|sent| sent.0 == snapshot.rejected_records()[index].0);
+            let delta = count.saturating_sub(previous.map_or(0, |sent| sent.1));
+            if delta > 0 {
                 let mut identity = Vec::new();
                 dialect.identity()(&mut identity, named);
                 let mut line = dialect.line(sink.buffer, &identity, named.name.len());
-                line.write("c", |out| number::integer(out, rose));
+                line.write("c", |out| number::integer(out, delta));
             }
         });
         Ok(())
@@ -354,14 +359,14 @@ impl Line<'_> {
         self.end(kind, 1);
     }
 
-    /// Writes what stands before a value.
+    /// Writes the text that precedes a value.
     fn begin(&mut self) {
         self.out.extend_from_slice(self.name);
         self.out.extend_from_slice(self.path);
         self.out.push(b':');
     }
 
-    /// Writes what follows a value that occurred `count` times.
+    /// Writes the text that follows a value that occurred `count` times.
     fn end(&mut self, kind: &str, count: u64) {
         self.out.push(b'|');
         self.out.extend_from_slice(kind.as_bytes());
@@ -374,7 +379,7 @@ impl Line<'_> {
     }
 }
 
-/// `name|#label:value,label:value`
+/// Writes `name|#label:value,label:value`.
 fn tagged(out: &mut Vec<u8>, named: Named<'_>) {
     out.extend(named.name.bytes().map(|byte| if byte == b':' { b'.' } else { byte }));
     let mut separator = &b"|#"[..];
@@ -393,7 +398,7 @@ fn tagged(out: &mut Vec<u8>, named: Named<'_>) {
     }
 }
 
-/// `name.label.value.label.value`
+/// Writes `name.label.value.label.value`.
 fn dotted(out: &mut Vec<u8>, named: Named<'_>) {
     let plain = |byte: u8| match byte {
         b'-' | b'_' => byte,
@@ -403,8 +408,8 @@ fn dotted(out: &mut Vec<u8>, named: Named<'_>) {
     out.extend(named.name.bytes().map(plain));
     for text in named.filled().flat_map(|(name, value)| [name, value]) {
         out.push(b'.');
-        // One replacement for each character, however many bytes it has.
-        let starts = |byte: &u8| byte & 0xC0 != 0x80;
-        out.extend(text.bytes().filter(starts).map(plain));
+        // Emit one replacement per character, not per byte.
+        let is_char_start = |byte: &u8| byte & 0xC0 != 0x80;
+        out.extend(text.bytes().filter(is_char_start).map(plain));
     }
 }

@@ -1,4 +1,4 @@
-//! Comma-separated values, read by the `csv` crate.
+//! CSV output, parsed by the `csv` crate.
 
 use std::collections::{BTreeMap, BTreeSet};
 use tachometer::{CsvEncoder, Encoder, Engine, Registry, Snapshot, Value};
@@ -7,7 +7,7 @@ use test_support::servers::odd_registry;
 
 type Labels = Vec<(String, String)>;
 
-/// The rows of a page: value by name, labels and statistic.
+/// Parses CSV into values keyed by name, labels and statistic.
 fn rows(page: &[u8]) -> BTreeMap<(String, Labels, String), String> {
     let mut reader = csv::ReaderBuilder::new().flexible(false).from_reader(page);
     let columns = ["unix_time_ns", "name", "type", "unit", "labels", "statistic", "value"];
@@ -17,7 +17,7 @@ fn rows(page: &[u8]) -> BTreeMap<(String, Labels, String), String> {
         let record = record.unwrap();
         assert_eq!(&record[0], "1700000000000000000");
         let key = (record[1].to_owned(), labels(&record[4]), record[5].to_owned());
-        assert!(rows.insert(key, record[6].to_owned()).is_none(), "{record:?} is there twice");
+        assert!(rows.insert(key, record[6].to_owned()).is_none(), "duplicate row {record:?}");
     }
     rows
 }
@@ -26,8 +26,8 @@ fn rows(page: &[u8]) -> BTreeMap<(String, Labels, String), String> {
 fn labels(text: &str) -> Labels {
     let (mut labels, mut rest) = (Labels::new(), text);
     while !rest.is_empty() {
-        let (name, behind) = rest.split_once("=\"").unwrap();
-        let (mut value, mut chars) = (String::new(), behind.chars());
+        let (name, after) = rest.split_once("=\"").unwrap();
+        let (mut value, mut chars) = (String::new(), after.chars());
         loop {
             match chars.next().unwrap() {
                 '"' => break,
@@ -60,13 +60,13 @@ fn a_csv_reader_finds_every_number() {
     for series in snapshot.series() {
         let name = series.definition.name.clone();
         let labels = series.labels.to_vec();
-        let mut check = |statistic: &str, wanted: f64| {
+        let mut check = |statistic: &str, expected: f64| {
             let key = (name.clone(), labels.clone(), statistic.to_owned());
             let text = rows.get(&key).unwrap_or_else(|| panic!("{key:?}"));
             let value: f64 = text.parse().unwrap();
-            let near = (value - wanted).abs() <= wanted.abs() * 1e-15;
+            let near = (value - expected).abs() <= expected.abs() * 1e-15;
             assert!(
-                near || value == wanted || value.is_nan() && wanted.is_nan(),
+                near || value == expected || value.is_nan() && expected.is_nan(),
                 "{key:?}: {text}"
             );
             seen.insert(key);
@@ -92,7 +92,7 @@ fn a_csv_reader_finds_every_number() {
             other => panic!("{other:?}"),
         }
     }
-    assert_eq!(seen.len(), rows.len(), "nothing else is there");
+    assert_eq!(seen.len(), rows.len(), "unexpected rows");
 }
 
 #[test]
@@ -117,7 +117,7 @@ fn rows_are_as_documented() {
 }
 
 #[test]
-fn quantiles_are_a_choice() {
+fn quantiles_are_configurable() {
     let registry = Registry::new();
     registry.histogram("size", "Sizes.").unwrap().record(3);
     let mut encoder = CsvEncoder::new().quantiles(&[0.25]).unwrap();
@@ -128,7 +128,7 @@ fn quantiles_are_a_choice() {
 }
 
 #[test]
-fn the_column_with_all_buckets_is_what_hdrhistogram_reads() {
+fn the_hdr_column_decodes_with_hdrhistogram() {
     use hdrhistogram::serialization::Deserializer;
     let engine = by_hand(&odd_registry());
     let (snapshot, page) = page(&mut CsvEncoder::new().with_hdr(true), &engine);

@@ -1,7 +1,7 @@
-//! Warm encoders of lines and rows allocate nothing: not for new values, not for histograms, not for deltas. Neither does OTLP
-//! for exemplars; the rest of it is in `otlp_allocations.rs`.
+//! Warm line and row encoders do not allocate for new values, histograms or deltas, and neither
+//! does OTLP for exemplars. `otlp_allocations.rs` covers the rest of OTLP.
 //!
-//! An allocator counts what the measuring thread asks for.
+//! The test allocator counts the allocations of the measuring thread.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,8 +15,8 @@ use test_support::counting::allocations;
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 
-/// A metric of each kind, and one of a hundred series.
-struct Work {
+/// One metric of each kind, including a family of 100 series.
+struct Workload {
     peers: Family<Counter, 1>,
     balance: UpDownCounter,
     level: Gauge,
@@ -26,8 +26,8 @@ struct Work {
     engine: Engine,
 }
 
-impl Work {
-    fn new() -> Work {
+impl Workload {
+    fn new() -> Workload {
         let (registry, clock) = (Registry::new(), ManualClock::at(START));
         let peers = registry.metric("peers_total", "By peer.");
         let busy = registry.metric("busy_seconds_total", "Busy.").unit(Unit::Nanoseconds);
@@ -37,7 +37,7 @@ impl Work {
             let metric = registry.metric(name, "Waited.").unit(Unit::Nanoseconds);
             metric.precision(precision).histogram().unwrap()
         });
-        Work {
+        Workload {
             peers: peers.family(["peer"]).unwrap(),
             balance: registry.up_down_counter("balance", "Up and down.").unwrap(),
             level: registry.gauge("level", "Set.").unwrap(),
@@ -48,15 +48,19 @@ impl Work {
         }
     }
 
-    fn after(&self, round: u64) -> Arc<Snapshot> {
-        (0..100).for_each(|peer| self.peers.at([&format!("a \"peer\", {peer}")]).add(round));
+    fn snapshot_after_round(&self, round: u64) -> Arc<Snapshot> {
+        for peer in 0..100 {
+            self.peers.at([&format!("a \"peer\", {peer}")]).add(round);
+        }
         self.balance.add(-(round as i64) * 3);
         self.level.set(-1.0 / round as f64);
         self.busy.add(round * 123_456_789);
         let values = (0..1_000u64).map(|value| value * value * value * round);
-        values.for_each(|value| {
-            self.histograms.iter().for_each(|h| h.record_n(value, 1 + value % 9))
-        });
+        for value in values {
+            for h in self.histograms.iter() {
+                h.record_n(value, 1 + value % 9);
+            }
+        }
         let (trace, span) = ([round as u8; 16], [7; 8]);
         self.histograms[1].record_with_exemplar(round << 20, trace, span);
         self.clock.advance(Duration::from_secs(1));
@@ -64,17 +68,17 @@ impl Work {
     }
 }
 
-/// How often an encoder allocates in each of some rounds, after some more.
-fn warm<E: Encoder>(mut encoder: E, mut sent: impl FnMut(&mut E, &Arc<Snapshot>)) {
-    let work = Work::new();
+/// Warms up an encoder, then asserts that further rounds do not allocate.
+fn assert_no_allocations<E: Encoder>(mut encoder: E, mut sent: impl FnMut(&mut E, &Arc<Snapshot>)) {
+    let work = Workload::new();
     let mut page = Vec::with_capacity(1 << 20);
     for round in 1..=3 {
-        let now = work.after(round);
+        let now = work.snapshot_after_round(round);
         encoder.encode(&now, &mut page);
         sent(&mut encoder, &now);
     }
     for round in 4..8 {
-        let now = work.after(round);
+        let now = work.snapshot_after_round(round);
         page.clear();
         let count = allocations(|| {
             encoder.encode(&now, &mut page);
@@ -82,7 +86,7 @@ fn warm<E: Encoder>(mut encoder: E, mut sent: impl FnMut(&mut E, &Arc<Snapshot>)
         });
         assert_eq!(count, 0, "round {round}, {}", std::any::type_name::<E>());
     }
-    assert!(page.len() > 3_000, "a page worth measuring: {} bytes", page.len());
+    assert!(page.len() > 3_000, "too little output: {} bytes", page.len());
 }
 
 #[test]
@@ -92,39 +96,39 @@ fn the_allocator_counts() {
 
 #[test]
 fn influx() {
-    warm(InfluxEncoder::new(), |_, _| {});
-    warm(InfluxEncoder::new().with_buckets(true), |_, _| {});
+    assert_no_allocations(InfluxEncoder::new(), |_, _| {});
+    assert_no_allocations(InfluxEncoder::new().with_buckets(true), |_, _| {});
 }
 
 #[test]
 fn graphite() {
-    warm(GraphiteEncoder::new(), |_, _| {});
+    assert_no_allocations(GraphiteEncoder::new(), |_, _| {});
 }
 
 #[test]
 fn csv() {
-    warm(CsvEncoder::new(), |_, _| {});
+    assert_no_allocations(CsvEncoder::new(), |_, _| {});
 }
 
 #[test]
 fn statsd() {
-    warm(StatsdEncoder::new(), StatsdEncoder::acknowledge);
-    warm(StatsdEncoder::plain(), StatsdEncoder::acknowledge);
-    // Everything since the begin.
-    warm(StatsdEncoder::new(), |_, _| {});
+    assert_no_allocations(StatsdEncoder::new(), StatsdEncoder::acknowledge);
+    assert_no_allocations(StatsdEncoder::plain(), StatsdEncoder::acknowledge);
+    // Without acknowledgements, each delta covers everything since the start.
+    assert_no_allocations(StatsdEncoder::new(), |_, _| {});
 }
 
 #[test]
 fn otlp_with_exemplars() {
     for temporality in [Temporality::Cumulative, Temporality::Delta] {
         for encoder in [OtlpEncoder::protobuf(), OtlpEncoder::json()] {
-            warm(encoder.temporality(temporality), |encoder, _| encoder.commit());
+            assert_no_allocations(encoder.temporality(temporality), |encoder, _| encoder.commit());
         }
     }
 }
 
 #[test]
 fn lossless_histograms() {
-    warm(tachometer::JsonEncoder::new(), |_, _| {});
-    warm(CsvEncoder::new().with_hdr(true), |_, _| {});
+    assert_no_allocations(tachometer::JsonEncoder::new(), |_, _| {});
+    assert_no_allocations(CsvEncoder::new().with_hdr(true), |_, _| {});
 }

@@ -1,5 +1,5 @@
-//! Exemplars on the protobuf page and in remote write requests, as a decoder of our own reads them; and what a real
-//! Prometheus gives back of both.
+//! Exemplars in the protobuf exposition and in remote write requests, checked with the test decoder
+//! and with a real Prometheus.
 
 use std::net::SocketAddr;
 use std::time::{Duration, SystemTime};
@@ -43,7 +43,7 @@ fn exemplars(snapshot: &Snapshot) -> Vec<Exemplar> {
     series.map_or_else(Vec::new, |series| series.exemplars().to_vec())
 }
 
-/// The value of a decoded exemplar, whose ids must be its own.
+/// Returns the value of a decoded exemplar, after checking that its IDs match that value.
 fn value_of(exemplar: &protobuf::Exemplar, unit: f64) -> u64 {
     let value = (exemplar.value * unit).round() as u64;
     let (trace, span) = ids(value);
@@ -55,7 +55,7 @@ fn value_of(exemplar: &protobuf::Exemplar, unit: f64) -> u64 {
 }
 
 #[test]
-fn a_page_has_them_in_the_buckets_and_beside_the_native_histogram() {
+fn protobuf_has_exemplars_in_buckets_and_in_the_native_histogram() {
     let registry = Registry::new();
     let clock = ManualClock::at(Duration::new(1_700_000_000, 250_000_001));
     let engine = by_hand_with(&registry, &clock);
@@ -68,7 +68,7 @@ fn a_page_has_them_in_the_buckets_and_beside_the_native_histogram() {
         let of = |family: usize| families[family].metrics[0].histogram.clone().unwrap();
         (of(0), of(1))
     };
-    // Two in the bucket up to 5 ms, of which the later one is shown; one above all bounds.
+    // Two exemplars fall in the 5 ms bucket, which exports the later one. One exceeds all bounds.
     for value in [600, 2_600_000, 20_000_000_000] {
         record(&wait, value);
     }
@@ -79,13 +79,13 @@ fn a_page_has_them_in_the_buckets_and_beside_the_native_histogram() {
     for _ in 0..4 {
         let (plain, wait) = page(&now);
         assert!(plain.exemplars.is_empty() && plain.classic_exemplars.is_empty());
-        let shown = |(bound, exemplar): &(f64, protobuf::Exemplar)| {
+        let describe = |(bound, exemplar): &(f64, protobuf::Exemplar)| {
             (*bound, value_of(exemplar, 1e9), exemplar.time)
         };
         let first = 1_700_000_000_250_000_001;
         let second = first + 1_000_000_000;
         assert_eq!(
-            Vec::from_iter(wait.classic_exemplars.iter().map(shown)),
+            Vec::from_iter(wait.classic_exemplars.iter().map(describe)),
             [
                 (1e-6, 600, first),
                 (0.005, 4_500_000, second),
@@ -99,7 +99,7 @@ fn a_page_has_them_in_the_buckets_and_beside_the_native_histogram() {
         );
         assert_eq!((wait.count, wait.classic.len()), (4, 22));
     }
-    // What was kept of a histogram goes when only its exemplar is another.
+    // A new exemplar invalidates the cached encoding.
     record(&wait, 4_500_000);
     clock.advance(SECOND);
     let (_, wait) = page(&engine.refresh());
@@ -123,7 +123,7 @@ fn requests(encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot) -> Vec<Reques
     requests
 }
 
-/// Series (by name and `le`), value and milliseconds of each exemplar that goes with a snapshot.
+/// Returns the series (name and `le`), value and millisecond timestamp of each exemplar sent.
 fn sent(encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot) -> Vec<(String, u64, u64)> {
     let series = requests(encoder, snapshot).into_iter().flat_map(|request| request.series);
     let of = |series: Series| {
@@ -137,7 +137,7 @@ fn sent(encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot) -> Vec<(String, u
 }
 
 #[test]
-fn each_is_sent_once_and_again_after_a_loss() {
+fn an_exemplar_is_sent_once_and_resent_after_a_loss() {
     for version in [V1, V2] {
         let (registry, clock) = (Registry::new(), ManualClock::at(1_700_000_000 * SECOND));
         let engine = by_hand_with(&registry, &clock);
@@ -154,7 +154,7 @@ fn each_is_sent_once_and_again_after_a_loss() {
         record(&wait, 3_000);
         record(&wait, 600);
         let first = next();
-        // A receiver takes one for each time.
+        // A receiver accepts only one exemplar per timestamp.
         assert_eq!(sent(&mut encoder, &first), [(600, 1_000), (3_000, 1_001)]);
         assert_eq!(sent(&mut encoder, &next()), []);
         record(&wait, 3_500);
@@ -163,7 +163,8 @@ fn each_is_sent_once_and_again_after_a_loss() {
         let second = next();
         assert_eq!(exemplars(&second).len(), 3);
         assert_eq!(sent(&mut encoder, &second), [(3_500, 2_000), (90_000, 2_001)]);
-        // Of the first, one is still there to be said again, at its time.
+        // One exemplar of the first snapshot still exists, and is resent with its original
+        // timestamp.
         encoder.lost(first.generation());
         assert_eq!(sent(&mut encoder, &second), [(3_500, 2_000), (90_000, 2_001)]);
         let third = next();
@@ -173,7 +174,7 @@ fn each_is_sent_once_and_again_after_a_loss() {
         assert_eq!(sent(&mut encoder, &next()), [(600, 1_000), (3_500, 2_000), (90_000, 2_001)]);
         assert_eq!(sent(&mut encoder, &next()), []);
 
-        // Another layout changes nothing; a version that was not understood says it again.
+        // A layout change resends nothing, but switching the protocol version does.
         record(&wait, 5);
         registry.gauge("another", "Another.").unwrap().set(1.0);
         let other = next();
@@ -182,7 +183,7 @@ fn each_is_sent_once_and_again_after_a_loss() {
         assert_eq!(sent(&mut encoder, &other).len(), 1);
         assert_eq!(sent(&mut encoder, &next()), []);
 
-        // After the end everything begins anew.
+        // After `end`, all exemplars are sent again.
         assert!(encoder.end(other.unix_time() + 10 * SECOND).len() > 0);
         clock.advance(20 * SECOND);
         assert_eq!(sent(&mut encoder, &next()).len(), 4);
@@ -190,7 +191,7 @@ fn each_is_sent_once_and_again_after_a_loss() {
 }
 
 #[test]
-fn those_of_classic_histograms_are_with_their_buckets() {
+fn classic_histogram_exemplars_are_sent_with_their_buckets() {
     for version in [V1, V2] {
         let (registry, clock) = (Registry::new(), ManualClock::at(1_700_000_000 * SECOND));
         let engine = by_hand_with(&registry, &clock);
@@ -213,18 +214,19 @@ fn those_of_classic_histograms_are_with_their_buckets() {
     }
 }
 
-/// Ids that are a label's value too are one symbol, and a request that is cut short forgets those that it did not use.
+/// An ID that is also a label value shares its symbol, and a request that is split drops the
+/// symbols that it does not use.
 #[test]
-fn symbols_are_there_once_however_requests_are_cut() {
+fn symbols_are_not_duplicated_however_requests_are_split() {
     let (registry, clock) = (Registry::new(), ManualClock::at(1_700_000_000 * SECOND));
     let engine = by_hand_with(&registry, &clock);
     let peers: Family<Histogram, 1> = registry.metric("peers", "By.").family(["peer"]).unwrap();
     for peer in 0..40u64 {
-        // Several have the same ids.
+        // Several series share the same IDs.
         let (trace, span) = ids(peer / 3 + 64);
-        let own = if peer % 2 == 0 { hex(&trace) } else { hex(&span) };
-        peers.handle([&format!("{own}{peer}")]).record_with_exemplar(1, trace, span);
-        peers.handle([&own]).record_with_exemplar(peer / 3 + 64, trace, span);
+        let id = if peer % 2 == 0 { hex(&trace) } else { hex(&span) };
+        peers.handle([&format!("{id}{peer}")]).record_with_exemplar(1, trace, span);
+        peers.handle([&id]).record_with_exemplar(peer / 3 + 64, trace, span);
     }
     let snapshot = engine.refresh();
     let of = |version, bytes: usize, series: usize| {
@@ -253,28 +255,32 @@ fn symbols_are_there_once_however_requests_are_cut() {
     }
 }
 
-/// What `/api/v1/query_exemplars` says, once it has every one of `wanted`, each so many milliseconds later than it was found.
-fn wait_for(address: SocketAddr, query: &str, wanted: &[(Exemplar, u64)]) -> String {
+/// Polls `/api/v1/query_exemplars` until it returns all of `expected`, each delayed by the given
+/// number of milliseconds. Returns the response body.
+fn wait_for(address: SocketAddr, query: &str, expected: &[(Exemplar, u64)]) -> String {
     let path = format!("/api/v1/query_exemplars?query={query}&start=0&end=4102444800");
     loopback::wait(|| {
         let body = Client::connect(address).get_once(&path).body;
-        match wanted.iter().find(|(exemplar, later)| !has(&body, exemplar, *later)) {
+        match expected
+            .iter()
+            .find(|(exemplar, delay_ms)| !contains_exemplar(&body, exemplar, *delay_ms))
+        {
             None => Ok(body),
             Some(missing) => Err(format!("{missing:?} is not in {body}")),
         }
     })
 }
 
-fn has(body: &str, exemplar: &Exemplar, later: u64) -> bool {
+fn contains_exemplar(body: &str, exemplar: &Exemplar, delay_ms: u64) -> bool {
     let (span, trace) = (hex(&exemplar.span_id), hex(&exemplar.trace_id));
     let labels = format!(r#"{{"labels":{{"span_id":"{span}","trace_id":"{trace}"}},"value":""#);
-    let Some((_, behind)) = body.split_once(&labels) else { return false };
-    // `0.25","timestamp":1700000000.25}`
-    let (value, behind) = behind.split_once("\",\"timestamp\":").unwrap();
-    let time: f64 = behind[..behind.find('}').unwrap()].parse().unwrap();
-    let wanted = (exemplar.unix_time.as_millis() as u64 + later) as f64 / 1e3;
+    let Some((_, after)) = body.split_once(&labels) else { return false };
+    // The remaining text looks like `0.25","timestamp":1700000000.25}`.
+    let (value, after) = after.split_once("\",\"timestamp\":").unwrap();
+    let time: f64 = after[..after.find('}').unwrap()].parse().unwrap();
+    let expected = (exemplar.unix_time.as_millis() as u64 + delay_ms) as f64 / 1e3;
     let (value, seconds) = (value.parse::<f64>().unwrap(), exemplar.value as f64 * 1e-9);
-    (value - seconds).abs() <= 1e-12 * seconds && (time - wanted).abs() < 0.000_6
+    (value - seconds).abs() <= 1e-12 * seconds && (time - expected).abs() < 0.000_6
 }
 
 fn now() -> Duration {
@@ -283,21 +289,24 @@ fn now() -> Duration {
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn prometheus_scrapes_them_from_the_protobuf_page() {
+fn prometheus_scrapes_exemplars_from_protobuf() {
     let (registry, clock) = (Registry::new(), ManualClock::at(now() - 10 * SECOND));
     let engine = by_hand_with(&registry, &clock);
-    // This version takes the first of the buckets' for a native histogram, so each has one, up to +Inf.
+    // This Prometheus version keeps only the first bucket exemplar of a native histogram, so each
+    // series gets one. The last is in the `+Inf` bucket.
     let wait = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
     let wait: Family<Histogram, 1> = wait.family(["peer"]).unwrap();
     let values = [600, 70_000, 2_600_000, 20_000_000_000];
-    values.iter().for_each(|&value| record(&wait.handle([&value.to_string()]), value));
+    for &value in values.iter() {
+        record(&wait.handle([&value.to_string()]), value);
+    }
     let now = engine.refresh();
     let all = now.select("wait_seconds", &[]).flat_map(|series| series.exemplars());
-    let wanted: Vec<_> = all.map(|&one| (one, 0)).collect();
-    assert_eq!(wanted.len(), 4);
+    let expected: Vec<_> = all.map(|&one| (one, 0)).collect();
+    assert_eq!(expected.len(), 4);
     let page = Page::of(ProtobufEncoder::new(), move || engine.snapshot());
     let prometheus = Prometheus::with(Some(page.address), &[NATIVE]);
-    let body = wait_for(prometheus.address(), "wait_seconds", &wanted);
+    let body = wait_for(prometheus.address(), "wait_seconds", &expected);
     assert_eq!(body.matches("span_id").count(), 4, "{body}");
     prometheus.wait_for("sum(histogram_count(wait_seconds))", 4.0);
 }
@@ -318,7 +327,7 @@ fn post<'a>(address: SocketAddr, bodies: impl Iterator<Item = &'a [u8]>) {
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn prometheus_takes_them_by_remote_write_and_drops_none() {
+fn prometheus_accepts_every_exemplar_by_remote_write() {
     let prometheus = Prometheus::with(None, &["--web.enable-remote-write-receiver", NATIVE]);
     let address = prometheus.address();
     for classic in [false, true] {
@@ -327,7 +336,9 @@ fn prometheus_takes_them_by_remote_write_and_drops_none() {
         let wait = wait(&registry);
         let mut encoder = RemoteWriteEncoder::new(V1).classic_histograms(classic);
         let mut next = |values: &[u64], is_lost: bool| {
-            values.iter().for_each(|&value| record(&wait, value));
+            for &value in values.iter() {
+                record(&wait, value);
+            }
             clock.advance(SECOND);
             let now = engine.refresh();
             let bodies = encoder.encode(&now);
@@ -338,7 +349,8 @@ fn prometheus_takes_them_by_remote_write_and_drops_none() {
             }
             exemplars(&now)
         };
-        // Three of one time; then nothing new; then one, and a request that is lost and said again.
+        // Three exemplars with one timestamp, then none, then one, then a lost request that is
+        // resent.
         let first = next(&[600, 70_000, 20_000_000_000], false);
         next(&[], false);
         let second = next(&[80_000], false);
@@ -346,8 +358,8 @@ fn prometheus_takes_them_by_remote_write_and_drops_none() {
         let third = next(&[], false);
         let of =
             |list: &[Exemplar], value: u64| *list.iter().find(|one| one.value == value).unwrap();
-        // A series of a bucket has a time for each of its own; that of a native histogram needs others.
-        let wanted = [
+        // Exemplars that were found at the same time are sent one millisecond apart.
+        let expected = [
             (of(&first, 600), 0),
             (of(&first, 70_000), 1),
             (of(&first, 20_000_000_000), 2),
@@ -355,10 +367,10 @@ fn prometheus_takes_them_by_remote_write_and_drops_none() {
             (of(&third, 3_000_000), 0),
         ];
         let query = if classic { "wait_seconds_bucket" } else { "wait_seconds" };
-        let body = wait_for(address, query, &wanted);
-        assert_eq!(body.matches("span_id").count(), wanted.len(), "{body}");
+        let body = wait_for(address, query, &expected);
+        assert_eq!(body.matches("span_id").count(), expected.len(), "{body}");
     }
-    // Nothing was refused for its time, nor as known already.
+    // No exemplar was rejected as out of order or as a duplicate.
     let metrics = Client::connect(address).get_once("/metrics").body;
     let refused = "prometheus_tsdb_exemplar_out_of_order_exemplars_total 0\n";
     assert!(metrics.contains(refused), "{metrics}");

@@ -1,11 +1,11 @@
-//! Pages of a part of a snapshot.
+//! Encoding of filtered snapshots.
 
 use std::time::Duration;
 use tachometer_engine::{Engine, ManualClock, Registry, Snapshot};
 use tachometer_export::{Encoder as _, OpenMetricsEncoder, TextEncoder};
 
 #[test]
-fn the_page_of_some_is_a_part_of_the_page_of_all() {
+fn a_filtered_snapshot_encodes_to_a_subset_of_the_full_output() {
     let registry = Registry::new();
     for peer in ["a", "b", "c"] {
         let of = |name| registry.metric(name, "Help.").label("peer", peer);
@@ -24,23 +24,23 @@ fn the_page_of_some_is_a_part_of_the_page_of_all() {
         String::from_utf8(page).unwrap()
     };
     let whole = page(&all);
-    let some =
+    let subset =
         all.filtered(|name, labels| name != "level" && labels.iter().all(|(_, peer)| peer != "b"));
-    assert_eq!((some.len(), some.generation()), (4, all.generation()));
-    let wanted = |line: &&str| !line.contains("level") && !line.contains("\"b\"");
-    let wanted: String = whole.lines().filter(wanted).flat_map(|line| [line, "\n"]).collect();
-    assert_eq!(page(&some), wanted);
+    assert_eq!((subset.len(), subset.generation()), (4, all.generation()));
+    let expected = |line: &&str| !line.contains("level") && !line.contains("\"b\"");
+    let expected: String = whole.lines().filter(expected).flat_map(|line| [line, "\n"]).collect();
+    assert_eq!(page(&subset), expected);
     assert_eq!(page(&all.filtered(|_, _| true)), whole);
     assert!(all.filtered(|_, _| false).is_empty());
-    let waits = || some.select("wait_seconds", &[]).map(|series| series.exemplars().len());
+    let waits = || subset.select("wait_seconds", &[]).map(|series| series.exemplars().len());
     assert_eq!(Vec::from_iter(waits()), [1, 0]);
-    let page = OpenMetricsEncoder::new().to_vec(&some);
+    let page = OpenMetricsEncoder::new().to_vec(&subset);
     assert!(String::from_utf8(page).unwrap().contains("trace_id"));
-    assert_eq!(some.counter("events_total"), Ok(u64::from(b'a' + b'c')));
+    assert_eq!(subset.counter("events_total"), Ok(u64::from(b'a' + b'c')));
 }
 
 #[test]
-fn what_is_kept_has_its_exemplars() {
+fn filtering_preserves_exemplars() {
     let registry = Registry::new();
     for peer in ["a", "b"] {
         let wait = registry.metric("wait_seconds", "Help.").label("peer", peer);
@@ -48,9 +48,9 @@ fn what_is_kept_has_its_exemplars() {
     }
     let clock = ManualClock::at(Duration::ZERO);
     let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
-    let some = engine.refresh().filtered(|_, labels| labels.iter().any(|label| label.1 == "b"));
-    let series = some.series().next().unwrap();
+    let subset = engine.refresh().filtered(|_, labels| labels.iter().any(|label| label.1 == "b"));
+    let series = subset.series().next().unwrap();
     assert_eq!(series.exemplars()[0].trace_id, [b'b'; 16]);
-    let page = OpenMetricsEncoder::new().to_vec(&some);
+    let page = OpenMetricsEncoder::new().to_vec(&subset);
     assert!(String::from_utf8(page).unwrap().contains(&"62".repeat(16)));
 }

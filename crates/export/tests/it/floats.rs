@@ -23,7 +23,7 @@ fn send(encoder: &mut StatsdEncoder, snapshot: &Arc<Snapshot>) -> String {
 }
 
 #[test]
-fn every_receiver_has_what_was_recorded() {
+fn every_format_delivers_the_recorded_values() {
     for seed in 0..24 {
         let mut random = Random::new(seed);
         // Half of the runs have negative values.
@@ -70,7 +70,9 @@ fn extremes_and_quantiles_cover_only_intervals_whose_values_are_all_known() {
     let (mut statsd, mut graphite) = (StatsdEncoder::new(), GraphiteEncoder::new());
     graphite.prepare_for_push();
     let mut record = |values: &[f64]| {
-        values.iter().for_each(|value| size.record(*value));
+        for value in values.iter() {
+            size.record(*value);
+        }
         let snapshot = engine.refresh();
         let request: Json = serde_json::from_slice(&otlp.to_vec(&snapshot)).unwrap();
         otlp.commit();
@@ -112,7 +114,7 @@ fn a_sum_that_is_not_finite_is_left_out_where_a_format_cannot_hold_it() {
 }
 
 #[test]
-fn openmetrics_has_no_type_for_values_that_it_forbids() {
+fn openmetrics_uses_the_unknown_type_for_forbidden_values() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let size = registry.metric("size", "").float_histogram(&[1.0]).unwrap();
@@ -157,7 +159,7 @@ wait_sum -1.5
 }
 
 #[test]
-fn a_summary_without_its_count_is_not_given_one() {
+fn a_summary_without_a_count_is_exported_as_gauges() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     registry.summary("wait", "", SummarySettings::new().quantiles(&[0.5])).unwrap().record(2.0);
@@ -193,7 +195,9 @@ fn json_has_version_2_only_for_the_new_kinds_and_loses_nothing() {
     registry.counter("a_total", "").unwrap().add(1);
     registry.metric("b_total", "").float_counter().unwrap().add(0.1);
     let size = registry.metric("c", "").float_histogram(&[-1.0, 0.3]).unwrap();
-    [0.1, 0.2, -7.0].into_iter().for_each(|value| size.record(value));
+    for value in [0.1, 0.2, -7.0] {
+        size.record(value);
+    }
     registry.summary("d", "", SummarySettings::new().quantiles(&[0.5])).unwrap();
     let snapshot = engine.refresh();
     for (name, expected) in [("a_total", 1), ("b_total", 2), ("c", 2), ("d", 2), ("d_count", 1)] {

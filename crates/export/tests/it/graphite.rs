@@ -1,4 +1,4 @@
-//! Graphite's lines: what is written, and what a real carbon stores of it.
+//! The Graphite line format, and its ingestion by a real carbon server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
@@ -48,12 +48,12 @@ fn lines_are_plain_and_escaped() {
     }
     assert!(page.is_ascii());
     let paths: Vec<_> = page.lines().map(|line| line.split(' ').next().unwrap()).collect();
-    assert_eq!(paths.iter().collect::<BTreeSet<_>>().len(), paths.len(), "no two series in one");
+    assert_eq!(paths.iter().collect::<BTreeSet<_>>().len(), paths.len(), "duplicate paths");
     assert!(page.lines().all(|line| line.split(' ').count() == 3));
 }
 
 #[test]
-fn a_path_that_carbon_would_not_read_goes_by_its_hash() {
+fn an_overlong_path_uses_a_hash_instead_of_labels() {
     let registry = Registry::new();
     let mut metric = registry.metric("long", "Long labels.");
     for index in 0..4 {
@@ -67,7 +67,7 @@ fn a_path_that_carbon_would_not_read_goes_by_its_hash() {
 }
 
 #[test]
-fn quantiles_are_a_choice() {
+fn quantiles_are_configurable() {
     let registry = Registry::new();
     registry.histogram("size", "Sizes.").unwrap().record(3);
     let snapshot = by_hand(&registry).refresh();
@@ -78,7 +78,8 @@ fn quantiles_are_a_choice() {
     assert!(GraphiteEncoder::new().quantiles(&[0.5, 0.5]).is_err());
 }
 
-/// Prints what carbon's own code and the Whisper files say of each line `path time` of its input.
+/// Reads `path time` lines, and prints each stored value using carbon's own code and the Whisper
+/// files.
 const READER: &str = r#"
 import os, struct, sys, whisper
 from carbon.util import TaggedSeries
@@ -141,7 +142,7 @@ fn carbon(folder: &std::path::Path, ports: &[std::net::SocketAddr]) -> Command {
     command
 }
 
-/// Every number of a snapshot, by what stands before the labels and by the labels' values.
+/// Returns every value in a snapshot, keyed by name and label values.
 fn expected(snapshot: &Snapshot) -> BTreeMap<(String, Vec<String>), f64> {
     let mut all = BTreeMap::new();
     for series in snapshot.series() {
@@ -175,7 +176,7 @@ fn expected(snapshot: &Snapshot) -> BTreeMap<(String, Vec<String>), f64> {
     all
 }
 
-/// Name and labels' values of a path.
+/// Parses a path into its name and label values.
 fn read_path(path: &str) -> (String, Vec<String>) {
     let mut parts = path.split(';');
     let name = parts.next().unwrap().to_owned();
@@ -183,12 +184,12 @@ fn read_path(path: &str) -> (String, Vec<String>) {
         let (name, value) = part.split_once('=').unwrap();
         let mut bytes = Vec::new();
         let mut rest = value.as_bytes();
-        while let [first, behind @ ..] = rest {
-            rest = behind;
+        while let [first, after @ ..] = rest {
+            rest = after;
             bytes.push(match first {
                 b'%' => {
-                    let digits = std::str::from_utf8(&behind[..2]).unwrap();
-                    rest = &behind[2..];
+                    let digits = std::str::from_utf8(&after[..2]).unwrap();
+                    rest = &after[2..];
                     u8::from_str_radix(digits, 16).unwrap()
                 }
                 byte => *byte,

@@ -1,4 +1,4 @@
-//! The Influx line protocol: what is written, and what a real InfluxDB and a real VictoriaMetrics make of it.
+//! The InfluxDB line protocol, and its ingestion by a real InfluxDB and VictoriaMetrics.
 
 use serde_json::Value as Json;
 use std::collections::{BTreeMap, BTreeSet};
@@ -46,14 +46,16 @@ fn lines_are_typed_and_escaped() {
     }
     assert!(!page.contains("nan") && !page.contains("infinite"), "{page}");
     let keys: Vec<_> = page.lines().map(|line| line.split(" value=").next().unwrap()).collect();
-    assert_eq!(keys.iter().collect::<BTreeSet<_>>().len(), keys.len(), "no two series in one");
+    assert_eq!(keys.iter().collect::<BTreeSet<_>>().len(), keys.len(), "duplicate keys");
 }
 
 #[test]
-fn quantiles_are_a_choice() {
+fn quantiles_are_configurable() {
     let registry = Registry::new();
     let histogram = registry.histogram("size", "Sizes.").unwrap();
-    (1..=100).for_each(|value| histogram.record(value));
+    for value in 1..=100 {
+        histogram.record(value);
+    }
     let engine = by_hand(&registry);
     let mut encoder = InfluxEncoder::new().quantiles(&[0.05, 1.0]).unwrap();
     let page = text(&mut encoder, &engine.refresh());
@@ -68,7 +70,7 @@ fn quantiles_are_a_choice() {
 }
 
 #[test]
-fn a_key_that_is_too_long_goes_by_its_hash() {
+fn an_overlong_key_uses_a_hash_instead_of_labels() {
     let registry = Registry::new();
     let mut metric = registry.metric("long_total", "Long labels.");
     for index in 0..20 {
@@ -81,7 +83,7 @@ fn a_key_that_is_too_long_goes_by_its_hash() {
 }
 
 #[test]
-fn a_changed_layout_is_rendered_anew() {
+fn a_layout_change_is_rendered_again() {
     let registry = Registry::new();
     registry.counter("a_total", "A.").unwrap().add(1);
     let engine = by_hand(&registry);
@@ -92,10 +94,10 @@ fn a_changed_layout_is_rendered_anew() {
     assert!(page.contains("b_total value=2i") && page.lines().count() == 2, "{page}");
 }
 
-/// What a server stored: fields by measurement and tags.
+/// Stored fields, by measurement and tags.
 type Stored = BTreeMap<(String, BTreeMap<String, String>), BTreeMap<String, Json>>;
 
-/// The tag that stands for a value of [`ODD`].
+/// Returns the expected tag value for a value of [`ODD`].
 fn tag(value: &str) -> String {
     let mut out = String::new();
     let mut rest = value.chars().peekable();
@@ -110,18 +112,18 @@ fn tag(value: &str) -> String {
     out
 }
 
-/// Checks every series of `snapshot` against what was stored; `field` gives a series' field.
+/// Compares every series of `snapshot` with the stored values, which `field` looks up.
 fn check(
     snapshot: &Snapshot,
     tolerance: f64,
     field: impl Fn(&str, &BTreeMap<String, String>, &str) -> Option<Json>,
 ) {
-    let same = |found: Option<Json>, wanted: f64, what: &str| {
-        let found = found.unwrap_or_else(|| panic!("{what} is not there"));
+    let assert_close = |found: Option<Json>, expected: f64, what: &str| {
+        let found = found.unwrap_or_else(|| panic!("{what} is missing"));
         let found: f64 = found.as_f64().unwrap_or_else(|| panic!("{what}: {found}"));
         assert!(
-            (found - wanted).abs() <= wanted.abs() * tolerance + tolerance * 1e-300,
-            "{what}: {found}, not {wanted}"
+            (found - expected).abs() <= expected.abs() * tolerance + tolerance * 1e-300,
+            "{what}: {found}, not {expected}"
         );
     };
     let mut checked = 0;
@@ -133,28 +135,28 @@ fn check(
         let mut tags: BTreeMap<_, _> =
             labels.map(|(name, value)| (reserved(name), tag(value))).collect();
         let what = format!("{name}{tags:?}");
-        // Of those that are alike the first keeps its name.
+        // Of two colliding series, only the second gets a `collision` tag.
         if series.label("odd") == Some("a\\nline") {
             tags.insert("collision".to_owned(), "*".to_owned());
         }
         checked += 1;
         match series.value {
             Value::Counter(count) if name == "spent_seconds_total" => {
-                same(field(name, &tags, "value"), count as f64 / 1e9, &what);
+                assert_close(field(name, &tags, "value"), count as f64 / 1e9, &what);
             }
             Value::Counter(count) => {
-                same(field(name, &tags, "value"), count as f64, &what);
+                assert_close(field(name, &tags, "value"), count as f64, &what);
             }
             Value::UpDownCounter(count) => {
-                same(field(name, &tags, "value"), count as f64, &what);
+                assert_close(field(name, &tags, "value"), count as f64, &what);
             }
             Value::Gauge(value) if value.is_finite() => {
-                same(field(name, &tags, "value"), value, &what);
+                assert_close(field(name, &tags, "value"), value, &what);
             }
             Value::Gauge(_) => assert_eq!(field(name, &tags, "value"), None, "{what}"),
             Value::Histogram(histogram) => {
                 for (key, value) in statistics(histogram) {
-                    same(field(name, &tags, key), value, &format!("{what} {key}"));
+                    assert_close(field(name, &tags, key), value, &format!("{what} {key}"));
                 }
             }
             other => panic!("{other:?}"),
@@ -175,7 +177,7 @@ fn statistics(histogram: &HistogramSnapshot) -> Vec<(&'static str, f64)> {
     all
 }
 
-/// Finds a field by its tags, where `*` stands for any value.
+/// Finds a field by its tags, where `*` matches any value.
 fn find(stored: &Stored, name: &str, tags: &BTreeMap<String, String>, field: &str) -> Option<Json> {
     let fits = |found: &BTreeMap<String, String>| {
         found.len() == tags.len()
@@ -202,17 +204,17 @@ fn influxd(folder: &std::path::Path, ports: &[std::net::SocketAddr]) -> Command 
     command
 }
 
-/// Everything from `what` in the database `test`.
+/// Selects everything from the measurement `what` in the database `test`.
 fn stored(influx: &Server, what: &str) -> (Stored, BTreeSet<i64>) {
     let query = encoded(&format!("SELECT * FROM {what} GROUP BY *"));
     let path = format!("/query?db=test&epoch=ns&q={query}");
     let (status, body) = influx.ask("GET", &path, "", b"");
     assert_eq!(status, 200, "{body}");
-    let answer: Json = serde_json::from_str(&body).unwrap();
+    let response: Json = serde_json::from_str(&body).unwrap();
     let (mut stored, mut times) = (Stored::new(), BTreeSet::new());
     let none = Vec::new();
-    for series in answer["results"][0]["series"].as_array().unwrap_or(&none) {
-        // A tag that only other series of the measurement have is empty.
+    for series in response["results"][0]["series"].as_array().unwrap_or(&none) {
+        // A tag is empty if only other series of the measurement have it.
         let tags = series["tags"].as_object().into_iter().flatten();
         let tags = tags.map(|(k, v)| (k.clone(), v.as_str().unwrap().to_owned()));
         let tags = tags.filter(|(_, value)| !value.is_empty()).collect();
@@ -241,24 +243,25 @@ fn influxdb_stores_what_was_recorded() {
     let influx = Server::start("influxd", 2, influxd);
     let create = format!("/query?q={}", encoded("CREATE DATABASE test"));
     assert_eq!(influx.ask("POST", &create, "", b"").0, 200);
-    let (status, said) = influx.ask("POST", "/write?db=test", "", &body);
-    assert_eq!((status, &*said), (204, ""), "{}", String::from_utf8_lossy(&body));
+    let (status, response_body) = influx.ask("POST", "/write?db=test", "", &body);
+    assert_eq!((status, &*response_body), (204, ""), "{}", String::from_utf8_lossy(&body));
     let (first, times) = stored(&influx, "/.*/");
     assert_eq!(times, BTreeSet::from([1_700_000_000_000_000_000]));
     check(&snapshot, 0.0, |name, tags, field| find(&first, name, tags, field));
-    // Integers are stored as such, to the last digit. Asked alone: an answer over several measurements has floats.
+    // Integers are stored exactly. Query each one separately, because a query over several
+    // measurements returns floats.
     let exact = |name: &str| find(&stored(&influx, name).0, name, &BTreeMap::new(), "value");
     assert_eq!(exact("large_total").unwrap().as_i64(), Some(i64::MAX));
     assert_eq!(exact("low").unwrap().as_i64(), Some(i64::MIN));
     let lines = String::from_utf8(body.clone()).unwrap().lines().count();
     assert_eq!(first.len(), lines, "each line is a series of its own");
 
-    // The same once more, packed, with buckets: no field has another type than before.
+    // Write again, compressed and with buckets. No field may change its type.
     let mut gzip = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     gzip.write_all(&InfluxEncoder::new().with_buckets(true).to_vec(&snapshot)).unwrap();
-    let packed = gzip.finish().unwrap();
-    let answer = influx.ask("POST", "/write?db=test", "Content-Encoding: gzip\r\n", &packed);
-    assert_eq!(answer, (204, String::new()));
+    let compressed = gzip.finish().unwrap();
+    let response = influx.ask("POST", "/write?db=test", "Content-Encoding: gzip\r\n", &compressed);
+    assert_eq!(response, (204, String::new()));
     let (second, _) = stored(&influx, "/.*/");
     assert_eq!(second.len(), first.len());
     let size = &second[&("size".to_owned(), BTreeMap::new())];
@@ -268,7 +271,7 @@ fn influxdb_stores_what_was_recorded() {
 
 #[test]
 #[ignore = "needs VictoriaMetrics"]
-fn victoria_metrics_takes_both_write_paths() {
+fn victoria_metrics_accepts_both_write_paths() {
     let clock = ManualClock::at(servers::now());
     let engine = by_hand_with(&odd_registry(), &clock);
     let victoria = servers::victoria_metrics();
@@ -276,22 +279,22 @@ fn victoria_metrics_takes_both_write_paths() {
         clock.advance(Duration::from_millis(1));
         let snapshot = engine.refresh();
         let mut body = InfluxEncoder::new().to_vec(&snapshot);
-        // The last line, which says when all of them are there.
+        // A sentinel line, whose arrival shows that all lines are stored.
         let time = snapshot.unix_time().as_nanos();
         body.extend_from_slice(format!("zz_last value=1 {time}\n").as_bytes());
-        let (status, said) = victoria.ask("POST", path, "", &body);
-        assert_eq!(status, 204, "{said}");
+        let (status, response_body) = victoria.ask("POST", path, "", &body);
+        assert_eq!(status, 204, "{response_body}");
         let db = path.rsplit('=').next().unwrap();
         let stored = wait_for("the last line", || {
             let stored = exported(&victoria, db);
             stored.contains_key(&("zz_last".to_owned(), BTreeMap::new())).then_some(stored)
         });
-        // It keeps decimal numbers, of twelve digits where they do not end before.
+        // VictoriaMetrics stores decimals rounded to twelve digits.
         check(&snapshot, 2e-12, |name, tags, field| find(&stored, name, tags, field));
     }
 }
 
-/// Everything that was written to `db`.
+/// Returns everything that was written to `db`.
 fn exported(victoria: &Server, db: &str) -> Stored {
     let selector = encoded(&format!("{{db=\"{db}\"}}"));
     let (_, _) = victoria.ask("GET", "/internal/force_flush", "", b"");

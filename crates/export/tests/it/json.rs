@@ -1,5 +1,5 @@
-//! JSON and back: nothing is lost, the buckets are what the `hdrhistogram` crate reads, and whatever else is on a page is an
-//! error that says where.
+//! JSON round trips are lossless, the `hdrhistogram` crate can read the buckets, and errors report
+//! their location.
 
 use hdrhistogram::serialization::{Deserializer, Serializer, V2DeflateSerializer};
 use std::time::Duration;
@@ -11,11 +11,11 @@ use test_support::by_hand;
 use test_support::random::Random;
 use test_support::servers::odd_registry;
 
-fn page(snapshot: &Snapshot) -> Vec<u8> {
+fn to_json(snapshot: &Snapshot) -> Vec<u8> {
     JsonEncoder::new().to_vec(snapshot)
 }
 
-/// Checks that `read` is `snapshot`.
+/// Asserts that `read` equals `snapshot`.
 fn check(read: &JsonSnapshot, snapshot: &Snapshot) {
     assert_eq!(read.generation, snapshot.generation());
     assert_eq!(read.unix_time, snapshot.unix_time());
@@ -46,15 +46,15 @@ fn check(read: &JsonSnapshot, snapshot: &Snapshot) {
 }
 
 #[test]
-fn a_snapshot_comes_back_whole() {
+fn a_snapshot_round_trips() {
     let registry = odd_registry();
     registry.gauge("zero", "Minus zero.").unwrap().set(-0.0);
     let help = "Quotes \" and \\, a\nline, \t, \u{1}, \u{7f} and ünïcödé.";
     registry.counter("helped_total", help).unwrap();
     let engine = by_hand(&registry);
     let snapshot = engine.refresh();
-    check(&JsonSnapshot::parse(&page(&snapshot)).unwrap(), &snapshot);
-    // The encoder keeps what it rendered, and renders it anew when there is more.
+    check(&JsonSnapshot::parse(&to_json(&snapshot)).unwrap(), &snapshot);
+    // The encoder caches its template, and renders it again when series are added.
     let mut encoder = JsonEncoder::new();
     for round in 0..3 {
         registry.counter(&format!("late_{round}_total"), "Late.").unwrap().add(1);
@@ -63,12 +63,12 @@ fn a_snapshot_comes_back_whole() {
         check(&JsonSnapshot::parse(&encoder.to_vec(&snapshot)).unwrap(), &snapshot);
     }
     let none = by_hand(&Registry::new()).refresh();
-    check(&JsonSnapshot::parse(&page(&none)).unwrap(), &none);
+    check(&JsonSnapshot::parse(&to_json(&none)).unwrap(), &none);
 }
 
 #[test]
-fn numbers_that_floats_do_not_hold_are_strings() {
-    let text = String::from_utf8(page(&by_hand(&odd_registry()).refresh())).unwrap();
+fn integers_beyond_float_precision_are_strings() {
+    let text = String::from_utf8(to_json(&by_hand(&odd_registry()).refresh())).unwrap();
     for value in [
         "\"value\":\"18446744073709551615\"}",
         "\"value\":\"-9223372036854775808\"}",
@@ -82,7 +82,7 @@ fn numbers_that_floats_do_not_hold_are_strings() {
         assert!(text.contains(value), "{value}\n{text}");
     }
     let exact = registry_with_counters([1 << 53, (1 << 53) + 1]);
-    let text = String::from_utf8(page(&by_hand(&exact).refresh())).unwrap();
+    let text = String::from_utf8(to_json(&by_hand(&exact).refresh())).unwrap();
     assert!(text.contains("\"value\":9007199254740992}"), "{text}");
     assert!(text.contains("\"value\":\"9007199254740993\"}"), "{text}");
 }
@@ -95,7 +95,7 @@ fn registry_with_counters<const N: usize>(values: [u64; N]) -> Registry {
     registry
 }
 
-/// Histograms of every precision, each with values from everywhere.
+/// Returns histograms of every precision, with values across the whole range.
 fn histograms() -> Vec<HistogramSnapshot> {
     let mut random = Random::new(7);
     let mut all = Vec::new();
@@ -116,7 +116,7 @@ fn histograms() -> Vec<HistogramSnapshot> {
 }
 
 #[test]
-fn the_compressed_form_is_hdrhistograms() {
+fn the_compressed_form_is_compatible_with_hdrhistogram() {
     for histogram in histograms() {
         let hdr: hdrhistogram::Histogram<u64> =
             Deserializer::new().deserialize(&mut &histogram.to_hdr_v2()[..]).unwrap();
@@ -132,7 +132,7 @@ fn the_compressed_form_is_hdrhistograms() {
 }
 
 #[test]
-fn pages_of_two_processes_merge() {
+fn histograms_from_two_processes_merge() {
     let (one, two, both) = (Registry::new(), Registry::new(), Registry::new());
     let mut random = Random::new(1);
     let register = |registry: &Registry| {
@@ -146,8 +146,8 @@ fn pages_of_two_processes_merge() {
         all.record(value);
     }
     let read = |registry: &Registry| {
-        let page = page(&by_hand(registry).refresh());
-        let mut families = JsonSnapshot::parse(&page).unwrap().families;
+        let json = to_json(&by_hand(registry).refresh());
+        let mut families = JsonSnapshot::parse(&json).unwrap().families;
         match families.remove(0).series.remove(0).value {
             JsonValue::Histogram(histogram) => histogram,
             other => panic!("{other:?}"),
@@ -158,15 +158,16 @@ fn pages_of_two_processes_merge() {
     let all = by_hand(&both).refresh().histogram("wait_seconds").unwrap();
     assert_eq!(merged, *all);
     assert_eq!(merged.quantile(0.99), all.quantile(0.99));
-    // And what was subtracted again is what was there.
+    // Subtracting one input leaves the other.
     let since = merged.since(&read(&one)).unwrap();
     assert_eq!((since.count(), since.sum()), (read(&two).count(), read(&two).sum()));
 }
 
 const HDR: &str = "\"hdr\":\"";
 
-/// A page of one histogram as another program might write it: `{}` stands for the fields of its value.
-fn foreign(fields: &str) -> Vec<u8> {
+/// Returns a one-histogram document as another program might write it. `fields` are the members of
+/// its value.
+fn external_json(fields: &str) -> Vec<u8> {
     format!(
         "{{\"format\":\"tachometer\",\"version\":1,\"generation\":1,\"unix_time_ns\":\"5\",\"complete\":\
          true,\"moving_shards\":0,\"rejected\":[],\"more\":1,\"families\":[{{\"name\":\"a\",\"type\":\
@@ -177,20 +178,20 @@ fn foreign(fields: &str) -> Vec<u8> {
 }
 
 #[test]
-fn what_other_programs_leave_out_is_worked_out() {
+fn omitted_optional_fields_are_derived() {
     let histogram = &histograms()[6];
     let hdr =
         base64::Engine::encode(&base64::engine::general_purpose::STANDARD, histogram.to_hdr_v2());
     let (count, sum) = (histogram.count(), histogram.sum());
-    let page = foreign(&format!("\"count\":\"{count}\",\"sum\":\"{sum}\",{HDR}{hdr}\""));
-    let read = JsonSnapshot::parse(&page).unwrap();
+    let json = external_json(&format!("\"count\":\"{count}\",\"sum\":\"{sum}\",{HDR}{hdr}\""));
+    let read = JsonSnapshot::parse(&json).unwrap();
     assert_eq!(read.unix_time, Duration::from_nanos(5));
     let JsonValue::Histogram(read) = &read.families[0].series[0].value else { panic!() };
     assert_eq!((read.count(), read.sum(), read.unit()), (count, sum, Unit::Bytes));
     assert!(read.buckets().eq(histogram.buckets()));
     let ends = (read.buckets().next().unwrap().0, read.buckets().last().unwrap().1);
     assert_eq!((read.min(), read.max()), (Some(ends.0), Some(ends.1)));
-    let wrong = [
+    let invalid = [
         (
             format!("\"count\":1,\"sum\":\"{sum}\",{HDR}{hdr}\""),
             ".count: the count differs from the",
@@ -219,8 +220,8 @@ fn what_other_programs_leave_out_is_worked_out() {
             ".hdr: the data starts with 0x00000000",
         ),
     ];
-    for (fields, reason) in wrong {
-        let error = JsonSnapshot::parse(&foreign(&fields)).unwrap_err().to_string();
+    for (fields, reason) in invalid {
+        let error = JsonSnapshot::parse(&external_json(&fields)).unwrap_err().to_string();
         let at = "cannot read this JSON snapshot at $.families[0].series[0].value";
         assert!(error.starts_with(&format!("{at}{reason}")) || error.contains(reason), "{error}");
         assert!(error.starts_with(at), "{error}");
@@ -228,8 +229,8 @@ fn what_other_programs_leave_out_is_worked_out() {
 }
 
 #[test]
-fn what_is_no_page_is_refused_with_its_place() {
-    let error = |page: &str| JsonSnapshot::parse(page.as_bytes()).unwrap_err().to_string();
+fn invalid_documents_are_rejected_with_a_location() {
+    let error = |json: &str| JsonSnapshot::parse(json.as_bytes()).unwrap_err().to_string();
     let at = "cannot read this JSON snapshot at";
     assert_eq!(error(""), format!("{at} line 1 column 0: EOF while parsing a value"));
     assert_eq!(error("{\n\"a\":]"), format!("{at} line 2 column 5: expected value"));
@@ -243,8 +244,8 @@ fn what_is_no_page_is_refused_with_its_place() {
 }
 
 #[test]
-fn damaged_pages_and_histograms_never_panic() {
-    let whole = page(&by_hand(&odd_registry()).refresh());
+fn corrupt_documents_and_histograms_never_panic() {
+    let whole = to_json(&by_hand(&odd_registry()).refresh());
     for end in (0..whole.len() - 2).step_by(31) {
         assert!(JsonSnapshot::parse(&whole[..end]).is_err(), "cut at {end}");
     }
@@ -252,17 +253,17 @@ fn damaged_pages_and_histograms_never_panic() {
     let mut below = |most: usize| (random.next() % most as u64) as usize;
     let mut read = 0;
     for _ in 0..500 {
-        let mut page = whole.clone();
+        let mut json = whole.clone();
         for _ in 0..=below(3) {
-            let at = below(page.len());
-            page[at] = b"0123456789-.\"{}[],:eAn\\"[below(23)];
+            let at = below(json.len());
+            json[at] = b"0123456789-.\"{}[],:eAn\\"[below(23)];
         }
-        if let Ok(snapshot) = JsonSnapshot::parse(&page) {
+        if let Ok(snapshot) = JsonSnapshot::parse(&json) {
             read += 1;
-            use_all(&snapshot);
+            exercise(&snapshot);
         }
     }
-    assert!(read > 0, "some damage is in a text or a digit");
+    assert!(read > 0, "damage to a string or a digit should still parse");
     for histogram in histograms() {
         let whole = histogram.to_hdr_v2();
         for _ in 0..30 {
@@ -277,8 +278,8 @@ fn damaged_pages_and_histograms_never_panic() {
     }
 }
 
-/// Does with what was read what one does.
-fn use_all(snapshot: &JsonSnapshot) {
+/// Exercises the parsed histograms as a caller would.
+fn exercise(snapshot: &JsonSnapshot) {
     for series in snapshot.families.iter().flat_map(|family| &family.series) {
         if let JsonValue::Histogram(histogram) = &series.value {
             let mut twice = histogram.clone();
@@ -289,8 +290,8 @@ fn use_all(snapshot: &JsonSnapshot) {
     }
 }
 
-/// The compressed form of a payload, with any header.
-fn packed(payload: &[u8]) -> Vec<u8> {
+/// Compresses a payload and adds the outer header, without validating it.
+fn compressed(payload: &[u8]) -> Vec<u8> {
     use std::io::Write as _;
     let mut zlib = flate2::write::ZlibEncoder::new(Vec::new(), flate2::Compression::best());
     zlib.write_all(payload).unwrap();
@@ -306,29 +307,32 @@ fn payload(cookie: u32, offset: u32, figures: u32, low: u64, counts: &[u8]) -> V
 }
 
 #[test]
-fn histograms_of_other_makes_are_refused_with_a_reason() {
+fn unsupported_histograms_are_rejected_with_a_reason() {
     const COOKIE: u32 = 0x1C84_9313;
     let error = |bytes: &[u8]| match HistogramSnapshot::from_hdr_v2(bytes, Unit::None) {
         Err(error) => error.to_string(),
         Ok(read) => panic!("{} values", read.count()),
     };
-    // 2 in zigzag is one value; 1 and what follows are minus 2^63, a run of zeros.
+    // In zigzag, 2 encodes a count of one. These bytes encode -2^63, which is a run of zeros.
     let run = [0xFF; 9];
     for (bytes, reason) in [
-        (packed(&payload(COOKIE, 0, 4, 1, &[2])), "the histogram has 4 significant figures"),
-        (packed(&payload(COOKIE, 0, 0, 1, &[2])), "the histogram has 0 significant figures"),
-        (packed(&payload(COOKIE, 0, 2, 0, &[2])), "the lowest discernible value is 0"),
-        (packed(&payload(COOKIE, 0, 2, 1 << 63, &[3, 2])), "a value exceeds 64 bits"),
-        (packed(&payload(COOKIE, 7, 2, 1, &[2])), "shifted buckets are not supported"),
+        (compressed(&payload(COOKIE, 0, 4, 1, &[2])), "the histogram has 4 significant figures"),
+        (compressed(&payload(COOKIE, 0, 0, 1, &[2])), "the histogram has 0 significant figures"),
+        (compressed(&payload(COOKIE, 0, 2, 0, &[2])), "the lowest discernible value is 0"),
+        (compressed(&payload(COOKIE, 0, 2, 1 << 63, &[3, 2])), "a value exceeds 64 bits"),
+        (compressed(&payload(COOKIE, 7, 2, 1, &[2])), "shifted buckets are not supported"),
         (
-            packed(&payload(1, 0, 2, 1, &[2])),
+            compressed(&payload(1, 0, 2, 1, &[2])),
             "the decompressed data starts with the unknown cookie 0x00000001",
         ),
-        (packed(&payload(COOKIE, 0, 2, 1, &run)), "the histogram has more than 7424 buckets"),
-        (packed(&payload(COOKIE, 0, 2, 1, &[2; 8000])), "the histogram has more than 7424 buckets"),
-        (packed(&payload(COOKIE, 0, 2, 1, &[0x80])), "the last count is truncated"),
+        (compressed(&payload(COOKIE, 0, 2, 1, &run)), "the histogram has more than 7424 buckets"),
         (
-            packed(&payload(
+            compressed(&payload(COOKIE, 0, 2, 1, &[2; 8000])),
+            "the histogram has more than 7424 buckets",
+        ),
+        (compressed(&payload(COOKIE, 0, 2, 1, &[0x80])), "the last count is truncated"),
+        (
+            compressed(&payload(
                 COOKIE,
                 0,
                 2,
@@ -337,10 +341,10 @@ fn histograms_of_other_makes_are_refused_with_a_reason() {
             )),
             "the histogram has more than 36028797018963968 values",
         ),
-        (packed(&[0; 12]), "the header is truncated"),
-        // A bomb: 8 MB of zeros in 8 kB.
-        (packed(&vec![0; 8 << 20]), "the data exceeds"),
-        ([packed(&payload(COOKIE, 0, 2, 1, &[2])), vec![0]].concat(), "the header declares"),
+        (compressed(&[0; 12]), "the header is truncated"),
+        // 8 MB of zeros that compress to 8 kB.
+        (compressed(&vec![0; 8 << 20]), "the data exceeds"),
+        ([compressed(&payload(COOKIE, 0, 2, 1, &[2])), vec![0]].concat(), "the header declares"),
     ] {
         let error = error(&bytes);
         assert!(error.starts_with("cannot read this HdrHistogram at its bytes: "), "{error}");

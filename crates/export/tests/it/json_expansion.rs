@@ -1,4 +1,4 @@
-//! JSON snapshots that are short, but expand; and snapshots with a byte order mark.
+//! JSON snapshots that expand greatly when parsed, and snapshots with a byte order mark.
 
 use std::time::Duration;
 use tachometer::limits::{MAX_DECODED_BYTES, MAX_JSON_MEMBERS};
@@ -6,29 +6,32 @@ use tachometer::{
     Encoder, Engine, JsonEncoder, JsonSnapshot, JsonValue, ManualClock, Precision, Registry,
 };
 
-/// A page with `copies` of a histogram that has a value in every octave: about 450 KB of buckets.
-fn page(copies: usize) -> String {
+/// Returns a document with `copies` of a histogram that has a value in every power-of-two range.
+/// Each expands to about 450 KB.
+fn document(copies: usize) -> String {
     let registry = Registry::new();
     let wide = registry.metric("wide", "Wide.").precision(Precision::Three).histogram().unwrap();
-    (0..63).for_each(|bit| wide.record(1 << bit));
+    for bit in 0..63 {
+        wide.record(1 << bit);
+    }
     let engine = Engine::builder().registry(&registry).own_metrics(false);
     let engine = engine.manual(&ManualClock::at(Duration::ZERO)).start().unwrap();
-    let page = String::from_utf8(JsonEncoder::new().to_vec(&engine.refresh())).unwrap();
-    let series = page.lines().find(|line| line.starts_with("{\"labels\"")).unwrap();
+    let document = String::from_utf8(JsonEncoder::new().to_vec(&engine.refresh())).unwrap();
+    let series = document.lines().find(|line| line.starts_with("{\"labels\"")).unwrap();
     let series = series.strip_suffix("]}],").unwrap();
-    page.replace(series, &vec![series; copies].join(","))
+    document.replace(series, &vec![series; copies].join(","))
 }
 
 #[test]
 fn histograms_that_expand_beyond_the_limit_are_refused() {
-    let error = JsonSnapshot::parse(page(2_000).as_bytes()).map(drop).unwrap_err().to_string();
+    let error = JsonSnapshot::parse(document(2_000).as_bytes()).map(drop).unwrap_err().to_string();
     assert!(error.contains(&format!("expand to more than {MAX_DECODED_BYTES} bytes")), "{error}");
     assert!(error.contains("$.families[0].series["), "{error}");
 }
 
 #[test]
-fn a_page_that_is_measured_first_is_read_completely() {
-    let snapshot = JsonSnapshot::parse(page(100).as_bytes()).unwrap();
+fn a_document_that_needs_two_passes_is_read_completely() {
+    let snapshot = JsonSnapshot::parse(document(100).as_bytes()).unwrap();
     assert_eq!(snapshot.families[0].series.len(), 100);
     let JsonValue::Histogram(last) = &snapshot.families[0].series[99].value else { panic!() };
     assert_eq!((last.count(), last.max()), (63, Some(1 << 62)));
@@ -37,17 +40,18 @@ fn a_page_that_is_measured_first_is_read_completely() {
 #[test]
 fn a_series_with_too_many_labels_is_refused() {
     let labels: Vec<_> = (0..=MAX_JSON_MEMBERS).map(|at| format!("\"{at}\":\"\"")).collect();
-    let page = page(1).replace("\"labels\":{", &format!("\"labels\":{{{}", labels.join(",")));
-    let error = JsonSnapshot::parse(page.as_bytes()).map(drop).unwrap_err().to_string();
+    let document =
+        document(1).replace("\"labels\":{", &format!("\"labels\":{{{}", labels.join(",")));
+    let error = JsonSnapshot::parse(document.as_bytes()).map(drop).unwrap_err().to_string();
     assert!(error.contains(&format!("more than {MAX_JSON_MEMBERS} members")), "{error}");
 }
 
 #[test]
 fn a_byte_order_mark_and_crlf_change_nothing() {
-    let page = page(1);
-    let windows = format!("\u{feff}{}", page.replace('\n', "\r\n"));
+    let document = document(1);
+    let windows = format!("\u{feff}{}", document.replace('\n', "\r\n"));
     let utf16: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    let expected = JsonSnapshot::parse(page.as_bytes()).unwrap();
+    let expected = JsonSnapshot::parse(document.as_bytes()).unwrap();
     assert_eq!(JsonSnapshot::parse(windows.as_bytes()).unwrap(), expected);
     assert_eq!(JsonSnapshot::parse(&utf16).unwrap(), expected);
 }

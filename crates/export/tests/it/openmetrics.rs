@@ -1,5 +1,4 @@
-//! OpenMetrics pages: to the letter, through the strict parser of the OpenMetrics project's reference library, and scraped by
-//! a real Prometheus that is then asked for values and exemplars.
+//! OpenMetrics output, compared byte for byte and checked by the reference library's strict parser.
 
 mod parser;
 
@@ -13,11 +12,11 @@ use test_support::{by_hand, by_hand_with};
 
 const START: Duration = Duration::from_millis(1_700_000_000_250);
 
-/// A label's value with everything that a page must escape, and what other formats care about.
+/// A label value with every character that OpenMetrics or another format must escape.
 const ODD: &str = "a \"quoted\" back\\slash, a\nline, # {x=\"1\"} 2 3, }, tab\t, \r and ünïcödé";
 
 labels! {
-    /// What a node is.
+    /// The role of a node.
     enum Role("role") { Follower = "follower", Leader = "leader", Odd = "odd \"one\"\\" }
 }
 
@@ -26,7 +25,7 @@ fn page_of(engine: &Engine) -> String {
 }
 
 #[test]
-fn a_page_to_the_letter() {
+fn output_matches_exactly() {
     let registry = Registry::new();
     registry.counter("a_total", "A count, \"quoted\", back\\slash.").unwrap().add(3);
     registry.counter("b", "A counter without the suffix.").unwrap().add(4);
@@ -82,12 +81,12 @@ h{h="odd \"one\"\\"} 0
 # EOF
 "##;
     assert_eq!(page_of(&engine), expected);
-    // Without the lines that some would rather not store.
+    // Without the optional `_created` lines.
     let bare = OpenMetricsEncoder::new().created(false).to_vec(&engine.refresh());
     let without: String =
         expected.split_inclusive('\n').filter(|line| !line.contains("_created")).collect();
     assert_eq!(String::from_utf8(bare).unwrap(), without);
-    // In pieces as at once, and again when the encoder has seen the series.
+    // Streaming gives the same output, with both a cold and a warm encoder.
     let mut encoder = OpenMetricsEncoder::new();
     let (mut buffer, mut out) = (Vec::new(), Vec::new());
     for _ in 0..2 {
@@ -163,7 +162,8 @@ fn the_strict_parser_reads_float_metrics_with_any_values() {
     }
 }
 
-/// A registry with every type, odd labels, empty and full histograms, and names that meet.
+/// Returns a registry with every type, unusual labels, empty and full histograms, and conflicting
+/// names.
 fn everything() -> Registry {
     let registry = Registry::new();
     for (value, label) in [(1, ODD), (2, ""), (3, "plain")] {
@@ -187,7 +187,7 @@ fn everything() -> Registry {
     registry.metric("busy_seconds_total", "").unit(Unit::Nanoseconds).counter().unwrap().add(1);
     registry.up_down_counter("balance", "Up and down.").unwrap().add(-5);
     registry.histogram("empty", "Nothing.").unwrap();
-    // Names that meet in OpenMetrics, though they differ here.
+    // These names are distinct in the registry, but conflict in OpenMetrics.
     for name in ["x_total", "x", "x_created", "y_total", "wait_seconds_total", "_total"] {
         registry.counter(name, "A counter.").unwrap().add(9);
     }
@@ -233,7 +233,7 @@ fn the_strict_parser_reads_every_number() {
 
 #[test]
 #[ignore = "needs Python's prometheus_client"]
-fn the_engine_s_own_page_is_read_too() {
+fn the_strict_parser_reads_the_self_monitoring_metrics() {
     let registry = Registry::new();
     let engine = test_support::by_hand_with_own_metrics(&registry);
     engine.refresh();
@@ -242,7 +242,7 @@ fn the_engine_s_own_page_is_read_too() {
     assert_eq!(parsed.families["tachometer_cut_wait_seconds"].1, "seconds");
 }
 
-/// Every series has the name that it was registered with.
+/// Asserts that a series appears under its registered name, with the right value.
 fn check_series(parsed: &Parsed, series: &tachometer::SeriesView<'_>, page: &str) {
     let definition = series.definition;
     let value = |suffix: &str| {

@@ -1,4 +1,4 @@
-//! A real Prometheus scrapes an OpenMetrics page, and is asked for the numbers and for the exemplars.
+//! A real Prometheus scrapes OpenMetrics, and is then queried for values and exemplars.
 
 use std::sync::Arc;
 use tachometer::{Engine, Exemplar, OpenMetricsEncoder, Registry, StateSet, Unit, labels};
@@ -9,29 +9,30 @@ use test_support::servers;
 
 labels! { enum Role("role") { Follower = "follower", Leader = "leader" } }
 
-/// What `/api/v1/query_exemplars` says of `query`, once it has every one of `wanted`.
-fn wait_for_exemplars(prometheus: &Prometheus, query: &str, wanted: &[Exemplar]) -> String {
+/// Polls `/api/v1/query_exemplars` until it returns all of `expected`. Returns the response body.
+fn wait_for_exemplars(prometheus: &Prometheus, query: &str, expected: &[Exemplar]) -> String {
     let path = format!("/api/v1/query_exemplars?query={query}&start=0&end=4102444800");
     wait(|| {
         let (_, body) = servers::ask(prometheus.address(), "GET", &path, "", b"").unwrap();
-        match wanted.iter().find(|exemplar| !has(&body, exemplar)) {
+        match expected.iter().find(|exemplar| !contains_exemplar(&body, exemplar)) {
             None => Ok(body),
             Some(missing) => Err(format!("{missing:?} is not in {body}")),
         }
     })
 }
 
-/// Whether Prometheus shows an exemplar of nanoseconds: its trace, span, value and time.
-fn has(body: &str, exemplar: &Exemplar) -> bool {
+/// Returns whether `body` has the trace, span, value and time of a nanosecond exemplar.
+fn contains_exemplar(body: &str, exemplar: &Exemplar) -> bool {
     let hex = |bytes: &[u8]| bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
     let (span, trace) = (hex(&exemplar.span_id), hex(&exemplar.trace_id));
     let labels = format!(r#"{{"labels":{{"span_id":"{span}","trace_id":"{trace}"}},"value":""#);
-    let Some((_, behind)) = body.split_once(&labels) else { return false };
-    // `0.25","timestamp":1700000000.25}`
-    let (value, behind) = behind.split_once("\",\"timestamp\":").unwrap();
-    let time = &behind[..behind.find('}').unwrap()];
-    let near =
-        |text: &str, wanted: f64, by: f64| (text.parse::<f64>().unwrap() - wanted).abs() <= by;
+    let Some((_, after)) = body.split_once(&labels) else { return false };
+    // The remaining text looks like `0.25","timestamp":1700000000.25}`.
+    let (value, after) = after.split_once("\",\"timestamp\":").unwrap();
+    let time = &after[..after.find('}').unwrap()];
+    let near = |text: &str, expected: f64, tolerance: f64| {
+        (text.parse::<f64>().unwrap() - expected).abs() <= tolerance
+    };
     let seconds = exemplar.value as f64 * 1e-9;
     near(value, seconds, 1e-12 * seconds) && near(time, exemplar.unix_time.as_secs_f64(), 0.001)
 }
@@ -76,12 +77,12 @@ fn prometheus_stores_values_and_exemplars() {
     let exemplars = now.select("latency_seconds", &[]).next().unwrap().exemplars();
     assert_eq!(exemplars.len(), values.len());
     wait_for_exemplars(&prometheus, "latency_seconds_bucket", exemplars);
-    // Another one takes a place, and comes too; those that stay are not stored again.
+    // A replacement exemplar is stored, and unchanged ones are not stored twice.
     latency.record_with_exemplar(71_000, [9; 16], [8; 8]);
     let now = engine.refresh();
     let newer = now.select("latency_seconds", &[]).next().unwrap().exemplars();
     let newest = newer.iter().find(|exemplar| exemplar.value == 71_000).copied().unwrap();
     let body = wait_for_exemplars(&prometheus, "latency_seconds_bucket", &[newest]);
     assert_eq!(body.matches("trace_id").count(), values.len() + 1, "{body}");
-    assert_eq!(prometheus.query("min_over_time(up[1m])"), Some(1.0), "every page was accepted");
+    assert_eq!(prometheus.query("min_over_time(up[1m])"), Some(1.0), "every scrape must succeed");
 }

@@ -14,11 +14,11 @@ use test_support::random::Random;
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 const SECOND: Duration = Duration::from_secs(1);
-/// Everything that JSON must escape, and what looks like it.
+/// Characters that JSON must escape, and similar ones that it need not.
 const ODD: &str = "a \"quoted\" back\\slash, a\nline, \u{1}\u{7f}\t and ünïcödé \u{10FFFF}";
 const NAME: (&str, &str) = ("service.name", "orders");
 
-fn both() -> [OtlpEncoder; 2] {
+fn encoders() -> [OtlpEncoder; 2] {
     [OtlpEncoder::protobuf(), OtlpEncoder::json()]
         .map(|encoder| encoder.resource(NAME.0, NAME.1).unwrap())
 }
@@ -28,15 +28,15 @@ fn request(encoder: &mut OtlpEncoder, snapshot: &Snapshot) -> ExportMetricsServi
     decode(encoder.content_type(), &body)
 }
 
-/// A cumulative encoder of the same format that has seen nothing.
+/// Returns a new cumulative encoder of the same format.
 fn fresh(encoder: &OtlpEncoder, max_buckets: usize) -> OtlpEncoder {
-    let [protobuf, json] = both();
+    let [protobuf, json] = encoders();
     let is_json = encoder.content_type() == OtlpEncoder::JSON;
     if is_json { json } else { protobuf }.max_buckets(max_buckets).unwrap()
 }
 
 /// A metric of each kind and unit, with and without labels.
-struct Everything {
+struct AllKinds {
     counters: Vec<Counter>,
     up_downs: Vec<UpDownCounter>,
     gauges: Vec<Gauge>,
@@ -52,12 +52,12 @@ const UNITS: [(Unit, &str); 5] = [
     (Unit::Ratio, "ratio"),
 ];
 
-impl Everything {
-    fn new(registry: &Registry) -> Everything {
+impl AllKinds {
+    fn new(registry: &Registry) -> AllKinds {
         let metric = |name: String, unit| registry.metric(name, ODD).unit(unit).label("odd", ODD);
         let all = |kind: &str| UNITS.map(|(unit, name)| (format!("{kind}_{name}"), unit));
         let precisions = [Precision::One, Precision::Two, Precision::Three];
-        Everything {
+        AllKinds {
             counters: all("counter").map(|(n, u)| metric(n, u).counter().unwrap()).into(),
             up_downs: all("updown").map(|(n, u)| metric(n, u).up_down_counter().unwrap()).into(),
             gauges: all("gauge").map(|(n, u)| metric(n, u).gauge().unwrap()).into(),
@@ -87,7 +87,7 @@ impl Everything {
                 4 => {
                     let histogram = &self.histograms[one(random, 15)];
                     let trace = u128::from(random.next()) << 64 | u128::from(random.next());
-                    // Now and then one without a span, and one that is no trace.
+                    // Some exemplars have no span ID, and some have an invalid trace ID.
                     let span = random.next() * random.below(4).min(1);
                     let trace = if random.below(10) == 0 { 0 } else { trace };
                     let (trace, span) = (trace.to_be_bytes(), span.to_be_bytes());
@@ -97,7 +97,9 @@ impl Everything {
                 _ => {
                     let histogram = &self.histograms[one(random, 15)];
                     let (times, bits) = (random.below(50), random.below(63) as u32);
-                    (0..times).for_each(|_| histogram.record(random.magnitude(bits)));
+                    for _ in 0..times {
+                        histogram.record(random.magnitude(bits));
+                    }
                 }
             }
         }
@@ -110,7 +112,7 @@ fn a_counter_in_billionths_is_exported_in_its_own_unit() {
     let cost = registry.metric("cost_total", "Cost.").unit(Unit::Billionths).counter().unwrap();
     cost.add(3_500_000_000);
     let engine = Engine::builder().registry(&registry).own_metrics(false).start().unwrap();
-    for mut encoder in both() {
+    for mut encoder in encoders() {
         let request = request(&mut encoder, &engine.refresh());
         let metric = &request.resource_metrics[0].scope_metrics[0].metrics[0];
         let Some(Data::Sum(sum)) = &metric.data else { panic!("{metric:?}") };
@@ -119,21 +121,21 @@ fn a_counter_in_billionths_is_exported_in_its_own_unit() {
 }
 
 #[test]
-fn random_snapshots_arrive_whole() {
+fn random_snapshots_decode_to_the_recorded_values() {
     let temporalities = [Temporality::Cumulative, Temporality::Delta];
     for seed in 0..10 {
         let random = &mut Random::new(seed);
         let (registry, clock) = (Registry::new(), ManualClock::at(START));
-        let everything = Everything::new(&registry);
+        let all_kinds = AllKinds::new(&registry);
         let engine = by_hand_with(&registry, &clock);
         let temporality = temporalities[seed as usize % 2];
         let buckets = [2, 3, 7, 160, 161, 3_000][random.below(6) as usize];
-        for encoder in both() {
+        for encoder in encoders() {
             let mut encoder = encoder.temporality(temporality).max_buckets(buckets).unwrap();
             let mut receiver = Receiver::new(temporality, buckets, &[NAME]);
             for round in 0..8 {
                 clock.advance(Duration::from_nanos(random.magnitude(36)));
-                everything.record(random);
+                all_kinds.record(random);
                 if random.below(4) == 0 {
                     let name = format!("late_{seed}_{round}_{}", encoder.content_type().len());
                     registry.counter(&name, "").unwrap().inc();
@@ -142,11 +144,12 @@ fn random_snapshots_arrive_whole() {
                 let mut next = receiver.clone();
                 let body = encoder.to_vec(&snapshot);
                 next.receive(&decode(encoder.content_type(), &body), &snapshot);
-                // What an encoder keeps of earlier requests changes nothing.
+                // The encoder's caches do not affect the output.
                 if temporality == Temporality::Cumulative {
                     assert_eq!(body, fresh(&encoder, buckets).to_vec(&snapshot));
                 }
-                // Of three requests one is lost; said or not, the next one covers its time.
+                // One request in three is lost. The next covers its time span, with or without a
+                // rollback.
                 match random.below(6) {
                     0 => {}
                     1 => {
@@ -164,7 +167,7 @@ fn random_snapshots_arrive_whole() {
 }
 
 #[test]
-fn integers_are_integers_where_they_are_exact() {
+fn values_are_integers_where_that_is_exact() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     let exact = registry.counter("exact_total", "").unwrap();
     exact.add(i64::MAX as u64);
@@ -174,7 +177,7 @@ fn integers_are_integers_where_they_are_exact() {
     registry.up_down_counter("balance", "").unwrap().add(i64::MIN);
     registry.gauge("level", "").unwrap().set(3.0);
     let snapshot = by_hand_with(&registry, &clock).refresh();
-    for mut encoder in both() {
+    for mut encoder in encoders() {
         let request = request(&mut encoder, &snapshot);
         let metrics = &request.resource_metrics[0].scope_metrics[0].metrics;
         let values: Vec<_> = metrics
@@ -190,7 +193,7 @@ fn integers_are_integers_where_they_are_exact() {
             ("exact_total", Number::AsInt(i64::MAX)),
             ("large_total", Number::AsDouble(9_223_372_036_854_775_808.0)),
             ("level", Number::AsDouble(3.0)),
-            // Two whole seconds: a stream does not change its type from one request to the next.
+            // Whole seconds are still doubles, so that the stream's type never changes.
             ("time_seconds_total", Number::AsDouble(2.0)),
         ];
         assert_eq!(values, expected);
@@ -198,7 +201,7 @@ fn integers_are_integers_where_they_are_exact() {
 }
 
 #[test]
-fn values_that_are_no_numbers_have_names_in_json() {
+fn non_finite_values_are_strings_in_json() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     for (name, value) in [("a", f64::NAN), ("b", f64::INFINITY), ("c", f64::NEG_INFINITY)] {
         registry.gauge(name, "").unwrap().set(value);
@@ -209,13 +212,13 @@ fn values_that_are_no_numbers_have_names_in_json() {
     let metrics = &json["resourceMetrics"][0]["scopeMetrics"][0]["metrics"];
     let value = |at: usize| metrics[at]["gauge"]["dataPoints"][0]["asDouble"].as_str();
     assert_eq!([0, 1, 2].map(value), [Some("NaN"), Some("Infinity"), Some("-Infinity")]);
-    // 64-bit integers are strings, enumerations numbers.
+    // 64-bit integers are strings, and enums are numbers.
     let time = &metrics[0]["gauge"]["dataPoints"][0]["timeUnixNano"];
     assert_eq!(time.as_str(), Some("1700000000000000000"));
 }
 
-/// Counters of a family with long labels, in an engine.
-fn many(series: usize) -> (Engine, usize) {
+/// Returns an engine with many long-labelled series, and the number of series.
+fn large_engine(series: usize) -> (Engine, usize) {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     let metric = registry.metric("wide_total", "Many series.").limit(series);
     let family: Family<Counter, 1> = metric.family(["key"]).unwrap();
@@ -226,25 +229,27 @@ fn many(series: usize) -> (Engine, usize) {
     }
     for at in 0..series / 100 {
         let key = format!("{at:0>200}");
-        (0..=at as u64).for_each(|value| spread.at([&key]).record(value << 10));
+        for value in 0..=at as u64 {
+            spread.at([&key]).record(value << 10);
+        }
     }
     (by_hand_with(&registry, &clock), series + series / 100)
 }
 
-/// Takes what it is given, and remembers the largest piece.
+/// A writer that collects its input and tracks the largest write.
 #[derive(Default)]
-struct Pieces {
+struct RecordingWriter {
     all: Vec<u8>,
     largest: usize,
-    pieces: usize,
+    count: usize,
 }
 
-impl std::io::Write for Pieces {
-    fn write(&mut self, piece: &[u8]) -> std::io::Result<usize> {
-        self.all.extend_from_slice(piece);
-        self.largest = self.largest.max(piece.len());
-        self.pieces += 1;
-        Ok(piece.len())
+impl std::io::Write for RecordingWriter {
+    fn write(&mut self, chunk: &[u8]) -> std::io::Result<usize> {
+        self.all.extend_from_slice(chunk);
+        self.largest = self.largest.max(chunk.len());
+        self.count += 1;
+        Ok(chunk.len())
     }
 
     fn flush(&mut self) -> std::io::Result<()> {
@@ -254,28 +259,28 @@ impl std::io::Write for Pieces {
 
 #[test]
 fn a_large_request_is_written_in_parts() {
-    let (engine, series) = many(5_000);
+    let (engine, series) = large_engine(5_000);
     let snapshot = engine.refresh();
     assert_eq!(snapshot.len(), series);
-    for mut encoder in both() {
+    for mut encoder in encoders() {
         let whole = encoder.to_vec(&snapshot);
-        let (mut pieces, mut buffer) = (Pieces::default(), Vec::new());
-        encoder.write(&snapshot, &mut buffer, &mut pieces).unwrap();
-        assert!(pieces.all == whole, "the bytes do not hang on who takes them");
-        assert!(whole.len() > 1_000_000 && pieces.pieces > 10, "{} pieces", pieces.pieces);
-        // A part, one metric more, which is about half of one.
-        assert!(pieces.largest < 2 * Sink::FULL, "{} bytes at once", pieces.largest);
+        let (mut writes, mut buffer) = (RecordingWriter::default(), Vec::new());
+        encoder.write(&snapshot, &mut buffer, &mut writes).unwrap();
+        assert!(writes.all == whole, "streaming must not change the output");
+        assert!(whole.len() > 1_000_000 && writes.count > 10, "{} writes", writes.count);
+        // A write is at most one part plus one metric, which is about half a part.
+        assert!(writes.largest < 2 * Sink::FULL, "{} bytes at once", writes.largest);
         let request = decode(encoder.content_type(), &whole);
-        assert_eq!(request.resource_metrics.len(), pieces.pieces);
+        assert_eq!(request.resource_metrics.len(), writes.count);
         Receiver::new(Temporality::Cumulative, limits::DEFAULT_OTLP_BUCKETS, &[NAME])
             .receive(&request, &snapshot);
     }
 }
 
 #[test]
-fn a_request_that_nobody_takes_is_not_proposed() {
-    struct Refuses;
-    impl std::io::Write for Refuses {
+fn a_failed_write_is_never_committed() {
+    struct FailingWriter;
+    impl std::io::Write for FailingWriter {
         fn write(&mut self, _: &[u8]) -> std::io::Result<usize> {
             Err(std::io::ErrorKind::BrokenPipe.into())
         }
@@ -283,16 +288,16 @@ fn a_request_that_nobody_takes_is_not_proposed() {
             Ok(())
         }
     }
-    let (engine, _) = many(1_000);
+    let (engine, _) = large_engine(1_000);
     let snapshot = engine.refresh();
-    for mut encoder in both() {
-        // Cumulative: nor does what it kept of it confuse it.
+    for mut encoder in encoders() {
+        // A failed write does not corrupt a cumulative encoder's cache.
         let whole = encoder.to_vec(&snapshot);
-        assert!(encoder.write(&snapshot, &mut Vec::new(), &mut Refuses).is_err());
+        assert!(encoder.write(&snapshot, &mut Vec::new(), &mut FailingWriter).is_err());
         assert_eq!(encoder.to_vec(&snapshot), whole);
         assert_eq!(encoder.to_vec(&snapshot), whole);
         let mut encoder = encoder.temporality(Temporality::Delta);
-        assert!(encoder.write(&snapshot, &mut Vec::new(), &mut Refuses).is_err());
+        assert!(encoder.write(&snapshot, &mut Vec::new(), &mut FailingWriter).is_err());
         encoder.commit();
         Receiver::new(Temporality::Delta, limits::DEFAULT_OTLP_BUCKETS, &[NAME])
             .receive(&request(&mut encoder, &snapshot), &snapshot);
@@ -300,7 +305,7 @@ fn a_request_that_nobody_takes_is_not_proposed() {
 }
 
 #[test]
-fn extremes_of_neighbouring_generations_are_exact() {
+fn extremes_are_exact_between_consecutive_snapshots() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     let histogram = registry.histogram("values", "").unwrap();
     let engine = by_hand_with(&registry, &clock);
@@ -313,13 +318,15 @@ fn extremes_of_neighbouring_generations_are_exact() {
         histogram.data_points[0].min.zip(histogram.data_points[0].max)
     };
     let record = |values: &[u64]| {
-        values.iter().for_each(|&value| histogram.record(value));
+        for &value in values.iter() {
+            histogram.record(value);
+        }
         engine.refresh()
     };
     assert_eq!(extremes(&record(&[1, 1_000_000])), Some((1.0, 1_000_000.0)));
     assert_eq!(extremes(&record(&[12_345, 54_321])), Some((12_345.0, 54_321.0)));
     assert_eq!(extremes(&record(&[])), None);
-    // A generation in between: within the precision.
+    // After a skipped snapshot, extremes are accurate only to the histogram's precision.
     record(&[12_345]);
     let (min, max) = extremes(&record(&[54_321])).unwrap();
     assert!((12_345.0 * 0.992..=12_345.0).contains(&min), "{min}");
@@ -327,18 +334,18 @@ fn extremes_of_neighbouring_generations_are_exact() {
 }
 
 #[test]
-fn nothing_begins_after_it_was_read() {
+fn start_times_never_exceed_timestamps() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     registry.counter("count_total", "").unwrap().inc();
     registry.histogram("values", "").unwrap().record(1);
     registry.up_down_counter("balance", "").unwrap().inc();
     clock.advance(10 * SECOND);
     let engine = by_hand_with(&registry, &clock);
-    // Around the clock's end: five seconds back.
+    // Wrap the clock around to move it back by five seconds.
     clock.advance(Duration::from_nanos(0u64.wrapping_sub(5_000_000_000)));
     assert_eq!(engine.refresh().unix_time(), START + 10 * SECOND);
     assert_eq!(engine.snapshot().series().next().unwrap().created, START + 10 * SECOND);
-    for mut encoder in both() {
+    for mut encoder in encoders() {
         let snapshot = engine.refresh();
         Receiver::new(Temporality::Cumulative, limits::DEFAULT_OTLP_BUCKETS, &[NAME])
             .receive(&request(&mut encoder, &snapshot), &snapshot);
@@ -346,7 +353,7 @@ fn nothing_begins_after_it_was_read() {
 }
 
 #[test]
-fn a_service_without_a_name_has_that_of_its_executable() {
+fn the_default_service_name_includes_the_executable() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     registry.counter("count_total", "").unwrap();
     let snapshot = by_hand_with(&registry, &clock).refresh();
@@ -360,7 +367,7 @@ fn a_service_without_a_name_has_that_of_its_executable() {
         receiver.scope = vec![("shard".to_owned(), "7".to_owned())];
         let mut encoder = more;
         receiver.receive(&request(&mut encoder, &snapshot), &snapshot);
-        // Set again, and after a request: the last one counts.
+        // Setting an attribute again, even after a request, replaces its value.
         let mut encoder = encoder.resource("host.name", "n1").unwrap();
         receiver.resource[1].1 = "n1".to_owned();
         receiver.receive(&request(&mut encoder, &snapshot), &snapshot);
@@ -376,15 +383,15 @@ fn an_engine_without_series_makes_an_empty_request() {
 }
 
 #[test]
-fn what_refused_handles_recorded_is_a_sum_of_its_own() {
+fn updates_of_rejected_handles_are_a_separate_sum() {
     own_process(|| {
-        // The global registry: other tests do not use it.
+        // Static handles use the global registry, hence the separate process.
         static WRONG: Counter = Counter::new("wrong name", "Not a name.");
         WRONG.add(3);
         let engine = Engine::builder().own_metrics(false).start().unwrap();
         let snapshot = engine.refresh();
         assert_eq!(snapshot.rejected_records(), [("wrong name".to_owned(), 3)]);
-        for mut encoder in both() {
+        for mut encoder in encoders() {
             let request = request(&mut encoder, &snapshot);
             let scope = &request.resource_metrics.last().unwrap().scope_metrics[0];
             let metric = scope.metrics.last().unwrap();
@@ -399,7 +406,7 @@ fn what_refused_handles_recorded_is_a_sum_of_its_own() {
 }
 
 #[test]
-fn wrong_settings_say_what_would_be_right() {
+fn invalid_settings_report_the_limit() {
     let long = "v".repeat(limits::MAX_LABEL_VALUE_BYTES + 1);
     let error = OtlpEncoder::json().resource("", "x").unwrap_err();
     assert!(matches!(error, Error::InvalidName { .. }), "{error}");
@@ -417,7 +424,7 @@ fn wrong_settings_say_what_would_be_right() {
 }
 
 #[test]
-fn points_have_one_start_though_the_clock_jumps() {
+fn start_times_are_stable_across_a_clock_jump() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START + 86_400 * SECOND));
     let counter = registry.counter("work_total", "Work.").unwrap();
     let engine = by_hand_with(&registry, &clock);
@@ -433,16 +440,16 @@ fn points_have_one_start_though_the_clock_jumps() {
         (point.start_time_unix_nano, point.time_unix_nano)
     };
     let first = times(10 * SECOND);
-    // It was a day ahead, and is mended.
+    // The clock was a day ahead and is corrected.
     clock.set_wall(START + 20 * SECOND);
     for _ in 0..3 {
         let (start, time) = times(10 * SECOND);
         assert!(start == first.0 && time > first.1);
     }
-    let mended = times(limits::CLOCK_PATIENCE);
-    assert!(mended.1 < first.0, "the clock is followed");
+    let corrected = times(limits::CLOCK_PATIENCE);
+    assert!(corrected.1 < first.0, "the clock is followed");
     for _ in 0..3 {
         let (start, time) = times(10 * SECOND);
-        assert!(start == mended.0 && time > mended.1);
+        assert!(start == corrected.0 && time > corrected.1);
     }
 }

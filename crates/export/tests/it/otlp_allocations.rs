@@ -1,4 +1,4 @@
-//! A warm protobuf encoder of OTLP allocates nothing, whether it counts from the begin or from the last request.
+//! A warm OTLP protobuf encoder does not allocate, with either temporality.
 
 use tachometer::{
     Counter, Encoder, Family, Histogram, OtlpEncoder, Precision, Registry, Temporality, Unit,
@@ -20,16 +20,20 @@ fn a_warm_request_does_not_allocate() {
         metric.precision(precision).histogram().unwrap()
     });
     let record = |round: u64| {
-        (0..1_000).for_each(|peer| peers.at([&format!("a \"peer\" {peer}")]).add(round));
+        for peer in 0..1_000 {
+            peers.at([&format!("a \"peer\" {peer}")]).add(round);
+        }
         level.set(1.0 / round as f64);
         let values = (0..1_000u64).map(|value| value * value * value * round);
-        values.for_each(|value| histograms.iter().for_each(|h| h.record(value)));
+        for value in values {
+            histograms.iter().for_each(|h| h.record(value));
+        }
     };
     let engine = by_hand(&registry);
     for temporality in [Temporality::Cumulative, Temporality::Delta] {
         let mut encoder = OtlpEncoder::protobuf().temporality(temporality);
         let mut body = Vec::with_capacity(1 << 20);
-        // The second of deltas is the first with something before it, and both have their memory then.
+        // The second delta is the first that has a baseline, so warm up past it.
         for round in 1..=3 {
             record(round);
             encoder.encode(&engine.refresh(), &mut body);
@@ -45,6 +49,6 @@ fn a_warm_request_does_not_allocate() {
             });
             assert_eq!(warm, 0, "round {round}, {temporality:?}");
         }
-        assert!(body.len() > 50_000, "a request worth measuring: {} bytes", body.len());
+        assert!(body.len() > 50_000, "too little output: {} bytes", body.len());
     }
 }

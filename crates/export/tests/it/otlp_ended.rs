@@ -1,4 +1,5 @@
-//! OTLP: a series that went is ended, once, by a point without a value, so that no receiver goes on showing its last one.
+//! OTLP marks a removed series once, with a point without a value, so that receivers stop showing
+//! its last value.
 
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::metrics::v1::{metric::Data, number_data_point::Value as Number};
@@ -31,7 +32,7 @@ fn request(encoder: &mut OtlpEncoder, snapshot: &Snapshot) -> ExportMetricsServi
     decode(encoder.content_type(), &body)
 }
 
-/// Encodes, and lets the receiver look at it. Returns how many series it ended.
+/// Encodes a request and passes it to the receiver. Returns the number of series that it ended.
 fn send(encoder: &mut OtlpEncoder, receiver: &mut Receiver, snapshot: &Snapshot) -> usize {
     receiver.receive(&request(encoder, snapshot), snapshot);
     receiver.ended
@@ -72,25 +73,25 @@ fn engine() -> (ManualClock, Families, Engine) {
 }
 
 #[test]
-fn what_expires_is_ended_once_and_may_come_back() {
+fn an_expired_series_is_ended_once_and_may_restart() {
     for temporality in BOTH {
         for mut encoder in encoders(temporality) {
             let (clock, families, engine) = engine();
             let mut receiver = receiver(temporality);
-            // Without counters and histograms, whose deltas just stop.
+            // Delta counters and histograms get no markers.
             let ends = if temporality == Temporality::Delta { 2 } else { 4 };
             let mut ended = [0, 0];
-            let mut owed = 0;
+            let mut balance_to_restore = 0;
             for round in 0..20 {
                 families.record("stays", round);
-                // Idle for longer than it may be, twice.
+                // The series is idle past its expiry, twice.
                 if round % 10 < 2 {
                     families.record("goes", round + 100);
-                    owed += round as i64 + 100;
+                    balance_to_restore += round as i64 + 100;
                 }
-                // An up-down counter goes only from zero.
+                // An up-down counter expires only at zero.
                 if round % 10 == 1 {
-                    families.up_downs.at(["goes"]).add(std::mem::take(&mut owed));
+                    families.up_downs.at(["goes"]).add(std::mem::take(&mut balance_to_restore));
                 }
                 clock.advance(IDLE / 4);
                 let now = engine.refresh();
@@ -103,7 +104,7 @@ fn what_expires_is_ended_once_and_may_come_back() {
 }
 
 #[test]
-fn random_series_come_and_go() {
+fn randomly_added_and_removed_series_are_tracked() {
     for seed in 0..12 {
         let random = &mut Random::new(seed);
         let temporality = BOTH[seed as usize % 2];
@@ -120,7 +121,8 @@ fn random_series_come_and_go() {
                 let now = engine.refresh().filtered(|_, _| random.below(4) < share);
                 let mut next = receiver.clone();
                 send(&mut encoder, &mut next, &now);
-                // One of three is lost. Where only deltas are acknowledged, others must be told.
+                // One request in three is lost. Cumulative requests count as delivered unless
+                // rolled back.
                 if random.below(3) == 0 {
                     encoder.rollback();
                     continue;
@@ -137,7 +139,7 @@ fn random_series_come_and_go() {
 }
 
 #[test]
-fn a_request_made_again_says_the_same() {
+fn a_repeated_request_has_the_same_markers() {
     for temporality in BOTH {
         for mut encoder in encoders(temporality) {
             let (clock, families, engine) = engine();
@@ -161,7 +163,7 @@ fn a_request_made_again_says_the_same() {
 }
 
 #[test]
-fn many_ends_are_written_in_parts() {
+fn many_end_markers_are_written_in_parts() {
     for mut encoder in encoders(Temporality::Cumulative) {
         let (clock, families, engine) = engine();
         for key in 0..2_000 {
@@ -174,7 +176,7 @@ fn many_ends_are_written_in_parts() {
         let request = request(&mut encoder, &gone);
         let parts = request.resource_metrics.len();
         assert!(parts > 5, "{parts} parts");
-        // And to a sink that takes them one by one.
+        // Streaming writes the markers part by part.
         encoder.rollback();
         let (mut all, mut buffer) = (Vec::new(), Vec::new());
         encoder.write(&gone, &mut buffer, &mut all).unwrap();
@@ -185,7 +187,7 @@ fn many_ends_are_written_in_parts() {
 }
 
 #[test]
-fn a_series_of_another_kind_is_another() {
+fn a_change_of_kind_ends_the_old_series() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     registry.gauge("value", "A gauge.").unwrap().set(1.0);
     let before = by_hand_with(&registry, &clock).refresh();
@@ -205,7 +207,7 @@ fn a_series_of_another_kind_is_another() {
 }
 
 #[test]
-fn a_series_that_came_back_counts_from_zero() {
+fn a_restarted_series_counts_from_zero() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     let metric = registry.metric("count_total", "By key.").limit(10).expire_after(IDLE);
     let family: Family<Counter, 1> = metric.family(["key"]).unwrap();
@@ -218,7 +220,9 @@ fn a_series_that_came_back_counts_from_zero() {
         engine.refresh()
     };
     family.at(["a"]).add(5);
-    (0..5).for_each(|_| sizes.at(["a"]).record(100));
+    for _ in 0..5 {
+        sizes.at(["a"]).record(100);
+    }
     let first = after(SECOND);
     encoder.to_vec(&first);
     encoder.commit();
@@ -228,8 +232,10 @@ fn a_series_that_came_back_counts_from_zero() {
     assert!(engine.snapshot().is_empty(), "it has expired");
     let gone = engine.snapshot();
     family.at(["a"]).add(7);
-    (0..7).for_each(|_| sizes.at(["a"]).record(100));
-    // It has more than before, and still nothing of it was there before.
+    for _ in 0..7 {
+        sizes.at(["a"]).record(100);
+    }
+    // The count exceeds the old total, but all of it belongs to the new series.
     let back = after(SECOND);
     let request = request(&mut encoder, &back);
     let metrics = &request.resource_metrics[0].scope_metrics[0].metrics;

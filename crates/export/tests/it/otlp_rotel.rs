@@ -1,4 +1,5 @@
-//! A real OTLP collector decodes what the encoder wrote, by HTTP and by gRPC, and prints what the snapshot says.
+//! A real OTLP collector receives requests over HTTP and gRPC, and its output is compared with the
+//! snapshot.
 
 mod send;
 
@@ -12,14 +13,14 @@ use tachometer::{
 use test_support::otlp::rotel::Rotel;
 
 const ODD: &str = "a \"quoted\" back\\slash and ünïcödé";
-/// In front of each point, whatever its kind.
-const POINT: [&str; 2] = ["NumberDataPoints #", "ExponentialHistogramDataPoints #"];
+/// The headings that start a point in the collector's output.
+const POINT_HEADINGS: [&str; 2] = ["NumberDataPoints #", "ExponentialHistogramDataPoints #"];
 
-/// What is a point's own.
-const OF_A_POINT: [&str; 7] =
+/// The fields that belong to a point rather than to its metric.
+const POINT_FIELDS: [&str; 7] =
     ["StartTimestamp", "Timestamp", "Value", "Count", "Sum", "Min", "Max"];
 
-/// A metric of each kind; enough of one for several parts.
+/// A metric of each kind, with enough series for several parts.
 struct Node {
     registry: Registry,
     clock: ManualClock,
@@ -32,7 +33,9 @@ impl Node {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
         let peers = registry.metric("peers_total", "By peer.").limit(700);
         let peers: Family<tachometer::Counter, 1> = peers.family(["peer"]).unwrap();
-        (0..700).for_each(|peer| peers.at([&format!("{ODD} {peer:0>50}")]).add(peer));
+        for peer in 0..700 {
+            peers.at([&format!("{ODD} {peer:0>50}")]).add(peer);
+        }
         let balance = registry.metric("balance_bytes", "Up and down.").unit(Unit::Bytes);
         balance.up_down_counter().unwrap().add(-17);
         let load = registry.metric("load_ratio", ODD).unit(Unit::Ratio).label("odd", ODD);
@@ -52,13 +55,15 @@ impl Node {
         self.registry.counter("work_total", "Rounds.").unwrap().inc();
         for index in 0..values {
             let spread = index.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 54;
-            self.latency.iter().for_each(|latency| latency.record(spread * spread * spread));
+            for latency in self.latency.iter() {
+                latency.record(spread * spread * spread);
+            }
         }
         self.engine.refresh()
     }
 }
 
-/// A point as the collector prints it: by key, and its buckets by their upper end.
+/// A point as the collector prints it. Buckets are `(low, high, count)`.
 #[derive(Clone, Debug, Default)]
 struct Printed {
     fields: BTreeMap<String, String>,
@@ -74,19 +79,21 @@ fn points(text: &str, service: &str) -> Vec<Printed> {
     for part in parts {
         assert!(part.contains("\nInstrumentationScope tachometer "), "{part}");
         for metric in part.split("\nMetric #").skip(1) {
-            // Of its fields, the metric's own come first.
+            // The metric's fields precede those of its points.
             let mut point = Printed::default();
             let (mut seen, mut in_exemplars) = (0, false);
             for line in metric.lines() {
-                // They have fields of their own, and end a point.
+                // Exemplars come last in a point, and their fields must not overwrite the point's.
                 in_exemplars |= line == "Exemplars:";
-                if POINT.iter().any(|begin| line.starts_with(begin)) {
+                if POINT_HEADINGS.iter().any(|begin| line.starts_with(begin)) {
                     if seen > 0 {
                         points.push(point.clone());
                     }
                     seen += 1;
                     point.attributes.clear();
-                    OF_A_POINT.iter().for_each(|key| drop(point.fields.remove(*key)));
+                    for key in POINT_FIELDS.iter() {
+                        drop(point.fields.remove(*key));
+                    }
                     point.buckets.clear();
                     in_exemplars = false;
                 }
@@ -112,9 +119,10 @@ impl Printed {
         } else if let Some((key, value)) =
             line.trim_start_matches("     -> ").split_once(": ").filter(|pair| !pair.1.is_empty())
         {
-            let into = match in_point && line.starts_with("     -> ") {
-                true => &mut self.attributes,
-                false => &mut self.fields,
+            let into = if in_point && line.starts_with(xxxxxxxxxx) {
+                &mut self.attributes
+            } else {
+                &mut self.fields
             };
             into.insert(key.to_owned(), value.to_owned());
         }
@@ -132,22 +140,23 @@ impl Printed {
     }
 }
 
-/// What a request was about.
+/// The expected properties of a request.
 #[derive(Clone, Copy)]
-struct Told<'a> {
+struct Expectation<'a> {
     temporality: Temporality,
-    /// Of deltas: what was acknowledged.
+    /// For deltas, the last acknowledged snapshot.
     before: Option<&'a Snapshot>,
     /// Whether the collector can read integers in this encoding.
     integers: bool,
 }
 
-impl Told<'_> {
-    const ALL: Self = Told { temporality: Temporality::Cumulative, before: None, integers: true };
+impl Expectation<'_> {
+    const CUMULATIVE: Self =
+        Expectation { temporality: Temporality::Cumulative, before: None, integers: true };
 }
 
-/// What the collector printed of `service` is what `now` says.
-fn check(text: &str, service: &str, now: &Snapshot, told: &Told<'_>) {
+/// Asserts that the collector's output for `service` matches `now`.
+fn check(text: &str, service: &str, now: &Snapshot, expectation: &Expectation<'_>) {
     let points = points(text, service);
     assert_eq!(points.len(), now.len());
     let nanoseconds = |time: Duration| time.as_nanos().to_string();
@@ -166,7 +175,7 @@ fn check(text: &str, service: &str, now: &Snapshot, told: &Told<'_>) {
         let labels = labels.map(|(key, value)| (key.clone(), format!("Str({value})")));
         assert_eq!(point.attributes, labels.collect());
         assert_eq!(point.text("Timestamp"), nanoseconds(now.unix_time()));
-        let delta = told.before.filter(|_| definition.kind != Kind::UpDownCounter);
+        let delta = expectation.before.filter(|_| definition.kind != Kind::UpDownCounter);
         let start = match (definition.kind, delta) {
             (Kind::Gauge, _) => "0".to_owned(),
             (_, Some(before)) => nanoseconds(before.unix_time().max(series.created)),
@@ -175,29 +184,34 @@ fn check(text: &str, service: &str, now: &Snapshot, told: &Told<'_>) {
         assert_eq!(point.text("StartTimestamp"), start, "{}", definition.name);
         if definition.kind != Kind::Gauge {
             let is_delta = point.text("AggregationTemporality") == "AGGREGATION_TEMPORALITY_DELTA";
-            let rises = definition.kind != Kind::UpDownCounter;
-            assert_eq!(is_delta, rises && told.temporality == Temporality::Delta, "{point:?}");
+            let is_monotonic = definition.kind != Kind::UpDownCounter;
+            assert_eq!(
+                is_delta,
+                is_monotonic && expectation.temporality == Temporality::Delta,
+                "{point:?}"
+            );
         }
-        check_value(&series, point, told);
+        check_value(&series, point, expectation);
     }
 }
 
-fn check_value(series: &SeriesView<'_>, point: &Printed, told: &Told<'_>) {
+fn check_value(series: &SeriesView<'_>, point: &Printed, expectation: &Expectation<'_>) {
     let labels = series.labels.iter().map(|(key, value)| (key.as_str(), value.as_str()));
     let (name, labels) = (series.definition.name.as_str(), labels.collect::<Vec<_>>());
     let integer = |value: String| {
-        assert_eq!(point.text("Value"), if told.integers { value } else { String::new() });
+        assert_eq!(point.text("Value"), if expectation.integers { value } else { String::new() });
     };
-    let before = told.before;
+    let before = expectation.before;
     let data = (point.text("DataType"), point.text("IsMonotonic"));
     match series.value {
         Value::Counter(count) => {
             assert_eq!(data, ("Sum", "true"));
             let then = before.and_then(|before| before.counter_with(name, &labels).ok());
             let count = count - then.unwrap_or(0);
-            match series.definition.unit == Unit::Nanoseconds {
-                true => assert_eq!(point.number("Value"), count as f64 / 1e9),
-                false => integer(count.to_string()),
+            if series.definition.unit == Unit::Nanoseconds {
+                assert_eq!(point.number("Value"), count as f64 / 1e9)
+            } else {
+                integer(count.to_string())
             }
         }
         Value::UpDownCounter(count) => {
@@ -226,13 +240,13 @@ fn check_histogram(histogram: &HistogramSnapshot, point: &Printed) {
     let near = |a: f64, b: Option<u64>| (a - b.unwrap() as f64 / 1e9).abs() <= 0.008 * a;
     assert!(near(point.number("Min"), histogram.min()), "{point:?}");
     assert!(near(point.number("Max"), histogram.max()), "{point:?}");
-    // Each of the histogram's buckets is in that of the collector's which has its lowest value.
+    // Each HDR bucket belongs to the collector's bucket that contains its lowest value.
     let mut counts = vec![0; point.buckets.len()];
     for (low, _, count) in histogram.buckets() {
         let lowest = low as f64 / 1e9;
         let holds = |bucket: &(f64, f64, u64)| match low {
             0 => bucket.1 == 0.0,
-            // The collector's bounds have been multiplied up.
+            // The collector computes bounds by multiplication, so allow for rounding.
             _ => bucket.0 * (1.0 - 1e-9) < lowest && lowest <= bucket.1 * (1.0 + 1e-9),
         };
         counts[point.buckets.iter().position(holds).expect("a bucket for every value")] += count;
@@ -240,16 +254,16 @@ fn check_histogram(histogram: &HistogramSnapshot, point: &Printed) {
     assert!(counts.iter().eq(point.buckets.iter().map(|bucket| &bucket.2)), "{point:?}");
 }
 
-/// Whether all points of `now` were printed for `service`, and the last of them whole.
-fn all_of<'a>(service: &'a str, now: &'a Snapshot) -> impl Fn(&str) -> bool + 'a {
+/// Returns a predicate for whether all points of `now` were printed completely for `service`.
+fn is_fully_printed<'a>(service: &'a str, now: &'a Snapshot) -> impl Fn(&str) -> bool + 'a {
     move |text| {
         let resource = format!("     -> service.name: Str({service})");
         let parts = text.split("ResourceMetrics #").filter(|part| part.contains(&resource));
         let points: usize = parts
             .clone()
-            .map(|part| POINT.map(|p| part.matches(p).count()).iter().sum::<usize>())
+            .map(|part| POINT_HEADINGS.map(|p| part.matches(p).count()).iter().sum::<usize>())
             .sum();
-        // The last metric by name is the work's.
+        // `work_total` sorts last.
         points == now.len() && text.ends_with('\n') && parts.last().unwrap().contains("work_total")
     }
 }
@@ -270,10 +284,10 @@ fn a_collector_decodes_protobuf() {
     let grpc = body(OtlpEncoder::protobuf(), "by-grpc", &snapshot);
     assert_eq!(send::grpc(rotel.grpc, &grpc), 0);
     for service in ["by-http", "by-grpc"] {
-        let text = rotel.printed(all_of(service, &snapshot));
-        check(&text, service, &snapshot, &Told::ALL);
+        let text = rotel.printed(is_fully_printed(service, &snapshot));
+        check(&text, service, &snapshot, &Expectation::CUMULATIVE);
     }
-    // It does tell what is wrong.
+    // The collector does reject invalid input.
     assert_eq!(send::http(rotel.http, OtlpEncoder::PROTOBUF, b"\x0a\xff"), 400);
 }
 
@@ -281,14 +295,14 @@ fn a_collector_decodes_protobuf() {
 #[ignore = "needs rotel"]
 fn a_collector_decodes_json() {
     let rotel = Rotel::start();
-    // Without histograms: this collector reads 64-bit integers of their points, and integer values of others, from JSON
-    // numbers alone, where the mapping has strings, and drops what it cannot read. The library that it uses has learned it
-    // since: `tests/otlp.rs` decodes with that.
+    // No histograms: this collector accepts some 64-bit integers only as JSON numbers, although the
+    // mapping specifies strings, and drops what it cannot read. Newer versions of its library
+    // accept them, and `otlp.rs` decodes with one of those.
     let snapshot = Node::new(false).after_work(0);
     let json = body(OtlpEncoder::json(), "json", &snapshot);
     assert_eq!(send::http(rotel.http, OtlpEncoder::JSON, &json), 200);
-    let text = rotel.printed(all_of("json", &snapshot));
-    check(&text, "json", &snapshot, &Told { integers: false, ..Told::ALL });
+    let text = rotel.printed(is_fully_printed("json", &snapshot));
+    check(&text, "json", &snapshot, &Expectation { integers: false, ..Expectation::CUMULATIVE });
 }
 
 #[test]
@@ -298,24 +312,25 @@ fn a_collector_decodes_deltas() {
     let node = Node::new(true);
     let mut encoder = OtlpEncoder::protobuf().temporality(Temporality::Delta);
     let mut committed: Option<Arc<Snapshot>> = None;
-    for (round, taken) in [true, false, true].into_iter().enumerate() {
+    for (round, is_delivered) in [true, false, true].into_iter().enumerate() {
         let service = format!("round-{round}");
         encoder = encoder.resource("service.name", &service).unwrap();
         let snapshot = node.after_work(1_000 * (round as u64 + 1));
         let body = encoder.to_vec(&snapshot);
-        if taken {
+        if is_delivered {
             assert_eq!(send::grpc(rotel.grpc, &body), 0);
-            let text = rotel.printed(all_of(&service, &snapshot));
+            let text = rotel.printed(is_fully_printed(&service, &snapshot));
             let before = committed.as_deref();
-            let told = Told { temporality: Temporality::Delta, before, ..Told::ALL };
-            check(&text, &service, &snapshot, &told);
+            let expectation =
+                Expectation { temporality: Temporality::Delta, before, ..Expectation::CUMULATIVE };
+            check(&text, &service, &snapshot, &expectation);
             encoder.commit();
             committed = Some(snapshot);
         }
     }
 }
 
-/// The exemplars that stand in `text`: trace, span, time and value.
+/// Returns the trace, span, time and value of each exemplar in `text`.
 fn exemplars(text: &str) -> Vec<[String; 4]> {
     let field = |lines: &str, key: &str| {
         let found = lines.lines().find_map(|line| line.trim_start().strip_prefix(key));
@@ -340,19 +355,20 @@ fn a_collector_decodes_exemplars_and_ends() {
     let mut encoder = encoder.resource("service.name", "after").unwrap();
     assert_eq!(send::http(rotel.http, OtlpEncoder::PROTOBUF, &encoder.to_vec(&after)), 200);
 
-    let text = rotel.printed(all_of("before", &before));
-    check(&text, "before", &before, &Told::ALL);
+    let text = rotel.printed(is_fully_printed("before", &before));
+    check(&text, "before", &before, &Expectation::CUMULATIVE);
     let time = before.unix_time().as_nanos().to_string();
-    let wanted = [
+    let expected = [
         ["612074726163652c2031362062797465", "382061207370616e", &time, "0.0015"],
         ["abababababababababababababababab", "cdcdcdcdcdcdcdcd", &time, "0.03"],
     ];
-    assert_eq!(exemplars(&text), wanted);
+    assert_eq!(exemplars(&text), expected);
 
-    // One series is left; the others have a last point each, of that time and without a value.
+    // One series remains. Each of the others has a final point without a value.
     let is_printed = |text: &str| {
         let (_, after) = text.split_once("service.name: Str(after)").unwrap_or_default();
-        POINT.map(|point| after.matches(point).count()).iter().sum::<usize>() == before.len()
+        POINT_HEADINGS.map(|point| after.matches(point).count()).iter().sum::<usize>()
+            == before.len()
             && text.ends_with('\n')
     };
     let points = points(&rotel.printed(is_printed), "after");

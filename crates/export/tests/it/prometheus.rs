@@ -1,4 +1,4 @@
-//! The listener and a real Prometheus: what it scrapes, stores and answers is what was recorded.
+//! A real Prometheus scrapes the listener, and its query results match the recorded values.
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
@@ -17,7 +17,7 @@ struct Node {
     listener: Listener,
 }
 
-/// A label's value with everything that a page must escape.
+/// A label value with every character that the text formats must escape.
 const ODD: &str = "a \"quoted\" back\\slash, a\nline and ünïcödé";
 
 fn node() -> Node {
@@ -39,7 +39,7 @@ impl Node {
         get(self.listener.local_addr(), "/metrics")
     }
 
-    /// Records commits with latencies from 10 µs to some milliseconds, few of them long.
+    /// Records commits with latencies from 10 µs to a few milliseconds, skewed towards short ones.
     fn work(&self, commits: u64) {
         for index in 0..commits {
             self.commits.inc();
@@ -49,7 +49,7 @@ impl Node {
     }
 }
 
-/// The cumulative counts of the latency's buckets on a page: upper bound and count.
+/// Returns the upper bound and cumulative count of each latency bucket in a scrape response.
 fn buckets(page: &Answer) -> Vec<(f64, f64)> {
     let lines =
         page.body.lines().filter_map(|l| l.strip_prefix("raft_commit_latency_seconds_bucket{"));
@@ -62,8 +62,8 @@ fn buckets(page: &Answer) -> Vec<(f64, f64)> {
         .collect()
 }
 
-/// The bucket that holds quantile `q`, and the quantile as `histogram_quantile` is defined: on a
-/// straight line through the bucket.
+/// Returns the bounds of the bucket that holds quantile `q`, and the quantile interpolated linearly
+/// as in `histogram_quantile`.
 fn quantile(buckets: &[(f64, f64)], q: f64) -> (f64, f64, f64) {
     let rank = q * buckets.last().unwrap().1;
     let at = buckets.iter().position(|bucket| bucket.1 >= rank).unwrap();
@@ -84,17 +84,16 @@ fn prometheus_reads_what_was_recorded() {
     let odd = ODD.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
     prometheus.wait_for(&format!("raft_follower_lag_entries{{peer=\"{odd}\"}}"), -17.0);
 
-    // The histogram: count, sum and every bucket as on the page, and quantiles that follow from
-    // them.
+    // The count, sum and buckets match the scrape response, and the quantiles follow from them.
     let (page, snapshot) = (node.page(), node.engine.snapshot());
     let histogram = snapshot.histogram("raft_commit_latency_seconds").unwrap();
-    let near = |value: f64, wanted: f64| (value - wanted).abs() <= 1e-9 * wanted.abs();
+    let near = |value: f64, expected: f64| (value - expected).abs() <= 1e-9 * expected.abs();
     let sum = prometheus.query("raft_commit_latency_seconds_sum").unwrap();
     assert!(near(sum, histogram.sum_exported()), "{sum}");
     prometheus.wait_for("raft_commit_latency_seconds_count", histogram.count() as f64);
     let buckets = buckets(&page);
     assert_eq!(buckets.len(), 23);
-    // Prometheus asks for OpenMetrics, and keeps a bound as it is written there.
+    // Prometheus requests OpenMetrics, and stores bounds as they are written there.
     let open_metrics = OpenMetricsEncoder::new().to_vec(&snapshot);
     let open_metrics = String::from_utf8(open_metrics).unwrap();
     let bounds = open_metrics.lines().filter_map(|line| {
@@ -108,39 +107,42 @@ fn prometheus_reads_what_was_recorded() {
     }
     for q in [0.01, 0.25, 0.5, 0.9, 0.99, 0.999] {
         let query = format!("histogram_quantile({q}, raft_commit_latency_seconds_bucket)");
-        let answered = prometheus.query(&query).unwrap();
-        let (from, to, wanted) = quantile(&buckets, q);
-        assert!(near(answered, wanted), "{q}: {answered}, not {wanted}");
-        // The engine's own quantile, which knows more, lies in the same bucket.
-        let own = histogram.quantile(q).unwrap() as f64 * 1e-9;
-        assert!(from * 0.992 <= own && own <= to * 1.008, "{q}: {own} not in {from}..{to}");
+        let queried = prometheus.query(&query).unwrap();
+        let (from, to, expected) = quantile(&buckets, q);
+        assert!(near(queried, expected), "{q}: {queried}, not {expected}");
+        // The engine's more precise quantile lies in the same bucket.
+        let precise = histogram.quantile(q).unwrap() as f64 * 1e-9;
+        assert!(
+            from * 0.992 <= precise && precise <= to * 1.008,
+            "{q}: {precise} not in {from}..{to}"
+        );
     }
 
-    // It goes on scraping over its connection, and counters only rise.
+    // Scraping continues over the same connection, and counters never reset.
     for round in 2..=5 {
         node.work(100_000);
         prometheus.wait_for("raft_commits_total", f64::from(round) * 100_000.0);
     }
     assert_eq!(prometheus.query("resets(raft_commits_total[5m])"), Some(0.0));
-    // What never occurred is on no page.
+    // Status codes that never occurred are not exported.
     assert_eq!(prometheus.query("sum(tachometer_http_requests_total{code!=\"200\"})"), None);
     let scrapes = "tachometer_http_requests_total{code=\"200\",path=\"/metrics\"}";
     assert!(prometheus.query(scrapes).unwrap() >= 5.0);
     let page = OpenMetricsEncoder::new().to_vec(&node.engine.snapshot());
     let page = String::from_utf8(page).unwrap();
     let samples = page.lines().filter(|line| !line.starts_with('#')).count();
-    // The encoder by itself writes the zeros that the listener leaves out.
+    // The bare encoder also writes the zeros that the listener omits.
     let scraped = prometheus.query("scrape_samples_scraped").unwrap();
     assert!(0.0 < scraped && scraped < samples as f64, "{scraped} of {samples}");
 
-    // A process whose engine was stopped is down, and does not report old numbers as new.
+    // A stopped engine shows as down instead of serving stale values.
     node.engine.stop();
     prometheus.wait_for("up", 0.0);
 }
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn prometheus_brings_credentials_and_takes_packed_pages() {
+fn prometheus_authenticates_and_accepts_compressed_responses() {
     let Node { commits, engine, .. } = node();
     commits.add(12);
     let builder = Listener::builder().basic_auth("prom", "pass:word").prefix("/internal");
@@ -150,14 +152,14 @@ fn prometheus_brings_credentials_and_takes_packed_pages() {
     let prometheus = Prometheus::scraping_with(listener.local_addr(), settings);
     prometheus.wait_for("up", 1.0);
     prometheus.wait_for("raft_commits_total", 12.0);
-    // It asks for gzip, as it always does, and for some of the series.
+    // Prometheus always requests gzip. Here it also selects a subset of the series.
     let builder = Listener::builder().bearer_token("t0ken");
     let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
     let settings = ", authorization: {credentials: t0ken}, \
                     params: {'name[]': [raft_commits_total, raft_load_ratio], refresh: ['0']}";
     let prometheus = Prometheus::scraping_with(listener.local_addr(), settings);
     prometheus.wait_for("raft_commits_total", 12.0);
-    // The gauge, and of the counter its value and when it was created.
+    // The gauge, the counter and the counter's `_created` line.
     prometheus.wait_for("scrape_samples_scraped", 3.0);
     let wrong = ", authorization: {credentials: token}";
     let prometheus = Prometheus::scraping_with(listener.local_addr(), wrong);
@@ -166,7 +168,7 @@ fn prometheus_brings_credentials_and_takes_packed_pages() {
 
 #[test]
 #[ignore = "needs Prometheus and openssl"]
-fn prometheus_reads_an_encrypted_page() {
+fn prometheus_scrapes_over_tls() {
     let Node { commits, engine, .. } = node();
     commits.add(12);
     let (certificate, key) = tools::certificate(&tools::folder("tls-prometheus"), "server");
@@ -181,14 +183,14 @@ fn prometheus_reads_an_encrypted_page() {
     prometheus.wait_for("raft_commits_total", 12.0);
     commits.add(30);
     prometheus.wait_for("raft_commits_total", 42.0);
-    // Nobody vouches for it.
+    // Without the CA file, the certificate is untrusted.
     let settings = ", scheme: https, basic_auth: {username: p, password: w}";
     Prometheus::scraping_with(listener.local_addr(), settings).wait_for("up", 0.0);
 }
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn promtool_has_nothing_to_say_about_the_page() {
+fn promtool_reports_no_problems() {
     let node = node();
     node.work(1_000);
     node.page();
@@ -202,7 +204,7 @@ fn promtool_has_nothing_to_say_about_the_page() {
         .unwrap();
     promtool.stdin.take().unwrap().write_all(page.body.as_bytes()).unwrap();
     let output = promtool.wait_with_output().unwrap();
-    let said = [output.stdout, output.stderr].concat();
-    let said = String::from_utf8_lossy(&said);
-    assert!(output.status.success() && said.is_empty(), "{said}\n{}", page.body);
+    let diagnostics = [output.stdout, output.stderr].concat();
+    let diagnostics = String::from_utf8_lossy(&diagnostics);
+    assert!(output.status.success() && diagnostics.is_empty(), "{diagnostics}\n{}", page.body);
 }

@@ -1,4 +1,5 @@
-//! The protobuf page, read back by a decoder of our own, and by a real Prometheus with native histograms.
+//! The protobuf exposition, checked with the test decoder and with a real Prometheus that has
+//! native histograms enabled.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
@@ -32,12 +33,16 @@ fn registry() -> Registry {
     for (precision, name) in precisions() {
         let metric = registry.metric(name, "Waited.").unit(Unit::Nanoseconds).precision(precision);
         let histogram = metric.label("peer", ODD).histogram().unwrap();
-        spread().for_each(|value| histogram.record(value));
+        for value in spread() {
+            histogram.record(value);
+        }
     }
     let sizes = registry.metric("sizes", "Sizes.").buckets(Buckets::Fixed(&[0.0, 2.5, 1e30]));
     let sizes = sizes.histogram().unwrap();
-    [0, 0, 0, 1, 2, 3, u64::MAX].iter().for_each(|&size| sizes.record(size));
-    // More values than 32 bits count, in neighbours and far apart.
+    for &size in [0, 0, 0, 1, 2, 3, u64::MAX].iter() {
+        sizes.record(size);
+    }
+    // Counts beyond 32 bits, in both adjacent and distant buckets.
     let many = registry.histogram("many", "Many.").unwrap();
     for (at, n) in
         [1 << 40, 3, u64::from(u32::MAX), 1 << 31, (1 << 33) + 1, 0, 1].into_iter().enumerate()
@@ -58,7 +63,7 @@ fn precisions() -> [(Precision, &'static str); 3] {
     ]
 }
 
-/// Values from 1 ns to an hour, as many in each octave.
+/// Returns values from 1 ns to an hour, evenly spaced on a logarithmic scale.
 fn spread() -> impl Iterator<Item = u64> {
     let steps = 4_000;
     let octaves = (3600.0 * SECOND as f64).log2();
@@ -69,7 +74,7 @@ fn decoded(snapshot: &Snapshot) -> Vec<Family> {
     families(&ProtobufEncoder::new().to_vec(snapshot)).unwrap()
 }
 
-/// The samples of the text page, by name and labels as they stand there.
+/// Returns the samples of the text format, keyed by rendered name and labels.
 fn text_samples(engine: &Engine) -> HashMap<String, f64> {
     let page = page_of(engine);
     let samples = page.lines().filter(|line| !line.starts_with('#'));
@@ -88,7 +93,7 @@ fn as_text(name: &str, labels: &[(String, String)], le: Option<f64>) -> String {
 }
 
 #[test]
-fn a_page_has_what_the_snapshot_and_the_text_page_have() {
+fn protobuf_matches_the_snapshot_and_the_text_format() {
     let registry = registry();
     let engine = by_hand(&registry);
     let snapshot = engine.refresh();
@@ -96,8 +101,10 @@ fn a_page_has_what_the_snapshot_and_the_text_page_have() {
     let mut metrics = families
         .iter()
         .flat_map(|family| family.metrics.iter().map(move |metric| (family, metric)));
-    let mut same = |key: String, value: f64| {
-        let wanted = text.remove(&key).unwrap_or_else(|| panic!("{key} is on the page twice"));
+    let mut assert_matches_text = |key: String, value: f64| {
+        let wanted = text
+            .remove(&key)
+            .unwrap_or_else(|| panic!("{key} is duplicated or missing from the text format"));
         let near = (value - wanted).abs() <= 1e-15 * wanted.abs();
         assert!(value == wanted || near || value.is_nan() && wanted.is_nan(), "{key}: {value}");
     };
@@ -108,8 +115,8 @@ fn a_page_has_what_the_snapshot_and_the_text_page_have() {
         assert_eq!(family.unit, definition.unit.suffix().unwrap_or_default());
         assert_eq!(metric.labels, series.labels);
         let name = |suffix| format!("{}{suffix}", family.name);
-        let began = matches!(series.value, Value::Counter(_) | Value::Histogram(_));
-        assert_eq!(metric.created, began.then_some(series.created.as_nanos() as u64));
+        let has_start_time = matches!(series.value, Value::Counter(_) | Value::Histogram(_));
+        assert_eq!(metric.created, has_start_time.then_some(series.created.as_nanos() as u64));
         let value = metric.counter.or(metric.gauge);
         match series.value {
             Value::Histogram(values) => {
@@ -118,12 +125,18 @@ fn a_page_has_what_the_snapshot_and_the_text_page_have() {
                 let bounds = definition.buckets.bounds(definition.unit);
                 assert!(histogram.classic.iter().map(|bucket| bucket.0).eq(bounds.iter().copied()));
                 for &(bound, count) in &histogram.classic {
-                    same(as_text(&name("_bucket"), &metric.labels, Some(bound)), count as f64);
+                    assert_matches_text(
+                        as_text(&name("_bucket"), &metric.labels, Some(bound)),
+                        count as f64,
+                    );
                 }
                 let infinite = as_text(&name("_bucket"), &metric.labels, Some(f64::INFINITY));
-                same(infinite, histogram.count as f64);
-                same(as_text(&name("_count"), &metric.labels, None), histogram.count as f64);
-                same(as_text(&name("_sum"), &metric.labels, None), histogram.sum);
+                assert_matches_text(infinite, histogram.count as f64);
+                assert_matches_text(
+                    as_text(&name("_count"), &metric.labels, None),
+                    histogram.count as f64,
+                );
+                assert_matches_text(as_text(&name("_sum"), &metric.labels, None), histogram.sum);
                 check_native(histogram, values);
             }
             Value::Counter(_) => assert!(family.kind == 0 && metric.counter.is_some()),
@@ -131,14 +144,14 @@ fn a_page_has_what_the_snapshot_and_the_text_page_have() {
         }
         if let Some(value) = value {
             assert!(metric.histogram.is_none());
-            same(as_text(&family.name, &metric.labels, None), value);
+            assert_matches_text(as_text(&family.name, &metric.labels, None), value);
         }
     }
     assert_eq!(metrics.next(), None);
     assert!(text.is_empty(), "{text:?}");
 }
 
-/// Each HDR bucket is, whole, in the native bucket that has its lowest value.
+/// Asserts that each HDR bucket is counted entirely in the native bucket that has its lowest value.
 fn check_native(seen: &protobuf::Histogram, values: &HistogramSnapshot) {
     assert_eq!(seen.count, values.count());
     assert_eq!(seen.schema, [3, 6, 8][usize::from(values.precision().figures()) - 1]);
@@ -152,7 +165,7 @@ fn check_native(seen: &protobuf::Histogram, values: &HistogramSnapshot) {
         }
         let width = f64::powi(2.0, seen.schema as i32);
         let mut index = (lowest.ln() / std::f64::consts::LN_2 * width).ceil();
-        // A logarithm is not exact, the bound of a bucket at a power of two is.
+        // Correct for rounding in the logarithm. Bounds at powers of two are exact.
         while ((index - 1.0) / width).exp2() >= lowest {
             index -= 1.0;
         }
@@ -166,7 +179,7 @@ fn check_native(seen: &protobuf::Histogram, values: &HistogramSnapshot) {
 }
 
 #[test]
-fn a_page_is_handed_on_piece_by_piece() {
+fn output_is_streamed_in_bounded_chunks() {
     let registry = Registry::new();
     for peer in 0..20_000 {
         let metric = registry.metric("sent_total", "Sent.").label("peer", format!("peer-{peer}"));
@@ -175,9 +188,9 @@ fn a_page_is_handed_on_piece_by_piece() {
     let snapshot = by_hand(&registry).refresh();
     let mut encoder = ProtobufEncoder::new();
     let whole = encoder.to_vec(&snapshot);
-    let (mut buffer, mut pieces) = (Vec::new(), Vec::new());
-    encoder.write(&snapshot, &mut buffer, &mut pieces).unwrap();
-    assert!(pieces == whole, "the same bytes");
+    let (mut buffer, mut streamed) = (Vec::new(), Vec::new());
+    encoder.write(&snapshot, &mut buffer, &mut streamed).unwrap();
+    assert!(streamed == whole, "the same bytes");
     assert!(whole.len() > 800_000 && buffer.capacity() < 200_000, "{}", buffer.capacity());
     let families = families(&whole).unwrap();
     assert_eq!(families.len(), 1);
@@ -186,7 +199,7 @@ fn a_page_is_handed_on_piece_by_piece() {
 }
 
 #[test]
-fn a_series_has_its_own_beginning_and_another_layout_another_plan() {
+fn start_times_are_per_series_and_layout_changes_are_rendered() {
     let clock = ManualClock::at(Duration::from_millis(1_700_000_000_250));
     let registry = Registry::new();
     registry.counter("first_total", "First.").unwrap().inc();
@@ -207,7 +220,7 @@ fn a_series_has_its_own_beginning_and_another_layout_another_plan() {
 }
 
 #[test]
-fn a_lone_value_is_in_its_bucket_wherever_that_is() {
+fn a_single_value_lands_in_the_right_bucket_at_any_magnitude() {
     let registry = Registry::new();
     let lone: Peers<Histogram, 1> = registry.metric("lone", "Alone.").family(["value"]).unwrap();
     for bit in [0, 6, 20, 61, 63] {
@@ -228,7 +241,7 @@ fn a_lone_value_is_in_its_bucket_wherever_that_is() {
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn prometheus_stores_native_histograms_as_fine_as_ours() {
+fn prometheus_stores_native_histograms_at_full_precision() {
     let snapshot = by_hand(&registry()).refresh();
     let scraped = snapshot.clone();
     let page = Page::of(ProtobufEncoder::new(), move || scraped.clone());
@@ -243,14 +256,14 @@ fn prometheus_stores_native_histograms_as_fine_as_ours() {
     prometheus.wait_for(&format!("odd_total{{kind=\"{odd}\",A=\"b\"}}"), (u64::MAX >> 12) as f64);
     prometheus.wait_for("histogram_count(unused)", 0.0);
     prometheus.wait_for("histogram_count(sizes)", 7.0);
-    // Zeros alone are in the zero bucket.
+    // The zero bucket contains only zeros.
     prometheus.wait_for("histogram_fraction(-1, 0.5, sizes)", 3.0 / 7.0);
     for (precision, name) in precisions() {
         let values: Arc<HistogramSnapshot> = snapshot.histogram(name).unwrap();
         prometheus.wait_for(&format!("histogram_count({name})"), values.count() as f64);
         let sum = prometheus.query(&format!("histogram_sum({name})")).unwrap();
         assert_eq!(sum, values.sum_exported());
-        // A native bucket's width, and the part of an HDR bucket that may reach out of it.
+        // The error is one native bucket's width, plus the overhang of an HDR bucket.
         let (schema, hdr) = match precision {
             Precision::One => (3, 0.0625),
             Precision::Two => (6, 0.008),
@@ -259,10 +272,10 @@ fn prometheus_stores_native_histograms_as_fine_as_ours() {
         let error = f64::exp2(f64::exp2(-f64::from(schema))) * (1.0 + hdr);
         for q in [0.0005, 0.01, 0.1, 0.25, 0.5, 0.75, 0.9, 0.99, 0.999, 1.0] {
             let query = format!("histogram_quantile({q}, {name})");
-            let answered = prometheus.query(&query).unwrap();
-            let own = values.quantile(q).unwrap() as f64 / SECOND as f64;
-            let ratio = answered / own;
-            assert!((1.0 / error..=error).contains(&ratio), "{query}: {answered}, not {own}");
+            let queried = prometheus.query(&query).unwrap();
+            let precise = values.quantile(q).unwrap() as f64 / SECOND as f64;
+            let ratio = queried / precise;
+            assert!((1.0 / error..=error).contains(&ratio), "{query}: {queried}, not {precise}");
         }
     }
 }

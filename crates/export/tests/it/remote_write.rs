@@ -1,5 +1,5 @@
-//! Remote write: what a decoder of our own reads in the requests, and what a real Prometheus and a real VictoriaMetrics
-//! make of them.
+//! Remote write requests, checked with the test decoder and with a real Prometheus and
+//! VictoriaMetrics.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -34,10 +34,14 @@ fn registry() -> Registry {
     let wait = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
     let wait = wait.label("peer", "n2").histogram().unwrap();
     // From 1 ns to an hour.
-    (0..4_000).for_each(|at| wait.record((41.7 * f64::from(at) / 4e3).exp2() as u64));
+    for at in 0..4_000 {
+        wait.record((41.7 * f64::from(at) / 4e3).exp2() as u64);
+    }
     let sizes = registry.metric("sizes", "Sizes.").buckets(Buckets::Fixed(&[0.0, 2.5, 1e30]));
     let sizes = sizes.histogram().unwrap();
-    [0, 0, 0, 1, 2, 3, u64::MAX].iter().for_each(|&size| sizes.record(size));
+    for &size in [0, 0, 0, 1, 2, 3, u64::MAX].iter() {
+        sizes.record(size);
+    }
     registry.histogram("unused", "Nothing in it.").unwrap();
     registry
 }
@@ -49,7 +53,7 @@ fn read(version: RemoteWriteVersion, message: &[u8]) -> Request {
     }
 }
 
-fn unpacked(body: &[u8]) -> Vec<u8> {
+fn decompress(body: &[u8]) -> Vec<u8> {
     snap::raw::Decoder::new().decompress_vec(body).unwrap()
 }
 
@@ -58,7 +62,7 @@ fn requests(encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot) -> Vec<Reques
     let version = encoder.version();
     let mut messages = Vec::new();
     encoder.encode_messages(snapshot, |message| messages.push(message.to_vec()));
-    let bodies: Vec<_> = encoder.encode(snapshot).map(unpacked).collect();
+    let bodies: Vec<_> = encoder.encode(snapshot).map(decompress).collect();
     assert!(bodies == messages, "one snapshot gives the same requests twice");
     messages.iter().map(|message| read(version, message)).collect()
 }
@@ -67,8 +71,8 @@ fn all_series(encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot) -> Vec<Seri
     requests(encoder, snapshot).into_iter().flat_map(|request| request.series).collect()
 }
 
-/// The names of series that end with a marker.
-fn gone(series: &[Series]) -> Vec<String> {
+/// Returns the names of the series that have a staleness marker.
+fn stale_series(series: &[Series]) -> Vec<String> {
     let marker = |series: &&Series| {
         let samples = series.samples.iter().map(|sample| sample.0);
         let sums = series.histograms.iter().map(|histogram| histogram.sum);
@@ -82,7 +86,7 @@ fn gone(series: &[Series]) -> Vec<String> {
 }
 
 #[test]
-fn both_versions_have_what_the_protobuf_page_has() {
+fn both_versions_match_the_protobuf_exposition() {
     let snapshot = by_hand(&registry()).refresh();
     let page = tachometer::Encoder::to_vec(&mut ProtobufEncoder::new(), &snapshot);
     let families = protobuf::families(&page).unwrap();
@@ -95,10 +99,15 @@ fn both_versions_have_what_the_protobuf_page_has() {
         let mut series = request.series.iter();
         for (index, family) in families.iter().enumerate() {
             let kind = [1, 2, 0, 0, 3][family.kind as usize];
-            let said = (kind, family.help.clone(), family.unit.clone());
+            let described = (kind, family.help.clone(), family.unit.clone());
             match version {
                 V1 => {
-                    let all = (family.name.clone(), said.0, said.1.clone(), said.2.clone());
+                    let all = (
+                        family.name.clone(),
+                        described.0,
+                        described.1.clone(),
+                        described.2.clone(),
+                    );
                     assert_eq!(request.metadata[index], all);
                 }
                 V2 => assert!(request.metadata.is_empty()),
@@ -114,7 +123,7 @@ fn both_versions_have_what_the_protobuf_page_has() {
                     _ => 0,
                 };
                 assert_eq!(seen.created, created);
-                assert_eq!(seen.metadata, (version == V2).then(|| said.clone()));
+                assert_eq!(seen.metadata, (version == V2).then(|| described.clone()));
                 if let Some(value) = metric.counter.or(metric.gauge) {
                     assert_eq!(seen.samples, [(value, time, created)]);
                     assert!(seen.histograms.is_empty());
@@ -145,12 +154,12 @@ fn a_native_histogram_has_no_more_buckets_than_its_limit() {
     for limit in [tachometer::limits::DEFAULT_REMOTE_WRITE_BUCKETS, 20] {
         let coarse = native(limit);
         assert!((limit / 2..=limit).contains(&coarse.native.len()), "{}", coarse.native.len());
-        let mut wanted = BTreeMap::new();
+        let mut expected = BTreeMap::new();
         for (index, count) in &fine.native {
             let wide = 1 << (fine.schema - coarse.schema);
-            *wanted.entry((index + wide - 1).div_euclid(wide)).or_insert(0) += count;
+            *expected.entry((index + wide - 1).div_euclid(wide)).or_insert(0) += count;
         }
-        assert_eq!(coarse.native, Vec::from_iter(wanted));
+        assert_eq!(coarse.native, Vec::from_iter(expected));
     }
 }
 
@@ -207,7 +216,7 @@ fn many_series_are_split_into_requests_within_the_limits() {
             split.extend(request.series);
         });
         assert_eq!(split, whole);
-        // One series alone has more.
+        // A request may exceed the limit only if it has a single series.
         let large: Vec<_> = sizes.iter().filter(|size| size.0 > 4_000).collect();
         assert!(large.iter().all(|size| size.1 == 1), "{large:?}");
         assert!(sizes.len() > 5 && large.len() <= 3, "{sizes:?}");
@@ -221,7 +230,7 @@ fn many_series_are_split_into_requests_within_the_limits() {
 }
 
 #[test]
-fn a_series_that_goes_is_ended_once() {
+fn a_removed_series_gets_one_staleness_marker() {
     for version in [V1, V2] {
         for classic in [false, true] {
             let (registry, clock) = (registry(), ManualClock::at(1_700_000_000 * SECOND));
@@ -236,42 +245,43 @@ fn a_series_that_goes_is_ended_once() {
             let mut encoder = RemoteWriteEncoder::new(version).classic_histograms(classic);
             family.at(["x"]).record(7);
             let first = all_series(&mut encoder, &engine.refresh());
-            assert!(gone(&first).is_empty());
-            // Idle, noticed, told to leave, gone.
-            let let_go = || {
+            assert!(stale_series(&first).is_empty());
+            // Expiry takes several snapshots: detect idleness, pass the deadline, retire, remove.
+            let expire = || {
                 let [.., last] = [1, 10, 1, 1].map(|seconds| after(seconds * SECOND));
                 last
             };
-            let second = let_go();
+            let second = expire();
             assert_eq!(second.select("idle", &[]).count(), 0);
             let series = all_series(&mut encoder, &second);
-            let ended: &[&str] = match classic {
-                true => &["idle_bucket/5.0", "idle_bucket/+Inf", "idle_sum/x", "idle_count/x"],
-                false => &["idle/x"],
+            let ended: &[&str] = if classic {
+                &["idle_bucket/5.0", "idle_bucket/+Inf", "idle_sum/x", "idle_count/x"]
+            } else {
+                &["idle/x"]
             };
-            assert_eq!(gone(&series), ended);
+            assert_eq!(stale_series(&series), ended);
             assert_eq!(series.len(), first.len());
             let times = series.iter().flat_map(|s| s.samples.iter().map(|s| s.1));
             assert!(times.into_iter().all(|time| time == second.unix_time().as_millis() as u64));
-            assert!(gone(&all_series(&mut encoder, &after(SECOND))).is_empty());
+            assert!(stale_series(&all_series(&mut encoder, &after(SECOND))).is_empty());
 
-            // Another one with the same labels is no end, but a reset.
+            // A new series with the same labels gives a reset instead of a staleness marker.
             family.at(["x"]).record(7);
             all_series(&mut encoder, &after(SECOND));
-            assert_eq!(let_go().select("idle", &[]).count(), 0);
+            assert_eq!(expire().select("idle", &[]).count(), 0);
             family.at(["x"]).record(7);
             let series = all_series(&mut encoder, &after(SECOND));
-            assert!(gone(&series).is_empty());
+            assert!(stale_series(&series).is_empty());
             let histograms = series.iter().filter(|s| s.name() == "idle");
             let resets = histograms.map(|s| s.histograms[0].reset);
             assert_eq!(Vec::from_iter(resets), if classic { vec![] } else { vec![1] });
             let series = all_series(&mut encoder, &after(SECOND));
             assert!(series.iter().flat_map(|s| &s.histograms).all(|h| h.reset == 0));
 
-            // All of them end at the end, and then there is nothing left to end.
-            let ends: Vec<_> = encoder.end(clock_time(&engine) + SECOND).map(unpacked).collect();
+            // `end` marks every series as stale, and a second call has nothing left to mark.
+            let ends: Vec<_> = encoder.end(clock_time(&engine) + SECOND).map(decompress).collect();
             let ends = ends.iter().flat_map(|message| read(version, message).series);
-            assert_eq!(gone(&Vec::from_iter(ends)).len(), series.len());
+            assert_eq!(stale_series(&Vec::from_iter(ends)).len(), series.len());
             assert_eq!(encoder.end(clock_time(&engine) + 2 * SECOND).len(), 0);
         }
     }
@@ -282,7 +292,7 @@ fn clock_time(engine: &Engine) -> Duration {
 }
 
 #[test]
-fn falling_back_says_again_what_was_not_understood() {
+fn falling_back_resends_the_markers_and_metadata() {
     let (registry, clock) = (registry(), ManualClock::at(1_700_000_000 * SECOND));
     let with = by_hand_with(&registry, &clock).refresh();
     let without = Registry::new();
@@ -291,17 +301,17 @@ fn falling_back_says_again_what_was_not_understood() {
     let without = by_hand_with(&without, &clock).refresh();
     let mut encoder = RemoteWriteEncoder::new(V2);
     all_series(&mut encoder, &with);
-    let refused = gone(&all_series(&mut encoder, &without));
+    let refused = stale_series(&all_series(&mut encoder, &without));
     assert_eq!(V2.answer(415, false), RemoteWriteAnswer::FallBack);
     encoder.set_version(V1);
     let again = requests(&mut encoder, &without);
-    assert_eq!(gone(&again[0].series), refused);
+    assert_eq!(stale_series(&again[0].series), refused);
     assert_eq!(again[0].metadata.len(), 1);
     assert_eq!(refused.len(), with.len() - 1);
 }
 
 #[test]
-fn answers_mean_what_the_specification_says() {
+fn responses_are_classified_as_the_specification_requires() {
     use RemoteWriteAnswer::*;
     for version in [V1, V2] {
         for status in [200, 202, 204] {
@@ -322,7 +332,7 @@ fn answers_mean_what_the_specification_says() {
 }
 
 #[test]
-fn two_snapshots_never_have_the_same_time_and_metadata_comes_each_minute() {
+fn timestamps_are_unique_and_metadata_is_sent_each_minute() {
     let (registry, clock) = (registry(), ManualClock::at(1_700_000_000 * SECOND));
     let engine = by_hand_with(&registry, &clock);
     let mut encoder = RemoteWriteEncoder::new(V1);
@@ -357,7 +367,7 @@ fn an_empty_label_and_a_missing_label_are_sent_as_one_series() {
     }
 }
 
-/// Sends bodies to a receiver; its answers: status, and whether it counts what it wrote.
+/// Posts bodies to a receiver. Returns each response's status and whether it has written counts.
 fn post<'a>(
     address: SocketAddr,
     version: RemoteWriteVersion,
@@ -381,19 +391,21 @@ fn post<'a>(
     bodies.map(send).collect()
 }
 
-/// A clock that is some time before now, so that what it says is not the future when it is advanced.
+/// Returns a clock that starts in the past, so that advancing it does not produce future
+/// timestamps.
 fn clock_before(before: Duration) -> ManualClock {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
     ManualClock::at(now - before)
 }
 
-fn wait_for(address: SocketAddr, asked: &str, wanted: Option<f64>) {
+fn wait_for(address: SocketAddr, promql: &str, expected: Option<f64>) {
     wait(|| {
-        let value = query(address, asked);
-        // VictoriaMetrics keeps some twelve digits.
-        let near = |(value, wanted): (f64, f64)| (value - wanted).abs() <= 1e-11 * wanted.abs();
-        let is_it = value == wanted || value.zip(wanted).is_some_and(near);
-        is_it.then_some(()).ok_or_else(|| format!("{asked} is {value:?}, not {wanted:?}"))
+        let value = query(address, promql);
+        // VictoriaMetrics keeps about twelve digits.
+        let near =
+            |(value, expected): (f64, f64)| (value - expected).abs() <= 1e-11 * expected.abs();
+        let is_match = value == expected || value.zip(expected).is_some_and(near);
+        is_match.then_some(()).ok_or_else(|| format!("{promql} is {value:?}, not {expected:?}"))
     });
 }
 
@@ -403,7 +415,7 @@ fn escaped(text: &str) -> String {
 
 #[test]
 #[ignore = "needs Prometheus"]
-fn prometheus_takes_native_histograms_and_markers() {
+fn prometheus_accepts_native_histograms_and_markers() {
     let prometheus = Prometheus::with(
         None,
         &["--web.enable-remote-write-receiver", "--enable-feature=native-histograms"],
@@ -419,11 +431,11 @@ fn prometheus_takes_native_histograms_and_markers() {
     let engine = by_hand_with(&registry, &clock);
     let first = engine.refresh();
 
-    // This version looks at no header, and takes 2.0 for an empty request of 1.0.
+    // This Prometheus version ignores the headers, and reads a 2.0 request as an empty 1.0 request.
     let mut encoder = RemoteWriteEncoder::new(V2).max_series(3).max_buckets(usize::MAX);
-    let answers = post(address, V2, encoder.encode(&first));
-    assert!(answers.len() > 2);
-    for (status, counted) in answers {
+    let responses = post(address, V2, encoder.encode(&first));
+    assert!(responses.len() > 2);
+    for (status, counted) in responses {
         assert_eq!(V2.answer(status, counted), RemoteWriteAnswer::FallBack, "{status}");
     }
     assert_eq!(query(address, "load_ratio"), None);
@@ -442,12 +454,12 @@ fn prometheus_takes_native_histograms_and_markers() {
     wait_for(address, "histogram_count(wait_seconds)", Some(wait.count() as f64));
     wait_for(address, "histogram_sum(wait_seconds)", Some(wait.sum_exported()));
     for q in [0.001, 0.01, 0.1, 0.5, 0.9, 0.99, 0.999] {
-        let asked = format!("histogram_quantile({q}, wait_seconds)");
-        let ratio = query(address, &asked).unwrap() * 1e9 / wait.quantile(q).unwrap() as f64;
-        assert!((0.98..=1.02).contains(&ratio), "{asked}: {ratio}");
+        let promql = format!("histogram_quantile({q}, wait_seconds)");
+        let ratio = query(address, &promql).unwrap() * 1e9 / wait.quantile(q).unwrap() as f64;
+        assert!((0.98..=1.02).contains(&ratio), "{promql}: {ratio}");
     }
 
-    // The idle series go, the others stay.
+    // Only the idle series expire.
     for seconds in [1, 10, 1] {
         clock.advance(seconds * SECOND);
         engine.refresh();
@@ -459,14 +471,14 @@ fn prometheus_takes_native_histograms_and_markers() {
     wait_for(address, "idle_total", None);
     wait_for(address, "histogram_count(idle)", None);
     wait_for(address, "count({__name__=~\".+\"})", Some(second.len() as f64));
-    // And at the end all.
+    // `end` marks all remaining series as stale.
     assert!(post(address, V1, encoder.end(clock_time(&engine) + SECOND)).iter().all(|a| a.0 < 300));
     wait_for(address, "count({__name__=~\".+\"})", None);
 }
 
 #[test]
 #[ignore = "needs VictoriaMetrics"]
-fn victoria_metrics_takes_classic_histograms_and_markers() {
+fn victoria_metrics_accepts_classic_histograms_and_markers() {
     let victoria = servers::victoria_metrics();
     let address = victoria.address;
     let (registry, clock) = (registry(), clock_before(60 * SECOND));
@@ -487,12 +499,12 @@ fn victoria_metrics_takes_classic_histograms_and_markers() {
         wait_for(address, &format!("{name}_count"), Some(histogram.count as f64));
         wait_for(address, &format!("{name}_sum"), Some(histogram.sum));
         for (bound, count) in &histogram.classic {
-            let asked = format!("{name}_bucket{{le=\"{}\"}}", protobuf::le(*bound));
-            wait_for(address, &asked, Some(*count as f64));
+            let promql = format!("{name}_bucket{{le=\"{}\"}}", protobuf::le(*bound));
+            wait_for(address, &promql, Some(*count as f64));
         }
     }
 
-    // Another registry has one of the series only.
+    // The second registry has only one of the series.
     let fewer = Registry::new();
     fewer.metric("load_ratio", "Load.").unit(Unit::Ratio).gauge().unwrap().set(0.5);
     clock.advance(10 * SECOND);

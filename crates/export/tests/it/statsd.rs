@@ -1,5 +1,5 @@
-//! StatsD: what servers that add up deltas have in the end is what was recorded. The servers are written here, after what their
-//! sources do:
+//! The totals that StatsD servers compute from deltas match the recorded values. The servers are
+//! modelled here, based on their source code:
 //!
 //! - the Datadog Agent at 095bb38e: `comp/dogstatsd/server/impl/parse.go`, `pkg/metrics/{counter,gauge,histogram}.go`;
 //! - Telegraf at 010e2320: `plugins/inputs/statsd/{statsd,running_stats}.go`;
@@ -25,7 +25,7 @@ enum Server {
 impl Server {
     const ALL: [Server; 3] = [Server::Agent, Server::Telegraf, Server::Statsd];
 
-    /// What is meant for it.
+    /// Returns the recommended encoder for this server.
     fn encoder(self) -> StatsdEncoder {
         match self {
             Server::Agent => StatsdEncoder::new(),
@@ -35,13 +35,13 @@ impl Server {
     }
 }
 
-/// What a server has by name and tags.
+/// A server's aggregated state, by name and tags.
 #[derive(Default)]
 struct Receiver {
     server: Server,
     counters: BTreeMap<String, f64>,
     gauges: BTreeMap<String, f64>,
-    /// Values and how often each came.
+    /// Values and their counts.
     histograms: BTreeMap<String, Vec<(f64, u64)>>,
     lines: usize,
 }
@@ -51,10 +51,12 @@ impl Receiver {
         Receiver { server, ..Receiver::default() }
     }
 
-    fn take(&mut self, datagram: &[u8]) {
+    fn receive(&mut self, datagram: &[u8]) {
         let text = std::str::from_utf8(datagram).unwrap();
         assert!(!text.is_empty() && !text.ends_with('\n'));
-        text.lines().for_each(|line| self.line(line));
+        for line in text.lines() {
+            self.line(line);
+        }
     }
 
     fn line(&mut self, line: &str) {
@@ -81,7 +83,7 @@ impl Receiver {
         let key = if tags.is_empty() { name.to_owned() } else { format!("{name}#{tags}") };
         let value: f64 = value.parse().unwrap_or_else(|_| panic!("{line:?}"));
         match (kind, self.server) {
-            // Whole numbers, before and after the rate is applied.
+            // Telegraf truncates both before and after it applies the rate.
             ("c", Server::Telegraf) => {
                 *self.counters.entry(key).or_default() += (value.trunc() / rate).trunc();
             }
@@ -91,8 +93,8 @@ impl Receiver {
             }
             ("g", _) => _ = self.gauges.insert(key, value),
             ("h" | "d" | "ms", _) => {
-                assert!(!signed, "Telegraf takes none: {line:?}");
-                // Some round, some cut off.
+                assert!(!signed, "Telegraf rejects signed values: {line:?}");
+                // Some servers round and others truncate.
                 assert_eq!((1.0 / rate) as u64, (1.0f64 / rate).round() as u64);
                 self.histograms.entry(key).or_default().push((value, (1.0 / rate) as u64));
             }
@@ -107,7 +109,7 @@ fn send(encoder: &mut StatsdEncoder, engine: &Engine, receiver: &mut Receiver) -
     let page = encoder.to_vec(&snapshot);
     let mut datagrams = 0;
     for datagram in encoder.datagrams(&page) {
-        receiver.take(datagram);
+        receiver.receive(datagram);
         datagrams += 1;
     }
     encoder.acknowledge(&snapshot);
@@ -153,15 +155,15 @@ fn lines_are_as_documented() {
 }
 
 #[test]
-fn odd_labels_never_make_two_series_one() {
+fn unusual_labels_never_merge_two_series() {
     for server in Server::ALL {
         let (mut receiver, mut encoder) = (Receiver::of(server), server.encoder());
         send(&mut encoder, &by_hand(&odd_registry()), &mut receiver);
         let odd = receiver.counters.iter().filter(|(name, _)| name.starts_with("odd_total"));
         let mut counts: Vec<_> = odd.map(|(_, count)| *count as u64).collect();
         counts.sort();
-        let wanted: Vec<_> = (1..=ODD.len() as u64).chain([201]).collect();
-        assert_eq!(counts, wanted);
+        let expected: Vec<_> = (1..=ODD.len() as u64).chain([201]).collect();
+        assert_eq!(counts, expected);
         assert_eq!(receiver.gauges["negative"], -17.0);
         assert_eq!(receiver.gauges["minus"], -1.25);
     }
@@ -178,7 +180,7 @@ fn a_send_that_failed_loses_nothing_and_counts_nothing_twice() {
         requests.add(round);
         sizes.record_n(round, round);
         if round % 3 == 0 {
-            // Written, but it never arrives.
+            // Encoded, but never delivered.
             let lost = encoder.to_vec(&engine.refresh());
             assert!(lost.starts_with(b"requests_total:"));
         } else {
@@ -192,15 +194,15 @@ fn a_send_that_failed_loses_nothing_and_counts_nothing_twice() {
         *values.entry(value as u64).or_default() += count;
     }
     assert!(values.into_iter().eq((1..=20).map(|round| (round, round))), "small values are exact");
-    // Nothing happened: nothing is sent.
+    // Nothing is sent if nothing changed.
     let lines = receiver.lines;
     assert_eq!(send(&mut encoder, &engine, &mut receiver), 0);
     assert_eq!(receiver.lines, lines);
 }
 
-/// Parts of a second each time, of which Telegraf would have none.
+/// Each delta is a fraction of a second, which Telegraf would truncate to zero.
 #[test]
-fn counted_time_arrives_whole() {
+fn fractional_seconds_are_not_lost() {
     for server in Server::ALL {
         let registry = Registry::new();
         let metric = registry.metric("busy_seconds_total", "Busy.").unit(Unit::Nanoseconds);
@@ -216,16 +218,18 @@ fn counted_time_arrives_whole() {
     }
 }
 
-/// Telegraf keeps a thousand values, and each further one takes the place of any.
+/// Telegraf keeps 1,000 values, and each further value replaces a random one.
 #[test]
-fn telegraf_has_the_percentiles_of_more_than_it_keeps() {
+fn percentiles_survive_telegraf_sampling() {
     const VALUES: u64 = 5_000;
     for server in [Server::Telegraf, Server::Statsd] {
         let registry = Registry::new();
         let sizes = registry.histogram("size", "Sizes.").unwrap();
         // Over two decades, evenly on a logarithmic scale.
         let value = |rank: f64| 1_000.0 * 100f64.powf(rank);
-        (0..VALUES).for_each(|at| sizes.record(value(at as f64 / VALUES as f64) as u64));
+        for at in 0..VALUES {
+            sizes.record(value(at as f64 / VALUES as f64) as u64);
+        }
         let mut receiver = Receiver::of(server);
         send(&mut server.encoder(), &by_hand(&registry), &mut receiver);
         let (mut kept, mut random) = (Vec::new(), 1u64);
@@ -247,7 +251,7 @@ fn telegraf_has_the_percentiles_of_more_than_it_keeps() {
 }
 
 #[test]
-fn series_come_go_and_come_again() {
+fn totals_are_correct_when_series_expire_and_restart() {
     let registry = Registry::new();
     let metric = registry.metric("requests_total", "Requests.");
     let metric = metric.expire_after(Duration::from_secs(10));
@@ -257,7 +261,7 @@ fn series_come_go_and_come_again() {
     let (mut encoder, mut receiver) = (StatsdEncoder::new(), Receiver::default());
     let mut sent = BTreeMap::<String, u64>::new();
     for round in 0..30u64 {
-        // Paths take turns to be quiet for longer than they live, and a new one comes now and then.
+        // Paths are idle past their expiry in rotation, and new paths appear over time.
         for path in (0..6).filter(|path| (round / 4) % 3 == path % 3 || round > 4 * path) {
             let path = format!("/{path}");
             family.at([&*path]).add(round + 1);
@@ -298,7 +302,7 @@ fn a_histogram_keeps_its_count_and_its_shape() {
         let sum: f64 = values.iter().map(|(value, count)| value * *count as f64).sum();
         let exact = all.sum() as f64 / unit;
         assert!((sum - exact).abs() <= 0.004 * exact, "{decades} decades: {sum}, not {exact}");
-        // Buckets at two figures, and wider ones where there are many.
+        // The error starts at two significant figures, and grows as buckets are merged.
         let error = [(1, 0.02), (3, 0.05), (9, 0.2), (15, 0.5)];
         let error = error.iter().find(|(most, _)| decades <= *most).unwrap().1;
         for q in [0.1, 0.5, 0.9, 0.99] {
@@ -314,17 +318,18 @@ fn a_histogram_keeps_its_count_and_its_shape() {
     }
 }
 
-/// What statsd makes of a timer: the count by rates; mean and percentile of the values that came, once each.
+/// statsd computes a timer's count from the rates, but its mean and percentiles from the unweighted
+/// lines.
 #[test]
-fn a_timer_of_plain_statsd_has_the_mean_and_percentiles_of_what_was_recorded() {
+fn a_plain_statsd_timer_keeps_the_mean_and_percentiles() {
     for values in [10, 1_000, 1_000_003u64] {
         let registry = Registry::new();
         let metric = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
         let wait = metric.histogram().unwrap();
         // Most are about a millisecond, one in fifty takes a hundred times as long.
-        (0..values).for_each(|at| {
+        for at in 0..values {
             wait.record(if at % 50 == 7 { 100_000_000 } else { 1_000_000 + at % 1_000 * 100 });
-        });
+        }
         let snapshot = by_hand(&registry).refresh();
         let all = snapshot.histogram("wait_seconds").unwrap();
         let page = String::from_utf8(StatsdEncoder::plain().to_vec(&snapshot)).unwrap();
@@ -336,7 +341,7 @@ fn a_timer_of_plain_statsd_has_the_mean_and_percentiles_of_what_was_recorded() {
             count += 1.0 / rate;
         }
         assert_eq!(count.round() as u64, values);
-        let near = |value: f64, wanted: f64| (value / wanted - 1.0).abs() < 0.02;
+        let near = |value: f64, expected: f64| (value / expected - 1.0).abs() < 0.02;
         let mean = timers.iter().sum::<f64>() / timers.len() as f64;
         assert!(near(mean, all.sum() as f64 / values as f64 / 1e6), "{mean}");
         timers.sort_by(f64::total_cmp);
@@ -348,7 +353,7 @@ fn a_timer_of_plain_statsd_has_the_mean_and_percentiles_of_what_was_recorded() {
 }
 
 #[test]
-fn datagrams_are_short_and_whole() {
+fn datagrams_respect_the_limit_and_keep_lines_whole() {
     let registry = odd_registry();
     for index in 0..100 {
         let metric = registry.metric("more", "More.").label("index", format!("{index}"));
@@ -377,7 +382,7 @@ fn datagrams_are_short_and_whole() {
 }
 
 #[test]
-fn a_delta_is_what_the_snapshots_say() {
+fn a_delta_has_only_the_changes_since_the_acknowledged_snapshot() {
     let registry = odd_registry();
     let engine = by_hand(&registry);
     let (mut encoder, mut receiver) = (StatsdEncoder::new(), Receiver::default());

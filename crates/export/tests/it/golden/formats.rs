@@ -1,4 +1,4 @@
-//! The encoders, each with the way its sender reports a delivery and its output becomes text.
+//! Adapts each encoder to a common interface for reporting delivery and printing output as text.
 
 use super::wire;
 use base64::Engine as _;
@@ -12,10 +12,11 @@ use tachometer::{
 };
 
 pub(super) trait Format {
-    /// Encodes `snapshot`, tells the encoder whether it was delivered, and returns it as text.
+    /// Encodes `snapshot`, reports to the encoder whether it was delivered, and returns the output
+    /// as text.
     fn send(&mut self, snapshot: &Arc<Snapshot>, is_delivered: bool) -> String;
 
-    /// Returns what a sender that stops at `time` sends last, if the format has such a message.
+    /// Returns the final message of a sender that stops at `time`, if the format has one.
     fn stop(&mut self, _time: Duration) -> Option<String> {
         None
     }
@@ -37,7 +38,7 @@ pub(super) fn pages() -> Vec<Named> {
     ]
 }
 
-/// The formats whose output also depends on what was sent before.
+/// The formats whose output also depends on earlier sends.
 pub(super) fn streams() -> Vec<Named> {
     use RemoteWriteVersion::{V1, V2};
     let otlp = |encoder: OtlpEncoder, temporality| -> Box<dyn Format> {
@@ -94,9 +95,10 @@ impl Format for StatsdEncoder {
 impl Format for OtlpEncoder {
     fn send(&mut self, snapshot: &Arc<Snapshot>, is_delivered: bool) -> String {
         let body = self.to_vec(snapshot);
-        match is_delivered {
-            true => self.commit(),
-            false => self.rollback(),
+        if is_delivered {
+            self.commit();
+        } else {
+            self.rollback();
         }
         let request = match self.content_type() == OtlpEncoder::JSON {
             // One line for each metric.
@@ -124,9 +126,10 @@ impl Format for RemoteWriteEncoder {
 fn requests(version: RemoteWriteVersion, bodies: RemoteWriteRequests<'_>) -> String {
     let decode = |body| {
         let message = snap::raw::Decoder::new().decompress_vec(body).unwrap();
-        match version == RemoteWriteVersion::V1 {
-            true => wire::remote_write_1(&message),
-            false => wire::remote_write_2(&message),
+        if version == RemoteWriteVersion::V1 {
+            wire::remote_write_1(&message)
+        } else {
+            wire::remote_write_2(&message)
         }
     };
     bodies.map(decode).collect::<Vec<_>>().join("--- next request\n")

@@ -19,19 +19,19 @@ use test_support::{by_hand_with, own_process};
 const START: Duration = Duration::from_secs(1_000);
 const INTERVAL: Duration = Duration::from_secs(10);
 
-/// What happens to a snapshot.
+/// Whether a snapshot is encoded and delivered.
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Fate {
+enum Outcome {
     Sent,
-    /// It is encoded, but the receiver does not get it.
+    /// Encoded, but not delivered.
     SendFails,
-    /// No encoder sees it.
+    /// Not encoded.
     Skipped,
 }
 
 struct Step {
     description: &'static str,
-    fate: Fate,
+    outcome: Outcome,
     snapshot: Arc<Snapshot>,
 }
 
@@ -52,14 +52,14 @@ impl Timeline {
     }
 
     /// Ends an interval with a snapshot.
-    fn step(&mut self, fate: Fate, description: &'static str) {
+    fn step(&mut self, outcome: Outcome, description: &'static str) {
         self.clock.advance(INTERVAL);
         let mut snapshot = self.engine.refresh();
         assert!(snapshot.is_complete());
-        if let Some(pusher) = self.pusher.as_mut().filter(|_| fate != Fate::Skipped) {
-            snapshot = pusher.next(fate);
+        if let Some(pusher) = self.pusher.as_mut().filter(|_| outcome != Outcome::Skipped) {
+            snapshot = pusher.next(outcome);
         }
-        self.steps.push(Step { description, fate, snapshot });
+        self.steps.push(Step { description, outcome, snapshot });
     }
 }
 
@@ -85,11 +85,11 @@ fn check_pushed(folder: &str, scenario: fn(&mut Timeline)) {
 fn compare(folder: &str, steps: &[Step], formats: impl IntoIterator<Item = formats::Named>) {
     for (name, mut format) in formats {
         let mut text = String::new();
-        for Step { description, fate, snapshot } in steps {
+        for Step { description, outcome, snapshot } in steps {
             let time = snapshot.unix_time().as_secs();
-            writeln!(text, "=== {time} s, {fate:?}: {description}").unwrap();
-            if *fate != Fate::Skipped {
-                text += &format.send(snapshot, *fate == Fate::Sent);
+            writeln!(text, "=== {time} s, {outcome:?}: {description}").unwrap();
+            if *outcome != Outcome::Skipped {
+                text += &format.send(snapshot, *outcome == Outcome::Sent);
             }
         }
         if let Some(last) = format.stop(steps.last().unwrap().snapshot.unix_time() + INTERVAL) {

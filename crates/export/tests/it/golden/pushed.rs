@@ -4,7 +4,7 @@
 //! delivery. The protocol holds the pusher's thread until the scenario asks for the next snapshot,
 //! so the result does not depend on timing.
 
-use super::Fate;
+use super::Outcome;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use tachometer::push::{Payload, Protocol};
@@ -35,8 +35,8 @@ pub(super) struct Tap {
     snapshots: mpsc::Receiver<Arc<Snapshot>>,
     /// Dropped before the pusher, which waits for its thread.
     resume: mpsc::Sender<()>,
-    /// The fate of the payload that the protocol is holding back.
-    held: Option<Fate>,
+    /// The outcome for the payload that the protocol is holding back.
+    held: Option<Outcome>,
     refuses: Arc<AtomicBool>,
     _pusher: Pusher,
     _server: Fake,
@@ -57,10 +57,10 @@ impl Tap {
         Tap { snapshots, resume, held: None, refuses, _pusher: pusher, _server: server }
     }
 
-    /// Lets the previous payload meet its fate, and returns the snapshot for the next one.
-    pub(super) fn next(&mut self, fate: Fate) -> Arc<Snapshot> {
-        if let Some(previous) = self.held.replace(fate) {
-            self.refuses.store(previous == Fate::SendFails, Ordering::SeqCst);
+    /// Delivers or rejects the previous payload, and returns the snapshot for the next one.
+    pub(super) fn next(&mut self, outcome: Outcome) -> Arc<Snapshot> {
+        if let Some(previous) = self.held.replace(outcome) {
+            self.refuses.store(previous == Outcome::SendFails, Ordering::SeqCst);
             self.resume.send(()).unwrap();
         }
         self.snapshots.recv_timeout(PATIENCE).expect("the pusher prepares a payload")

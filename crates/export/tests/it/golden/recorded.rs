@@ -131,7 +131,7 @@ impl Metrics for Integers {
     }
 }
 
-/// These have no expiry, so their idle series stay.
+/// Float metrics have no expiry, so their idle series remain.
 pub(super) struct Floats {
     /// Always a whole number.
     orders: FloatCounter,
@@ -166,7 +166,7 @@ impl Metrics for Floats {
     }
 }
 
-/// A summary in a scope for each key. An idle one stays, with an empty window.
+/// One summary per key, each in its own scope. An idle summary remains, with an empty window.
 pub(super) struct Summaries(Registry, Vec<(String, Registry, tachometer::Summary)>);
 
 impl Metrics for Summaries {

@@ -1,12 +1,12 @@
 //! Scenarios for the series that come from a source or from another library's registry.
 
-use super::Fate::{self, SendFails, Sent, Skipped};
+use super::Outcome::{self, SendFails, Sent, Skipped};
 use super::Timeline;
 use std::sync::{Arc, Mutex};
 use tachometer::source::{self, PageFormat, PollSettings, Samples, SourceError, Sources};
 use tachometer::{Buckets, Encoder, JsonEncoder, Registry, Unit};
 
-/// What the other side has at one poll.
+/// The source's state at one poll.
 #[derive(Clone, Copy)]
 enum Poll {
     /// It has counted this many events.
@@ -16,7 +16,7 @@ enum Poll {
     Fails,
 }
 
-const POLLS: [(Poll, Fate, &str); 15] = [
+const POLLS: [(Poll, Outcome, &str); 15] = [
     (Poll::Count(4), Sent, "4 events"),
     (Poll::Count(5), Sent, "5 events"),
     (Poll::Fails, Sent, "the poll fails"),
@@ -83,9 +83,9 @@ fn polled(timeline: &mut Timeline, format: PageFormat, page: fn(Poll) -> Option<
     });
     let sources = Sources::builder().source(source, PollSettings::new());
     let sources = sources.start(&timeline.engine).unwrap();
-    for (_, fate, description) in POLLS {
+    for (_, outcome, description) in POLLS {
         sources.poll_all();
-        timeline.step(fate, description);
+        timeline.step(outcome, description);
     }
     assert!(sources.remove("peer"));
     timeline.step(Sent, "the source is removed");
@@ -106,8 +106,8 @@ pub(super) fn included(timeline: &mut Timeline) {
         let text = text_page(*shared.lock().unwrap());
         text.map(|text| page.push_str(&text)).ok_or("the registry cannot be encoded")
     });
-    for (poll, fate, description) in POLLS {
+    for (poll, outcome, description) in POLLS {
         *current.lock().unwrap() = poll;
-        timeline.step(fate, description);
+        timeline.step(outcome, description);
     }
 }

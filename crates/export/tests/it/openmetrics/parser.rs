@@ -1,13 +1,13 @@
-//! The strict OpenMetrics parser of PyPI's `prometheus_client`, in a virtual environment of the tests' own.
+//! Runs the strict OpenMetrics parser of Python's `prometheus_client`.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-/// What the parser read.
+/// The parser's result.
 #[derive(Debug, Default)]
 pub struct Parsed {
-    /// By name: type and unit.
+    /// The type and unit of each family, by name.
     pub families: BTreeMap<String, (String, String)>,
     /// By name and [`labels`].
     pub samples: BTreeMap<(String, String), Sample>,
@@ -16,7 +16,7 @@ pub struct Parsed {
 #[derive(Debug)]
 pub struct Sample {
     pub value: f64,
-    /// Labels, value and time, as Python shows them.
+    /// Labels, value and time, as Python prints them.
     pub exemplar: Option<String>,
 }
 
@@ -34,7 +34,7 @@ for family in text_string_to_metric_families(page):
         print("sample", s.name, labels(s.labels) or "-", repr(float(s.value)), shown, sep="\t")
 "#;
 
-/// Labels as one text, the values in hexadecimal.
+/// Joins labels into one string, with hexadecimal values.
 pub fn labels(all: &[(String, String)]) -> String {
     let hex = |text: &str| text.bytes().map(|byte| format!("{byte:02x}")).collect::<String>();
     let mut all: Vec<_> = all.iter().map(|(k, v)| format!("{k}={}", hex(v))).collect();
@@ -45,7 +45,8 @@ pub fn labels(all: &[(String, String)]) -> String {
 /// Parses `page`.
 ///
 /// # Panics
-/// The parser refuses it; the message has its words and the page.
+///
+/// Panics if the parser rejects `page`. The message includes its error and the input.
 pub fn parse(page: &[u8]) -> Parsed {
     let mut process = Command::new("python3")
         .env("PYTHONPATH", test_support::folders::tool("python"))
@@ -58,11 +59,11 @@ pub fn parse(page: &[u8]) -> Parsed {
         .unwrap();
     let mut input = process.stdin.take().unwrap();
     let bytes = page.to_vec();
-    let writes = std::thread::spawn(move || input.write_all(&bytes));
+    let writer = std::thread::spawn(move || input.write_all(&bytes));
     let output = process.wait_with_output().unwrap();
-    let _ = writes.join();
-    let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success(), "{said}\n{}", String::from_utf8_lossy(page));
+    let _ = writer.join();
+    let stderr_text = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{stderr_text}\n{}", String::from_utf8_lossy(page));
     let mut parsed = Parsed::default();
     for line in String::from_utf8(output.stdout).unwrap().lines() {
         match line.split('\t').collect::<Vec<_>>()[..] {
@@ -73,8 +74,8 @@ pub fn parse(page: &[u8]) -> Parsed {
             ["sample", name, labels, value, exemplar] => {
                 let exemplar = (exemplar != "-").then(|| exemplar.to_owned());
                 let sample = Sample { value: value.parse().unwrap(), exemplar };
-                let again = parsed.samples.insert((name.to_owned(), labels.to_owned()), sample);
-                assert!(again.is_none(), "twice on the page: {line}");
+                let duplicate = parsed.samples.insert((name.to_owned(), labels.to_owned()), sample);
+                assert!(duplicate.is_none(), "duplicate sample: {line}");
             }
             _ => panic!("{line}"),
         }

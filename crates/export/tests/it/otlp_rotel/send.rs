@@ -1,4 +1,4 @@
-//! OTLP's two transports, as plain as they can be: one request, one answer.
+//! Minimal clients for OTLP's two transports, each sending a single request.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -14,11 +14,11 @@ pub fn http(to: SocketAddr, content_type: &str, body: &[u8]) -> u16 {
     )
     .unwrap();
     stream.write_all(body).unwrap();
-    let mut answer = Vec::new();
-    stream.read_to_end(&mut answer).unwrap();
-    let answer = String::from_utf8_lossy(&answer).into_owned();
-    let status = answer.split(' ').nth(1).and_then(|status| status.parse().ok());
-    status.unwrap_or_else(|| panic!("no HTTP answer: {answer}"))
+    let mut response = Vec::new();
+    stream.read_to_end(&mut response).unwrap();
+    let response = String::from_utf8_lossy(&response).into_owned();
+    let status = response.split(' ').nth(1).and_then(|status| status.parse().ok());
+    status.unwrap_or_else(|| panic!("no HTTP response: {response}"))
 }
 
 /// Calls `MetricsService/Export`; returns the status, which is zero for success.
@@ -37,19 +37,20 @@ async fn call(to: SocketAddr, body: &[u8]) -> u32 {
         .header("te", "trailers")
         .body(())
         .unwrap();
-    let (answer, mut stream) = client.ready().await.unwrap().send_request(request, false).unwrap();
-    // Not compressed; the length.
+    let (response, mut stream) =
+        client.ready().await.unwrap().send_request(request, false).unwrap();
+    // The gRPC header: an "uncompressed" flag and the length.
     let mut message = vec![0];
     message.extend_from_slice(&u32::try_from(body.len()).unwrap().to_be_bytes());
     message.extend_from_slice(body);
     stream.send_data(message.into(), true).unwrap();
-    let (head, mut body) = answer.await.unwrap().into_parts();
+    let (head, mut body) = response.await.unwrap().into_parts();
     assert_eq!(head.status, 200);
     while let Some(data) = body.data().await {
         let data = data.unwrap();
         body.flow_control().release_capacity(data.len()).unwrap();
     }
-    // A call that fails at once has its status in the head.
+    // A call that fails immediately has its status in the headers.
     let trailers = body.trailers().await.unwrap().unwrap_or(head.headers);
     connection.abort();
     trailers["grpc-status"].to_str().unwrap().parse().unwrap()
