@@ -42,7 +42,7 @@ labels! {
     }
 }
 
-/// What a person calls the values of `control_plane_core_health_status`.
+/// The display names of the values of `control_plane_core_health_status`.
 const HEALTH: &[(f64, &str)] = &[(0.0, "unhealthy"), (1.0, "healthy")];
 
 const fn seconds(seconds: u64) -> Duration {

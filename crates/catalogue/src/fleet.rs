@@ -26,7 +26,7 @@ labels! {
     }
 }
 
-/// What the values of `fleet_target_up` are called.
+/// The display names of the values of `fleet_target_up`.
 const UP: &[(f64, &str)] = &[(0.0, "down"), (1.0, "up")];
 
 bundle! {

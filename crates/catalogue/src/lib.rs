@@ -45,8 +45,8 @@ pub fn declarations() -> Vec<Bundle> {
     all
 }
 
-/// PromQL for a quantile of a histogram over `window`, for each series. The first half finds the engine's own and native
-/// histograms, the second those that were scraped as text.
+/// Returns PromQL for a per-series quantile of a histogram over `window`. The first operand matches
+/// in-process and native histograms, and the second matches classic ones scraped as text.
 fn quantile(quantile: &str, histogram: &str, window: &str) -> String {
     format!(
         "histogram_quantile({quantile}, rate({histogram}[{window}])) \
@@ -54,8 +54,8 @@ fn quantile(quantile: &str, histogram: &str, window: &str) -> String {
     )
 }
 
-/// PromQL for the increase of a counter over 5 minutes, from zero if the series is younger: series of rare events begin with
-/// their first event, which `increase` alone does not count.
+/// Returns PromQL for a counter's increase over 5 minutes, counting from zero for a newer series. A
+/// series of rare events starts with its first event, which `increase` alone would miss.
 fn new_events(counter: &str) -> String {
     format!("({counter} unless {counter} offset 5m) or increase({counter}[5m])")
 }

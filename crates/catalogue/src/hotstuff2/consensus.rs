@@ -1,4 +1,4 @@
-//! Consensus: blocks, views, votes, and violations of safety.
+//! Consensus metrics: blocks, views, votes and safety violations.
 
 use super::labels::{SafetyViolation, ViewChange, VotePhase};
 use crate::{new_events, quantile};
@@ -17,7 +17,8 @@ bundle! {
         pub blocks_committed: Counter = "blocks_committed_total"
             => asks("How much time passes between blocks?"), titled("Time between blocks"), headline(),
                shown_in(PanelUnit::Seconds),
-               // Over a window that is not full, the rate is too low.
+               // The `offset` clause waits for a full window, because a partial one understates the
+               // rate.
                alert(Alert::when_beyond(
                        "HotStuffBlockTimeHigh",
                        "1 / rate(hotstuff_blocks_committed_total[1m]) and hotstuff_blocks_committed_total offset 1m",
@@ -42,7 +43,8 @@ bundle! {
         /// Height of the last committed block.
         pub committed_height: Gauge = "committed_height"
             => asks("Is the chain growing on this replica?"), titled("Committed height"),
-               // The last sample is older than ten seconds: what the other rules say is about then.
+               // If the last sample is older than ten seconds, the other rules are evaluating stale
+               // data.
                alert(Alert::when_beyond("HotStuffDataStale", "time() - timestamp(hotstuff_committed_height)", Bound::Above(10.0))
                    .severity(Severity::Critical)
                    .component("metrics")
@@ -50,7 +52,7 @@ bundle! {
                    .description("The last sample is {{ $value | humanizeDuration }} old; other alerts cannot be trusted.")
                    .action("Check that the process is running and its engine is taking snapshots.")
                    .plotted_apart("Age of the newest sample", "Are new samples arriving?", PanelUnit::Seconds)),
-               // Not even an old sample is left.
+               // Covers the case in which even the stale sample has expired.
                alert(Alert::when("HotStuffDataAbsent", "absent(hotstuff_committed_height)")
                    .hold(Duration::from_secs(10))
                    .severity(Severity::Critical)
@@ -88,7 +90,8 @@ bundle! {
                shown_in(PanelUnit::Number),
                alert(Alert::when_beyond(
                        "HotStuffLivenessTimeouts",
-                       // Whose time was over is not whose fault it is.
+                       // Drop `replica`, because the replica that timed out is not necessarily at
+                       // fault.
                        format!("max without (replica) (round({}))", new_events("hotstuff_liveness_timeouts_total")),
                        Bound::Above(10.0),
                    )

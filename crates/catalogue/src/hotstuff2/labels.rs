@@ -1,4 +1,4 @@
-//! Labels whose values are a closed set.
+//! Labels with a fixed set of values.
 
 use tachometer_engine::labels;
 

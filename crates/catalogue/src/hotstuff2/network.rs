@@ -1,4 +1,4 @@
-//! Network: messages, bytes, peers, losses.
+//! Network metrics: messages, bytes, peers and losses.
 
 use super::labels::{Connection, ConnectionError, Disconnection, Message};
 use crate::quantile;
@@ -6,17 +6,20 @@ use std::time::Duration;
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
 
-/// PromQL for peers that nothing comes from. Where samples are a second or two apart, four seconds tell, if the peer was heard before and
-/// half of the others speak so often that each of them is heard several times meanwhile: so not while all start, nor after a pause of
-/// the machine, nor where messages are rare. Else 30 s tell. Who sends nothing itself is stopped, and knows of nobody.
+/// Returns PromQL that selects silent peers.
+///
+/// With samples a second or two apart, four seconds of silence are enough, provided that the peer
+/// has sent messages before and half of the peers sent several in that time. This excludes startup,
+/// a paused machine and low traffic. Otherwise it takes 30 s of silence. A replica that sends
+/// nothing is itself stopped, so it reports no peers.
 fn peer_silent() -> String {
-    let heard = |window: &str| {
+    let received = |window: &str| {
         format!("sum without (kind) (increase(hotstuff_messages_received_total[{window}]))")
     };
-    let (lately, long) = (heard("4s"), heard("30s"));
+    let (recent, long) = (received("4s"), received("30s"));
     format!(
-        "({lately} == 0 and sum without (kind) (hotstuff_messages_received_total) > 0 \
-         and ignoring (peer) quantile without (peer) (0.5, {lately}) > 10) \
+        "({recent} == 0 and sum without (kind) (hotstuff_messages_received_total) > 0 \
+         and ignoring (peer) quantile without (peer) (0.5, {recent}) > 10) \
          or ({long} == 0 and sum without (kind) (hotstuff_messages_received_total offset 30s) \
          unless ignoring (peer) sum without (kind, peer) (increase(hotstuff_messages_sent_total[30s])) == 0)"
     )

@@ -1,4 +1,4 @@
-//! Performance: throughput, latency of transactions, efficiency.
+//! Performance metrics: throughput, transaction latency and efficiency.
 
 use super::consensus::ConsensusMetrics;
 use super::network::NetworkMetrics;

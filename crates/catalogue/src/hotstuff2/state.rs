@@ -1,4 +1,4 @@
-//! The replicated state machine: changes by blocks, and queries.
+//! State machine metrics: transitions, queries and snapshots.
 
 use super::labels::Validity;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Storage: size, operations, latency, cache.
+//! Storage metrics: size, operations, latency and caching.
 
 use super::labels::{CacheResult, KeyType, Outcome, StorageOperation};
 use crate::new_events;

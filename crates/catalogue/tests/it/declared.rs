@@ -1,43 +1,43 @@
-//! What is made of declarations and kept in the tree is what the declarations say now. With `TACHOMETER_BLESS=1` the files
-//! are written instead.
+//! Checks that the generated files in the repository match the declarations. `TACHOMETER_BLESS=1`
+//! regenerates them.
 
 use std::path::Path;
 use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::declare::Bundle;
 use tachometer::rules::RuleFile;
 
-fn holds(path: &str, made: &str) {
+fn assert_current(path: &str, generated: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..").join(path);
     if std::env::var_os("TACHOMETER_BLESS").is_some() {
-        std::fs::write(&path, made).unwrap();
+        std::fs::write(&path, generated).unwrap();
     }
-    let kept = std::fs::read_to_string(&path).unwrap_or_default();
+    let committed = std::fs::read_to_string(&path).unwrap_or_default();
     assert!(
-        kept == made,
-        "{} is not what its declaration says; TACHOMETER_BLESS=1 cargo test -p tachometer-catalogue --test declared writes it anew",
+        committed == generated,
+        "{} is out of date; regenerate it by running this test with TACHOMETER_BLESS=1",
         path.display()
     );
 }
 
 #[test]
-fn the_rules_for_raft_are_those_of_the_bundle() {
+fn the_raft_rule_file_matches_the_bundle() {
     let file = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
     let head = "# Alerts for a Raft node, generated from the declaration of `tachometer::catalogue::raft`. Evaluate them in the\n\
                 # process with `tachometer::rules`, or in a Prometheus that scrapes the nodes. `RaftDataStale` needs a scrape interval\n\
                 # below 10 s, and `RaftCommitsStalled` one below 15 s. The thresholds suit a cluster at one site whose elections take\n\
                 # less than a second; adapt them to yours.\n";
-    // Programs count on what the first release had.
+    // Applications rely on this file having the same alerts as in the first release.
     let rules: Vec<String> = file.to_yaml().split("\n  - ").map(str::to_owned).collect();
     let later = ["alert: RaftFollowerSilent", "alert: RaftLeaderIsolated"];
     let is_later = |rule: &&String| later.iter().any(|alert| rule.starts_with(alert));
     assert_eq!(rules.iter().filter(is_later).count(), later.len());
     let rules: Vec<String> = rules.iter().filter(|rule| !is_later(rule)).cloned().collect();
-    holds("crates/rules/src/raft.yml", &format!("{head}{}", rules.join("\n  - ")));
+    assert_current("crates/rules/src/raft.yml", &format!("{head}{}", rules.join("\n  - ")));
 }
 
-/// Every expression of every shipped bundle can be read, and no two bundles have one alert's name or one series'.
+/// Every expression in the built-in bundles parses, and all alert and series names are unique.
 #[test]
-fn the_rules_of_all_bundles_can_be() {
+fn all_bundles_have_valid_rules_and_unique_names() {
     let bundles = tachometer::catalogue::declarations();
     let file = RuleFile::of_bundles("all.yml", &bundles).unwrap_or_else(|error| panic!("{error}"));
     assert_eq!(file.groups().iter().filter(|group| group.rules().is_empty()).count(), 0);
@@ -61,35 +61,35 @@ fn the_rules_of_all_bundles_can_be() {
 }
 
 #[test]
-fn each_bundle_has_its_page() {
+fn bundle_documentation_is_current() {
     let bundles = tachometer::catalogue::declarations();
     let mut index = "# The catalogue\n\nThese pages list the metrics, derived series and alerts of the bundles in \
                      `tachometer::catalogue`. Each page is generated from the bundle's declaration, from which `tacho generate` \
                      also writes dashboards and rule files.\n\n| Bundle | Description | Series | Alerts |\n|---|---|---|---|\n".to_owned();
-    let mut kept = vec!["README.md".to_owned(), "tachometer.md".to_owned()];
+    let mut expected_files = vec!["README.md".to_owned(), "tachometer.md".to_owned()];
     for bundle in &bundles {
         let file = format!("{}.md", bundle.id());
-        holds(&format!("docs/catalogue/{file}"), &bundle.to_markdown());
+        assert_current(&format!("docs/catalogue/{file}"), &bundle.to_markdown());
         let (series, alerts) = (bundle.series().len(), bundle.alerts().count());
         index += &format!(
             "| [{}]({file}) | {} | {series} | {alerts} |\n",
             bundle.title(),
             bundle.help()
         );
-        kept.push(file);
+        expected_files.push(file);
     }
     index += "\n[tachometer's own metrics](tachometer.md) have a separate page.\n";
-    holds("docs/catalogue/README.md", &index);
+    assert_current("docs/catalogue/README.md", &index);
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/catalogue");
     for entry in std::fs::read_dir(folder).unwrap() {
         let name = entry.unwrap().file_name().into_string().unwrap();
-        assert!(kept.contains(&name), "docs/catalogue/{name} is the page of no bundle");
+        assert!(expected_files.contains(&name), "docs/catalogue/{name} belongs to no bundle");
     }
 }
 
-/// The page of own metrics: the tables of all crates that have any.
+/// Checks the documentation of the self-monitoring metrics of all crates.
 #[test]
-fn own_metrics_have_their_page() {
+fn self_monitoring_documentation_is_current() {
     let mut page = "# tachometer\n\ntachometer records these metrics about itself in the engine's registry, unless \
                     `EngineBuilder::own_metrics` disables them. A component's series appear when it starts. In addition, \
                     `tachometer_rejected_records_total` counts the updates of `static` handles that could not be registered. \
@@ -109,12 +109,11 @@ fn own_metrics_have_their_page() {
         let own = bundle.to_markdown();
         page += &own[own.find("\n## ").unwrap()..];
     }
-    holds("docs/catalogue/tachometer.md", &page);
+    assert_current("docs/catalogue/tachometer.md", &page);
 }
 
-/// What a reader looks for on a page, for each line of a declaration.
 #[test]
-fn a_page_has_every_series_question_and_alert() {
+fn documentation_lists_every_series_question_and_alert() {
     let check = |bundle: &Bundle| {
         let page = bundle.to_markdown();
         for series in bundle.series() {

@@ -1,4 +1,4 @@
-//! Every handle of every bundle of the catalogue, recorded through, each with a value of its own.
+//! Records a distinct value through every handle of every bundle.
 
 use std::collections::BTreeMap;
 use tachometer::catalogue::deployment::DeploymentMetrics;
@@ -17,20 +17,20 @@ use tachometer::{
     Counter, EnumFamily, EnumLabels, Family, Gauge, Histogram, Metric, Registry, UpDownCounter,
 };
 
-/// A sample that must be on the page: its name and labels, the labels in the order of their names.
+/// Identifies a sample by its name and sorted labels.
 pub type Key = (String, BTreeMap<String, String>);
 
-/// What was recorded.
+/// The recorded values.
 #[derive(Debug, Default)]
 pub struct Driven {
     last: u64,
-    /// By the name of the series in its declaration: the samples that must be there, and their values.
+    /// The declared series name, key and value of each expected sample.
     pub samples: Vec<(String, Key, f64)>,
     pub declared: Vec<Bundle>,
 }
 
 impl Driven {
-    /// A value that nothing else has.
+    /// Returns a value that has not been used before.
     fn value(&mut self) -> u64 {
         self.last += 1;
         self.last
@@ -42,26 +42,26 @@ impl Driven {
         self.samples.push((name, key, value));
     }
 
-    /// The value of the one series of this name that has these labels among its own.
+    /// Returns the sum of the samples called `name` that have all of `labels`.
     pub fn value_of(&self, name: &str, labels: &[(&str, &str)]) -> f64 {
-        let fits = |(_, (sample, own), _): &&(String, Key, f64)| {
+        let fits = |(_, (sample, sample_labels), _): &&(String, Key, f64)| {
             sample == name
-                && labels
-                    .iter()
-                    .all(|(label, value)| own.get(*label).is_some_and(|own| own == value))
+                && labels.iter().all(|(label, value)| {
+                    sample_labels.get(*label).is_some_and(|sample_labels| sample_labels == value)
+                })
         };
         self.samples.iter().filter(fits).map(|(_, _, value)| value).sum()
     }
 }
 
-/// A type of handle.
+/// A handle or family that can record test values.
 pub trait Drive {
     fn drive(&self, series: &Series, driven: &mut Driven);
 }
 
-/// A handle of one series.
+/// A handle to a single series.
 pub trait DriveOne {
-    fn one(&self, series: &Series, labels: &[(String, String)], driven: &mut Driven);
+    fn drive_one(&self, series: &Series, labels: &[(String, String)], driven: &mut Driven);
 }
 
 fn exported(series: &Series, value: u64) -> f64 {
@@ -69,7 +69,7 @@ fn exported(series: &Series, value: u64) -> f64 {
 }
 
 impl DriveOne for Counter {
-    fn one(&self, series: &Series, labels: &[(String, String)], driven: &mut Driven) {
+    fn drive_one(&self, series: &Series, labels: &[(String, String)], driven: &mut Driven) {
         let value = driven.value();
         self.add(value);
         driven.expect(series, "", labels, exported(series, value));
@@ -77,7 +77,7 @@ impl DriveOne for Counter {
 }
 
 impl DriveOne for UpDownCounter {
-    fn one(&self, series: &Series, labels: &[(String, String)], driven: &mut Driven) {
+    fn drive_one(&self, series: &Series, labels: &[(String, String)], driven: &mut Driven) {
         let value = driven.value();
         self.add(value as i64 + 1);
         self.dec();
@@ -86,7 +86,7 @@ impl DriveOne for UpDownCounter {
 }
 
 impl DriveOne for Gauge {
-    fn one(&self, series: &Series, labels: &[(String, String)], driven: &mut Driven) {
+    fn drive_one(&self, series: &Series, labels: &[(String, String)], driven: &mut Driven) {
         let value = driven.value() as f64;
         self.set(value);
         driven.expect(series, "", labels, value);
@@ -94,7 +94,7 @@ impl DriveOne for Gauge {
 }
 
 impl DriveOne for Histogram {
-    fn one(&self, series: &Series, labels: &[(String, String)], driven: &mut Driven) {
+    fn drive_one(&self, series: &Series, labels: &[(String, String)], driven: &mut Driven) {
         let value = driven.value();
         self.record_n(1_000, value);
         driven.expect(series, "_count", labels, value as f64);
@@ -106,7 +106,7 @@ macro_rules! drive_scalar {
     ($($handle:ident)+) => {$(
         impl Drive for $handle {
             fn drive(&self, series: &Series, driven: &mut Driven) {
-                self.one(series, &[], driven);
+                self.drive_one(series, &[], driven);
             }
         }
     )+};
@@ -116,22 +116,23 @@ drive_scalar!(Counter UpDownCounter Gauge Histogram);
 impl<M: Metric + DriveOne, L: EnumLabels> Drive for EnumFamily<M, L> {
     fn drive(&self, series: &Series, driven: &mut Driven) {
         for index in 0..L::COUNT {
-            self.handle(L::nth(index)).one(series, &L::pairs(index), driven);
+            self.handle(L::nth(index)).drive_one(series, &L::pairs(index), driven);
         }
     }
 }
 
 impl<M: Metric + DriveOne, const N: usize> Drive for Family<M, N> {
-    /// With two members, so that labels are seen to tell series apart. The last label with a closed set in the catalogue has
-    /// each of its values.
+    /// Records two members, to show that labels distinguish series. If the inventory lists fixed
+    /// values for the last label, each of them is recorded.
     fn drive(&self, series: &Series, driven: &mut Driven) {
         let labels: Vec<&str> = series.labels().iter().map(|label| label.name.as_str()).collect();
         for member in ["one", "two"] {
-            let mut closed = crate::inventory::closed_values(series.full_name(), labels[N - 1]);
-            if closed.is_empty() && labels[N - 1] == "result" {
-                closed = ["ok", "error"].map(str::to_owned).into();
+            let mut fixed_values =
+                crate::inventory::closed_values(series.full_name(), labels[N - 1]);
+            if fixed_values.is_empty() && labels[N - 1] == "result" {
+                fixed_values = ["ok", "error"].map(str::to_owned).into();
             }
-            let last = if closed.is_empty() { vec![member.to_owned()] } else { closed };
+            let last = if fixed_values.is_empty() { vec![member.to_owned()] } else { fixed_values };
             for value in last {
                 let values: [&str; N] =
                     std::array::from_fn(|at| if at == N - 1 { value.as_str() } else { member });
@@ -145,14 +146,15 @@ impl<M: Metric + DriveOne, const N: usize> Drive for Family<M, N> {
                         *key == (series.full_name().to_owned(), pairs.iter().cloned().collect())
                     })
                 {
-                    self.handle(values).one(series, &pairs, driven);
+                    self.handle(values).drive_one(series, &pairs, driven);
                 }
             }
         }
     }
 }
 
-/// Registers a bundle and records through each of its handles. A handle that is missing here does not compile.
+/// Registers a bundle and records through each of its handles. Omitting a handle is a compile
+/// error.
 #[macro_export]
 macro_rules! drive {
     ($driven:ident, $registry:expr, $bundle:ident { $($field:ident),+ }) => {{

@@ -1,4 +1,4 @@
-//! What the five systems measure, line by line: `inventory.txt`.
+//! Parses `inventory.txt`, which lists the metrics of the five source systems, one per line.
 
 use std::collections::BTreeMap;
 use tachometer::Kind;
@@ -8,18 +8,18 @@ pub struct Line {
     pub text: &'static str,
     pub kind: &'static str,
     pub name: &'static str,
-    /// By label: its values, if they are a closed set.
+    /// The fixed values of each label. The list is empty if any value is allowed.
     pub labels: BTreeMap<&'static str, Vec<&'static str>>,
 }
 
 impl Line {
-    /// Whether a series of this type is what the line asks for.
+    /// Returns whether `kind` matches the line's metric type.
     pub fn is_of(&self, kind: Kind) -> bool {
         match self.kind {
             "C" => kind == Kind::Counter,
             "G" => matches!(kind, Kind::Gauge | Kind::UpDownCounter),
             "H" => kind == Kind::Histogram,
-            other => panic!("{}: what is {other}?", self.text),
+            other => panic!("{}: unknown type {other}", self.text),
         }
     }
 }
@@ -38,7 +38,7 @@ pub fn lines() -> Vec<Line> {
     read.collect()
 }
 
-/// The closed set that the catalogue has for a label of a series.
+/// Returns the fixed values that the inventory lists for a label of a series.
 pub fn closed_values(name: &str, label: &str) -> Vec<String> {
     let lines = lines();
     let line = lines.iter().find(|line| line.name == name);

@@ -1,17 +1,17 @@
-//! Every line of the catalogue, driven through its handle and found on a page; and every artefact of every bundle held
-//! against the declaration, a host's own bundle among them.
+//! Records every metric in the inventory and finds it in the scrape response, and checks the
+//! artefacts of every bundle, including a custom one, against its declaration.
 
 mod absent;
+mod artefacts;
+mod custom;
 mod declared;
 mod drive;
-mod five;
 mod inventory;
-mod own;
 mod page;
 mod units;
 
+use artefacts::Artefacts;
 use drive::Driven;
-use five::Artefacts;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
@@ -19,7 +19,7 @@ use tachometer::rules::{RuleFile, RuleSettings, Rules};
 use tachometer::{History, ManualClock, Registry, catalogue};
 use test_support::{by_hand, by_hand_with, page_of};
 
-/// Everything driven once, and the page that comes of it.
+/// Records through every handle once, and returns the resulting scrape response.
 fn driven() -> (Driven, String) {
     let registry = Registry::new();
     let mut driven = Driven::default();
@@ -29,7 +29,7 @@ fn driven() -> (Driven, String) {
 }
 
 #[test]
-fn every_line_is_driven_and_found_on_the_page() {
+fn every_inventory_metric_is_recorded_and_exported() {
     let (driven, page) = driven();
     let samples = page::samples(&page);
     let wrong: Vec<_> = driven
@@ -39,7 +39,7 @@ fn every_line_is_driven_and_found_on_the_page() {
             samples.get(key).is_none_or(|found| (found - value).abs() > 1e-9 * value.abs())
         })
         .collect();
-    assert!(wrong.is_empty(), "driven, and not so on the page: {wrong:#?}");
+    assert!(wrong.is_empty(), "missing or wrong in the scrape response: {wrong:#?}");
 
     let declared: BTreeMap<_, _> = driven
         .declared
@@ -47,44 +47,46 @@ fn every_line_is_driven_and_found_on_the_page() {
         .flat_map(|bundle| bundle.series())
         .map(|series| (series.full_name().to_owned(), series))
         .collect();
-    let mut without = Vec::new();
+    let mut problems = Vec::new();
     for line in inventory::lines() {
         let Some(series) = declared.get(line.name) else {
-            without.push(format!("{}: no bundle declares it", line.text));
+            problems.push(format!("{}: no bundle declares it", line.text));
             continue;
         };
         if !line.is_of(series.kind()) {
-            without.push(format!("{}: it is a {:?}", line.text, series.kind()));
+            problems.push(format!("{}: it is a {:?}", line.text, series.kind()));
         }
         let labels: Vec<_> = series.labels().iter().map(|label| label.name.as_str()).collect();
         if !(labels.len() == line.labels.len()
             && labels.iter().all(|label| line.labels.contains_key(label)))
         {
-            without.push(format!("{}: its labels are {labels:?}", line.text));
+            problems.push(format!("{}: its labels are {labels:?}", line.text));
         }
         if series.expression().is_some() {
-            // Held against what was driven by `what_rules_derive_is_right`.
+            // Covered by `derived_series_have_the_expected_values`.
             continue;
         }
-        let own: Vec<_> = driven.samples.iter().filter(|(name, ..)| name == line.name).collect();
-        if own.is_empty() {
-            without.push(format!("{}: nothing drives it", line.text));
+        let recorded: Vec<_> =
+            driven.samples.iter().filter(|(name, ..)| name == line.name).collect();
+        if recorded.is_empty() {
+            problems.push(format!("{}: nothing drives it", line.text));
         }
         for (label, values) in &line.labels {
             let has = |value: &&str| {
-                own.iter()
-                    .any(|(_, (_, labels), _)| labels.get(*label).is_some_and(|own| own == value))
+                recorded.iter().any(|(_, (_, labels), _)| {
+                    labels.get(*label).is_some_and(|other| other == value)
+                })
             };
             let missing: Vec<_> = values.iter().filter(|value| !has(value)).collect();
             if !missing.is_empty() {
-                without.push(format!("{}: {label} never is {missing:?}", line.text));
+                problems.push(format!("{}: {label} lacks the values {missing:?}", line.text));
             }
         }
     }
-    assert!(without.is_empty(), "lines of the catalogue without a test: {without:#?}");
+    assert!(problems.is_empty(), "inventory lines that are not covered: {problems:#?}");
 }
 
-/// What each derived series must be, from the increments of a second.
+/// Returns the expected value of each derived series, given one second's increments.
 fn derived(driven: &Driven) -> BTreeMap<&'static str, f64> {
     let v = |name: &str| driven.value_of(name, &[]);
     let of = |name: &str, label: &str, value: &str| driven.value_of(name, &[(label, value)]);
@@ -136,7 +138,7 @@ fn derived(driven: &Driven) -> BTreeMap<&'static str, f64> {
 }
 
 #[test]
-fn what_rules_derive_is_right() {
+fn derived_series_have_the_expected_values() {
     let registry = Registry::new();
     let start = Duration::from_secs(1_700_000_000);
     let clock = ManualClock::at(start);
@@ -144,7 +146,7 @@ fn what_rules_derive_is_right() {
     let history = History::builder().start(&engine).unwrap();
     let file = RuleFile::of_bundles("all.yml", &catalogue::declarations()).unwrap();
     let mut rules = Rules::new([file], RuleSettings::default());
-    // Each second the same values again.
+    // Record the same increments every second.
     let mut driven = Driven::default();
     for _ in 0..70 {
         driven = Driven::default();
@@ -153,13 +155,13 @@ fn what_rules_derive_is_right() {
         engine.refresh();
     }
     let now = start.as_millis() as i64 + 70_000;
-    // Twice: a bundle's rules may come before those of the bundle that they build on.
+    // Evaluate twice, because a bundle's rules may precede the rules that they depend on.
     for at in [now - 1, now] {
         let evaluation = rules.evaluate(at, &history);
         assert_eq!(evaluation.failures, 0, "{:?}", rules.status().collect::<Vec<_>>());
     }
     let source = rules.source(&history);
-    let wanted = derived(&driven);
+    let expected = derived(&driven);
     let mut checked = 0;
     for series in driven.declared.iter().flat_map(|bundle| bundle.series()) {
         if series.expression().is_none() {
@@ -172,16 +174,17 @@ fn what_rules_derive_is_right() {
         let answer = query.unwrap().instant(&source, now, &Settings::default()).unwrap();
         let Answer::Vector(found) = &answer else { panic!("{name}: {answer:?}") };
         let value = found.first().and_then(|one| one.value.as_float());
-        let value = value.unwrap_or_else(|| panic!("{name} is nowhere"));
-        let wanted = *wanted.get(name).unwrap_or_else(|| panic!("{name}: what must it be?"));
-        let is_near = (value - wanted).abs() <= 0.02 * wanted.abs().max(1e-9);
-        assert!(is_near || wanted.is_nan() && value > 0.0, "{name} is {value}, not {wanted}");
+        let value = value.unwrap_or_else(|| panic!("{name} is missing"));
+        let expected =
+            *expected.get(name).unwrap_or_else(|| panic!("{name} has no expected value"));
+        let is_near = (value - expected).abs() <= 0.02 * expected.abs().max(1e-9);
+        assert!(is_near || expected.is_nan() && value > 0.0, "{name} is {value}, not {expected}");
         checked += 1;
     }
-    assert_eq!(checked, wanted.len());
+    assert_eq!(checked, expected.len());
 }
 
-/// The handles' names, by the bundle.
+/// Returns the names of a bundle's handles.
 fn handles(bundle: &str) -> Option<&'static [&'static str]> {
     use tachometer::catalogue::{
         deployment, event_store, fleet, hotstuff2, mixnet, node, process, raft, system,
@@ -207,7 +210,7 @@ fn handles(bundle: &str) -> Option<&'static [&'static str]> {
 }
 
 #[test]
-fn all_five_are_what_the_declaration_says() {
+fn all_artefacts_match_their_declarations() {
     let (driven, page) = driven();
     let shipped = catalogue::declarations();
     assert_eq!(driven.declared, shipped, "all bundles are driven");
@@ -218,10 +221,10 @@ fn all_five_are_what_the_declaration_says() {
             format!("{}/../../docs/catalogue/{}.md", env!("CARGO_MANIFEST_DIR"), bundle.id());
         let documentation =
             std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{path}: {error}"));
-        // Bundles share a prefix; a page for each.
-        let own: String = page_of_bundle(&page, bundle);
-        let drifts = Artefacts::of(bundle, names, &own, &documentation).drifts(bundle);
-        assert!(drifts.is_empty(), "{}: {drifts:#?}", bundle.title());
+        // Bundles share prefixes, so check each against its own families only.
+        let families: String = page_of_bundle(&page, bundle);
+        let mismatches = Artefacts::of(bundle, names, &families, &documentation).mismatches(bundle);
+        assert!(mismatches.is_empty(), "{}: {mismatches:#?}", bundle.title());
     }
     let declared = |name: &str| {
         shipped.iter().flat_map(|bundle| bundle.series()).any(|series| series.full_name() == name)
@@ -232,16 +235,16 @@ fn all_five_are_what_the_declaration_says() {
     }
 }
 
-/// The families of a page that `bundle` declares.
+/// Returns the families in a scrape response that `bundle` declares.
 fn page_of_bundle(page: &str, bundle: &tachometer::declare::Bundle) -> String {
     let mut out = String::new();
-    let mut is_own = false;
+    let mut is_declared = false;
     for line in page.lines() {
         if let Some(rest) = line.strip_prefix("# HELP ") {
             let name = rest.split(' ').next().unwrap();
-            is_own = bundle.series().iter().any(|series| series.full_name() == name);
+            is_declared = bundle.series().iter().any(|series| series.full_name() == name);
         }
-        if is_own {
+        if is_declared {
             out += &format!("{line}\n");
         }
     }

@@ -1,9 +1,9 @@
-//! Reading a page.
+//! Parses the Prometheus text format.
 
 use crate::drive::Key;
 use std::collections::BTreeMap;
 
-/// The labels of a sample's line.
+/// Returns the labels of a sample line.
 pub fn labels(line: &str) -> BTreeMap<String, String> {
     let Some((_, rest)) = line.split_once('{') else { return BTreeMap::new() };
     let (inner, _) = rest.rsplit_once('}').unwrap();
@@ -12,7 +12,7 @@ pub fn labels(line: &str) -> BTreeMap<String, String> {
     pairs.map(|(label, value)| (label.to_owned(), value.to_owned())).collect()
 }
 
-/// All samples of a page.
+/// Returns all samples of a scrape response.
 pub fn samples(page: &str) -> BTreeMap<Key, f64> {
     let lines = page.lines().filter(|line| !line.starts_with('#'));
     let read = lines.map(|line| {

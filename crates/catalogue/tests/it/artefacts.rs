@@ -1,5 +1,5 @@
-//! The five things that come of one declaration: handles, series on the page, panels (of the live page and of Grafana), rules, a
-//! page of documentation. Each is held against the declaration; what does not fit is told.
+//! Checks the five artefacts of a declaration against it: handles, exported series, panels
+//! (built-in dashboard and Grafana), rules and documentation.
 
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -16,11 +16,11 @@ use test_support::http::client::get;
 pub struct Artefacts {
     /// The names of the handles, without prefix.
     pub handles: Vec<String>,
-    /// `/metrics`, after something was recorded in every series.
+    /// The `/metrics` response after every series has been updated.
     pub page: String,
-    /// The dashboards, as text.
+    /// The Grafana dashboards, as JSON.
     pub dashboards: String,
-    /// What the live page is told of panels, as text.
+    /// The built-in dashboard's panel definitions, as JSON.
     pub live: String,
     pub rules: String,
     pub documentation: String,
@@ -41,18 +41,18 @@ impl Artefacts {
         }
     }
 
-    /// Where they are not what `bundle` says.
-    pub fn drifts(&self, bundle: &Bundle) -> Vec<String> {
-        let mut drifts = Vec::new();
-        let mut demand = |is_so: bool, what: String| {
-            if !is_so {
-                drifts.push(what);
+    /// Describes each difference from the declaration of `bundle`.
+    pub fn mismatches(&self, bundle: &Bundle) -> Vec<String> {
+        let mut mismatches = Vec::new();
+        let mut require = |holds: bool, what: String| {
+            if !holds {
+                mismatches.push(what);
             }
         };
         let recorded: Vec<_> =
             bundle.series().iter().filter(|series| series.expression().is_none()).collect();
         let names: Vec<_> = recorded.iter().map(|series| series.name().to_owned()).collect();
-        demand(names == self.handles, format!("handles: {:?}, declared: {names:?}", self.handles));
+        require(names == self.handles, format!("handles: {:?}, declared: {names:?}", self.handles));
 
         for series in &recorded {
             let name = series.full_name();
@@ -64,8 +64,8 @@ impl Artefacts {
             for line in
                 [format!("# HELP {name} {}", series.help()), format!("# TYPE {name} {kind}")]
             {
-                demand(
-                    self.page.lines().any(|own| own == line),
+                require(
+                    self.page.lines().any(|other| other == line),
                     format!("/metrics lacks {line:?}"),
                 );
             }
@@ -82,70 +82,74 @@ impl Artefacts {
             for line in samples {
                 found += 1;
                 let labels = crate::page::labels(line);
-                let own: BTreeSet<_> =
+                let actual: BTreeSet<_> =
                     labels.keys().filter(|label| *label != "le").cloned().collect();
-                demand(own == declared, format!("{line:?} has not the labels {declared:?}"));
+                require(
+                    actual == declared,
+                    format!("{line:?} does not have the labels {declared:?}"),
+                );
                 for label in series.labels() {
                     let is_known = |value: &String| {
                         label.values.is_none_or(|all| all.contains(&value.as_str()))
                     };
-                    demand(
+                    require(
                         labels.get(&label.name).is_none_or(is_known),
                         format!("{line:?}: not in {label:?}"),
                     );
                 }
             }
-            demand(found > 0, format!("/metrics has no sample of {name}"));
+            require(found > 0, format!("/metrics has no sample of {name}"));
         }
-        let own = |name: &str| bundle.series().iter().any(|series| series.full_name() == name);
+        let is_declared =
+            |name: &str| bundle.series().iter().any(|series| series.full_name() == name);
         for line in self.page.lines().filter_map(|line| line.strip_prefix("# TYPE ")) {
             let name = line.split(' ').next().unwrap_or_default();
-            demand(
-                !name.starts_with(bundle.prefix()) || own(name),
+            require(
+                !name.starts_with(bundle.prefix()) || is_declared(name),
                 format!("/metrics has {name}, which is not declared"),
             );
         }
 
         let file = RuleFile::parse("rules.yml", &self.rules).unwrap();
         let rules: Vec<_> = file.groups().iter().flat_map(|group| group.rules()).collect();
-        let drawn = drawn(&self.dashboards);
-        let live = shown(&self.live);
+        let grafana = grafana_panels(&self.dashboards);
+        let live = builtin_panels(&self.live);
         for series in bundle.series() {
             let live: Vec<_> =
                 live.iter().filter(|panel| panel["metric"] == series.full_name()).collect();
             let panels = series.panels();
-            demand(
+            require(
                 live.len() == panels.len(),
-                format!("the live page has {} panels of {}", live.len(), series.full_name()),
+                format!("the dashboard has {} panels of {}", live.len(), series.full_name()),
             );
             for (nth, panel) in panels.iter().enumerate() {
-                for what in in_grafana(panel, &drawn) {
-                    demand(false, what);
+                for what in grafana_mismatches(panel, &grafana) {
+                    require(false, what);
                 }
-                for what in on_the_live_page(panel, live.get(nth).copied()) {
-                    demand(false, what);
+                for what in builtin_mismatches(panel, live.get(nth).copied()) {
+                    require(false, what);
                 }
-                let words = format!("*{}*: {}", panel.title, in_words(panel));
-                demand(
+                let words = format!("*{}*: {}", panel.title, describe(panel));
+                require(
                     self.documentation.contains(&words),
                     format!("the documentation has no {words:?}"),
                 );
             }
             if let Some(expression) = series.expression() {
-                let is_there = rules.iter().any(|rule| {
+                let exists = rules.iter().any(|rule| {
                     !rule.is_alert()
                         && rule.name() == series.full_name()
                         && rule.query().text() == expression
                 });
-                demand(is_there, format!("no rule records {}", series.full_name()));
+                require(exists, format!("no rule records {}", series.full_name()));
             }
-            demand(
+            require(
                 self.documentation.contains(&format!("| `{}` ", series.full_name())),
                 format!("the documentation lacks {}", series.full_name()),
             );
         }
         for alert in bundle.alerts() {
-            let is_there = rules.iter().any(|rule| {
+            let exists = rules.iter().any(|rule| {
                 let expression = match &alert.condition {
                     Condition::Beyond { expression, bound } => {
                         let text = rule.query().text();
@@ -162,23 +166,23 @@ impl Artefacts {
                     && rule.labels().any(|label| label == ("severity", alert.severity.as_str()))
                     && rule.annotations().any(|text| text == ("action", alert.action))
             });
-            demand(is_there, format!("no rule is the alert {}", alert.name));
-            demand(
+            require(exists, format!("no rule matches the alert {}", alert.name));
+            require(
                 self.documentation.contains(&format!("### {}\n", alert.name))
                     && self.documentation.contains(alert.action),
                 format!("the documentation lacks {}", alert.name),
             );
         }
         let (alerts, derived) = (bundle.alerts().count(), bundle.series().len() - recorded.len());
-        demand(
+        require(
             rules.len() == alerts + derived,
             format!("{} rules, not {alerts} + {derived}", rules.len()),
         );
-        drifts
+        mismatches
     }
 }
 
-/// What the listener tells the live page of a bundle.
+/// Returns the listener's description of a bundle for the built-in dashboard.
 fn live(bundle: &Bundle) -> String {
     let engine = by_hand(&Registry::new());
     let history = History::builder().start(&engine).unwrap();
@@ -187,34 +191,34 @@ fn live(bundle: &Bundle) -> String {
     get(listener.local_addr(), "/api/v1/bundles").body
 }
 
-/// The panels that the live page is told of.
-fn shown(live: &str) -> Vec<Value> {
-    let mut answer: Value = serde_json::from_str(live).unwrap();
-    let sections = answer["data"][0]["sections"].take();
+/// Returns the panels of the built-in dashboard.
+fn builtin_panels(live: &str) -> Vec<Value> {
+    let mut response: Value = serde_json::from_str(live).unwrap();
+    let sections = response["data"][0]["sections"].take();
     let sections = sections.as_array().unwrap().iter();
     sections.flat_map(|section| section["panels"].as_array().unwrap().clone()).collect()
 }
 
-/// The panels of all dashboards, those in closed rows included.
-fn drawn(dashboards: &str) -> Vec<Value> {
-    let mut drawn = Vec::new();
+/// Returns the panels of all Grafana dashboards, including those in collapsed rows.
+fn grafana_panels(dashboards: &str) -> Vec<Value> {
+    let mut panels_json = Vec::new();
     for line in dashboards.lines() {
         let dashboard: Value = serde_json::from_str(line).unwrap();
         for row in dashboard["panels"].as_array().unwrap() {
-            drawn.extend(row["panels"].as_array().cloned().unwrap_or_default());
-            drawn.push(row.clone());
+            panels_json.extend(row["panels"].as_array().cloned().unwrap_or_default());
+            panels_json.push(row.clone());
         }
     }
-    drawn
+    panels_json
 }
 
-/// What of a panel Grafana does not have: its unit, its lines, its bounds.
-fn in_grafana(panel: &Panel, drawn: &[Value]) -> Vec<String> {
+/// Describes how Grafana's unit, queries and thresholds differ from `panel`.
+fn grafana_mismatches(panel: &Panel, panels_json: &[Value]) -> Vec<String> {
     let title = &panel.title;
-    let mut own = drawn.iter().filter(|one| {
+    let mut matching = panels_json.iter().filter(|one| {
         one["title"] == title.as_str() && one["description"] == panel.question.as_str()
     });
-    let Some(own) = own.next() else { return vec![format!("no panel {title:?}")] };
+    let Some(matching) = matching.next() else { return vec![format!("no panel {title:?}")] };
     let unit = match panel.unit {
         PanelUnit::Number => "short",
         PanelUnit::PerSecond => "cps",
@@ -224,27 +228,29 @@ fn in_grafana(panel: &Panel, drawn: &[Value]) -> Vec<String> {
         PanelUnit::Ratio => "percentunit",
         other => panic!("{other:?}"),
     };
-    let field = &own["fieldConfig"]["defaults"];
-    let mut wrong = Vec::new();
+    let field = &matching["fieldConfig"]["defaults"];
+    let mut differences = Vec::new();
     if field["unit"] != unit {
-        wrong.push(format!("Grafana's {title:?} is in {}, not {unit}", field["unit"]));
+        differences.push(format!("Grafana's {title:?} is in {}, not {unit}", field["unit"]));
     }
-    let targets = own["targets"].as_array().map_or(0, Vec::len);
+    let targets = matching["targets"].as_array().map_or(0, Vec::len);
     if targets != panel.targets.len() {
-        wrong.push(format!("Grafana's {title:?} has {targets} lines"));
+        differences.push(format!("Grafana's {title:?} has {targets} lines"));
     }
     for threshold in &panel.thresholds {
         let steps = field["thresholds"]["steps"].as_array().into_iter().flatten();
         if steps.filter(|step| step["value"] == threshold.bound.value()).count() == 0 {
-            wrong.push(format!("no threshold of {}", threshold.alert));
+            differences.push(format!("no threshold of {}", threshold.alert));
         }
     }
-    wrong
+    differences
 }
 
-/// What of a panel the live page is not told.
-fn on_the_live_page(panel: &Panel, told: Option<&Value>) -> Vec<String> {
-    let Some(told) = told else { return vec![format!("the live page lacks {:?}", panel.title)] };
+/// Describes how the built-in dashboard's panel differs from `panel`.
+fn builtin_mismatches(panel: &Panel, served: Option<&Value>) -> Vec<String> {
+    let Some(served) = served else {
+        return vec![format!("the dashboard lacks {:?}", panel.title)];
+    };
     let unit = match panel.unit {
         PanelUnit::Number => "number",
         PanelUnit::PerSecond => "per_second",
@@ -258,21 +264,23 @@ fn on_the_live_page(panel: &Panel, told: Option<&Value>) -> Vec<String> {
         panel.targets.iter().map(|target| json!(target.expression("$window"))).collect();
     let bounds: Vec<_> = panel.thresholds.iter().map(|one| json!(one.bound.value())).collect();
     let of = |list: &str, key: &str| -> Vec<Value> {
-        told[list].as_array().into_iter().flatten().map(|one| one[key].clone()).collect()
+        served[list].as_array().into_iter().flatten().map(|one| one[key].clone()).collect()
     };
     let pairs = [
-        (told["title"].clone(), json!(panel.title)),
-        (told["question"].clone(), json!(panel.question)),
-        (told["unit"].clone(), json!(unit)),
+        (served["title"].clone(), json!(panel.title)),
+        (served["question"].clone(), json!(panel.question)),
+        (served["unit"].clone(), json!(unit)),
         (json!(of("targets", "expression")), json!(expressions)),
         (json!(of("thresholds", "value")), json!(bounds)),
     ];
-    let wrong = pairs.into_iter().filter(|(told, declared)| told != declared);
-    wrong.map(|(told, declared)| format!("the live page has {told}, not {declared}")).collect()
+    let differences = pairs.into_iter().filter(|(served, declared)| served != declared);
+    differences
+        .map(|(served, declared)| format!("the dashboard has {served}, not {declared}"))
+        .collect()
 }
 
-/// Kind and unit of a panel, as the documentation has them.
-fn in_words(panel: &Panel) -> String {
+/// Returns a panel's kind and unit as the documentation words them.
+fn describe(panel: &Panel) -> String {
     let kind = match panel.kind {
         PanelKind::Lines => "lines",
         PanelKind::Heatmap => "heat map",

@@ -1,0 +1,142 @@
+//! An application's custom bundle gets the same artefacts as the built-in ones.
+
+use crate::artefacts::Artefacts;
+use crate::drive;
+use crate::drive::Driven;
+use std::time::Duration;
+use tachometer::declare::{Alert, Bound, PanelKind, PanelUnit, Severity};
+use tachometer::{Counter, EnumFamily, Family, Gauge, Histogram, Registry, Unit, generate};
+use test_support::{by_hand, page_of};
+
+tachometer::labels! {
+    /// The grade of a sack of grain.
+    pub enum Grade("grade") { Fine = "fine", Coarse = "coarse" }
+}
+
+tachometer::bundle! {
+    /// Metrics of a mill.
+    pub struct MillMetrics("mill_", "Mill") {
+        "Grain":
+        /// Sacks ground, by grade.
+        pub sacks: EnumFamily<Counter, Grade> = "sacks_total" => asks("How much is ground?"), headline();
+        /// Grinding a sack.
+        pub grinding: Histogram = "grinding_seconds", unit(Unit::Nanoseconds) => asks("Is the mill slow?");
+        "Water":
+        /// The water's height behind the dam, by gate.
+        pub water: Family<Gauge, 1> = "water_height", keys(["gate"])
+            => asks("Is there enough water?"), titled("Water"),
+               alert(Alert::when_beyond("MillDry", "mill_water_height", Bound::Below(0.5))
+                   .hold(Duration::from_secs(30))
+                   .severity(Severity::Critical)
+                   .component("storage")
+                   .summary("There is no water at {{ $labels.gate }}")
+                   .action("Open the upper sluice.")),
+               alert(Alert::when_beyond("MillUnread", "time() - timestamp(mill_water_height)", Bound::Above(90.0))
+                   .component("storage")
+                   .summary("Nobody reads the gauge of {{ $labels.gate }}")
+                   .action("Look at the gauge.")
+                   .plotted_apart("Since the last reading", "Is the water watched?", PanelUnit::Seconds));
+    }
+    derived {
+        "Grain":
+        /// Sacks a second, over a minute.
+        "throughput" = "sum without (grade) (rate(mill_sacks_total[1m]))" => asks("How fast is it?"), titled("Throughput");
+    }
+}
+
+fn artefacts() -> Artefacts {
+    let registry = Registry::new();
+    let (driven, declared) = (&mut Driven::default(), MillMetrics::declaration());
+    drive!(driven, &registry, MillMetrics { sacks, grinding, water });
+    let page = page_of(&by_hand(&registry));
+    assert_eq!(*registry.bundles()[0], declared, "the registry must list the bundle");
+    Artefacts::of(&declared, MillMetrics::NAMES, &page, &declared.to_markdown())
+}
+
+#[test]
+fn a_custom_bundle_gets_all_artefacts() {
+    let declared = MillMetrics::declaration();
+    assert_eq!(artefacts().mismatches(&declared), [""; 0]);
+    let dashboards = generate::grafana(std::slice::from_ref(&declared));
+    let titles: Vec<_> = dashboards.iter().map(|dashboard| dashboard.title()).collect();
+    assert_eq!(titles, ["Mill", "Fleet"], "the bundle gets its own dashboard");
+    let kinds: Vec<_> = dashboards[0].panels().map(|panel| panel.kind).collect();
+    let lines = PanelKind::Lines;
+    assert_eq!(kinds, [lines, PanelKind::Heatmap, lines, lines, lines]);
+}
+
+/// Shows that the check can fail, by corrupting each of the five artefacts.
+#[test]
+fn a_change_to_any_artefact_is_detected() {
+    let (declared, original) = (MillMetrics::declaration(), artefacts());
+    let assert_detected = |change: fn(&mut Artefacts), what: &str| {
+        let mut changed = original.clone();
+        change(&mut changed);
+        let mismatches = changed.mismatches(&declared);
+        assert!(
+            mismatches.iter().any(|mismatch| mismatch.contains(what)),
+            "{what}: {mismatches:?}"
+        );
+    };
+    assert_detected(|it| it.handles[1] = "grinding_ms".to_owned(), "handles");
+    assert_detected(
+        |it| it.page = it.page.replace("mill_sacks_total counter", "mill_sacks_total gauge"),
+        "# TYPE",
+    );
+    assert_detected(|it| it.page = it.page.replace("Grinding a sack.", "Milling."), "# HELP");
+    assert_detected(|it| it.page = it.page.replace("gate=", "door="), "does not have the labels");
+    assert_detected(
+        |it| it.page = it.page.replace("grade=\"fine\"", "grade=\"odd\""),
+        "not in Label",
+    );
+    assert_detected(|it| it.page += "# TYPE mill_rats gauge\n", "mill_rats, which is not declared");
+    assert_detected(
+        |it| it.dashboards = it.dashboards.replace("\"Water\"", "\"Wine\""),
+        "no panel \"Water\"",
+    );
+    // This panel's unit and expression differ from those of its series.
+    assert_detected(
+        |it| it.dashboards = it.dashboards.replace("\"unit\":\"s\"", "\"unit\":\"short\""),
+        "\"Since the last reading\" is in \"short\", not s",
+    );
+    assert_detected(
+        |it| it.live = it.live.replace("\"unit\":\"seconds\"", "\"unit\":\"number\""),
+        "the dashboard has \"number\", not \"seconds\"",
+    );
+    assert_detected(
+        |it| it.live = it.live.replace("time() - timestamp", "timestamp"),
+        "the dashboard has [\"timestamp",
+    );
+    assert_detected(
+        |it| it.documentation = it.documentation.replace("in seconds, from", "in days, from"),
+        "the documentation has no \"*Since the last reading*",
+    );
+    assert_detected(
+        |it| it.dashboards = it.dashboards.replace("\"value\":0.5", "\"value\":0.6"),
+        "no threshold of MillDry",
+    );
+    assert_detected(
+        |it| it.rules = it.rules.replace("< 0.5", "< 0.4"),
+        "no rule matches the alert MillDry",
+    );
+    assert_detected(
+        |it| it.rules = it.rules.replace("for: 30s", "for: 31s"),
+        "no rule matches the alert MillDry",
+    );
+    assert_detected(
+        |it| it.rules = it.rules.replace("severity: critical", "severity: warning"),
+        "no rule matches the alert",
+    );
+    assert_detected(
+        |it| it.rules = it.rules.replace("[1m]", "[2m]"),
+        "no rule records mill_throughput",
+    );
+    assert_detected(
+        |it| it.documentation = it.documentation.replace("mill_grinding", "mill_grounding"),
+        "documentation lacks",
+    );
+    assert_detected(
+        |it| it.documentation = it.documentation.replace("upper sluice", "lower sluice"),
+        "documentation lacks MillDry",
+    );
+}
