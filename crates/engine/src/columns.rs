@@ -3,7 +3,8 @@
 //! A snapshot consists of [`Columns`] of values (see [`SnapshotExt`]), and a [`Layout`] that gives each series its index in them. Snapshots share a layout
 //! until a series is added or removed, so a reader renders names and labels once for each layout and then reads only numbers.
 //!
-//! A [`Cursor`] tells a reader what has started, changed, reset or ended since the snapshot that it last committed.
+//! A [`Cursor`] reports which series have started, changed, reset or ended since the snapshot that
+//! a reader last committed.
 //!
 //! [`Outgoing`] and [`LabelSums`] derive snapshots that have a different set of series. [`Parts`],
 //! [`HistogramCells`] and [`Gain`] give access to histogram buckets. An *octave* is a power-of-two

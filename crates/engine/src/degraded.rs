@@ -72,7 +72,7 @@ pub(crate) struct Conditions {
     /// How long an event must not recur before its problem ends.
     quiet: Duration,
     /// The fork generation of the engine. In a child, a thread that no longer exists may hold the lock.
-    born: u64,
+    fork_generation: u64,
     /// For an engine, the conditions of its registry.
     registry: Option<Arc<Conditions>>,
     state: Mutex<State>,
@@ -96,7 +96,7 @@ struct Entry {
     ended: Option<Duration>,
     /// How long the problem must be absent before it ends.
     hold: Duration,
-    /// The entry outlives its condition.
+    /// Whether an active problem stays listed after its condition is dropped.
     persists: bool,
     is_orphan: bool,
 }
@@ -118,9 +118,10 @@ impl Entry {
         let since = self.active.as_ref().map(|active| active.since);
         if since.is_none() {
             let is_recent = |ended| now.elapsed.saturating_sub(ended) < DEGRADATION_RELAPSE;
-            self.hold = match self.ended.is_some_and(is_recent) {
-                true => (self.hold * 2).clamp(DEGRADATION_QUIET * 2, DEGRADATION_RELAPSE),
-                false => Duration::ZERO,
+            self.hold = if self.ended.is_some_and(is_recent) {
+                (self.hold * 2).clamp(DEGRADATION_QUIET * 2, DEGRADATION_RELAPSE)
+            } else {
+                Duration::ZERO
             };
         }
         let until = quiet.map(|quiet| now.elapsed.saturating_add(quiet.max(self.hold)));
@@ -147,19 +148,27 @@ impl Conditions {
         // Some events can only recur with the next snapshot.
         let quiet = DEGRADATION_QUIET.max(interval.saturating_mul(2));
         let registry = registry.map(Registry::conditions);
-        Conditions { clock, quiet, born: locks::forks(), registry, state: Mutex::default() }
+        Conditions {
+            clock,
+            quiet,
+            fork_generation: locks::forks(),
+            registry,
+            state: Mutex::default(),
+        }
     }
 
     fn change<T: Default>(&self, change: impl FnOnce(&mut State, &mut Lines) -> T) -> T {
-        if self.born != locks::forks() {
+        if self.fork_generation != locks::forks() {
             return T::default();
         }
         let mut lines = Lines::new();
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let result = change(&mut state, &mut lines);
-        // Standard error can block, and health reports must not.
+        // Unlock before logging, because standard error can block and health reports must not.
         drop(state);
-        lines.into_iter().for_each(|(level, line)| tell(level, line));
+        for (level, line) in lines {
+            tell(level, line);
+        }
         result
     }
 
@@ -215,7 +224,7 @@ impl Conditions {
 impl Registry {
     fn conditions(&self) -> Arc<Conditions> {
         let new = || Conditions::new(Arc::new(EngineClock::new(None)), DEFAULT_INTERVAL, None);
-        // A forked child has its own.
+        // The key includes the fork generation, so that a forked child gets its own conditions.
         attached(&self.without_scope(), &locks::forks().to_string(), new)
     }
 }

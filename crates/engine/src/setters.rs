@@ -1,6 +1,7 @@
-//! What many types have in the same way, said in a line each: methods of builders that only set a field, and `Debug`.
+//! Macros for common boilerplate: builder methods that only set a field, and `Debug`
+//! implementations.
 
-/// For each line `name(value: Type) => field;`, with its documentation, a method that sets the field.
+/// Generates a documented setter for each line `name(value: Type) => field;`.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! setters {
@@ -13,8 +14,9 @@ macro_rules! setters {
     )* };
 }
 
-/// For each `Name { field, other }` a `Debug` that shows these fields of it, and that there are others. For an error, `Name as text`: its
-/// `Debug` is its `Display`, so `main` prints what it returns, and `unwrap` what it met.
+/// Implements `Debug`. `Name { field, other }` prints the listed fields and marks the rest as
+/// omitted. `Name as text` delegates to `Display`, so that an error is readable when `main` returns
+/// it or `unwrap` panics on it.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! debug {

@@ -1,7 +1,8 @@
 //! Background threads: each has a name and an owner that stops and joins it.
 //!
-//! A forked child has only the thread that forked. Joining any other would wait for ever, and so may a lock that one of them
-//! held. An [`OwnThread`] knows the process that started it, and leaves everything alone in a child.
+//! A forked child has only the thread that forked. Joining any other thread would block forever,
+//! and so may taking a lock that one of them held. An [`OwnThread`] records the process that
+//! started it, and does nothing in a child.
 
 use crate::Error;
 use crate::tell::settle;
@@ -15,8 +16,8 @@ use tachometer_kernel::locks;
 pub struct OwnThread<T = ()> {
     handle: Mutex<Option<JoinHandle<T>>>,
     id: Option<ThreadId>,
-    /// The fork generation of the process that has the thread.
-    born: u64,
+    /// The fork generation of the process that started the thread.
+    fork_generation: u64,
 }
 
 impl<T> OwnThread<T> {
@@ -37,13 +38,13 @@ impl<T> OwnThread<T> {
             reason: format!("{error}; raise the limit on threads (ulimit -u)"),
         })?;
         let id = Some(handle.thread().id());
-        Ok(OwnThread { handle: Mutex::new(Some(handle)), id, born: locks::forks() })
+        Ok(OwnThread { handle: Mutex::new(Some(handle)), id, fork_generation: locks::forks() })
     }
 
     /// Returns a placeholder without a thread, for an owner that does its work on the calling
     /// thread.
     pub fn none() -> Self {
-        OwnThread { handle: Mutex::new(None), id: None, born: locks::forks() }
+        OwnThread { handle: Mutex::new(None), id: None, fork_generation: locks::forks() }
     }
 
     /// Whether there is no thread.
@@ -53,7 +54,7 @@ impl<T> OwnThread<T> {
 
     /// Whether this process is a forked child of the one that started the thread.
     pub fn is_foreign(&self) -> bool {
-        self.born != locks::forks()
+        self.fork_generation != locks::forks()
     }
 
     /// Whether the caller runs on the thread, as a callback does.
@@ -67,25 +68,26 @@ impl<T> OwnThread<T> {
         handle.as_ref().is_none_or(JoinHandle::is_finished)
     }
 
-    /// Asks the thread to end by calling `ask`, then [joins](OwnThread::join) it. In a forked child it does neither.
-    pub fn stop(&self, ask: impl FnOnce()) -> Option<T> {
+    /// Signals the thread to exit by calling `signal`, then [joins](OwnThread::join) it. Does
+    /// neither in a forked child.
+    pub fn stop(&self, signal: impl FnOnce()) -> Option<T> {
         if self.is_foreign() {
             return None;
         }
-        ask();
+        signal();
         self.join()
     }
 
-    /// Waits for the thread's end. The first caller gets the thread's result, if it did not panic.
+    /// Waits for the thread to exit. The first caller gets its result, unless it panicked.
     ///
     /// Returns at once on the thread itself, and in a forked child.
     pub fn join(&self) -> Option<T> {
         if self.is_foreign() || self.is_current() {
             return None;
         }
-        // Held while joining, so that a second caller also returns after the end.
+        // Hold the lock while joining, so that a second caller also waits for the exit.
         let mut handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner);
-        // A panic was already shown by the panic hook.
+        // The panic hook has already reported any panic.
         let result = handle.take()?.join().ok();
         drop(handle);
         settle();

@@ -1,5 +1,5 @@
-//! Recording works wherever the host's code runs: in its allocator, in a panic's hook, in a thread-local's destructor, in a
-//! signal's handler.
+//! Recording works wherever application code runs: in an allocator, a panic hook, a thread-local
+//! destructor or a signal handler.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
@@ -14,7 +14,7 @@ use tachometer::{
 use test_support::{by_hand_with, own_process};
 
 tachometer::labels! {
-    /// By size.
+    /// The size class of an allocation.
     enum Size("size") { Small = "small", Large = "large" }
 }
 
@@ -23,18 +23,18 @@ static SIZES: Histogram = Histogram::new("alloc_bytes", "Sizes.").unit(Unit::Byt
 static BY_SIZE: EnumFamily<Counter, Size> = EnumFamily::new("alloc_by_size_total", "By size.");
 static BY_TEXT: Family<Counter, 1> = Family::new("alloc_by_text_total", "By text.", ["text"]);
 
-static IS_ON: AtomicBool = AtomicBool::new(false);
-static MADE: AtomicU64 = AtomicU64::new(0);
+static IS_ENABLED: AtomicBool = AtomicBool::new(false);
+static ALLOCATIONS: AtomicU64 = AtomicU64::new(0);
 static READING: OnceLock<(FloatFamily<FloatCounter>, UpDownCounter, Gauge)> = OnceLock::new();
 
-/// An allocator that counts what it gives.
+/// An allocator that records its allocations in metrics.
 struct Counting;
 
-// SAFETY: the system's allocator does it all.
+// SAFETY: every call is forwarded to the system allocator.
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        if IS_ON.load(Relaxed) {
-            MADE.fetch_add(1, Relaxed);
+        if IS_ENABLED.load(Relaxed) {
+            ALLOCATIONS.fetch_add(1, Relaxed);
             CALLS.inc();
             SIZES.record(layout.size() as u64);
             BY_SIZE.at(if layout.size() < 1024 { Size::Small } else { Size::Large }).inc();
@@ -48,15 +48,15 @@ unsafe impl GlobalAlloc for Counting {
         if let Some(summary) = SUMMARY.get() {
             summary.record(layout.size() as f64);
         }
-        if EVERY_KIND_IS_ON.load(Relaxed) {
+        if EVERY_KIND_IS_ENABLED.load(Relaxed) {
             record_in_every_kind(layout.size() as u64);
         }
-        // SAFETY: by the caller's word.
+        // SAFETY: the caller upholds the `GlobalAlloc` contract.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn dealloc(&self, at: *mut u8, layout: Layout) {
-        // SAFETY: by the caller's word.
+        // SAFETY: the caller upholds the `GlobalAlloc` contract.
         unsafe { System.dealloc(at, layout) }
     }
 }
@@ -65,40 +65,44 @@ unsafe impl GlobalAlloc for Counting {
 static GLOBAL: Counting = Counting;
 
 fn allocate(times: usize) {
-    (0..times).for_each(|size| drop(std::hint::black_box(vec![0_u8; size + 1])));
+    for size in 0..times {
+        drop(std::hint::black_box(vec![0_u8; size + 1]));
+    }
 }
 
-/// From the very first record on, and on each further thread; but for what the engine allocates as it registers the metrics, every
-/// allocation counts.
+/// Every allocation is counted, from the first update on each thread, except those that the engine
+/// makes while it registers the metrics.
 #[test]
-fn the_hosts_allocator() {
+fn recording_works_in_the_global_allocator() {
     own_process(|| {
-        IS_ON.store(true, Relaxed);
+        IS_ENABLED.store(true, Relaxed);
         allocate(100);
         std::thread::spawn(|| allocate(100)).join().unwrap();
         let engine = test_support::by_hand(Registry::global());
-        // Nobody allocates while both are read, but for the test's own harness: one or two.
+        // Only the test harness may allocate while the counts are read, once or twice.
         let counts = || {
-            IS_ON.store(false, Relaxed);
+            IS_ENABLED.store(false, Relaxed);
             let now = engine.refresh();
             let by = |name| now.counter(name).unwrap();
             let sizes = now.histogram("alloc_bytes").unwrap().count();
             let names = ["alloc_calls_total", "alloc_by_size_total", "alloc_by_text_total"];
-            let all = [by(names[0]), by(names[1]), by(names[2]), sizes, MADE.load(Relaxed)];
-            IS_ON.store(true, Relaxed);
+            let all = [by(names[0]), by(names[1]), by(names[2]), sizes, ALLOCATIONS.load(Relaxed)];
+            IS_ENABLED.store(true, Relaxed);
             all
         };
         let before = counts();
         assert!(before.iter().all(|count| (200..=before[4]).contains(count)), "{before:?}");
         let threads: Vec<_> = (0..4).map(|_| std::thread::spawn(|| allocate(1_000))).collect();
-        threads.into_iter().for_each(|thread| thread.join().unwrap());
+        for thread in threads {
+            thread.join().unwrap();
+        }
         let after = counts();
-        let more: [u64; 5] = std::array::from_fn(|at| after[at] - before[at]);
+        let increase: [u64; 5] = std::array::from_fn(|at| after[at] - before[at]);
         assert!(
-            more[4] >= 4_000 && more.iter().all(|count| count.abs_diff(more[4]) <= 2),
-            "{more:?}"
+            increase[4] >= 4_000 && increase.iter().all(|count| count.abs_diff(increase[4]) <= 2),
+            "{increase:?}"
         );
-        IS_ON.store(false, Relaxed);
+        IS_ENABLED.store(false, Relaxed);
     });
 }
 
@@ -115,10 +119,10 @@ fn a_summary_works_in_the_allocator() {
     });
 }
 
-static EVERY_KIND_IS_ON: AtomicBool = AtomicBool::new(false);
+static EVERY_KIND_IS_ENABLED: AtomicBool = AtomicBool::new(false);
 static NEXT_POOL: AtomicU64 = AtomicU64::new(0);
 
-/// Records one allocation through every kind of handle, in series that come and go.
+/// Records one allocation through every kind of handle, in series that are created and expire.
 fn record_in_every_kind(size: u64) {
     const POOLS: [&str; 4] = ["a", "b", "c", "d"];
     const IDLE: Duration = Duration::from_secs(1);
@@ -155,14 +159,14 @@ fn record_in_every_kind(size: u64) {
     timer.stop();
 }
 
-/// The first allocation is that of the global registry itself. Later ones come from threads that start and end, and from the engine as
-/// it makes snapshots and expires series.
+/// The first allocation is the global registry's own. Later ones come from short-lived threads, and
+/// from the engine as it takes snapshots and expires series.
 #[test]
 fn every_kind_of_handle_works_in_the_allocator() {
     own_process(|| {
         const THREADS: u64 = 2;
         const EACH: u64 = 50;
-        EVERY_KIND_IS_ON.store(true, Relaxed);
+        EVERY_KIND_IS_ENABLED.store(true, Relaxed);
         let registry = Registry::global();
         let clock = ManualClock::at(Duration::ZERO);
         let engine = by_hand_with(registry, &clock);
@@ -178,7 +182,7 @@ fn every_kind_of_handle_works_in_the_allocator() {
                 }
             });
         }
-        EVERY_KIND_IS_ON.store(false, Relaxed);
+        EVERY_KIND_IS_ENABLED.store(false, Relaxed);
         let now = engine.refresh();
         for name in ["traced", "times_seconds", "kept", "by_enum", "timed_seconds", "grouped"] {
             let count = now.histogram(name).unwrap().count();
@@ -196,36 +200,37 @@ static PANICS: Counter = Counter::new("panics_total", "Panics.");
 static SIGNALS: Counter = Counter::new("signals_total", "Signals.");
 static ENDS: Counter = Counter::new("thread_ends_total", "Threads that ended.");
 
-/// Counts when its thread ends.
-struct End(Cell<u64>);
+/// Increments a counter when its thread exits.
+struct CountOnExit(Cell<u64>);
 
-impl Drop for End {
+impl Drop for CountOnExit {
     fn drop(&mut self) {
         ENDS.add(self.0.get());
     }
 }
 
 thread_local! {
-    static END: End = const { End(Cell::new(0)) };
+    static ON_EXIT: CountOnExit = const { CountOnExit(Cell::new(0)) };
 }
 
 #[test]
 #[cfg(unix)]
-fn hooks_handlers_and_destructors() {
+fn recording_works_in_panic_hooks_signal_handlers_and_destructors() {
     own_process(|| {
         extern "C" fn handle(_: i32) {
             SIGNALS.inc();
         }
         let handler = handle as extern "C" fn(i32) as libc::sighandler_t;
-        // SAFETY: all that the handler does is to record in a metric that is registered.
+        // SAFETY: the handler only updates a registered metric.
         unsafe { libc::signal(libc::SIGUSR1, handler) };
         SIGNALS.register().unwrap();
         std::panic::set_hook(Box::new(|_| PANICS.inc()));
         const THREADS: u64 = 8;
         let threads = (0..THREADS).map(|_| {
             std::thread::spawn(|| {
-                END.with(|end| end.0.set(2));
-                // SAFETY: it is handled, on this thread, before the next line. Its first record here.
+                ON_EXIT.with(|end| end.0.set(2));
+                // SAFETY: the signal has a handler, which runs before `raise` returns. That is this
+                // thread's first update.
                 unsafe { libc::raise(libc::SIGUSR1) };
                 panic!("for the hook");
             })

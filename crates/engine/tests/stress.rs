@@ -1,15 +1,18 @@
-//! The engine's promises on real hardware, where the kernel's barrier and the compiler's ordering are what they are:
+//! Tests the engine's guarantees on real hardware, with the real kernel barrier and compiler:
 //!
-//! - a snapshot is a causal cut, and groups are in it whole (`tokens`, `groups`; the models of `loom-tests` take the
-//!   barrier for granted, these do not);
-//! - nothing is lost or counted twice while threads come and go (`conservation`, `destructors`, `kept_groups`);
-//! - a thread that stands still inside a record holds a reader up for no longer than the cut's time limit, its
-//!   snapshots say so, and nothing is lost once it goes on (`a_group_left_open`, `stopped_by_a_signal`);
-//! - memory is bounded by the threads alive at once, whatever they record (`short_lived_threads`, `many_records`);
-//! - large groups keep snapshots complete (`large_groups`);
-//! - float metrics, values read through handles, and totals that pass between series are exact (`totals`).
+//! - Snapshots are causal cuts and groups are atomic (`tokens`, `groups`). Unlike the models in
+//!   `loom-tests`, these tests do not assume that the barrier works.
+//! - Nothing is lost or counted twice as threads start and exit (`conservation`, and the tests of
+//!   thread-local destructors).
+//! - A thread that is stuck inside an update delays a reader by at most the cut timeout. The
+//!   affected snapshots are marked incomplete, and nothing is lost once it resumes.
+//! - Memory is bounded by the number of concurrent threads, however much they record.
+//! - Large groups keep snapshots complete (`large_groups`).
+//! - Float metrics, reads through handles, and totals that pass between series are exact
+//!   (`totals`).
 //!
-//! `TACHOMETER_STRESS_SECONDS` sets how long the first two look; three seconds unless set.
+//! `TACHOMETER_STRESS_SECONDS` sets the duration of `tokens` and `groups`. The default is three
+//! seconds.
 
 #[path = "stress/large_groups.rs"]
 mod large_groups;
@@ -39,7 +42,7 @@ fn tokens_with_an_engine_that_cuts_on_its_own() {
         let registry = Registry::new();
         let builder = Engine::builder().registry(&registry).own_metrics(false);
         let engine = builder.interval(Duration::from_millis(1)).start().unwrap();
-        // A second registry's engine moves the same epoch.
+        // A second registry's engine advances the same epoch.
         let other = Engine::builder().registry(&Registry::new()).interval(Duration::from_millis(1));
         let other = other.start().unwrap();
         causality::tokens(&engine, &registry, stress_time() / 2);
@@ -94,7 +97,7 @@ fn while_running(checks: u32, step: &(dyn Fn() + Sync), mut check: impl FnMut(u6
     finished.into_inner()
 }
 
-/// Metrics that live as long as the process, as threads' destructors ask.
+/// Handles with a `'static` lifetime, which thread-local destructors need.
 #[derive(Clone, Copy)]
 struct Handles {
     counter: &'static Counter,
@@ -113,10 +116,10 @@ fn handles(registry: &Registry) -> Handles {
     }
 }
 
-/// Records when it is dropped: what destructors of thread-locals do.
-struct Last(Handles);
+/// Records when it is dropped, from a thread-local destructor.
+struct RecordOnDrop(Handles);
 
-impl Drop for Last {
+impl Drop for RecordOnDrop {
     fn drop(&mut self) {
         let Handles { counter, up_down, histogram, family } = self.0;
         counter.inc();
@@ -131,7 +134,7 @@ impl Drop for Last {
 }
 
 thread_local! {
-    static LAST: RefCell<Option<Last>> = const { RefCell::new(None) };
+    static ON_EXIT: RefCell<Option<RecordOnDrop>> = const { RefCell::new(None) };
     static KEPT: RefCell<Option<Group>> = const { RefCell::new(None) };
 }
 
@@ -143,12 +146,13 @@ fn destructors_of_thread_locals_still_count() {
     for number in 0..THREADS {
         let handles = handles(&registry);
         let thread = std::thread::spawn(move || {
-            // Destructors run last come, first gone: in one half of the threads ours runs after the engine's own, in
-            // the other before; a third of them have recorded nothing when it does.
+            // Destructors run in reverse order of registration, so ours runs after the engine's in
+            // half of the threads and before it in the others. A third of the threads have not
+            // recorded yet.
             if number % 2 == 0 && number % 3 != 0 {
                 handles.counter.inc();
             }
-            LAST.with(|cell| *cell.borrow_mut() = Some(Last(handles)));
+            ON_EXIT.with(|cell| *cell.borrow_mut() = Some(RecordOnDrop(handles)));
             if number % 2 == 1 && number % 3 != 0 {
                 handles.counter.inc();
             }
@@ -175,14 +179,15 @@ fn a_group_that_outlives_its_threads_shard_still_counts() {
         for number in 0..THREADS {
             let thread = std::thread::spawn(move || {
                 if number % 2 == 0 {
-                    // The cell's destructor is known first, so it runs last: after the shard's owner has gone.
+                    // Register this destructor first, so that it runs after the shard has been
+                    // released.
                     KEPT.with(|_| ());
                 }
                 let group = group();
                 group.add(counter, 3);
                 group.record(histogram, 1 << (number % 50));
                 KEPT.with(|cell| *cell.borrow_mut() = Some(group));
-                // Plain records join it.
+                // Plain updates join the group.
                 counter.inc();
             });
             thread.join().unwrap();
@@ -196,19 +201,20 @@ fn a_group_that_outlives_its_threads_shard_still_counts() {
         let now = engine.refresh();
         assert_eq!(now.counter("count_total").unwrap(), 4 * THREADS);
         assert_eq!(now.histogram("values").unwrap().count(), THREADS);
-        // One at a time, beside the engine's thread and this one: no shard was left behind.
+        // The threads ran one at a time, so with the engine's thread and this one, three shards
+        // suffice.
         let shards = now.gauge("tachometer_shards").unwrap();
         assert!(shards <= 3.0, "{shards} shards for three threads at once");
     });
 }
 
 #[test]
-fn a_group_left_open_holds_nobody_up() {
+fn an_open_group_does_not_block_snapshots() {
     own_process(|| {
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
         let Handles { counter, histogram, .. } = handles(&registry);
-        let mine = registry.counter("mine_total", "Of a thread that goes on.").unwrap();
+        let other_counter = registry.counter("mine_total", "Of a thread that goes on.").unwrap();
         let (open, opened) = mpsc::sync_channel(0);
         let (close, closed) = mpsc::sync_channel::<()>(0);
         let holder = std::thread::spawn(move || {
@@ -223,21 +229,21 @@ fn a_group_left_open_holds_nobody_up() {
                 open.send(()).unwrap();
             }
         });
-        // Several rounds, with one to three cuts while the group is open: it was opened in either bank.
+        // Take one to three cuts while the group is open, so that it is opened in either buffer.
         for round in 1..=9 {
             close.send(()).unwrap();
             opened.recv().unwrap();
             for cut in 0..1 + round % 3 {
-                mine.inc();
+                other_counter.inc();
                 let now = engine.refresh();
                 assert!(!now.is_complete(), "round {round}, cut {cut}");
                 assert_eq!(now.moving_shards(), 1);
             }
             close.send(()).unwrap();
             opened.recv().unwrap();
-            // The first snapshot that says it is complete has all that happened before it.
-            let now = complete(&engine);
-            assert_eq!(now.counter("count_total").unwrap(), 2 * round, "the group, whole");
+            // The first complete snapshot has every earlier update.
+            let now = first_complete_snapshot(&engine);
+            assert_eq!(now.counter("count_total").unwrap(), 2 * round, "the group must be atomic");
             let values = now.histogram("values").unwrap();
             assert_eq!((values.count(), values.sum()), (round, 7 * u128::from(round)));
             assert_eq!((values.min(), values.max()), (Some(7), Some(7)));
@@ -250,12 +256,13 @@ fn a_group_left_open_holds_nobody_up() {
             1 + (2..=9).map(|r| 1 + r % 3).sum::<u64>() + 1
         );
         let incomplete = now.counter("tachometer_incomplete_cuts_total").unwrap();
-        assert!(incomplete >= 18, "{incomplete} were");
+        assert!(incomplete >= 18, "only {incomplete} incomplete cuts");
     });
 }
 
-/// The first snapshot that is complete; a thread that was just let go on may still be inside its record.
-fn complete(engine: &Engine) -> std::sync::Arc<tachometer::Snapshot> {
+/// Returns the first complete snapshot. A thread that has just resumed may still be inside an
+/// update.
+fn first_complete_snapshot(engine: &Engine) -> std::sync::Arc<tachometer::Snapshot> {
     loop {
         let now = engine.refresh();
         if now.is_complete() {
@@ -265,27 +272,28 @@ fn complete(engine: &Engine) -> std::sync::Arc<tachometer::Snapshot> {
 }
 
 static STOP: AtomicBool = AtomicBool::new(false);
-static STANDS: AtomicBool = AtomicBool::new(false);
+static IS_SUSPENDED: AtomicBool = AtomicBool::new(false);
 
-/// Blocks the thread that it interrupts until `STOP` is taken back.
-extern "C" fn stand_still(_: libc::c_int) {
-    STANDS.store(true, Ordering::SeqCst);
+/// Blocks the interrupted thread until `STOP` is cleared.
+extern "C" fn suspend(_: libc::c_int) {
+    IS_SUSPENDED.store(true, Ordering::SeqCst);
     while STOP.load(Ordering::SeqCst) {
         let pause = libc::timespec { tv_sec: 0, tv_nsec: 100_000 };
-        // SAFETY: async-signal-safe; a valid span, nothing is written back.
+        // SAFETY: `nanosleep` is async-signal-safe, `pause` is valid, and the output pointer may be
+        // null.
         unsafe { libc::nanosleep(&pause, std::ptr::null_mut()) };
     }
-    STANDS.store(false, Ordering::SeqCst);
+    IS_SUSPENDED.store(false, Ordering::SeqCst);
 }
 
 fn catch_signal() {
-    let handler: extern "C" fn(libc::c_int) = stand_still;
+    let handler: extern "C" fn(libc::c_int) = suspend;
     // SAFETY: the handler does only what is async-signal-safe.
     let before = unsafe { libc::signal(libc::SIGUSR1, handler as libc::sighandler_t) };
     assert_ne!(before, libc::SIG_ERR);
 }
 
-/// What the thread that is stopped has done, by its own books.
+/// The interrupted thread's own count of its updates.
 #[derive(Default)]
 struct Progress {
     thread: AtomicU64,
@@ -294,7 +302,7 @@ struct Progress {
     end: AtomicBool,
 }
 
-/// The lowest value of its bucket, and large: a sum that a torn record left behind would be off by 2⁶⁴.
+/// A large value at the lower bound of its bucket. A torn update would make the sum wrong by 2⁶⁴.
 const VALUE: u64 = 1 << 50;
 
 #[test]
@@ -307,7 +315,7 @@ fn stopped_by_a_signal_inside_a_record() {
         let Handles { counter, histogram, up_down, .. } = handles(&registry);
         let progress: &Progress = Box::leak(Box::default());
         let thread = std::thread::spawn(move || {
-            // SAFETY: asks who we are.
+            // SAFETY: `pthread_self` has no preconditions.
             progress.thread.store(unsafe { libc::pthread_self() } as u64, Ordering::Release);
             while !progress.end.load(Ordering::Relaxed) {
                 for _ in 0..64 {
@@ -323,7 +331,7 @@ fn stopped_by_a_signal_inside_a_record() {
         });
         let mut incomplete = 0;
         for _ in 0..150 {
-            incomplete += u32::from(stop_and_look(&engine, progress));
+            incomplete += u32::from(suspend_and_check(&engine, progress));
         }
         progress.end.store(true, Ordering::Relaxed);
         thread.join().unwrap();
@@ -341,8 +349,9 @@ fn stopped_by_a_signal_inside_a_record() {
     });
 }
 
-/// Stops the thread, looks at what snapshots say, lets it go on. Whether it stood inside a record.
-fn stop_and_look(engine: &Engine, progress: &Progress) -> bool {
+/// Suspends the thread, checks the snapshots, and resumes it. Returns whether it was suspended
+/// inside an update.
+fn suspend_and_check(engine: &Engine, progress: &Progress) -> bool {
     let before = progress.records.load(Ordering::Acquire);
     while progress.thread.load(Ordering::Acquire) == 0
         || progress.records.load(Ordering::Acquire) < before + 20_000
@@ -353,76 +362,76 @@ fn stop_and_look(engine: &Engine, progress: &Progress) -> bool {
     let thread = progress.thread.load(Ordering::Acquire) as libc::pthread_t;
     // SAFETY: the thread has not been joined.
     assert_eq!(unsafe { libc::pthread_kill(thread, libc::SIGUSR1) }, 0);
-    while !STANDS.load(Ordering::SeqCst) {
+    while !IS_SUSPENDED.load(Ordering::SeqCst) {
         std::thread::yield_now();
     }
     let stopped = engine.refresh();
     assert_eq!(stopped.is_complete(), stopped.moving_shards() == 0);
     let still = engine.refresh();
-    assert_eq!(still.is_complete(), stopped.is_complete(), "it stands where it stood");
+    assert_eq!(still.is_complete(), stopped.is_complete(), "the thread must not have moved");
     STOP.store(false, Ordering::SeqCst);
-    while STANDS.load(Ordering::SeqCst) {
+    while IS_SUSPENDED.load(Ordering::SeqCst) {
         std::thread::yield_now();
     }
     let (records, groups) =
         (progress.records.load(Ordering::Acquire), progress.groups.load(Ordering::Acquire));
-    let after = complete(engine);
+    let after = first_complete_snapshot(engine);
     let values = after.histogram("values").unwrap();
     assert!(values.count() >= records, "{} of at least {records}", values.count());
     assert_eq!(values.sum(), u128::from(values.count()) * u128::from(VALUE));
     assert!(after.counter("count_total").unwrap() >= groups);
     let balance = after.up_down_counter("balance").unwrap();
-    assert_eq!(after.counter("count_total").unwrap() as i64, -balance, "a group, whole");
+    assert_eq!(after.counter("count_total").unwrap() as i64, -balance, "groups must be atomic");
     !stopped.is_complete()
 }
 
 #[test]
 #[cfg(target_os = "linux")]
-fn short_lived_threads_do_not_add_up() {
+fn short_lived_threads_do_not_accumulate_memory() {
     own_process(|| {
         const ALIVE: u32 = 8;
         let threads = if cfg!(debug_assertions) { 20_000 } else { 100_000 };
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).start().unwrap();
         let Handles { counter, histogram, family, .. } = handles(&registry);
-        let lived = AtomicU32::new(0);
-        let live_some = |some: u32| {
+        let finished_threads = AtomicU32::new(0);
+        let run_threads = |count: u32| {
             std::thread::scope(|scope| {
                 for _ in 0..ALIVE {
                     scope.spawn(|| {
-                        for _ in 0..some / ALIVE {
+                        for _ in 0..count / ALIVE {
                             let thread = std::thread::spawn(move || {
                                 counter.inc();
                                 histogram.record(1 << 20);
                                 family.at(["short-lived"]).inc();
                             });
                             thread.join().unwrap();
-                            lived.fetch_add(1, Ordering::Relaxed);
+                            finished_threads.fetch_add(1, Ordering::Relaxed);
                         }
                     });
                 }
             });
         };
-        live_some(1_000);
+        run_threads(1_000);
         engine.refresh();
         let before = test_support::process::resident_bytes();
-        live_some(threads);
+        run_threads(threads);
         engine.refresh();
         let after = test_support::process::resident_bytes();
         let now = engine.refresh();
-        let lived = u64::from(lived.into_inner());
-        assert_eq!(now.counter("count_total").unwrap(), lived);
-        assert_eq!(now.histogram("values").unwrap().count(), lived);
-        assert_eq!(now.counter("by_place_total").unwrap(), lived);
-        // Beside the eight there are the engine's thread and this one.
+        let finished_threads = u64::from(finished_threads.into_inner());
+        assert_eq!(now.counter("count_total").unwrap(), finished_threads);
+        assert_eq!(now.histogram("values").unwrap().count(), finished_threads);
+        assert_eq!(now.counter("by_place_total").unwrap(), finished_threads);
+        // The engine's thread and this one also have shards.
         let shards = now.gauge("tachometer_shards").unwrap();
         assert!(shards <= f64::from(ALIVE + 2), "{shards} shards for {ALIVE} threads at once");
         let grown = after.saturating_sub(before);
-        assert!(grown < 8 << 20, "{grown} bytes more after {lived} threads");
+        assert!(grown < 8 << 20, "{grown} bytes more after {finished_threads} threads");
     });
 }
 
-/// A billion, which take seconds in an optimized build and minutes in another.
+/// An optimized build makes a billion updates, which would take minutes in a debug build.
 #[test]
 #[cfg(target_os = "linux")]
 fn many_records_take_no_memory() {

@@ -1,4 +1,5 @@
-//! What the aggregator's thread does between snapshots: it sleeps, and reads the threads' journals if they could fill up.
+//! Puts the aggregator thread to sleep between snapshots, and wakes it to drain the threads'
+//! journals if they could fill up.
 
 use crate::budget::processor::{Work, Working};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -7,7 +8,7 @@ use tachometer_kernel::locks;
 
 const SHORTEST_POLL: Duration = Duration::from_millis(5);
 const LONGEST_POLL: Duration = Duration::from_millis(100);
-/// Journals are read about when they are this full.
+/// The polling period adapts so that journals are drained at about this fill level.
 const TARGET_FILL: f64 = 0.25;
 
 /// Wakes the aggregator's thread.
@@ -20,8 +21,8 @@ pub(super) struct Alarm {
 #[derive(Debug, Default)]
 struct State {
     is_stopping: bool,
-    /// The process has so many histograms that journals must be read between snapshots.
-    polls: bool,
+    /// Whether the process has so many histograms that journals must be drained between snapshots.
+    should_poll: bool,
 }
 
 impl Alarm {
@@ -42,40 +43,48 @@ impl Alarm {
 /// The aggregator's side of an [`Alarm`].
 pub(super) struct Sleeper {
     alarm: Arc<Alarm>,
-    /// The time between two reads of the journals.
+    /// The current interval between journal polls.
     period: Duration,
     _watcher: Arc<dyn Fn() + Send + Sync>,
 }
 
 impl Sleeper {
     pub(super) fn new(alarm: Arc<Alarm>) -> Sleeper {
-        let (watched, born) = (alarm.clone(), locks::forks());
+        let (watched, fork_generation) = (alarm.clone(), locks::forks());
         let watcher: Arc<dyn Fn() + Send + Sync> = Arc::new(move || {
-            // In a forked child the thread does not exist, and may have left the mutex locked.
-            if locks::forks() == born {
-                watched.change(|state| state.polls = true);
+            // In a forked child, the aggregator thread does not exist and may have left the mutex
+            // locked.
+            if locks::forks() == fork_generation {
+                watched.change(|state| state.should_poll = true);
             }
         });
         let mut slots = locks::setup();
-        match slots.has_many_histograms() {
-            true => watcher(),
-            false => slots.watch_histograms(Arc::downgrade(&watcher)),
+        if slots.has_many_histograms() {
+            watcher()
+        } else {
+            slots.watch_histograms(Arc::downgrade(&watcher))
         }
         Sleeper { alarm, period: SHORTEST_POLL, _watcher: watcher }
     }
 
-    /// Sleeps until `due`, or for ever if that is `None`. Returns `true` if the engine is stopping.
+    /// Sleeps until `due`, or indefinitely if it is `None`. Returns `true` if the engine is
+    /// stopping.
     pub(super) fn sleep_until(&mut self, due: Option<Instant>) -> bool {
-        const LONG: Duration = Duration::from_secs(86_400);
+        const MAX_SLEEP: Duration = Duration::from_secs(86_400);
         loop {
-            let left = due.map_or(LONG, |due| due.saturating_duration_since(Instant::now()));
+            let remaining =
+                due.map_or(MAX_SLEEP, |due| due.saturating_duration_since(Instant::now()));
             let state = self.alarm.lock();
-            if state.is_stopping || left.is_zero() {
+            if state.is_stopping || remaining.is_zero() {
                 return state.is_stopping;
             }
-            let polls = state.polls && self.period < left;
-            drop(self.alarm.changed.wait_timeout(state, if polls { self.period } else { left }));
-            if polls {
+            let should_poll = state.should_poll && self.period < remaining;
+            drop(
+                self.alarm
+                    .changed
+                    .wait_timeout(state, if should_poll { self.period } else { remaining }),
+            );
+            if should_poll {
                 let _working = Working::begin(Work::Cuts);
                 self.period = next_period(self.period, locks::cutter().poll());
             }
@@ -83,7 +92,7 @@ impl Sleeper {
     }
 }
 
-/// The time to the next read, if the fullest journal reached `fill` within `period`.
+/// Returns the next polling period, given that the fullest journal reached `fill` within `period`.
 fn next_period(period: Duration, fill: f64) -> Duration {
     period.mul_f64((TARGET_FILL / fill).min(2.0)).clamp(SHORTEST_POLL, LONGEST_POLL)
 }

@@ -1,8 +1,8 @@
 //! Takes an engine's snapshots: on a background thread at each interval, and on demand.
 //!
-//! One generation at a time: lock the engine's state, make it (see `generation`), publish it. A request for a fresh snapshot
-//! makes the generation on the calling thread, or takes another thread's whose cut began after the request: requests are
-//! coalesced.
+//! Snapshots are taken one at a time: lock the engine's state, build the snapshot (see
+//! `generation`), and publish it. Refresh requests are coalesced: a request builds a snapshot on
+//! the calling thread, unless another thread's cut began after the request.
 
 use super::alarm::{Alarm, Sleeper};
 use super::callbacks::Callbacks;
@@ -30,63 +30,70 @@ use tachometer_kernel::sync::{Ordering, fence};
 use tachometer_model::layout::Labels;
 use tachometer_model::snapshot::SnapshotExt as _;
 
-/// What the engine's thread and its handles share.
+/// The state shared by an engine, its thread and its handles.
 #[derive(Debug)]
 pub(super) struct Core {
     pub(super) registry: Registry,
     pub(super) interval: Duration,
     pub(super) clock: Arc<EngineClock>,
     pub(super) own: Option<OwnMetrics>,
-    /// How the thread does; `None` for an engine that is driven by hand.
+    /// The aggregator thread's liveness, or `None` with a manual clock.
     pub(super) pulse: Option<Arc<Pulse>>,
     pub(super) conditions: Arc<Conditions>,
     /// The fork generation that the engine belongs to.
     pub(super) born: u64,
     pub(super) publisher: Arc<Publisher<Snapshot>>,
     pub(super) subscribers: Subscribers,
-    making: Mutex<Making>,
-    /// Generations whose cut has begun.
-    begun: AtomicU64,
+    state: Mutex<State>,
+    /// The number of snapshots whose cut has started.
+    started_cuts: AtomicU64,
     pub(super) alarm: Arc<Alarm>,
-    /// Whether the last generation was made. Set under `making`.
+    /// Whether the final snapshot was taken. Set while holding `state`.
     closed: AtomicBool,
 }
 
-/// What making a generation needs to itself.
+/// The state that is locked while a snapshot is built.
 #[derive(Debug)]
-struct Making {
+struct State {
     generations: Generations,
-    /// The value of `begun` for the generation that was published last.
-    made: u64,
-    /// Jumps of the wall's clock that were seen, and when one was told last.
+    /// The value of `started_cuts` for the last published snapshot.
+    last_published: u64,
+    /// The number of wall clock jumps seen, and when one was last logged.
     jumps: u64,
-    told: Option<Duration>,
-    /// Processor time of the process that was counted.
+    jump_logged_at: Option<Duration>,
+    /// The process's CPU time that has already been added to the self-monitoring metrics.
     spent: [Duration; KINDS],
     stragglers: Stragglers,
     losses: Losses,
 }
 
-impl Making {
-    /// Tells of it if the wall's clock has jumped, at most one in so long as it takes to follow it.
-    fn tell_jump(&mut self, (jumps, off): (u64, f64), now: Duration) {
+impl State {
+    /// Logs a warning if the wall clock has jumped, at most once per [`CLOCK_PATIENCE`].
+    fn log_clock_jump(&mut self, (jumps, offset): (u64, f64), now: Duration) {
         let is_new = std::mem::replace(&mut self.jumps, jumps) != jumps;
-        if !is_new || self.told.is_some_and(|told| now.saturating_sub(told) < CLOCK_PATIENCE) {
+        if !is_new
+            || self
+                .jump_logged_at
+                .is_some_and(|jump_logged_at| now.saturating_sub(jump_logged_at) < CLOCK_PATIENCE)
+        {
             return;
         }
-        self.told = Some(now);
-        let so =
+        self.jump_logged_at = Some(now);
+        let consequence =
             format!("metric timestamps follow the change only if it lasts for {CLOCK_PATIENCE:?}");
-        tell(Level::Warn, format_args!("the system clock jumped and is now {off:+.0} s off: {so}"));
+        tell(
+            Level::Warn,
+            format_args!("the system clock jumped and is now {offset:+.0} s off: {consequence}"),
+        );
     }
 }
 
-/// The first tick after `now`, where one was due at `due`, and how many were missed in between. Ticks stay whole intervals
-/// apart, however many there have been.
+/// Returns the first tick after `now`, and the number of ticks missed since the one at `due`. Ticks
+/// stay whole intervals apart, so they never drift.
 fn next_tick(due: Instant, interval: Duration, now: Instant) -> (Option<Instant>, u64) {
     let (behind, interval_ns) =
         (now.saturating_duration_since(due).as_nanos(), interval.as_nanos());
-    // No more than the time that the machine has been up, which fits.
+    // The cast cannot truncate, because the value is at most the machine's uptime.
     let since_last = Duration::from_nanos((behind % interval_ns) as u64);
     let next = now.max(due).checked_add(interval - since_last);
     (next, (behind / interval_ns) as u64)
@@ -112,7 +119,7 @@ impl Core {
     ) -> Result<Core, Error> {
         locks::watch_forks();
         let base = registry.inner.claim_engine(locks::forks())?;
-        // From here on, dropping the core gives the registry free again.
+        // From here on, dropping the core releases the registry.
         let manual = clock.is_some();
         let clock = Arc::new(EngineClock::new(clock));
         let jumps = clock.jumps().0;
@@ -141,35 +148,35 @@ impl Core {
             born: locks::forks(),
             publisher: Arc::new(Publisher::new(Arc::new(Snapshot::none(Moment::default())))),
             subscribers: Subscribers::default(),
-            making: Mutex::new(Making {
+            state: Mutex::new(State {
                 generations,
-                made: 0,
+                last_published: 0,
                 jumps,
-                told: None,
+                jump_logged_at: None,
                 spent,
                 stragglers: Stragglers::default(),
                 losses: Losses::new(&conditions),
             }),
             conditions,
-            begun: AtomicU64::new(0),
+            started_cuts: AtomicU64::new(0),
             alarm: Arc::default(),
             closed: AtomicBool::new(false),
         })
     }
 
-    /// The aggregator's thread.
+    /// The main loop of the aggregator thread.
     pub(super) fn run(&self) {
         IS_AGGREGATOR.set(true);
         let _watch = self.pulse.as_deref().map(Pulse::watch);
         clock::calibrate();
         let mut sleeper = Sleeper::new(self.alarm.clone());
-        // None: further away than the clock can tell.
+        // `None` means that the next tick is too far away for `Instant` to represent.
         let mut due = Instant::now().checked_add(self.interval);
         loop {
             if sleeper.sleep_until(due) {
                 return;
             }
-            self.generation();
+            self.tick();
             if let Some(pulse) = &self.pulse {
                 pulse.beat();
             }
@@ -184,27 +191,28 @@ impl Core {
         }
     }
 
-    /// The last generation, once; the thread has ended.
+    /// Takes the final snapshot, or returns it if it was already taken. The thread must have
+    /// exited.
     pub(super) fn finish(&self) -> Arc<Snapshot> {
-        let making = self.lock();
+        let state = self.lock();
         if self.is_stopped() {
             return self.publisher.latest();
         }
-        // Still under the lock: a refresh that comes in between must not publish after the last.
-        // Relaxed: read under the lock wherever it matters.
+        // Set the flag under the lock, so that a concurrent refresh cannot publish after the final
+        // snapshot. Relaxed: it is read under the lock wherever that matters.
         self.closed.store(true, Ordering::Relaxed);
-        let last = processor::last(|| self.make(making));
-        self.leave();
+        let last = processor::last(|| self.take_snapshot(state));
+        self.release_registry();
         last
     }
 
-    /// Gives the registry free, and the next engine what it goes on from.
-    fn leave(&self) {
-        let mut making = self.lock();
-        making.generations.spare = None;
-        making.generations.callbacks.stop();
-        let base = making.generations.base.take();
-        drop(making);
+    /// Releases the registry, and leaves it the baseline from which the next engine continues.
+    fn release_registry(&self) {
+        let mut state = self.lock();
+        state.generations.spare = None;
+        state.generations.callbacks.stop();
+        let base = state.generations.base.take();
+        drop(state);
         self.registry.inner.release_engine(self.born, base);
     }
 
@@ -213,7 +221,7 @@ impl Core {
         self.closed.load(Ordering::Relaxed)
     }
 
-    /// Whether the engine belongs to the parent of this process.
+    /// Returns whether the engine was inherited through `fork`.
     pub(super) fn is_foreign(&self) -> bool {
         self.born != locks::forks()
     }
@@ -222,13 +230,13 @@ impl Core {
     pub(super) fn subscribe(
         &self,
         subscriber: Weak<dyn Subscriber>,
-        meet: impl FnOnce(Option<&Snapshot>, bool),
+        on_subscribe: impl FnOnce(Option<&Snapshot>, bool),
     ) {
-        let mut making = self.lock();
-        making.generations.tells = true;
+        let mut state = self.lock();
+        state.generations.tells = true;
         let latest = self.publisher.latest();
-        let known = (latest.generation() > 0).then_some(&*latest);
-        meet(known, making.generations.base.is_none());
+        let previous = (latest.generation() > 0).then_some(&*latest);
+        on_subscribe(previous, state.generations.base.is_none());
         self.subscribers.add(subscriber);
     }
 
@@ -248,60 +256,67 @@ impl Core {
         if self.is_foreign() {
             return self.publisher.latest();
         }
-        // SeqCst, partner `barrier::heavy` in a cut that begins later: either we see that it has begun, or it sees what
-        // was recorded before this call.
+        // SeqCst, pairs with `barrier::heavy` in a later cut: either we see that the cut has
+        // started, or the cut sees the updates made before this call.
         fence(Ordering::SeqCst);
         // Relaxed: ordered by the fence.
-        let asked = self.begun.load(Ordering::Relaxed);
-        let making = self.lock();
-        if making.made > asked || self.is_stopped() {
+        let cuts_before_request = self.started_cuts.load(Ordering::Relaxed);
+        let state = self.lock();
+        if state.last_published > cuts_before_request || self.is_stopped() {
             return self.publisher.latest();
         }
-        self.make(making)
+        self.take_snapshot(state)
     }
 
-    /// A generation at its time; none after the last, which `stop` may have made on another thread meanwhile.
-    fn generation(&self) {
-        let making = self.lock();
+    /// Takes a periodic snapshot, unless `stop` has already taken the final one on another thread.
+    fn tick(&self) {
+        let state = self.lock();
         if !self.is_stopped() {
-            self.make(making);
+            self.take_snapshot(state);
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Making> {
-        self.making.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, State> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes and publishes one generation.
-    fn make(&self, mut making: MutexGuard<'_, Making>) -> Arc<Snapshot> {
-        let (began, _working) = (Instant::now(), Working::begin(Work::Cuts));
-        // Relaxed: the cut's heavy barrier orders it before the cut's reads; partner `refresh`.
-        let number = self.begun.fetch_add(1, Ordering::Relaxed) + 1;
+    /// Builds and publishes one snapshot.
+    fn take_snapshot(&self, mut state: MutexGuard<'_, State>) -> Arc<Snapshot> {
+        let (start, _working) = (Instant::now(), Working::begin(Work::Cuts));
+        // Relaxed: the cut's heavy barrier orders this before the cut's reads. Pairs with
+        // `refresh`.
+        let number = self.started_cuts.fetch_add(1, Ordering::Relaxed) + 1;
         let last = self.publisher.latest();
-        let Generation { snapshot, cut, panics } = making.generations.next(&*self.clock, &last);
+        let Generation { snapshot, cut, panics } = state.generations.next(&*self.clock, &last);
         self.publisher.publish(snapshot.clone());
-        making.losses.check(&snapshot, &last, self.interval, panics);
-        let panics = panics + self.subscribers.show(&snapshot);
+        state.losses.check(&snapshot, &last, self.interval, panics);
+        let panics = panics + self.subscribers.notify(&snapshot);
         drop(last);
-        making.generations.release_old_counts();
-        making.made = number;
+        state.generations.release_old_counts();
+        state.last_published = number;
         if cut.lost_barrier {
             let message = "the system no longer allows membarrier(): every update now uses a memory fence, \
                            which is slower; allow membarrier() in the sandbox to avoid that";
             tell(Level::Warn, message);
         }
-        // Once: one that comes in between would be told, and not counted.
+        // Read the jumps only once. Otherwise a jump between two reads would be logged but not
+        // counted.
         let jumps = self.clock.jumps();
         let degradations = self.conditions.current();
         if let Some(own) = &self.own {
-            own.degraded(&degradations);
-            own.record(&cut, began.elapsed(), snapshot.len(), snapshot.rejected_records().len());
-            making.stragglers.show(&snapshot, cut.waited, own);
-            own.panicked(panics);
-            own.clock(jumps, making.jumps);
-            own.budget(&mut making.spent);
+            own.record_degradations(&degradations);
+            own.record_snapshot(
+                &cut,
+                start.elapsed(),
+                snapshot.len(),
+                snapshot.rejected_records().len(),
+            );
+            state.stragglers.export(&snapshot, cut.waited, own);
+            own.record_panics(panics);
+            own.record_clock(jumps, state.jumps);
+            own.record_usage(&mut state.spent);
         }
-        making.tell_jump(jumps, snapshot.elapsed());
+        state.log_clock_jump(jumps, snapshot.elapsed());
         snapshot
     }
 }
@@ -310,7 +325,7 @@ impl Drop for Core {
     fn drop(&mut self) {
         // Only an engine that failed to start gets here without `finish`.
         if !self.is_stopped() && !self.is_foreign() {
-            self.leave();
+            self.release_registry();
         }
     }
 }

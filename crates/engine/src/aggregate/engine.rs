@@ -29,7 +29,7 @@ use std::time::Duration;
 #[must_use = "the engine stops when it is dropped"]
 pub struct Engine {
     pub(super) core: Arc<Core>,
-    /// None for an engine that is driven by hand.
+    /// Empty with a manual clock.
     thread: OwnThread,
 }
 
@@ -112,10 +112,11 @@ impl Engine {
         }
         self.thread.stop(|| self.core.alarm.stop());
         if self.thread.is_foreign() || self.thread.is_current() {
-            // A subscriber that stops the engine is part of a generation, which cannot wait for the last one.
+            // A subscriber that stops the engine runs inside a snapshot, so it cannot wait for the
+            // final one.
             return self.snapshot();
         }
-        // If the thread panicked, too.
+        // This also runs if the thread panicked.
         self.core.finish()
     }
 
@@ -184,8 +185,8 @@ impl EngineBuilder {
 
     /// Sets whether the engine records its own `tachometer_…` metrics in the registry. They are enabled by default, except with a
     /// manual clock.
-    pub fn own_metrics(mut self, wanted: bool) -> Self {
-        self.own_metrics = Some(wanted);
+    pub fn own_metrics(mut self, enabled: bool) -> Self {
+        self.own_metrics = Some(enabled);
         self
     }
 
@@ -211,13 +212,12 @@ impl EngineBuilder {
         }
         core.registry.inner.run_deferred();
         let core = Arc::new(core);
-        let own = core.clone();
-        let thread = match manual {
-            true => OwnThread::none(),
-            false => {
-                let attempt = "start the aggregator thread";
-                OwnThread::spawn("tachometer", attempt, move || own.run())?
-            }
+        let thread_core = core.clone();
+        let thread = if manual {
+            OwnThread::none()
+        } else {
+            let attempt = "start the aggregator thread";
+            OwnThread::spawn("tachometer", attempt, move || thread_core.run())?
         };
         Ok(Engine { core, thread })
     }

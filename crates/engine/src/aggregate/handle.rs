@@ -1,4 +1,5 @@
-//! An engine as the crates around it see it: health, history, the listener, the pusher, rules and sources.
+//! The engine's interface for other components: health, history, the listener, the pusher, rules
+//! and sources.
 
 use super::core::Core;
 use super::pulse::Vital;
@@ -23,17 +24,18 @@ pub struct EngineHandle {
     clock: Arc<EngineClock>,
     conditions: Arc<Conditions>,
     interval: Duration,
-    by_hand: bool,
+    is_manual: bool,
     /// The fork generation that the engine belongs to.
     born: u64,
 }
 
-// Snapshots are published whole, and the clock is only read: a panic leaves nothing half done.
+// Snapshots are published atomically and the clock is only read, so a panic cannot leave partial
+// state.
 impl std::panic::UnwindSafe for EngineHandle {}
 impl std::panic::RefUnwindSafe for EngineHandle {}
 
 impl Default for EngineHandle {
-    /// The handle of an engine that was dropped before its first snapshot.
+    /// Returns a handle that behaves as if its engine was dropped before the first snapshot.
     fn default() -> Self {
         let clock = Arc::new(EngineClock::new(None));
         EngineHandle {
@@ -42,7 +44,7 @@ impl Default for EngineHandle {
             conditions: Arc::new(Conditions::new(clock.clone(), DEFAULT_INTERVAL, None)),
             clock,
             interval: DEFAULT_INTERVAL,
-            by_hand: false,
+            is_manual: false,
             born: locks::forks(),
         }
     }
@@ -63,7 +65,7 @@ impl EngineExt for Engine {
             clock: core.clock.clone(),
             conditions: core.conditions.clone(),
             interval: core.interval,
-            by_hand: core.pulse.is_none(),
+            is_manual: core.pulse.is_none(),
             born: core.born,
         }
     }
@@ -136,7 +138,7 @@ impl EngineHandle {
     /// Returns `true` if the engine has no thread, so that each snapshot is taken by the thread
     /// that requests it.
     pub fn is_by_hand(&self) -> bool {
-        self.by_hand
+        self.is_manual
     }
 
     /// Returns the engine's constant labels, or an empty set if it has been dropped.
@@ -151,16 +153,16 @@ impl EngineHandle {
 
     /// Passes every snapshot that starts after this call to `subscriber`.
     ///
-    /// `meet` is called before the first of them, with the latest snapshot if there is one. If
-    /// there is none, its second argument says whether the series in the first snapshot started
+    /// `on_subscribe` is called before the first of them, with the latest snapshot if there is one.
+    /// If there is none, its second argument is whether the series in the first snapshot started
     /// with this engine.
     pub fn subscribe(
         &self,
         subscriber: Weak<dyn Subscriber>,
-        meet: impl FnOnce(Option<&Snapshot>, bool),
+        on_subscribe: impl FnOnce(Option<&Snapshot>, bool),
     ) {
         if let Some(core) = self.core.upgrade() {
-            core.subscribe(subscriber, meet);
+            core.subscribe(subscriber, on_subscribe);
         }
     }
 

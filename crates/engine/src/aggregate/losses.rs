@@ -12,7 +12,8 @@ use tachometer_kernel::{Statistic, statistic};
 use tachometer_model::snapshot::SnapshotExt as _;
 use tachometer_model::snapshot::straggler::held_up;
 
-/// The counter of what adapters could not record unchanged, with the labels `facade` and `reason`. Monitoring is degraded while it rises.
+/// The counter of updates that adapters could not record unchanged, with the labels `facade` and
+/// `reason`. Monitoring is degraded while it increases.
 pub const ADAPTER_REFUSALS: &str = "tachometer_facade_refused_total";
 
 /// A snapshot with more series than this is searched for full families at most once per [`SEARCH_PERIOD`].
@@ -31,7 +32,7 @@ pub(super) struct Losses {
     families: FullFamilies,
 }
 
-/// A counter of the process, and its value when it was last read.
+/// A process-wide counter, and its value when it was last read.
 #[derive(Debug)]
 struct Watched(Statistic, u64);
 
@@ -40,7 +41,7 @@ impl Watched {
         Watched(which, statistic(which))
     }
 
-    fn has_risen(&mut self) -> bool {
+    fn has_increased(&mut self) -> bool {
         let now = statistic(self.0);
         std::mem::replace(&mut self.1, now) != now
     }
@@ -66,15 +67,16 @@ impl Losses {
             families: FullFamilies {
                 overflows: Watched::new(Statistic::OverflowSeries),
                 // Families may have filled up before the engine started.
-                searches: 1,
-                searched: None,
+                pending_searches: 1,
+                last_search: None,
                 counts: BTreeMap::new(),
                 condition: condition("new label values no longer overflow their family"),
             },
         }
     }
 
-    /// Checks the limits after `snapshot`, which follows `last` and for which `panics` callbacks panicked.
+    /// Checks the limits after `snapshot`. `last` is the previous snapshot, and `panics` is the
+    /// number of callbacks that panicked.
     pub(super) fn check(
         &mut self,
         snapshot: &Snapshot,
@@ -83,7 +85,7 @@ impl Losses {
         panics: u64,
     ) {
         match held_up(snapshot, interval) {
-            Some(what) => self.stragglers.raise(Level::Warn, what),
+            Some(description) => self.stragglers.raise(Level::Warn, description),
             None => self.stragglers.clear(),
         }
         match snapshot.rejected_records() {
@@ -94,26 +96,26 @@ impl Losses {
                 listed(rejected.iter().map(|(name, _)| name.as_str()))
             )),
         }
-        if let Some(what) = processor::throttling() {
-            self.throttled.occurred(Level::Warn, what);
+        if let Some(description) = processor::throttling() {
+            self.throttled.occurred(Level::Warn, description);
         }
         if panics > 0 {
-            let what = "a metric callback panicked, so its values are missing; see the panic \
+            let description = "a metric callback panicked, so its values are missing; see the panic \
                         message and tachometer_callback_panics_total";
-            self.panics.occurred(Level::Error, what);
+            self.panics.occurred(Level::Error, description);
         }
-        if self.records.0.has_risen() {
-            let what = "histogram observations are lost because the system has no memory for \
+        if self.records.0.has_increased() {
+            let description = "histogram observations are lost because the system has no memory for \
                         their buckets; see tachometer_lost_records_total";
-            self.records.1.occurred(Level::Error, what);
+            self.records.1.occurred(Level::Error, description);
         }
-        if self.exemplars.0.has_risen() {
-            let what = "exemplars are dropped because a thread has no storage for them; see \
+        if self.exemplars.0.has_increased() {
+            let description = "exemplars are dropped because a thread has no storage for them; see \
                         tachometer_dropped_exemplars_total";
-            self.exemplars.1.occurred(Level::Warn, what);
+            self.exemplars.1.occurred(Level::Warn, description);
         }
-        if let Some(what) = adapter_refusal(snapshot, last) {
-            self.adapters.occurred(Level::Warn, what);
+        if let Some(description) = adapter_refusal(snapshot, last) {
+            self.adapters.occurred(Level::Warn, description);
         }
         self.families.check(snapshot);
     }
@@ -123,8 +125,8 @@ impl Losses {
 fn adapter_refusal(snapshot: &Snapshot, last: &Snapshot) -> Option<String> {
     let count = |value| if let Some(Value::Counter(count)) = value { count } else { 0 };
     let mut all = snapshot.select(ADAPTER_REFUSALS, &[]);
-    let risen = all.find(|series| count(Some(series.value)) > count(last.same(series)))?;
-    let what = match risen.label("reason")? {
+    let increased = all.find(|series| count(Some(series.value)) > count(last.same(series)))?;
+    let description = match increased.label("reason")? {
         "limit" => {
             "has reached a metric's limit, so further series are dropped or merged into \
              overflow=\"true\"; raise the `family_limit` setting or the adapter's own `limit`"
@@ -132,18 +134,21 @@ fn adapter_refusal(snapshot: &Snapshot, last: &Snapshot) -> Option<String> {
         "conflict" => "drops the updates of a metric whose name has another type or definition",
         _ => "drops values that their metric cannot hold, such as NaN or a negative duration",
     };
-    Some(format!("the `{}` adapter {what}; see {ADAPTER_REFUSALS}", risen.label("facade")?))
+    Some(format!(
+        "the `{}` adapter {description}; see {ADAPTER_REFUSALS}",
+        increased.label("facade")?
+    ))
 }
 
 /// Finds the families of this engine whose overflow series receive updates.
 ///
-/// The counter of such updates belongs to the process, so it only says when a search is worthwhile.
+/// The counter of such updates is process-wide, so it only indicates when a search is worthwhile.
 #[derive(Debug)]
 struct FullFamilies {
     overflows: Watched,
     /// How many searches are due.
-    searches: u8,
-    searched: Option<Duration>,
+    pending_searches: u8,
+    last_search: Option<Duration>,
     /// The sum over the overflow series of each family at the last search.
     counts: BTreeMap<String, u64>,
     condition: Condition,
@@ -151,20 +156,21 @@ struct FullFamilies {
 
 impl FullFamilies {
     fn check(&mut self, snapshot: &Snapshot) {
-        let has_risen = self.overflows.has_risen();
-        if has_risen {
-            // An update that was counted during this snapshot is only in the next one.
-            self.searches = 2;
+        let has_increased = self.overflows.has_increased();
+        if has_increased {
+            // An update that was counted during this snapshot appears only in the next one, so
+            // search twice.
+            self.pending_searches = 2;
         }
         let now = snapshot.elapsed();
-        let is_recent = self.searched.is_some_and(|at| now.saturating_sub(at) < SEARCH_PERIOD);
-        if self.searches == 0
+        let is_recent = self.last_search.is_some_and(|at| now.saturating_sub(at) < SEARCH_PERIOD);
+        if self.pending_searches == 0
             || self.overflows.1 == 0
             || is_recent && snapshot.len() > SMALL_SNAPSHOT
         {
             return;
         }
-        (self.searches, self.searched) = (self.searches - 1, Some(now));
+        (self.pending_searches, self.last_search) = (self.pending_searches - 1, Some(now));
         let before = std::mem::take(&mut self.counts);
         let all = snapshot.columns().layout.series();
         for (definition, series) in all.filter(|(_, it)| it.labels.get("overflow") == Some("true"))
@@ -183,13 +189,13 @@ impl FullFamilies {
         let names = listed(changed.map(|(name, _)| name.as_str()));
         if !names.is_empty() {
             // A handle to an overflow series keeps updating it without being counted.
-            self.searches = self.searches.max(1);
-            let what = format!(
+            self.pending_searches = self.pending_searches.max(1);
+            let description = format!(
                 "new label values are merged into the series overflow=\"true\" of {names}: the \
                  family or the process has reached its limit of series, or a value is too long; \
                  raise the `family_limit` setting or the family's own `limit`, or set `expire_after`"
             );
-            self.condition.occurred(Level::Warn, what);
+            self.condition.occurred(Level::Warn, description);
         }
     }
 }

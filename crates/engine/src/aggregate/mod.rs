@@ -1,4 +1,5 @@
-//! From shards to snapshots: the cut, the merge, and the thread that makes a generation of them each interval.
+//! Turns shards into snapshots: the consistent cut, the merge, and the thread that runs them at
+//! each interval.
 
 mod alarm;
 mod callbacks;

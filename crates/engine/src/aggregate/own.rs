@@ -1,7 +1,7 @@
-//! The engine's own metrics: what it costs, what it waited for, and how often it met a limit.
+//! The engine's self-monitoring metrics: its cost, its waits, and how often it reached a limit.
 //!
-//! Recorded through the same handles as everything else, into the engine's registry. What the aggregator learns while it
-//! makes a generation is therefore in the next one.
+//! They are recorded through ordinary handles in the engine's registry, so values measured while a
+//! snapshot is built appear in the next snapshot.
 
 use crate::budget::memory::{Kept, Memory};
 use crate::budget::processor::{KINDS, Processor, Work};
@@ -19,7 +19,7 @@ use tachometer_kernel::Usage;
 use tachometer_kernel::cut::Cut;
 use tachometer_kernel::sync::barrier;
 
-/// What every engine that records its own metrics has.
+/// A metric whose presence shows that self-monitoring is enabled.
 const GENERATIONS: &str = "tachometer_generations_total";
 
 crate::bundle! {
@@ -90,7 +90,7 @@ pub fn declarations() -> Vec<Bundle> {
     vec![OwnMetrics::declaration()]
 }
 
-/// The field of an info metric: nothing is recorded through it.
+/// The bundle field of an info metric, which has no operations.
 #[derive(Clone, Debug)]
 pub(crate) struct Info;
 
@@ -104,7 +104,8 @@ impl BundleField for Info {
     }
 }
 
-/// The statistics of the process. A type cannot be generic over an enum, so [`Statistic`] takes an index.
+/// The process-wide statistics. A type cannot be generic over an enum value, so [`Statistic`] takes
+/// an index.
 const STATISTICS: [tachometer_kernel::Statistic; 4] = {
     use tachometer_kernel::Statistic::{
         DroppedExemplars, LostRecords, OverflowRecords, OverflowSeries,
@@ -116,7 +117,7 @@ const OVERFLOW_SERIES: usize = 1;
 const DROPPED_EXEMPLARS: usize = 2;
 const LOST_RECORDS: usize = 3;
 
-/// The field of a counter that shows one of the [`STATISTICS`].
+/// The bundle field of a counter that exports one of the [`STATISTICS`].
 #[derive(Clone, Debug)]
 pub(crate) struct Statistic<const INDEX: usize>;
 
@@ -138,16 +139,22 @@ pub fn register_own_metrics<B>(
     registry: &Registry,
     register: impl FnOnce(&Registry) -> Result<B, Error>,
 ) -> Result<Option<B>, Error> {
-    let is_on = {
+    let is_enabled = {
         let _setup = tachometer_kernel::locks::setup();
         registry.inner.lock().families.contains_key(GENERATIONS)
     };
-    is_on.then(|| register(registry)).transpose()
+    is_enabled.then(|| register(registry)).transpose()
 }
 
 impl OwnMetrics {
-    /// After a generation.
-    pub(crate) fn record(&self, cut: &Cut, took: Duration, series: usize, rejected: usize) {
+    /// Records the cost and size of a snapshot.
+    pub(crate) fn record_snapshot(
+        &self,
+        cut: &Cut,
+        took: Duration,
+        series: usize,
+        rejected: usize,
+    ) {
         self.generations.inc();
         self.incomplete.add(u64::from(!cut.is_complete()));
         self.moving.add(cut.moving as u64);
@@ -162,7 +169,7 @@ impl OwnMetrics {
         self.rejected.set(rejected as f64);
     }
 
-    /// For how long threads of this name have held snapshots up.
+    /// Returns the gauge for how long threads called `name` have delayed snapshots.
     pub(crate) fn straggler(&self, name: &str) -> Gauge {
         self.stragglers.handle([name])
     }
@@ -171,24 +178,26 @@ impl OwnMetrics {
         self.dropped_ticks.add(ticks);
     }
 
-    /// After jumps of the wall's clock, of which `known` were counted; and how many seconds it is off.
-    pub(crate) fn clock(&self, (jumps, off): (u64, f64), known: u64) {
-        self.clock_jumps.add(jumps - known);
-        self.clock_off.set(off);
+    /// Records wall clock jumps, of which `counted` were recorded before, and the clock's offset in
+    /// seconds.
+    pub(crate) fn record_clock(&self, (jumps, offset): (u64, f64), counted: u64) {
+        self.clock_jumps.add(jumps - counted);
+        self.clock_off.set(offset);
     }
 
-    /// What all engines of the process take of it; `known` of the processor time was counted before.
-    pub(crate) fn budget(&self, known: &mut [Duration; KINDS]) {
-        for (known, (work, spent, _)) in known.iter_mut().zip(Processor::now().work) {
-            let more = spent.saturating_sub(std::mem::replace(known, spent));
-            self.spent.at(work).add(more.as_nanos() as u64);
+    /// Records the CPU time and memory of all engines in the process. `counted` is the CPU time
+    /// that was recorded before.
+    pub(crate) fn record_usage(&self, counted: &mut [Duration; KINDS]) {
+        for (counted, (work, spent, _)) in counted.iter_mut().zip(Processor::now().work) {
+            let increase = spent.saturating_sub(std::mem::replace(counted, spent));
+            self.spent.at(work).add(increase.as_nanos() as u64);
         }
         for (part, bytes, _) in Memory::now().parts {
             self.kept.at(part).set(bytes as f64);
         }
     }
 
-    pub(crate) fn degraded(&self, all: &[Degradation]) {
+    pub(crate) fn record_degradations(&self, all: &[Degradation]) {
         for &part in Part::ALL {
             self.degradations
                 .at(part)
@@ -196,13 +205,15 @@ impl OwnMetrics {
         }
     }
 
-    pub(crate) fn panicked(&self, callbacks: u64) {
+    pub(crate) fn record_panics(&self, callbacks: u64) {
         self.callback_panics.add(callbacks);
     }
 }
 
 /// Adds the `labels` of the scope that a component registers `bundle` in to every series of the declaration.
 pub fn in_scope(mut bundle: Bundle, labels: &[&str]) -> Bundle {
-    bundle.series.iter_mut().for_each(|series| series.scoped(labels));
+    for series in bundle.series.iter_mut() {
+        series.scoped(labels);
+    }
     bundle
 }

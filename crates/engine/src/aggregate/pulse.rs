@@ -1,4 +1,5 @@
-//! Whether the aggregator's thread is alive and on time. The thread writes, any thread reads, without a lock.
+//! Tracks whether the aggregator thread is alive and on time. That thread writes, and any thread
+//! can read without locking.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -7,13 +8,13 @@ use std::time::Instant;
 /// The number of intervals that the aggregator can be late before it is considered unhealthy.
 pub const LATE_INTERVALS: u32 = 3;
 
-/// What the thread leaves behind at each of its generations.
+/// The aggregator thread's heartbeat.
 #[derive(Debug)]
 pub(crate) struct Pulse {
-    began: Instant,
-    /// When the last generation was done, in nanoseconds since `began`.
+    started: Instant,
+    /// When the last snapshot finished, in nanoseconds since `started`.
     beat_ns: AtomicU64,
-    /// The thread panicked.
+    /// Whether the thread panicked.
     died: AtomicBool,
 }
 
@@ -64,32 +65,32 @@ impl Vital {
     }
 }
 
-/// Notices on the aggregator's thread when that ends by a panic.
+/// A guard that records a panic of the aggregator thread.
 #[derive(Debug)]
 pub(crate) struct Watch<'a>(&'a Pulse);
 
 impl Pulse {
     pub(crate) fn new() -> Self {
-        Pulse { began: Instant::now(), beat_ns: AtomicU64::new(0), died: AtomicBool::new(false) }
+        Pulse { started: Instant::now(), beat_ns: AtomicU64::new(0), died: AtomicBool::new(false) }
     }
 
     pub(crate) fn watch(&self) -> Watch<'_> {
         Watch(self)
     }
 
-    /// A generation is done.
+    /// Records that a snapshot has finished.
     pub(crate) fn beat(&self) {
-        // Relaxed: publishes nothing but itself.
-        self.beat_ns.store(self.began.elapsed().as_nanos() as u64, Ordering::Relaxed);
+        // Relaxed: the value publishes no other data.
+        self.beat_ns.store(self.started.elapsed().as_nanos() as u64, Ordering::Relaxed);
     }
 
     pub(crate) fn vital(&self, interval: Duration) -> Vital {
-        // Relaxed: nothing else is read by them.
+        // Relaxed: no other data is read on the basis of these values.
         if self.died.load(Ordering::Relaxed) {
             return Vital::Died;
         }
         let beat = Duration::from_nanos(self.beat_ns.load(Ordering::Relaxed));
-        let overdue = self.began.elapsed().saturating_sub(beat).saturating_sub(interval);
+        let overdue = self.started.elapsed().saturating_sub(beat).saturating_sub(interval);
         if overdue > interval.saturating_mul(LATE_INTERVALS) {
             return Vital::Late(overdue);
         }
@@ -100,7 +101,7 @@ impl Pulse {
 impl Drop for Watch<'_> {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            // Relaxed: as above.
+            // Relaxed: the flag publishes no other data.
             self.0.died.store(true, Ordering::Relaxed);
         }
     }
@@ -111,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_thread_that_is_late_or_panics_is_found_out() {
+    fn a_late_or_panicked_thread_is_detected() {
         let pulse = Pulse::new();
         let interval = Duration::from_secs(60);
         assert_eq!(pulse.vital(interval), Vital::Running);
@@ -120,7 +121,7 @@ mod tests {
         assert!(matches!(pulse.vital(short), Vital::Late(by) if by >= 4 * short));
         assert_eq!(pulse.vital(Duration::MAX), Vital::Running);
         std::thread::scope(|scope| scope.spawn(|| drop(pulse.watch())).join()).unwrap();
-        assert_eq!(pulse.vital(interval), Vital::Running, "it was asked to end");
+        assert_eq!(pulse.vital(interval), Vital::Running, "a normal exit is not a panic");
         let died = std::thread::scope(|scope| {
             let thread = scope.spawn(|| {
                 let _watch = pulse.watch();

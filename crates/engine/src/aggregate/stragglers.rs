@@ -1,4 +1,4 @@
-//! Shows the threads that delay snapshots in the engine's own metrics.
+//! Exports the threads that delay snapshots as self-monitoring metrics.
 
 use super::own::OwnMetrics;
 use crate::{Gauge, Snapshot, Straggler};
@@ -7,20 +7,23 @@ use std::time::Duration;
 
 #[derive(Debug, Default)]
 pub(super) struct Stragglers {
-    /// Gauges of those of the last snapshot, by their names.
-    shown: BTreeMap<String, Gauge>,
+    /// The gauges of the last snapshot's stragglers, by thread name.
+    gauges: BTreeMap<String, Gauge>,
 }
 
 impl Stragglers {
-    /// Shows for how long each does, the last time that a cut `waited` included, and that the others went on.
-    pub(super) fn show(&mut self, now: &Snapshot, waited: Duration, own: &OwnMetrics) {
-        let before = std::mem::take(&mut self.shown);
-        before.values().for_each(|gauge| gauge.set(0.0));
-        // The oldest last: of those with one name it is the one that is shown.
+    /// Sets each straggler's gauge to its total delay, including the time that the last cut
+    /// `waited`. Resets the gauges of threads that have resumed.
+    pub(super) fn export(&mut self, now: &Snapshot, waited: Duration, own: &OwnMetrics) {
+        let before = std::mem::take(&mut self.gauges);
+        for gauge in before.values() {
+            gauge.set(0.0);
+        }
+        // Visit the oldest last, so that it wins among threads with the same name.
         for Straggler { name, since, .. } in now.stragglers().iter().rev() {
             let gauge = before.get(name).cloned().unwrap_or_else(|| own.straggler(name));
             gauge.set((now.elapsed().saturating_sub(*since) + waited).as_secs_f64());
-            self.shown.insert(name.clone(), gauge);
+            self.gauges.insert(name.clone(), gauge);
         }
     }
 }

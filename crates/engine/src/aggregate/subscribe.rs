@@ -1,5 +1,5 @@
-//! Subscribers get every generation, in order, right after it was published, on the thread that made it. They are called in the
-//! order in which they subscribed.
+//! Delivers every snapshot to subscribers, in order and on the thread that published it.
+//! Subscribers are called in the order in which they subscribed.
 
 use crate::Snapshot;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -30,48 +30,49 @@ impl Subscribers {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).push(subscriber);
     }
 
-    /// Whether this one is among them.
+    /// Returns whether `subscriber` is subscribed.
     pub(super) fn has(&self, subscriber: *const ()) -> bool {
         let all = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        all.iter().any(|one| std::ptr::addr_eq(one.as_ptr(), subscriber))
+        all.iter().any(|it| std::ptr::addr_eq(it.as_ptr(), subscriber))
     }
 
     fn alive(&self) -> Vec<Arc<dyn Subscriber>> {
         let mut alive = Vec::new();
         self.0.lock().unwrap_or_else(PoisonError::into_inner).retain(|subscriber| {
             let subscriber = subscriber.upgrade();
-            let kept = subscriber.is_some();
+            let is_alive = subscriber.is_some();
             alive.extend(subscriber);
-            kept
+            is_alive
         });
         alive
     }
 
-    /// Calls them all; returns how many panicked.
-    pub(super) fn show(&self, snapshot: &Snapshot) -> u64 {
-        let show =
-            |one: &Arc<dyn Subscriber>| catch_unwind(AssertUnwindSafe(|| one.published(snapshot)));
-        self.alive().iter().map(|one| u64::from(show(one).is_err())).sum()
+    /// Passes `snapshot` to every subscriber. Returns the number that panicked.
+    pub(super) fn notify(&self, snapshot: &Snapshot) -> u64 {
+        let notify =
+            |it: &Arc<dyn Subscriber>| catch_unwind(AssertUnwindSafe(|| it.published(snapshot)));
+        self.alive().iter().map(|it| u64::from(notify(it).is_err())).sum()
     }
 
-    /// Has them all [finish](Subscriber::finish), side by side; whether they did within `limit`.
+    /// Runs every subscriber's [`finish`](Subscriber::finish) in parallel. Returns whether all of
+    /// them completed within `limit`.
     pub(super) fn finish(&self, limit: Duration) -> bool {
-        let (began, (done, all)) = (Instant::now(), mpsc::channel());
-        let mut begun = true;
-        for one in self.alive() {
+        let (start, (done, all)) = (Instant::now(), mpsc::channel());
+        let mut all_spawned = true;
+        for it in self.alive() {
             let done = done.clone();
             let finish = move || {
-                one.finish(limit);
+                it.finish(limit);
                 let _ = done.send(());
             };
             let thread = thread::Builder::new().name("tachometer-finish".to_owned());
-            begun &= thread.spawn(finish).is_ok();
+            all_spawned &= thread.spawn(finish).is_ok();
         }
         drop(done);
         loop {
-            match all.recv_timeout(limit.saturating_sub(began.elapsed())) {
+            match all.recv_timeout(limit.saturating_sub(start.elapsed())) {
                 Ok(()) => {}
-                Err(mpsc::RecvTimeoutError::Disconnected) => return begun,
+                Err(mpsc::RecvTimeoutError::Disconnected) => return all_spawned,
                 Err(mpsc::RecvTimeoutError::Timeout) => return false,
             }
         }

@@ -1,4 +1,5 @@
-//! Where the aggregator takes the time from: the system, or a clock that a test moves. Neither's jumps reach it: see `steady`.
+//! The aggregator's time source: the system clock, or a manual clock in tests. `steady` filters out
+//! the jumps of both.
 
 pub use tachometer_model::Moment;
 
@@ -21,9 +22,9 @@ pub trait Clock: Send + Sync + fmt::Debug {
     }
 }
 
-/// The time of this process, which all engines on the system's clocks share.
+/// Returns the process-wide clock that all engines on system time share.
 fn steady() -> &'static Steady {
-    // No thread waits for another here: in a forked child there is no other.
+    // `OnceBox` never blocks, so a forked child cannot hang on it.
     static TIME: OnceBox<Steady> = OnceBox::new();
     TIME.get_or_init(|| Box::new(Steady::new(read_system())))
 }
@@ -37,7 +38,7 @@ fn read_system() -> Reading {
         (up.saturating_sub(before), Reading { wall: nanos(wall), up: nanos(up) })
     };
     let (took, reading) = read();
-    // The thread may have lost its processor in the middle.
+    // Retry if the thread was preempted between the reads.
     if took < Duration::from_millis(1) { reading } else { read().1 }
 }
 
@@ -52,7 +53,7 @@ pub struct SystemClock(Instant);
 
 impl SystemClock {
     /// Creates a clock whose monotonic time starts now.
-    #[allow(clippy::new_without_default, reason = "each begins at its own moment")]
+    #[allow(clippy::new_without_default, reason = "each clock has its own origin")]
     pub fn new() -> Self {
         SystemClock(Instant::now())
     }
@@ -80,27 +81,31 @@ impl Clock for SystemClock {
 /// ```
 #[derive(Clone, Debug)]
 pub struct ManualClock {
-    /// What the wall's clock shows more than the monotonic one.
-    ahead_ns: Arc<AtomicU64>,
+    /// The wall time minus the monotonic time.
+    wall_offset_ns: Arc<AtomicU64>,
     elapsed_ns: Arc<AtomicU64>,
 }
 
 impl ManualClock {
     /// Creates a clock set to `unix`, the time since the Unix epoch.
     pub fn at(unix: Duration) -> Self {
-        ManualClock { ahead_ns: Arc::new(AtomicU64::new(nanos(unix))), elapsed_ns: Arc::default() }
+        ManualClock {
+            wall_offset_ns: Arc::new(AtomicU64::new(nanos(unix))),
+            elapsed_ns: Arc::default(),
+        }
     }
 
-    /// Sets the wall's clock alone, backwards too, as an operator or NTP may do. Times up to the year 2554.
+    /// Sets only the wall clock, forwards or backwards, as an operator or NTP might. Supports times
+    /// up to the year 2554.
     pub fn set_wall(&self, unix: Duration) {
         // Relaxed: as in `advance`.
         let elapsed = self.elapsed_ns.load(Ordering::Relaxed);
-        self.ahead_ns.store(nanos(unix).wrapping_sub(elapsed), Ordering::Relaxed);
+        self.wall_offset_ns.store(nanos(unix).wrapping_sub(elapsed), Ordering::Relaxed);
     }
 
     /// Moves the clock forward.
     pub fn advance(&self, by: Duration) {
-        // Relaxed: the mover and the engine's driver synchronize by other means, or do not care.
+        // Relaxed: callers that need ordering with the engine synchronize by other means.
         self.elapsed_ns.fetch_add(by.as_nanos() as u64, Ordering::Relaxed);
     }
 }
@@ -114,14 +119,14 @@ impl ManualClock {
 
 impl Clock for ManualClock {
     fn now(&self) -> Moment {
-        // Relaxed: as above.
+        // Relaxed: as in `advance`.
         let elapsed = self.elapsed_ns.load(Ordering::Relaxed);
-        let unix = elapsed.wrapping_add(self.ahead_ns.load(Ordering::Relaxed));
+        let unix = elapsed.wrapping_add(self.wall_offset_ns.load(Ordering::Relaxed));
         Moment { unix: Duration::from_nanos(unix), elapsed: Duration::from_nanos(elapsed) }
     }
 }
 
-/// What an engine goes by.
+/// The clock that an engine uses.
 #[derive(Debug)]
 pub(crate) enum EngineClock {
     System(SystemClock),
@@ -139,13 +144,14 @@ impl EngineClock {
         }
     }
 
-    /// How often the wall's clock was set to another time, and how many seconds it shows more than this one.
+    /// Returns the number of wall clock jumps, and how many seconds the wall clock is ahead of this
+    /// one.
     pub(super) fn jumps(&self) -> (u64, f64) {
-        let (jumps, off) = match self {
+        let (jumps, offset) = match self {
             EngineClock::System(_) => steady().jumps(),
             EngineClock::Manual(_, time) => time.jumps(),
         };
-        (jumps, off as f64 / 1e9)
+        (jumps, offset as f64 / 1e9)
     }
 }
 

@@ -1,5 +1,5 @@
-//! A claim on the histories' share of the budget that grows on demand, so that a part which needs little takes little from
-//! the others.
+//! A claim on the histories' share of the budget that grows on demand, so that a small consumer
+//! leaves more for the others.
 
 use super::memory::{Claim, Kept};
 
@@ -14,20 +14,22 @@ pub struct Allowance {
 }
 
 impl Allowance {
-    /// Asks for `wanted` bytes and returns how many may be used, which is at most `most`.
-    pub fn ask(&mut self, wanted: usize, most: usize) -> usize {
+    /// Requests `wanted` bytes and returns how many may be used, which is at most `max`.
+    pub fn ask(&mut self, wanted: usize, max: usize) -> usize {
         // Under a budget, claims are granted in proportion to their size.
-        while self.limit() < wanted && self.claimed < most {
-            self.claimed = (2 * self.claimed.max(UNCLAIMED)).min(most);
+        while self.limit() < wanted && self.claimed < max {
+            self.claimed = (2 * self.claimed.max(UNCLAIMED)).min(max);
             self.claim = None;
             self.claim = Some(Claim::new(Kept::History, self.claimed));
         }
-        self.limit().min(most)
+        self.limit().min(max)
     }
 
     /// Reports how many bytes are in use.
     pub fn hold(&self, bytes: usize) {
-        self.claim.iter().for_each(|claim| claim.hold(bytes));
+        if let Some(claim) = &self.claim {
+            claim.hold(bytes);
+        }
     }
 
     fn limit(&self) -> usize {

@@ -10,7 +10,7 @@ const DIVISOR: u64 = 4;
 ///
 /// The limit is read once.
 pub fn within_cgroup(default: usize) -> usize {
-    // No thread waits for another here, so a forked child cannot hang.
+    // `OnceBox` never blocks, so a forked child cannot hang on it.
     static LIMIT: OnceBox<Option<u64>> = OnceBox::new();
     let read = |path: &Path| std::fs::read_to_string(path).ok();
     let is_available = cfg!(all(target_os = "linux", not(miri)));
@@ -22,7 +22,7 @@ fn share(default: usize, limit: Option<u64>) -> usize {
     share.map_or(default, |share| share.min(default))
 }
 
-/// The lowest limit of the process's group and its ancestors, in either version of the hierarchy.
+/// Returns the lowest limit of the process's group and its ancestors, for cgroup v1 or v2.
 fn limit(read: impl Fn(&Path) -> Option<String>) -> Option<u64> {
     let groups = read(Path::new("/proc/self/cgroup"))?;
     let of_line = |line: &str| {

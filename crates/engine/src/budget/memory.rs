@@ -1,5 +1,6 @@
-//! The memory that parts of the engine keep. What lasts (histories, queues) has a [`Claim`] with a bound of its own; requests
-//! share what is left, each with its [`Room`]. A [`Cache`] gives its part back when a request needs it.
+//! Accounts for the memory that components use. A long-lived consumer (a history or a queue) has a
+//! [`Claim`] with its own limit. Requests share the remainder, each through a [`Room`]. A [`Cache`]
+//! releases its memory when a request needs it.
 
 use super::open;
 use crate::limits::DEFAULT_REQUESTS_BYTES;
@@ -22,7 +23,7 @@ crate::labels! {
     }
 }
 
-/// Memory of requests is taken in steps of so many bytes.
+/// Requests reserve memory in steps of this many bytes.
 const STEP: usize = 256 << 10;
 
 /// The share of the memory budget for one history or queue. Dropping it releases the share.
@@ -32,9 +33,9 @@ pub struct Claim(Arc<Share>);
 #[derive(Debug)]
 struct Share {
     part: Kept,
-    /// Its own setting.
-    most: usize,
-    /// What of that the budget allows.
+    /// The configured maximum.
+    max: usize,
+    /// The part of `max` that the budget allows.
     limit: AtomicUsize,
     held: AtomicUsize,
 }
@@ -42,15 +43,15 @@ struct Share {
 pub(super) struct Ledger {
     total: Option<usize>,
     shares: Vec<Arc<Share>>,
-    /// With the mark of the process that registered them.
+    /// Each cache, with the tag of the process that registered it.
     caches: Vec<(u64, Weak<dyn Cache>)>,
 }
 
 pub(super) static LEDGER: ForkLock<Ledger> =
     ForkLock::new(Ledger { total: None, shares: Vec::new(), caches: Vec::new() });
 
-/// How many steps requests hold, with the mark of their process ([`process`]); and how many bytes they may. All atomics here are
-/// numbers that publish nothing else: relaxed.
+/// The number of steps that requests hold, combined with their [`process_tag`]. All atomics in this
+/// file use `Relaxed`, because they publish no other data.
 static REQUESTS: AtomicU64 = AtomicU64::new(0);
 /// The part of [`REQUESTS`] that is not for scrapes.
 static QUERIES: AtomicU64 = AtomicU64::new(0);
@@ -60,17 +61,18 @@ fn ledger() -> Held<'static, Ledger> {
     open(&LEDGER)
 }
 
-/// From which bit on [`REQUESTS`] has the mark.
-const MARK: u32 = 48;
+/// The position of the process tag in [`REQUESTS`] and [`QUERIES`].
+const TAG_SHIFT: u32 = 48;
 
-/// The mark of this process. A child of a fork has copies of its parent's requests: they never end there, and do not count.
-fn process() -> u64 {
-    locks::forks() << MARK
+/// Returns a tag that identifies this process. A forked child inherits its parent's requests, which
+/// never finish there and must not count.
+fn process_tag() -> u64 {
+    locks::forks() << TAG_SHIFT
 }
 
-/// The steps in `word` that are of `process`.
+/// Returns the steps in `word` if it has the tag `process`, and zero otherwise.
 fn held(word: u64, process: u64) -> u64 {
-    Some(word ^ process).filter(|steps| steps >> MARK == 0).unwrap_or(0)
+    Some(word ^ process).filter(|steps| steps >> TAG_SHIFT == 0).unwrap_or(0)
 }
 
 pub(super) fn set(total: Option<usize>) {
@@ -93,45 +95,49 @@ pub trait Cache: Send + Sync {
 pub fn register_cache(cache: Weak<dyn Cache>) {
     let mut ledger = ledger();
     ledger.caches.retain(|(_, cache)| cache.strong_count() > 0);
-    ledger.caches.push((process(), cache));
+    ledger.caches.push((process_tag(), cache));
 }
 
 fn release_caches() {
     // The caches of a parent process may be locked, and do not count here.
-    let own = |(mark, cache): &(u64, Weak<dyn Cache>)| (*mark == process()).then(|| cache.clone());
-    let caches: Vec<_> = ledger().caches.iter().filter_map(own).collect();
-    caches.iter().filter_map(Weak::upgrade).for_each(|cache| cache.release());
+    let in_this_process =
+        |(tag, cache): &(u64, Weak<dyn Cache>)| (*tag == process_tag()).then(|| cache.clone());
+    let caches: Vec<_> = ledger().caches.iter().filter_map(in_this_process).collect();
+    for cache in caches.iter().filter_map(Weak::upgrade) {
+        cache.release();
+    }
 }
 
-/// Adds `steps` to `account` if it then has at most `limit` bytes.
-fn take(account: &AtomicU64, steps: u64, limit: usize) -> bool {
-    let process = process();
-    let take = |word| {
+/// Adds `steps` to `account` unless the total would exceed `limit` bytes.
+fn try_reserve(account: &AtomicU64, steps: u64, limit: usize) -> bool {
+    let process = process_tag();
+    let try_reserve = |word| {
         let steps = held(word, process) + steps;
         (steps <= (limit / STEP) as u64).then_some(process + steps)
     };
-    account.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
+    account.fetch_update(Ordering::Relaxed, Ordering::Relaxed, try_reserve).is_ok()
 }
 
 /// Returns `steps` that `process` took from `account`.
-fn give(account: &AtomicU64, steps: u64, process: u64) {
-    let give = |word| (word >> MARK == process >> MARK).then(|| word - steps);
-    let _ = account.fetch_update(Ordering::Relaxed, Ordering::Relaxed, give);
+fn unreserve(account: &AtomicU64, steps: u64, process: u64) {
+    let unreserve = |word| (word >> TAG_SHIFT == process >> TAG_SHIFT).then(|| word - steps);
+    let _ = account.fetch_update(Ordering::Relaxed, Ordering::Relaxed, unreserve);
 }
 
 impl Ledger {
-    /// Gives each claim what it is set to, or, where claims of its kind are set to more than their part of the budget, a part of
-    /// that; and requests the rest.
+    /// Distributes the budget. Each claim gets its configured size, scaled down if the claims of
+    /// its kind exceed their share. Requests get the rest.
     fn divide(&self) {
         let mut claimed = 0;
         for (part, divisor) in [(Kept::History, 2), (Kept::Queues, 4)] {
             let shares = || self.shares.iter().filter(|share| share.part == part);
-            let asked: u128 = shares().map(|share| share.most as u128).sum();
-            let room = self.total.map_or(u128::MAX, |total| (total / divisor) as u128);
+            let requested: u128 = shares().map(|share| share.max as u128).sum();
+            let available = self.total.map_or(u128::MAX, |total| (total / divisor) as u128);
             for share in shares() {
-                let limit = match asked <= room {
-                    true => share.most,
-                    false => (share.most as u128 * room / asked) as usize,
+                let limit = if requested <= available {
+                    share.max
+                } else {
+                    (share.max as u128 * available / requested) as usize
                 };
                 share.limit.store(limit, Ordering::Relaxed);
                 claimed += limit;
@@ -144,9 +150,9 @@ impl Ledger {
 }
 
 impl Claim {
-    /// Claims up to `most` bytes for `part`. The budget may allow less.
-    pub fn new(part: Kept, most: usize) -> Claim {
-        let share = Share { part, most, limit: AtomicUsize::new(most), held: AtomicUsize::new(0) };
+    /// Claims up to `max` bytes for `part`. The budget may allow less.
+    pub fn new(part: Kept, max: usize) -> Claim {
+        let share = Share { part, max, limit: AtomicUsize::new(max), held: AtomicUsize::new(0) };
         let share = Arc::new(share);
         let mut ledger = ledger();
         ledger.shares.push(share.clone());
@@ -192,7 +198,7 @@ impl Room {
     /// queries and scrapes together fit in one quarter more. Scrapes that are being sent therefore
     /// cannot starve rules, and other queries cannot take all the remaining memory.
     pub fn hold(&mut self, bytes: usize, quarters: usize) -> Result<(), usize> {
-        let process = process();
+        let process = process_tag();
         if self.process != process {
             *self = Room { steps: 0, query_steps: 0, process };
         }
@@ -203,13 +209,13 @@ impl Room {
         let quarter = REQUESTS_LIMIT.load(Ordering::Relaxed) / 4;
         let (limit, total) = (quarter * quarters, quarter * (quarters + 1).min(4));
         let query_steps = if quarters < 4 { more } else { 0 };
-        if !take(&QUERIES, query_steps, limit) {
+        if !try_reserve(&QUERIES, query_steps, limit) {
             return Err(limit);
         }
-        if !take(&REQUESTS, more, total) {
+        if !try_reserve(&REQUESTS, more, total) {
             release_caches();
-            if !take(&REQUESTS, more, total) {
-                give(&QUERIES, query_steps, process);
+            if !try_reserve(&REQUESTS, more, total) {
+                unreserve(&QUERIES, query_steps, process);
                 return Err(limit);
             }
         }
@@ -221,8 +227,8 @@ impl Room {
 
 impl Drop for Room {
     fn drop(&mut self) {
-        give(&REQUESTS, self.steps, self.process);
-        give(&QUERIES, self.query_steps, self.process);
+        unreserve(&REQUESTS, self.steps, self.process);
+        unreserve(&QUERIES, self.query_steps, self.process);
     }
 }
 
@@ -246,7 +252,7 @@ impl Memory {
             };
             (part, sum(|share| &share.held), sum(|share| &share.limit))
         };
-        let steps = held(REQUESTS.load(Ordering::Relaxed), process());
+        let steps = held(REQUESTS.load(Ordering::Relaxed), process_tag());
         let requests = (steps as usize * STEP, REQUESTS_LIMIT.load(Ordering::Relaxed));
         let parts = [of(Kept::History), of(Kept::Queues), (Kept::Requests, requests.0, requests.1)];
         let limit = ledger.total.unwrap_or_else(|| parts.iter().map(|part| part.2).sum());

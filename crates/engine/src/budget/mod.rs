@@ -1,5 +1,5 @@
-//! What tachometer may take of the process that it runs in: one bound for the memory that all of its parts keep ([`memory`]),
-//! one for the processor time of its own threads ([`processor`]). Recording is in neither.
+//! Limits tachometer's use of process resources: the memory of all its components ([`memory`]), and
+//! the CPU time of its threads ([`processor`]). Neither limit covers recording.
 
 pub(crate) mod allowance;
 pub(crate) mod cgroup;
@@ -13,10 +13,10 @@ use tachometer_kernel::locks;
 use tachometer_kernel::sync::fork_lock::{AcrossForks, ForkLock};
 use tachometer_kernel::sync::held::Held;
 
-/// The accounts; no thread locks one while it has another.
+/// The budget's locks. No thread holds more than one at a time.
 static ACCOUNTS: [&dyn AcrossForks; 2] = [&memory::LEDGER, &processor::PLANNER];
 
-/// Locks an account. No thread has one while the process forks, so a child never inherits it locked.
+/// Locks an account. `fork` waits for these locks, so a child never inherits one locked.
 fn open<T>(account: &'static ForkLock<T>) -> Held<'static, T> {
     locks::join(&ACCOUNTS);
     account.lock()
@@ -95,8 +95,8 @@ impl Budget {
                 format!("{bytes} bytes is below the minimum of {MIN_BUDGET_MEMORY}"),
             );
         }
-        let is_fit = |share: f64| share.is_finite() && share >= MIN_BUDGET_PROCESSOR;
-        if let Some(share) = self.processor.filter(|share| !is_fit(*share)) {
+        let is_valid = |share: f64| share.is_finite() && share >= MIN_BUDGET_PROCESSOR;
+        if let Some(share) = self.processor.filter(|share| !is_valid(*share)) {
             let reason = format!(
                 "{share} is out of range; use a fraction of one CPU that is at least \
                  {MIN_BUDGET_PROCESSOR}, such as 0.05"

@@ -1,8 +1,8 @@
-//! The processor time that the engine's own threads take, by what they do; and, within a [`Budget`](crate::Budget), who has to
-//! wait. All numbers hold for the process.
+//! Measures the CPU time of the engine's threads by kind of work, and throttles work to fit a
+//! [`Budget`](crate::Budget). All values are process-wide.
 
 use super::open;
-use super::plan::{Plan, Turns};
+use super::plan::{Plan, Task};
 use crate::LabelEnum as _;
 use std::array::from_fn;
 use std::cell::Cell;
@@ -32,38 +32,40 @@ crate::labels! {
     }
 }
 
-/// How many there are.
+/// The number of kinds of work.
 pub(crate) const KINDS: usize = Work::ALL.len();
 
-/// How often it is planned anew, and over about how long costs are averaged.
+/// The interval between plans, and the time constant in seconds of the moving averages.
 const PERIOD: Duration = Duration::from_secs(1);
-const MEMORY: f64 = 5.0;
-/// Queries may take at once what they have in so many seconds.
-const BURST: f64 = 10.0;
+const AVERAGING_SECONDS: f64 = 5.0;
+/// The size of the queries' token bucket, in seconds of refill.
+const BURST_SECONDS: f64 = 10.0;
 
-/// Processor time, turns taken, and turns wanted. Each number stands for itself: relaxed.
+/// CPU time, runs started and runs requested. Accesses are `Relaxed` because the counters are
+/// independent.
 static SPENT: [AtomicU64; KINDS] = [const { AtomicU64::new(0) }; KINDS];
-static TAKEN: [AtomicU64; KINDS] = [const { AtomicU64::new(0) }; KINDS];
-static WANTED: [AtomicU64; KINDS] = [const { AtomicU64::new(0) }; KINDS];
+static RUNS_STARTED: [AtomicU64; KINDS] = [const { AtomicU64::new(0) }; KINDS];
+static RUNS_REQUESTED: [AtomicU64; KINDS] = [const { AtomicU64::new(0) }; KINDS];
 pub(super) static PLANNER: ForkLock<Planner> = ForkLock::new(Planner::new());
-/// Whether there is a budget, so that queries need no lock where there is none. Relaxed: who has just missed it sees it soon.
+/// Whether a budget is set, so that queries can skip the lock otherwise. Relaxed: a thread that
+/// misses a change sees it soon afterwards.
 static IS_BOUNDED: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
-    /// What this thread is at, and its processor time when that was last counted.
-    static AT: Cell<Option<(Work, Duration)>> = const { Cell::new(None) };
-    /// The last snapshot is made, of which nothing may be left out.
-    static IS_LAST: Cell<bool> = const { Cell::new(false) };
+    /// This thread's current work, and its CPU time when that work was last charged.
+    static CURRENT: Cell<Option<(Work, Duration)>> = const { Cell::new(None) };
+    /// Whether this thread is taking the final snapshot, which must not be throttled.
+    static IS_FINAL: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Counts this thread's time up to now, and from now on for `next`. Returns what it was at.
-fn turn_to(next: Option<Work>) -> Option<Work> {
+/// Charges this thread's CPU time so far, and switches to `next`. Returns the previous work.
+fn switch_to(next: Option<Work>) -> Option<Work> {
     let now = thread_time();
-    let (work, since) = AT.replace(next.map(|next| (next, now)))?;
+    let (work, since) = CURRENT.replace(next.map(|next| (next, now)))?;
     let spent = now.saturating_sub(since);
     SPENT[work as usize].fetch_add(spent.as_nanos() as u64, Ordering::Relaxed);
     if work == Work::Queries && IS_BOUNDED.load(Ordering::Relaxed) {
-        planner().purse -= spent.as_secs_f64();
+        planner().tokens -= spent.as_secs_f64();
     }
     Some(work)
 }
@@ -76,28 +78,28 @@ pub struct Working(Option<Work>);
 impl Working {
     /// Starts charging this thread's CPU time to `work`.
     pub fn begin(work: Work) -> Working {
-        TAKEN[work as usize].fetch_add(1, Ordering::Relaxed);
-        Working(turn_to(Some(work)))
+        RUNS_STARTED[work as usize].fetch_add(1, Ordering::Relaxed);
+        Working(switch_to(Some(work)))
     }
 }
 
 impl Drop for Working {
     fn drop(&mut self) {
-        turn_to(self.0);
+        switch_to(self.0);
     }
 }
 
 /// Returns how long the HTTP query on this thread must wait because queries have exhausted their
 /// CPU budget, or `None` if it can continue.
 pub fn query_wait() -> Option<Duration> {
-    let is_query = AT.get().is_some_and(|(work, _)| work == Work::Queries);
+    let is_query = CURRENT.get().is_some_and(|(work, _)| work == Work::Queries);
     if !is_query || !IS_BOUNDED.load(Ordering::Relaxed) {
         return None;
     }
-    turn_to(Some(Work::Queries));
+    switch_to(Some(Work::Queries));
     let mut planner = planner();
-    planner.fill(Instant::now());
-    let wait = (planner.purse < 0.0).then(|| -planner.purse / planner.plan.queries);
+    planner.refill(Instant::now());
+    let wait = (planner.tokens < 0.0).then(|| -planner.tokens / planner.plan.queries);
     planner.waited |= wait.is_some();
     wait.and_then(|wait| Duration::try_from_secs_f64(wait).ok())
 }
@@ -117,7 +119,7 @@ impl Pace {
 
     /// Records that a run is due, whether or not it is then throttled.
     pub fn want(&self) {
-        WANTED[self.work as usize].fetch_add(1, Ordering::Relaxed);
+        RUNS_REQUESTED[self.work as usize].fetch_add(1, Ordering::Relaxed);
     }
 
     /// Returns the time until the next run is allowed, which is usually zero.
@@ -126,8 +128,9 @@ impl Pace {
         let step = if self.work == Work::Rules { plan.rules } else { plan.rows };
         let last = *self.last.lock().unwrap_or_else(PoisonError::into_inner);
         match last {
-            // Snapshots come a little early or late, and one that comes early is not put off for another interval.
-            Some(last) if !IS_LAST.get() => (step - step / 8).saturating_sub(last.elapsed()),
+            // Snapshots arrive with some jitter. The margin stops an early one from being deferred
+            // by a whole interval.
+            Some(last) if !IS_FINAL.get() => (step - step / 8).saturating_sub(last.elapsed()),
             _ => Duration::ZERO,
         }
     }
@@ -139,30 +142,30 @@ impl Pace {
     }
 }
 
-/// Makes the last snapshot: no part that it is shown to leaves it out.
+/// Runs `make`, which takes the final snapshot, with throttling disabled.
 pub(crate) fn last<T>(make: impl FnOnce() -> T) -> T {
-    IS_LAST.set(true);
+    IS_FINAL.set(true);
     let made = make();
-    IS_LAST.set(false);
+    IS_FINAL.set(false);
     made
 }
 
 pub(super) struct Planner {
     budget: Option<f64>,
     plan: Plan,
-    /// Processor time that queries may still take, in seconds; below zero, what they took too much.
-    purse: f64,
-    filled: Option<Instant>,
-    /// Whether a query waited since it was last planned.
+    /// The queries' token bucket, in CPU seconds. It is negative if they have overspent.
+    tokens: f64,
+    last_refill: Option<Instant>,
+    /// Whether a query has waited since the last plan.
     waited: bool,
-    planned: Option<Instant>,
+    last_plan: Option<Instant>,
     seen: [[u64; KINDS]; 3],
-    /// Processors taken, seconds a turn, and turns wanted a second: averages.
+    /// Moving averages of the CPU fraction, the seconds per run, and the runs requested per second.
     load: [f64; KINDS],
     cost: [f64; KINDS],
     rate: [f64; KINDS],
-    /// Whether anything was throttled when it was last planned.
-    is_tight: bool,
+    /// Whether anything was throttled at the last plan.
+    is_throttling: bool,
 }
 
 fn planner() -> Held<'static, Planner> {
@@ -174,12 +177,12 @@ pub(super) fn set(budget: Option<f64>) {
     planner.budget = budget;
     IS_BOUNDED.store(budget.is_some(), Ordering::Relaxed);
     planner.replan();
-    planner.purse = planner.plan.queries * BURST;
+    planner.tokens = planner.plan.queries * BURST_SECONDS;
 }
 
-/// Looks at what everything costs, each second or so.
+/// Updates the costs and the plan, at most once per second.
 pub(crate) fn plan() {
-    planner().look(Instant::now());
+    planner().update(Instant::now());
 }
 
 /// Describes what is throttled to stay within the budget, if anything is.
@@ -189,11 +192,14 @@ pub(crate) fn throttling() -> Option<String> {
     }
     let (budget, Plan { rules, rows, .. }) = {
         let planner = planner();
-        (planner.budget.filter(|_| planner.is_tight)?, planner.plan)
+        (planner.budget.filter(|_| planner.is_throttling)?, planner.plan)
     };
-    let every = |step: Duration| match step.is_zero() {
-        true => "with each snapshot".to_owned(),
-        false => format!("every {:.1} s", step.as_secs_f64()),
+    let every = |step: Duration| {
+        if step.is_zero() {
+            "with each snapshot".to_owned()
+        } else {
+            format!("every {:.1} s", step.as_secs_f64())
+        }
     };
     Some(format!(
         "monitoring has used up its CPU budget of {budget}: queries are delayed, rules are evaluated {} and histories store a \
@@ -208,59 +214,60 @@ impl Planner {
         Planner {
             budget: None,
             plan: Plan { rules: Duration::ZERO, rows: Duration::ZERO, queries: f64::INFINITY },
-            purse: 0.0,
-            filled: None,
+            tokens: 0.0,
+            last_refill: None,
             waited: false,
-            planned: None,
+            last_plan: None,
             seen: [[0; KINDS]; 3],
             load: [0.0; KINDS],
             cost: [0.0; KINDS],
             rate: [0.0; KINDS],
-            is_tight: false,
+            is_throttling: false,
         }
     }
 
-    /// Gives queries what they have got since the last time.
-    fn fill(&mut self, now: Instant) {
-        let since = self.filled.replace(now).map_or(Duration::ZERO, |at| now - at);
+    /// Refills the token bucket for the time since the last refill.
+    fn refill(&mut self, now: Instant) {
+        let since = self.last_refill.replace(now).map_or(Duration::ZERO, |at| now - at);
         let rate = self.plan.queries;
-        self.purse = (self.purse + rate * since.as_secs_f64()).min(rate * BURST);
+        self.tokens = (self.tokens + rate * since.as_secs_f64()).min(rate * BURST_SECONDS);
     }
 
-    /// Averages what was counted since the last time, and plans.
-    fn look(&mut self, now: Instant) {
-        let since = self.planned.map(|at| now - at);
+    /// Folds the counters into the moving averages, and recomputes the plan.
+    fn update(&mut self, now: Instant) {
+        let since = self.last_plan.map(|at| now - at);
         if since.is_some_and(|since| since < PERIOD) {
             return;
         }
-        self.planned = Some(now);
-        let counted =
-            [&SPENT, &TAKEN, &WANTED].map(|all| from_fn(|at| all[at].load(Ordering::Relaxed)));
+        self.last_plan = Some(now);
+        let counted = [&SPENT, &RUNS_STARTED, &RUNS_REQUESTED]
+            .map(|all| from_fn(|at| all[at].load(Ordering::Relaxed)));
         let before = std::mem::replace(&mut self.seen, counted);
         let Some(seconds) = since.map(|since| since.as_secs_f64()) else { return };
-        let weight = 1.0 - (-seconds / MEMORY).exp();
+        let weight = 1.0 - (-seconds / AVERAGING_SECONDS).exp();
         for work in 0..KINDS {
-            let [spent, taken, wanted] =
+            let [spent, started, requested] =
                 from_fn(|of| (counted[of][work] - before[of][work]) as f64);
             self.load[work] += (spent * 1e-9 / seconds - self.load[work]) * weight;
-            self.rate[work] += (wanted / seconds - self.rate[work]) * weight;
-            // Turns may be far apart: what the last ones cost counts, however long ago they were.
-            if taken > 0.0 {
-                self.cost[work] += (spent * 1e-9 / taken - self.cost[work]) / 2.0;
+            self.rate[work] += (requested / seconds - self.rate[work]) * weight;
+            // Runs may be far apart, so average their cost per run rather than over time.
+            if started > 0.0 {
+                self.cost[work] += (spent * 1e-9 / started - self.cost[work]) / 2.0;
             }
         }
         self.replan();
         let Plan { rules, rows, .. } = self.plan;
-        self.is_tight = std::mem::take(&mut self.waited) || !rules.is_zero() || !rows.is_zero();
+        self.is_throttling =
+            std::mem::take(&mut self.waited) || !rules.is_zero() || !rows.is_zero();
     }
 
     fn replan(&mut self) {
-        let turns =
-            |work: Work| Turns { cost: self.cost[work as usize], rate: self.rate[work as usize] };
+        let task =
+            |work: Work| Task { cost: self.cost[work as usize], rate: self.rate[work as usize] };
         let fixed = [Work::Cuts, Work::Pages, Work::Pushes].map(|work| self.load[work as usize]);
-        let without = Plan { queries: f64::INFINITY, ..Plan::default() };
-        self.plan = self.budget.map_or(without, |budget| {
-            Plan::new(budget, fixed.iter().sum(), turns(Work::Rules), turns(Work::History))
+        let unlimited = Plan { queries: f64::INFINITY, ..Plan::default() };
+        self.plan = self.budget.map_or(unlimited, |budget| {
+            Plan::new(budget, fixed.iter().sum(), task(Work::Rules), task(Work::History))
         });
     }
 }
@@ -290,7 +297,7 @@ impl Processor {
             work: from_fn(|at| (Work::ALL[at], spent(Work::ALL[at]), planner.load[at])),
             rules_step: planner.plan.rules,
             rows_step: planner.plan.rows,
-            queries_wait: planner.budget.is_some() && planner.purse < 0.0,
+            queries_wait: planner.budget.is_some() && planner.tokens < 0.0,
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Alerts of a declaration, as data. They are there in builds without rules, too.
+//! Alert declarations as data. They are available even without the `rules` feature.
 
 use super::panel::{Apart, PanelUnit};
 use super::prefix::Rename;

@@ -1,4 +1,4 @@
-//! A bundle's page of documentation.
+//! Generates a bundle's Markdown documentation.
 
 use super::alert::{Alert, Condition};
 use super::panel::{Panel, PanelKind, PanelUnit};
@@ -7,8 +7,8 @@ use crate::{Kind, Unit};
 use std::fmt::Write as _;
 use std::time::Duration;
 
-/// The window of rates on the page.
-const SHOWN_WINDOW: &str = "1m";
+/// The rate window used in the documentation.
+const RATE_WINDOW: &str = "1m";
 
 impl Bundle {
     /// Returns the bundle's documentation page in Markdown.
@@ -45,7 +45,9 @@ impl Bundle {
                 "\n## {heading}\n\n| Series | Type | Description | Labels | Question and panel \
                  |\n|---|---|---|---|---|\n"
             );
-            series.iter().for_each(|series| row(&mut page, series));
+            for series in series.iter() {
+                write_row(&mut page, series);
+            }
         }
         let alerts: Vec<_> =
             self.series().iter().filter(|series| !series.alerts().is_empty()).collect();
@@ -53,19 +55,21 @@ impl Bundle {
             page += "\n## Alerts\n";
         }
         for series in alerts {
-            series.alerts().iter().for_each(|alert| warn(&mut page, series, alert));
+            for alert in series.alerts().iter() {
+                write_alert(&mut page, series, alert);
+            }
         }
         page
     }
 }
 
-fn row(page: &mut String, series: &Series) {
+fn write_row(page: &mut String, series: &Series) {
     let what = match series.expression() {
         Some(expression) => format!("{} Derived: {}", escaped(series.help()), code(expression)),
         None => escaped(series.help()),
     };
     let labels: Vec<_> = series.labels().iter().map(label).collect();
-    let panels: Vec<_> = series.panels().iter().map(plotted).collect();
+    let panels: Vec<_> = series.panels().iter().map(describe_panel).collect();
     let _ = writeln!(
         page,
         "| `{}` | {} | {what} | {} | {} |",
@@ -76,8 +80,8 @@ fn row(page: &mut String, series: &Series) {
     );
 }
 
-/// A panel: its question, title, kind, unit, expressions and bounds.
-fn plotted(panel: &Panel) -> String {
+/// Describes a panel: its question, title, kind, unit, expressions and thresholds.
+fn describe_panel(panel: &Panel) -> String {
     let kind = match panel.kind {
         PanelKind::Lines => "lines",
         PanelKind::Heatmap => "heat map",
@@ -93,7 +97,7 @@ fn plotted(panel: &Panel) -> String {
         PanelUnit::Ratio => ", a ratio",
     };
     let plots: Vec<_> =
-        panel.targets.iter().map(|target| code(&target.expression(SHOWN_WINDOW))).collect();
+        panel.targets.iter().map(|target| code(&target.expression(RATE_WINDOW))).collect();
     let bounds: Vec<_> =
         panel.thresholds.iter().map(|threshold| format!("; bound `{}`", threshold.bound)).collect();
     format!(
@@ -107,7 +111,7 @@ fn plotted(panel: &Panel) -> String {
 
 fn kind_and_unit(series: &Series) -> String {
     let kind = match series.kind() {
-        // As pages have it.
+        // Use the type that it is exported as.
         Kind::UpDownCounter => "gauge",
         kind => kind.name(),
     };
@@ -130,7 +134,7 @@ fn label(label: &Label) -> String {
     }
 }
 
-fn warn(page: &mut String, series: &Series, alert: &Alert) {
+fn write_alert(page: &mut String, series: &Series, alert: &Alert) {
     let expression = match &alert.condition {
         Condition::Beyond { expression, bound } => format!("({expression}) {bound}"),
         Condition::Any { expression } => expression.clone(),
@@ -165,7 +169,7 @@ fn seconds(span: Duration) -> String {
     format!("{} s", span.as_secs_f64())
 }
 
-/// A text within a table.
+/// Escapes text for a table cell.
 fn escaped(text: &str) -> String {
     text.replace('|', "\\|")
 }

@@ -78,8 +78,8 @@ pub struct Bundle {
 }
 
 impl Bundle {
-    /// Called by the macro. Names and expressions are given with the prefix `declared` and get `prefix` instead, also where
-    /// expressions name series of the bundles `beside` this one.
+    /// Called by the macro. Replaces the prefix `declared` with `prefix` in all names and
+    /// expressions, including references to series of the bundles in `beside`.
     #[doc(hidden)]
     pub fn new(
         (name, title, help): (&'static str, &'static str, &str),
@@ -141,7 +141,7 @@ impl Bundle {
     /// Removes the alerts that fire when the bundle's series are absent (`absent(…)`). Use this to
     /// monitor a system that may not export the bundle.
     pub fn where_present(mut self) -> Bundle {
-        self.series.iter_mut().for_each(Series::forgive_absence);
+        self.series.iter_mut().for_each(Series::remove_absence_alerts);
         self
     }
 

@@ -1,4 +1,4 @@
-//! Panels of series. The live page, Grafana dashboards and the documentation show the same ones.
+//! Panel declarations, shared by the built-in dashboard, Grafana and the documentation.
 
 use super::alert::{Bound, Severity};
 use super::prefix::Rename;
@@ -160,7 +160,7 @@ impl Panel {
 }
 
 impl Panel {
-    /// Adds a target, unless it is there already.
+    /// Adds a target unless the panel already has its expression.
     pub(super) fn plot(&mut self, target: Target) {
         if self.targets.iter().all(|known| known.text != target.text) {
             self.targets.push(target);
@@ -169,14 +169,14 @@ impl Panel {
 }
 
 impl Apart {
-    /// Finds or adds it among a series' panels, the first of which is the series' own.
-    pub(super) fn among<'a>(&self, panels: &'a mut Vec<Panel>) -> &'a mut Panel {
-        let is_it = |panel: &Panel| panel.title == self.title && panel.unit == self.unit;
-        let found = panels.iter().skip(1).position(is_it).map(|at| at + 1);
+    /// Finds or adds this panel in `panels`, skipping the first, which is the series' main panel.
+    pub(super) fn find_or_add<'a>(&self, panels: &'a mut Vec<Panel>) -> &'a mut Panel {
+        let matches = |panel: &Panel| panel.title == self.title && panel.unit == self.unit;
+        let found = panels.iter().skip(1).position(matches).map(|at| at + 1);
         let at = found.unwrap_or(panels.len());
         if found.is_none() {
-            let made = Panel::new(self.title, PanelKind::Lines);
-            panels.push(made.asks(self.question).shown_in(self.unit));
+            let panel = Panel::new(self.title, PanelKind::Lines);
+            panels.push(panel.asks(self.question).shown_in(self.unit));
         }
         &mut panels[at]
     }
@@ -192,7 +192,8 @@ pub(super) struct Defaults {
 /// The quantiles drawn over a heat map.
 const QUANTILES: [(&str, &str); 3] = [("0.5", "p50"), ("0.99", "p99"), ("0.999", "p99.9")];
 
-/// By type: rates of counters, values of gauges, quantiles over a heat map.
+/// Returns the default panel for a series' type: rates for counters, values for gauges, and a heat
+/// map with quantiles for histograms.
 pub(super) fn defaults(series: &Series) -> Defaults {
     let name = series.full_name();
     let (kind, targets) = match series.kind() {
@@ -201,7 +202,8 @@ pub(super) fn defaults(series: &Series) -> Defaults {
         }
         Kind::Histogram | Kind::FloatHistogram => {
             let quantiles = QUANTILES.map(|(quantile, legend)| {
-                // The first half finds the engine's own and native histograms, the second those scraped as text.
+                // The first operand matches in-process and native histograms, and the second
+                // matches classic ones scraped as text.
                 let text = format!(
                     "histogram_quantile({quantile}, sum(rate({name}[{WINDOW}]))) \
                      or histogram_quantile({quantile}, sum by (le) (rate({name}_bucket[{WINDOW}])))"
@@ -215,7 +217,7 @@ pub(super) fn defaults(series: &Series) -> Defaults {
     };
     let unit = match (series.recorded_unit(), series.kind()) {
         (Unit::Bytes, Kind::Counter | Kind::FloatCounter) => PanelUnit::BytesPerSecond,
-        // Seconds a second: the mean number of operations at a time.
+        // Seconds per second, which is the mean number of concurrent operations.
         (Unit::Nanoseconds | Unit::Seconds, Kind::Counter | Kind::FloatCounter) => {
             PanelUnit::Number
         }

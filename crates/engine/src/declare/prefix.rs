@@ -1,4 +1,5 @@
-//! Renames the series of a bundle in its PromQL expressions, when it is registered under another prefix. Other names stay.
+//! Rewrites a bundle's PromQL expressions when it is registered under another prefix. Names from
+//! outside the bundle are unchanged.
 
 use super::scan::{is_of_name, quoted};
 
@@ -17,7 +18,8 @@ impl<'a> Rename<'a> {
         Rename { from, to, names }
     }
 
-    /// `expression` with the new prefix on the bundle's series. Quoted texts stay as they are.
+    /// Returns `expression` with the new prefix on the bundle's series. Quoted strings are
+    /// unchanged.
     pub(super) fn of(&self, expression: &str) -> String {
         if self.from == self.to {
             return expression.to_owned();
@@ -41,14 +43,14 @@ impl<'a> Rename<'a> {
     }
 
     fn name(&self, token: &str) -> Option<String> {
-        let own = |name: &str| self.names.contains(&name);
+        let is_declared = |name: &str| self.names.contains(&name);
         if let Some(name) = token.strip_prefix(self.from) {
             let stems = SUFFIXES.iter().filter_map(|suffix| name.strip_suffix(suffix));
-            return stems.chain([name]).any(own).then(|| format!("{}{name}", self.to));
+            return stems.chain([name]).any(is_declared).then(|| format!("{}{name}", self.to));
         }
         // A recording rule's name, whose first part is the level: `raft:commit_latency_seconds:p99`.
         let (level, operation) = token.split_once(':')?;
-        let is_own = level == self.from.trim_end_matches('_') && own(token);
+        let is_own = level == self.from.trim_end_matches('_') && is_declared(token);
         is_own.then(|| format!("{}:{operation}", self.to.trim_end_matches('_')))
     }
 }

@@ -1,4 +1,4 @@
-//! A series of a declaration: the settings to register it with, its question, panels and alerts.
+//! A declared series: its registration settings, question, panels and alerts.
 
 use super::alert::Alert;
 use super::panel::{Apart, Panel, PanelKind, PanelUnit, Target, Threshold, defaults};
@@ -49,11 +49,11 @@ struct Declared {
     panel_unit: Option<PanelUnit>,
     states: &'static [(f64, &'static str)],
     targets: Vec<Target>,
-    aside: Vec<(Apart, Target)>,
+    separate_targets: Vec<(Apart, Target)>,
     alerts: Vec<Alert>,
 }
 
-/// A doc comment's text: lines joined, without the space that each begins with.
+/// Converts a doc comment to one line of text with normalized whitespace.
 pub(super) fn text(help: &str) -> String {
     help.split_whitespace().collect::<Vec<_>>().join(" ")
 }
@@ -80,7 +80,7 @@ impl Series {
             panel_unit: None,
             states: &[],
             targets: Vec::new(),
-            aside: Vec::new(),
+            separate_targets: Vec::new(),
             alerts: Vec::new(),
         }))
     }
@@ -97,17 +97,18 @@ impl Series {
         series
     }
 
-    /// Takes type and labels from those of the field: [`BundleField`](crate::BundleField).
+    /// Sets the type and labels from the field's [`BundleField`](crate::BundleField)
+    /// implementation.
     #[doc(hidden)]
     pub fn of(mut self, kind: Kind, labels: fn(&[String]) -> Vec<Label>) -> Self {
         self.0.kind = kind;
-        let mut own = labels(&self.0.keys);
+        let mut field_labels = labels(&self.0.keys);
         if kind == Kind::StateSet {
-            own.iter_mut().filter(|label| label.name.is_empty()).for_each(|label| {
+            for label in field_labels.iter_mut().filter(|label| label.name.is_empty()) {
                 label.name = self.0.name.to_owned();
-            });
+            }
         }
-        self.0.labels.extend(own);
+        self.0.labels.extend(field_labels);
         self
     }
 
@@ -122,26 +123,31 @@ impl Series {
         self.0.labels.splice(..0, labels);
     }
 
-    /// Gives it its prefix, and the section of the one before unless it has its own.
+    /// Applies the bundle's prefix. A series without a section inherits that of the previous one.
     pub(super) fn place(&mut self, prefix: &str, rename: &Rename<'_>, section: &mut String) {
-        let own = &mut *self.0;
-        if own.section.is_empty() {
-            own.section.clone_from(section);
+        let declared = &mut *self.0;
+        if declared.section.is_empty() {
+            declared.section.clone_from(section);
         } else {
-            section.clone_from(&own.section);
+            section.clone_from(&declared.section);
         }
-        own.full_name = match own.name.contains(':') {
-            true => rename.of(own.name),
-            false => format!("{prefix}{}", own.name),
+        declared.full_name = if declared.name.contains(':') {
+            rename.of(declared.name)
+        } else {
+            format!("{prefix}{}", declared.name)
         };
-        if let Some(expression) = &mut own.expression {
+        if let Some(expression) = &mut declared.expression {
             *expression = rename.of(expression);
-            let keys = std::mem::take(&mut own.keys);
-            own.labels.extend(keys.into_iter().map(|name| Label { name, values: None }));
+            let keys = std::mem::take(&mut declared.keys);
+            declared.labels.extend(keys.into_iter().map(|name| Label { name, values: None }));
         }
-        let aside = own.aside.iter_mut().map(|(_, target)| target);
-        own.targets.iter_mut().chain(aside).for_each(|target| target.rename(rename));
-        own.alerts.iter_mut().for_each(|alert| alert.rename(rename));
+        let separate_targets = declared.separate_targets.iter_mut().map(|(_, target)| target);
+        for target in declared.targets.iter_mut().chain(separate_targets) {
+            target.rename(rename);
+        }
+        for alert in declared.alerts.iter_mut() {
+            alert.rename(rename);
+        }
     }
 
     /// See [`MetricBuilder::unit`](crate::MetricBuilder::unit).
@@ -219,7 +225,9 @@ impl Series {
         expression: impl Into<String>,
         legend: &'static str,
     ) -> Self {
-        self.0.aside.push((Apart { title, question, unit }, Target::new(expression, legend)));
+        self.0
+            .separate_targets
+            .push((Apart { title, question, unit }, Target::new(expression, legend)));
         self
     }
 
@@ -302,7 +310,7 @@ impl Series {
         self.0.low_is_worse
     }
 
-    pub(super) fn forgive_absence(&mut self) {
+    pub(super) fn remove_absence_alerts(&mut self) {
         self.0.alerts.retain(|alert| !alert.expression().starts_with("absent("));
     }
 
@@ -327,7 +335,7 @@ impl Series {
         let by_type = defaults(self);
         let mut panels = vec![Panel {
             title: match self.0.title {
-                "" => in_words(self.0.name),
+                "" => default_title(self.0.name),
                 title => title.to_owned(),
             },
             question: self.0.question.to_owned(),
@@ -341,24 +349,28 @@ impl Series {
         for alert in &self.0.alerts {
             let Some(bound) = alert.bound() else { continue };
             let panel = match &alert.apart {
-                Some(apart) => apart.among(&mut panels),
+                Some(apart) => apart.find_or_add(&mut panels),
                 None => &mut panels[0],
             };
             panel.targets.push(Target::new(alert.expression(), ""));
             panel.thresholds.push(Threshold { bound, severity: alert.severity, alert: alert.name });
         }
-        // An expression that an alert has plotted already is left out.
-        let own = if self.0.targets.is_empty() { by_type.targets } else { self.0.targets.clone() };
-        own.into_iter().for_each(|target| panels[0].plot(target));
-        for (apart, target) in &self.0.aside {
-            apart.among(&mut panels).plot(target.clone());
+        // Skip expressions that an alert has already added.
+        let targets =
+            if self.0.targets.is_empty() { by_type.targets } else { self.0.targets.clone() };
+        for target in targets {
+            panels[0].plot(target);
+        }
+        for (apart, target) in &self.0.separate_targets {
+            apart.find_or_add(&mut panels).plot(target.clone());
         }
         panels
     }
 }
 
-/// `commit_latency_seconds` as `Commit latency`: without unit and suffix.
-fn in_words(name: &str) -> String {
+/// Derives a title from a name by dropping its suffixes: `commit_latency_seconds` becomes
+/// `Commit latency`.
+fn default_title(name: &str) -> String {
     let plain = ["_total", "_seconds", "_bytes", "_ratio", "_timestamp"]
         .iter()
         .fold(name, |name, suffix| name.strip_suffix(suffix).unwrap_or(name));

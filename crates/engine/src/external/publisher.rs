@@ -1,4 +1,4 @@
-//! Puts values into a registry's snapshots, and reports those that it refuses.
+//! Publishes external values in a registry's snapshots, and reports the series that it rejects.
 
 use super::{Cause, Collected, CollectedFamily, Refusal};
 use crate::Registry;

@@ -1,14 +1,17 @@
-//! The clock of timers: the processor's time-stamp counter (on ARM, the generic timer) where it is invariant and the kernel trusts it, the system's
-//! monotonic clock elsewhere.
+//! The clock that timers use: the CPU's time-stamp counter (the generic timer on ARM) if it is
+//! invariant and the kernel trusts it, and the system's monotonic clock otherwise.
 //!
-//! A time stamp is one instruction and a time span one multiplication: the counter's rate, as nanoseconds a tick in
-//! 32.32 fixed point. The first registration of a histogram measures the rate against the system clock for about two milliseconds; every tick
-//! measures it again over all the time since, so that the error falls from about 50 ppm at first to below one within
-//! seconds. Out-of-order execution may shift a stamp by some tens of cycles: no serializing instruction is spent on it.
+//! Taking a timestamp is one instruction, and converting a span is one multiplication by the
+//! counter's rate, in nanoseconds per tick as 32.32 fixed point. The first histogram registration
+//! calibrates the rate against the system clock for about two milliseconds. Each snapshot refines
+//! it over the whole time since then, so the error falls from about 50 ppm to below 1 ppm within
+//! seconds. No serializing instruction is used, so out-of-order execution may shift a timestamp by
+//! a few dozen cycles.
 //!
-//! The two clocks part where a machine sleeps or is paused: the counter goes on, the system's monotonic clock does not; and
-//! the counter may begin anew where a machine is moved. Over all the time since, the rate would then be wrong for as long
-//! again, so a rate that is suddenly another is not believed, and the measurement begins anew ([`Track::settle`]).
+//! The two clocks diverge if a machine is suspended or paused, because only the counter keeps
+//! running. The counter may also reset when a machine migrates. Averaging over such an event would
+//! leave the rate wrong for a long time, so a sudden change is rejected and the measurement
+//! restarts ([`Calibration::update`]).
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -62,19 +65,19 @@ impl Stamp {
     }
 }
 
-/// Nanoseconds a tick, times 2³². Zero until the clock is calibrated.
+/// Nanoseconds per tick, times 2³². Zero until the clock is calibrated.
 static RATE: AtomicU64 = AtomicU64::new(0);
-/// One nanosecond a tick: the system clock is in use.
+/// A rate of one nanosecond per tick, which means that the system clock is in use.
 const SYSTEM: u64 = 1 << 32;
-/// How long the first calibration looks at both clocks.
-const FIRST_LOOK: Duration = Duration::from_millis(2);
-/// How long each later one does, at least.
-const LOOK: Duration = Duration::from_millis(100);
+/// The duration of the initial calibration.
+const INITIAL_MEASUREMENT: Duration = Duration::from_millis(2);
+/// The minimum duration of each later measurement.
+const MIN_MEASUREMENT: Duration = Duration::from_millis(100);
 
-/// A time stamp, in ticks since an arbitrary moment.
+/// Returns a timestamp, in ticks since an arbitrary origin.
 #[inline(always)]
 pub(crate) fn ticks() -> u64 {
-    // Relaxed: the rate publishes nothing but itself.
+    // Relaxed: the rate publishes no other data.
     match RATE.load(Ordering::Relaxed) {
         0 => first_ticks(),
         SYSTEM => system_ns(),
@@ -88,7 +91,7 @@ pub(crate) fn elapsed_ns(start: u64) -> u64 {
     ns_between(start, ticks())
 }
 
-/// Nanoseconds from one stamp to another; zero if they are the other way round.
+/// Returns the nanoseconds from `start` to `end`, or zero if `end` is earlier.
 #[inline(always)]
 pub(crate) fn ns_between(start: u64, end: u64) -> u64 {
     to_ns(end.saturating_sub(start))
@@ -109,114 +112,118 @@ fn first_ticks() -> u64 {
 
 /// The name of the clock in use, for the engine's status.
 pub(crate) fn name() -> &'static str {
-    match counter_is_good() {
+    match counter_is_usable() {
         true if cfg!(target_arch = "aarch64") => "cntvct",
         true => "tsc",
         false => "system",
     }
 }
 
-/// Measures the rate, if that was not done.
+/// Measures the rate unless it is already known.
 pub(crate) fn calibrate() {
     if RATE.load(Ordering::Relaxed) != 0 {
         return;
     }
-    if !counter_is_good() {
+    if !counter_is_usable() {
         RATE.store(SYSTEM, Ordering::Relaxed);
         return;
     }
-    // Without a lock: several threads may be here at once, each with a rate that will do.
+    // No lock is needed: threads may race here, and any of their results is good enough.
     let first = reading();
-    while first.at.elapsed() < FIRST_LOOK {
+    while first.at.elapsed() < INITIAL_MEASUREMENT {
         std::hint::spin_loop();
     }
-    // A counter that stands still is none; the next look will tell.
+    // If the counter did not advance, use a placeholder that the next measurement corrects.
     let rate = rate(first, reading()).unwrap_or(SYSTEM + 1);
     // Relaxed: as above.
     let _ = RATE.compare_exchange(0, rate, Ordering::Relaxed, Ordering::Relaxed);
 }
 
-/// Measures the rate over all the time since the first look. Called after each cut.
+/// Refines the rate over the whole time since the first measurement. Called after each cut.
 pub(crate) fn refine() {
-    static TRACK: Mutex<Option<Track>> = Mutex::new(None);
+    static CALIBRATION: Mutex<Option<Calibration>> = Mutex::new(None);
     static CALLS: AtomicU64 = AtomicU64::new(1);
-    if !counter_is_good() {
+    if !counter_is_usable() {
         return;
     }
-    // Relaxed, all: as above. The kernel may find out later, too. What was being timed then counts as no time.
+    // Relaxed: the count publishes no other data. The kernel may find the counter unstable at any
+    // time. Timers that are running during the switch then measure zero.
     if CALLS.fetch_add(1, Ordering::Relaxed).is_multiple_of(64) && !kernel_trusts_counter() {
         return use_system_clock();
     }
-    // Another engine's thread is at it, or was when this process was forked.
-    let Ok(mut track) = TRACK.try_lock() else { return };
+    // Another engine's thread holds the lock, or held it when this process was forked.
+    let Ok(mut calibration) = CALIBRATION.try_lock() else { return };
     let now = reading();
-    // Relaxed, both: as above.
+    // Relaxed, here and below: the rate publishes no other data.
     let known = RATE.load(Ordering::Relaxed);
-    let rate = track.get_or_insert(Track::from(now)).settle(now, known);
+    let rate = calibration.get_or_insert(Calibration::from(now)).update(now, known);
     if rate != known && known != SYSTEM {
         // Fails if another thread has just switched to the system clock.
         let _ = RATE.compare_exchange(known, rate, Ordering::Relaxed, Ordering::Relaxed);
     }
 }
 
-/// Stops using the processor's counter, for the rest of the process.
+/// Switches to the system clock for the rest of the process's life.
 pub(super) fn use_system_clock() {
-    // Relaxed, both: each publishes nothing but itself.
-    IS_GOOD.store(1, Ordering::Relaxed);
+    // Relaxed: neither value publishes other data.
+    IS_USABLE.store(1, Ordering::Relaxed);
     RATE.store(SYSTEM, Ordering::Relaxed);
 }
 
-/// Both clocks at one moment.
+/// A simultaneous reading of both clocks.
 #[derive(Clone, Copy, Debug)]
 struct Reading {
     tick: u64,
     at: Instant,
 }
 
-/// The measurement of the rate.
+/// The state of the rate measurement.
 #[derive(Debug)]
-struct Track {
-    /// Where it began.
+struct Calibration {
+    /// The start of the measurement.
     origin: Reading,
     last: Reading,
-    /// It began anew, as the last rate was not the known one: whichever comes next holds.
-    doubted: bool,
+    /// Whether the measurement restarted after an unexpected rate. If so, the next rate is
+    /// accepted.
+    restarted: bool,
 }
 
-impl Track {
-    fn from(origin: Reading) -> Track {
-        Track { origin, last: origin, doubted: false }
+impl Calibration {
+    fn from(origin: Reading) -> Calibration {
+        Calibration { origin, last: origin, restarted: false }
     }
 
-    /// The rate since the origin, or the `known` one (zero: none) where that cannot be told.
+    /// Returns the rate since the origin, or `known` (zero if there is none) if it cannot be
+    /// determined.
     ///
-    /// The first look is off by some 50 ppm. Where the rate since the last reading differs by more than a thousandth, one
-    /// of the clocks has jumped, which says nothing of the rate; or the known rate is wrong. The next reading tells.
-    fn settle(&mut self, now: Reading, known: u64) -> u64 {
-        if now.at.saturating_duration_since(self.last.at) < LOOK {
+    /// The initial calibration is accurate to about 50 ppm. If the rate since the last reading
+    /// differs by more than 0.1%, either a clock has jumped or the known rate is wrong. The next
+    /// reading decides.
+    fn update(&mut self, now: Reading, known: u64) -> u64 {
+        if now.at.saturating_duration_since(self.last.at) < MIN_MEASUREMENT {
             return known;
         }
         let recent = rate(self.last, now);
         let is_known = |rate: u64| known == 0 || rate.abs_diff(known) <= known / 1_000;
-        if !recent.is_some_and(|rate| self.doubted || is_known(rate)) {
-            *self = Track { doubted: true, ..Track::from(now) };
+        if !recent.is_some_and(|rate| self.restarted || is_known(rate)) {
+            *self = Calibration { restarted: true, ..Calibration::from(now) };
             return known;
         }
-        (self.last, self.doubted) = (now, false);
+        (self.last, self.restarted) = (now, false);
         rate(self.origin, now).unwrap_or(known)
     }
 }
 
-/// The rate between two moments; `None` if the counter did not go forward.
+/// Returns the rate between two readings, or `None` if the counter did not advance.
 fn rate(from: Reading, to: Reading) -> Option<u64> {
     let (ticks, span) = (to.tick.wrapping_sub(from.tick), to.at.saturating_duration_since(from.at));
     let is_forward = ticks > 0 && ticks < 1 << 62;
     let rate = is_forward.then(|| ((span.as_nanos() << 32) / u128::from(ticks)) as u64)?;
-    // Never the two values that have another meaning.
+    // Avoid the sentinel values, zero and `SYSTEM`.
     Some(if rate == SYSTEM { SYSTEM + 1 } else { rate.max(1) })
 }
 
-/// Both clocks now: the closest of a few readings, so that a preemption in between does not spoil it.
+/// Reads both clocks several times and returns the tightest reading, to filter out preemption.
 fn reading() -> Reading {
     let one = |_| {
         let before = counter();
@@ -237,7 +244,8 @@ fn system_ns() -> u64 {
 #[cfg(target_arch = "x86_64")]
 #[inline(always)]
 fn counter() -> u64 {
-    // SAFETY: every x86-64 processor has the instruction; and `counter_is_good` has asked whether this process may use it.
+    // SAFETY: every x86-64 CPU has the instruction, and `counter_is_usable` has checked that this
+    // process may use it.
     unsafe { core::arch::x86_64::_rdtsc() }
 }
 
@@ -245,7 +253,8 @@ fn counter() -> u64 {
 #[inline(always)]
 fn counter() -> u64 {
     let ticks;
-    // SAFETY: reads a register; `counter_is_good` has asked whether this process may.
+    // SAFETY: this only reads a register, and `counter_is_usable` has checked that this process may
+    // do so.
     unsafe {
         core::arch::asm!("mrs {}, cntvct_el0", out(reg) ticks, options(nomem, nostack, preserves_flags))
     };
@@ -257,17 +266,17 @@ fn counter() -> u64 {
     system_ns()
 }
 
-/// The answer of [`counter_is_good`]: not known yet, no, yes.
-static IS_GOOD: AtomicU64 = AtomicU64::new(0);
+/// The cached result of [`counter_is_usable`]: 0 for unknown, 1 for no and 2 for yes.
+static IS_USABLE: AtomicU64 = AtomicU64::new(0);
 
 /// Whether the CPU has a usable counter, and the kernel trusts it.
-fn counter_is_good() -> bool {
-    // Relaxed: a cached answer; CPUID is slow under a hypervisor.
-    match IS_GOOD.load(Ordering::Relaxed) {
+fn counter_is_usable() -> bool {
+    // Relaxed: this is only a cache, because CPUID is slow under a hypervisor.
+    match IS_USABLE.load(Ordering::Relaxed) {
         0 => {
-            let yes = counter_is_invariant() && kernel_trusts_counter();
-            IS_GOOD.store(1 + yes as u64, Ordering::Relaxed);
-            yes
+            let is_usable = counter_is_invariant() && kernel_trusts_counter();
+            IS_USABLE.store(1 + is_usable as u64, Ordering::Relaxed);
+            is_usable
         }
         known => known == 2,
     }
@@ -276,7 +285,7 @@ fn counter_is_good() -> bool {
 /// Whether the counter ticks at one rate through all power states (CPUID 8000_0007h, EDX bit 8).
 #[cfg(target_arch = "x86_64")]
 fn counter_is_invariant() -> bool {
-    // SAFETY: every x86-64 processor has the instruction. Compilers since 1.94 know that.
+    // SAFETY: every x86-64 CPU has the instruction. The function is safe since Rust 1.94.
     #[allow(unused_unsafe)]
     let cpuid = |leaf| unsafe { core::arch::x86_64::__cpuid(leaf) };
     cpuid(0x8000_0000).eax >= 0x8000_0007 && cpuid(0x8000_0007).edx & 1 << 8 != 0
@@ -288,18 +297,19 @@ fn counter_is_invariant() -> bool {
     cfg!(all(target_arch = "aarch64", any(target_os = "linux", target_os = "macos")))
 }
 
-/// Whether this thread may read the counter (`PR_SET_TSC`), and the kernel has not found it unstable: then it is no longer among
-/// the clocks to choose from. Allocates nothing, as a host's allocator may be timed.
+/// Returns whether this thread may read the counter (`PR_SET_TSC`) and the kernel still lists it as
+/// a clock source, which it stops doing if the counter is unstable. This must not allocate, because
+/// the application's allocator may use timers.
 #[cfg(target_os = "linux")]
 fn kernel_trusts_counter() -> bool {
     use std::io::Read as _;
     const NAMES: &str = "/sys/devices/system/clocksource/clocksource0/available_clocksource";
     let mut may_read = libc::PR_TSC_ENABLE;
-    // SAFETY: a valid place for the answer.
+    // SAFETY: `may_read` is a valid location for the result.
     unsafe { libc::prctl(libc::PR_GET_TSC, &mut may_read) };
     let mut names = [0; 256];
     let length = std::fs::File::open(NAMES).and_then(|mut file| file.read(&mut names));
-    // Where the kernel does not say, the processor's word counts.
+    // If the list cannot be read, trust the CPU's claim.
     may_read == libc::PR_TSC_ENABLE && length.map_or(true, |length| has_counter(&names[..length]))
 }
 
@@ -308,7 +318,7 @@ fn kernel_trusts_counter() -> bool {
     true
 }
 
-/// Whether the counter is among the names of clocks.
+/// Returns whether a list of clock sources includes the counter.
 #[cfg(target_os = "linux")]
 fn has_counter(names: &[u8]) -> bool {
     names.split(u8::is_ascii_whitespace).any(|name| matches!(name, b"tsc" | b"arch_sys_counter"))
@@ -323,30 +333,37 @@ mod tests {
         let (outer, start, inner) = (Instant::now(), ticks(), Instant::now());
         std::thread::sleep(Duration::from_millis(20));
         refine();
-        // One span of the system clock lies inside ours and one around it, however long this thread is preempted.
+        // The inner and outer spans bracket the measured one, however long this thread is
+        // preempted.
         let (least, ours, most) = (inner.elapsed(), elapsed_ns(start), outer.elapsed());
         let allowed = least.mul_f64(0.95)..most.mul_f64(1.05);
         assert!(allowed.contains(&Duration::from_nanos(ours)), "{ours} ns is not in {allowed:?}");
     }
 
-    /// A counter of three ticks a nanosecond, read each second for `seconds`; whether the rate is right at each.
-    fn run(track: &mut Track, now: &mut Reading, rate: &mut u64, seconds: usize) -> Vec<bool> {
+    /// Simulates a 3 GHz counter that is read once per second. Returns whether each rate was
+    /// correct.
+    fn run(
+        calibration: &mut Calibration,
+        now: &mut Reading,
+        rate: &mut u64,
+        seconds: usize,
+    ) -> Vec<bool> {
         let second = |_| {
             now.at += Duration::from_secs(1);
             now.tick = now.tick.wrapping_add(3_000_000_000);
-            *rate = track.settle(*now, *rate);
+            *rate = calibration.update(*now, *rate);
             rate.abs_diff((1 << 32) / 3) < 10
         };
         (0..seconds).map(second).collect()
     }
 
     #[test]
-    fn the_rate_outlives_clocks_that_jump() {
+    fn the_rate_survives_clock_jumps() {
         let mut now = Reading { tick: 5, at: Instant::now() };
-        let (mut track, mut rate) = (Track::from(now), 0);
-        assert_eq!(run(&mut track, &mut now, &mut rate, 100), [true; 100]);
-        // The machine slept for a while, of which the system's clock knows nothing; was moved to one whose counter had
-        // just begun, or to one that was years old.
+        let (mut calibration, mut rate) = (Calibration::from(now), 0);
+        assert_eq!(run(&mut calibration, &mut now, &mut rate, 100), [true; 100]);
+        // The machine was suspended, which the system clock does not count, or migrated to a host
+        // whose counter is much lower or higher.
         for tick in [
             now.tick + 30_000_000,
             now.tick + 3_600 * 3_000_000_000,
@@ -355,17 +372,17 @@ mod tests {
             u64::MAX - 5,
         ] {
             now.tick = tick;
-            assert_eq!(run(&mut track, &mut now, &mut rate, 100), [true; 100], "{tick}");
+            assert_eq!(run(&mut calibration, &mut now, &mut rate, 100), [true; 100], "{tick}");
         }
-        // Two jumps, one right after the other, spoil it for moments only.
+        // Two consecutive jumps disturb the rate only briefly.
         for _ in 0..2 {
             now.tick += 500_000_000;
-            run(&mut track, &mut now, &mut rate, 1);
+            run(&mut calibration, &mut now, &mut rate, 1);
         }
-        assert_eq!(run(&mut track, &mut now, &mut rate, 100)[4..], [true; 96]);
-        // A first look that was far off, or a machine whose counter runs at another rate.
+        assert_eq!(run(&mut calibration, &mut now, &mut rate, 100)[4..], [true; 96]);
+        // A badly wrong initial calibration, or a host whose counter has another rate.
         rate *= 2;
-        assert_eq!(run(&mut track, &mut now, &mut rate, 100)[2..], [true; 98]);
+        assert_eq!(run(&mut calibration, &mut now, &mut rate, 100)[2..], [true; 98]);
     }
 
     #[test]

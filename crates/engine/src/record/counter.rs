@@ -1,4 +1,4 @@
-//! `Counter`: a count that only rises.
+//! `Counter`: a count that only increases.
 
 use super::handle::scalar_handle;
 use tachometer_kernel::record::{Update, apply, try_add};
@@ -65,7 +65,8 @@ pub(crate) fn add(slot: u32, n: u64) {
     }
 }
 
-/// `extern "C"` tells the compiler that it does not unwind, so a caller need not keep its group in memory.
+/// `extern "C"` guarantees that this does not unwind, so a caller need not keep its group in
+/// memory.
 #[cold]
 #[inline(never)]
 pub(crate) extern "C" fn add_slowly(slot: u32, n: u64) {

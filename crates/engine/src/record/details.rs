@@ -1,7 +1,7 @@
-//! What a handle knows besides its route, packed into 20 bytes.
+//! A handle's data other than its route, packed into 20 bytes.
 //!
-//! An update reads only the route. In an application with many handles the cost is the cache lines that the routes are spread over, so
-//! everything else is kept as small as possible.
+//! An update reads only the route. With many handles, the cost depends on how many cache lines the
+//! routes span, so everything else is kept as small as possible.
 
 use super::ignored::{IgnoredSetters, Setter};
 use crate::limits::{MAX_HELP_BYTES, MAX_NAME_BYTES};
@@ -10,7 +10,7 @@ use std::mem::ManuallyDrop;
 use std::panic::Location;
 use tachometer_model::definition::UNITS;
 
-/// Some of the bits of [`Details`].
+/// A bit field in [`Details`].
 #[derive(Clone, Copy)]
 struct Field {
     shift: u32,
@@ -31,7 +31,7 @@ const FIGURES: Field = Field { shift: 26, width: 2 };
 const IGNORED: Field = Field { shift: 28, width: 3 };
 const IS_HELD: Field = Field { shift: 31, width: 1 };
 
-// Text that is cut to fit is still too long for the registry.
+// Truncated text must still be long enough for the registry to reject it.
 const _: () = assert!(NAME_LEN.max() as usize > MAX_NAME_BYTES + 4);
 const _: () = assert!(HELP_LEN.max() as usize > MAX_HELP_BYTES + 4);
 
@@ -50,7 +50,7 @@ unsafe impl Send for Details {}
 // SAFETY: as above.
 unsafe impl Sync for Details {}
 
-/// The length of the longest prefix of `text` that fits `field`.
+/// Returns the length of the longest prefix of `text` that fits `field`.
 const fn fitting_len(text: &str, field: Field) -> u32 {
     let mut len = if text.len() < field.max() as usize { text.len() } else { field.max() as usize };
     while !text.is_char_boundary(len) {
@@ -88,7 +88,8 @@ impl Details {
         self.set(FIGURES, precision.figures() as u32);
     }
 
-    /// Notes that `setter`, one of the first three, had no effect. The help text is forgotten.
+    /// Records that `setter`, which must be one of the first three, had no effect. This overwrites
+    /// the help text.
     #[track_caller]
     pub(super) const fn ignore(&mut self, setter: Setter) {
         assert!((setter as u32) < IGNORED.width);
@@ -125,7 +126,7 @@ impl Details {
         (self.get(IGNORED) == 0).then(|| unsafe { text(self.second, self.get(HELP_LEN)) })
     }
 
-    /// Another hold on the slot, if this has one.
+    /// Returns a clone of the held slot, if there is one.
     pub(super) fn held(&self) -> Option<HeldSlot> {
         // SAFETY: see `first`. The value that is made from the pointer is not dropped.
         let borrow = || ManuallyDrop::new(unsafe { HeldSlot::from_raw(self.first.cast()) });
@@ -136,7 +137,7 @@ impl Details {
 /// # Safety
 /// `start` is not null, and begins `len` bytes of static UTF-8.
 unsafe fn text(start: *const u8, len: u32) -> &'static str {
-    // SAFETY: the caller's.
+    // SAFETY: guaranteed by the caller.
     unsafe { std::str::from_utf8_unchecked(std::slice::from_raw_parts(start, len as usize)) }
 }
 

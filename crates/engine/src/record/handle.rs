@@ -1,4 +1,4 @@
-//! What all handles share: a slot that is known, or will be on first use.
+//! The part common to all handles: a slot that is bound at registration or on first use.
 
 use super::clock;
 use super::details::Details;
@@ -19,10 +19,10 @@ pub(crate) fn single() -> Combinations {
     vec![vec![]]
 }
 
-/// The slot of a handle, and what keeps it.
+/// A handle's slot, and the reference that keeps it alive.
 ///
-/// A bound route never changes. It comes from the registry, so nothing that is set on the handle can affect where it records. The
-/// global registry keeps the slot of a `static` for ever.
+/// A bound route never changes. It comes from the registry, so no setter can affect where the
+/// handle records. The global registry never frees the slot of a `static`.
 #[repr(C)]
 pub struct HandleSlot {
     binding: Binding,
@@ -50,7 +50,7 @@ impl HandleSlot {
         Self::new(held.route(), Details::holding(held))
     }
 
-    /// The slot of a handle whose records are not kept.
+    /// Returns a slot whose updates are discarded.
     pub(crate) fn discarding(kind: Kind) -> Self {
         Self::new(discard_route(kind), Details::declared("", ""))
     }
@@ -104,12 +104,13 @@ impl HandleSlot {
         Ok(())
     }
 
-    /// A route to record by. Registers an unbound handle, and logs the ignored setters of a diverted one.
+    /// Returns a usable route. Registers an unbound handle, and logs the ignored setters of a
+    /// diverted one.
     ///
-    /// Both allocate, so neither is done while the thread is already inside the engine, as it is when a global allocator records.
-    /// An unbound handle then discards the record.
+    /// Both allocate, so neither is done while the thread is already inside the engine, as it is
+    /// when a global allocator records. An unbound handle then discards the update.
     ///
-    /// `extern "C"` tells the compiler that it does not unwind. Nothing in a registration panics.
+    /// `extern "C"` guarantees that this does not unwind. Registration never panics.
     #[cold]
     #[inline(never)]
     #[allow(improper_ctypes_definitions)]
@@ -122,7 +123,7 @@ impl HandleSlot {
         let route = self.route();
         if route.is_bound() {
             if route.is_diverted() {
-                self.warn_of_setters();
+                self.warn_about_ignored_setters();
             }
             return route.resumed();
         }
@@ -134,7 +135,7 @@ impl HandleSlot {
         route
     }
 
-    fn warn_of_setters(&self) {
+    fn warn_about_ignored_setters(&self) {
         if let Some(_busy) = Busy::begin()
             && self.binding.resume()
         {
@@ -166,7 +167,8 @@ impl HandleSlot {
         }
     }
 
-    /// The slot for another handle that records by `route`, which leads to one of the slots that this one keeps.
+    /// Returns a slot for another handle that records through `route`, which must lead to one of
+    /// the slots that this handle keeps alive.
     pub(crate) fn share(&self, route: Route) -> HandleSlot {
         Self::new(route, self.details.held().map_or(Details::declared("", ""), Details::holding))
     }
@@ -177,19 +179,19 @@ impl HandleSlot {
     }
 }
 
-/// Calibrates the clock when a histogram is registered, so that its first timer does not.
+/// Calibrates the clock when a histogram is registered, so that its first timer does not have to.
 fn prepare_timers(kind: Kind) {
     if kind == Kind::Histogram {
         clock::calibrate();
     }
 }
 
-/// The route to a slot whose records no series shows.
+/// Returns a route whose updates appear in no series.
 pub(crate) fn discard_route(kind: Kind) -> Route {
     Route::new(if kind == Kind::Histogram { NOWHERE } else { SINK }, 0).into_sink()
 }
 
-/// Writes the parts of a scalar handle type that differ only in name and kind.
+/// Defines the parts that all scalar handle types share.
 macro_rules! scalar_handle {
     ($(#[$doc:meta])* $name:ident, $(#[$ref_doc:meta])* $reference:ident, $kind:ident) => {
         $(#[$doc])*

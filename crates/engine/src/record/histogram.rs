@@ -222,7 +222,8 @@ impl Histogram {
 }
 
 impl<'a> HistogramRef<'a> {
-    /// The series that is `offset` slots after that of `route`, which must be a histogram's bound route.
+    /// Refers to the series `offset` slots after that of `route`, which must be a histogram's bound
+    /// route.
     #[inline(always)]
     pub(crate) fn new(route: Route, offset: u32) -> Self {
         let (slot, scale) = (route.slot() + offset, DurationScale(route.tag()));
@@ -311,7 +312,8 @@ fn record_converted(slot: u32, scale: DurationScale, duration: Duration, n: u64)
     record(scale.slot(slot), scale.value(duration), n);
 }
 
-/// `extern "C"` tells the compiler that it does not unwind, so a caller need not keep its group in memory.
+/// `extern "C"` guarantees that this does not unwind, so a caller need not keep its group in
+/// memory.
 #[cold]
 #[inline(never)]
 pub(crate) extern "C" fn record_slowly(slot: u32, value: u64, n: u64) {

@@ -1,6 +1,7 @@
 //! Warnings about setters that were called on a handle that is already registered.
 //!
-//! Setters are `const fn` and cannot log. They note the call here and send the handle's next use to its slow path, which logs.
+//! Setters are `const fn` and cannot log. They record the call here and divert the handle's next
+//! use to its slow path, which logs it.
 
 use crate::tell::{Level, tell};
 use std::collections::BTreeSet;

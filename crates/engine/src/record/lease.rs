@@ -1,4 +1,5 @@
-//! Recording in a slot that can be taken back while handles of it exist. [`tachometer_kernel::lease`] explains why nothing is lost.
+//! Recording in a slot that can be reclaimed while handles to it exist.
+//! [`tachometer_kernel::lease`] explains why no update is lost.
 
 use super::float::bounds::Bounds;
 use super::float::cells::BucketCells;
@@ -76,7 +77,7 @@ impl Lease {
     }
 }
 
-/// What a float histogram needs in addition to its [`Lease`].
+/// The state that a float histogram needs in addition to its [`Lease`].
 #[derive(Debug)]
 pub struct LeasedBuckets {
     /// Relaxed: it is stored before the lease is renewed, and loaded after the lease is claimed.
@@ -88,8 +89,12 @@ pub struct LeasedBuckets {
 impl LeasedBuckets {
     /// Creates the state for the float histogram in `held`.
     pub fn new(held: &HeldSlot) -> LeasedBuckets {
-        let (detail, of) = (AtomicU32::new(held.detail()), held.definition());
-        LeasedBuckets { detail, bounds: Bounds::of(of), scale: of.unit.divisor() as f64 }
+        let (detail, definition) = (AtomicU32::new(held.detail()), held.definition());
+        LeasedBuckets {
+            detail,
+            bounds: Bounds::definition(definition),
+            scale: definition.unit.divisor() as f64,
+        }
     }
 
     /// Returns the upper bounds of the buckets.
@@ -102,7 +107,7 @@ impl LeasedBuckets {
         assert_eq!(
             held.definition().bounds(),
             self.bounds(),
-            "the slots are those of other buckets"
+            "the new slot must have the same bounds"
         );
         self.detail.store(held.detail(), Ordering::Relaxed);
     }

@@ -4,8 +4,9 @@
 //! registry; a handle from a [`Registry`](crate::Registry) has it from the start. An update tries the kernel's inlined fast path, and
 //! otherwise makes one cold call. Recording returns no errors and does not panic.
 //!
-//! The kernel checks every slot against its bounds, so a wrong slot cannot corrupt memory. This module keeps slots right: a handle's
-//! slot is not retired while the handle, or a reference that borrows it, exists.
+//! The kernel bounds-checks every slot, so a wrong slot cannot corrupt memory. This module keeps
+//! slots valid: a slot is not retired while its handle, or a reference that borrows the handle,
+//! exists.
 
 pub(crate) mod builder;
 pub(crate) mod bundle;

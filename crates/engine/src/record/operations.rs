@@ -52,7 +52,7 @@ struct Exported {
 }
 
 impl Exported {
-    fn show(&self) {
+    fn update_gauges(&self) {
         let (count, capacity) = (self.operations.count(), self.operations.0.capacity());
         self.count.set(count as f64);
         self.oldest_age.set(self.operations.oldest_age().as_secs_f64());
@@ -97,7 +97,7 @@ impl Operations {
             let operations = Operations::with_capacity(capacity);
             let (name, warning) = (name.to_owned(), Once::new());
             let exported = Arc::new(Exported { name, operations, count, oldest_age, warning });
-            add_collector_of(registry, &exported, Exported::show);
+            add_collector_of(registry, &exported, Exported::update_gauges);
             exported
         });
         Ok(exported.operations.clone())
@@ -131,7 +131,7 @@ impl fmt::Debug for Operations {
     }
 }
 
-/// A hash of the calling thread.
+/// Returns a hash of the calling thread's identity.
 #[inline]
 fn preferred_slot() -> usize {
     thread_local!(static ANCHOR: u8 = const { 0 });

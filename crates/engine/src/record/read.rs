@@ -47,7 +47,8 @@ impl UpDownCounterRef<'_> {
     }
 }
 
-/// The sink is shared by unrelated handles, so it has no value.
+/// Returns the current total of a slot. The sink is shared by unrelated handles, so it reads as
+/// zero.
 pub(crate) fn latest(slot: u32) -> u64 {
     let slot = slot as usize;
     if slot == SINK { 0 } else { cut::latest(slot..slot + 1, Banks::All) }
@@ -61,7 +62,7 @@ pub(crate) fn with_cut<T>(read: impl FnOnce(&Cutter, &Cut) -> T) -> T {
 }
 
 impl HistogramRef<'_> {
-    /// The count, and the sum in the declared unit.
+    /// Returns the count, and the sum in the declared unit.
     pub(super) fn totals(self) -> (u64, f64) {
         if [SINK, NOWHERE].contains(&(self.slot as usize)) {
             return (0, 0.0);

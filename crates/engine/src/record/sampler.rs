@@ -1,4 +1,4 @@
-//! `Sampler`: which of many alike events are measured, one in N on average.
+//! `Sampler`: selects one in N events on average.
 
 use super::timer::first_gap;
 use std::collections::hash_map::RandomState;
@@ -33,10 +33,10 @@ use std::num::NonZeroU32;
 /// ```
 #[derive(Clone, Debug)]
 pub struct Sampler {
-    /// Events until the next that is drawn, itself included.
-    left: u32,
+    /// The number of events up to and including the next selected one.
+    remaining: u32,
     one_in: NonZeroU32,
-    /// Not zero.
+    /// The generator's state, which is never zero.
     random: u64,
 }
 
@@ -44,15 +44,15 @@ impl Sampler {
     /// Creates a sampler that selects one in `n` events, or every event if `n` is 1. `n` is capped
     /// at [`MAX_SAMPLE_EVERY`](crate::limits::MAX_SAMPLE_EVERY).
     pub fn one_in(n: NonZeroU32) -> Self {
-        let most = const { NonZeroU32::new(crate::limits::MAX_SAMPLE_EVERY).unwrap() };
+        let max = const { NonZeroU32::new(crate::limits::MAX_SAMPLE_EVERY).unwrap() };
         let mut sampler = Sampler {
-            left: 0,
-            one_in: n.min(most),
+            remaining: 0,
+            one_in: n.min(max),
             random: RandomState::new().build_hasher().finish() | 1,
         };
         let n = u64::from(sampler.one_in.get());
         // At most 2N − 1, which fits.
-        sampler.left = first_gap(sampler.next_random(), n) as u32;
+        sampler.remaining = first_gap(sampler.next_random(), n) as u32;
         sampler
     }
 
@@ -60,13 +60,13 @@ impl Sampler {
     /// if it is selected, and `None` otherwise.
     #[inline]
     pub fn draw(&mut self) -> Option<NonZeroU32> {
-        self.left -= 1;
-        if self.left == 0 { Some(self.next_gap()) } else { None }
+        self.remaining -= 1;
+        if self.remaining == 0 { Some(self.next_gap()) } else { None }
     }
 
     #[cold]
     fn next_gap(&mut self) -> NonZeroU32 {
-        self.left = 1 + (self.next_random() >> 32) as u32 % (2 * self.one_in.get() - 1);
+        self.remaining = 1 + (self.next_random() >> 32) as u32 % (2 * self.one_in.get() - 1);
         self.one_in
     }
 

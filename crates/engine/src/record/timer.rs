@@ -119,7 +119,7 @@ impl Drop for Timer<'_> {
 pub struct SampledTimer<'a> {
     histogram: HistogramRef<'a>,
     start: u64,
-    /// How many calls this one stands for; zero if it is not timed.
+    /// The number of calls that this one represents, or zero if it is not timed.
     weight: u32,
 }
 
@@ -158,14 +158,15 @@ impl Drop for SampledTimer<'_> {
     }
 }
 
-/// Whether this call is sampled: its weight, or zero.
+/// Returns this call's weight, or zero if it is not sampled.
 ///
-/// The cell holds the calls left until the next sample, and (above 32 bits) the weight under which they were drawn, so
-/// that call sites with different N on one histogram stay unbiased.
+/// The low 32 bits of the sampling word count down to the next sample. The high bits hold the
+/// weight with which that gap was drawn, so that call sites with different N stay unbiased on one
+/// histogram.
 #[inline(always)]
 fn draw(slot: u32, one_in: u32) -> u32 {
     let Some(skip) = sampling_word(slot) else { return 1 };
-    // Relaxed, here and below: words of the thread's own, not part of any cut.
+    // Relaxed, here and below: the word belongs to this thread and is not part of any cut.
     let left = skip.load(Ordering::Relaxed);
     if left as u32 > 1 {
         skip.store(left - 1, Ordering::Relaxed);
@@ -178,11 +179,11 @@ fn draw(slot: u32, one_in: u32) -> u32 {
 #[inline(never)]
 fn next_gap(slot: u32, one_in: u32, left: u64) -> u32 {
     let Some(skip) = sampling_word(slot) else { return 1 };
-    // A gap has 32 bits beside its weight.
+    // The gap must fit in the low 32 bits.
     let one_in = one_in.min(MAX_SAMPLE_EVERY);
     let n = u64::from(one_in);
     let sampled = match left as u32 {
-        // The first call of this thread on this histogram: it is sampled only if the first gap says so.
+        // This thread's first call on this histogram is sampled only if the first gap is 1.
         0 => match first_gap(random(), n) {
             1 => one_in,
             gap => {
@@ -197,16 +198,16 @@ fn next_gap(slot: u32, one_in: u32, left: u64) -> u32 {
     sampled
 }
 
-/// The first gap, so that the first call is as likely to be sampled as any later one: in the midst of gaps that are
-/// uniform from 1 to 2N - 1, one is k calls from the next sample with probability (2N - k) / N(2N - 1). That is how the
-/// smaller of two different numbers from 1 to 2N is distributed.
+/// Draws the first gap so that the first call is as likely to be sampled as any other. With gaps
+/// uniform from 1 to 2N - 1, an arbitrary call is k calls from the next sample with probability (2N
+/// - k) / N(2N - 1). That is the distribution of the smaller of two distinct numbers from 1 to 2N.
 pub(super) fn first_gap(random: u64, n: u64) -> u64 {
     let one = (random >> 32) % (2 * n);
     let other = u64::from(random as u32) % (2 * n - 1);
     1 + one.min(if other < one { other } else { other + 1 })
 }
 
-/// The next number of the thread's own generator: xorshift64 (Marsaglia 2003).
+/// Returns the next number from a thread-local xorshift64 generator (Marsaglia 2003).
 fn random() -> u64 {
     thread_local!(static STATE: Cell<u64> = const { Cell::new(0) });
     let mut x = match STATE.get() {

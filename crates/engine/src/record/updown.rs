@@ -1,4 +1,4 @@
-//! `UpDownCounter`: what threads add to and subtract from.
+//! `UpDownCounter`: a count that can increase and decrease.
 
 use super::counter::{add, add_slowly};
 use super::handle::scalar_handle;

@@ -112,7 +112,8 @@ fn series_expire_while_a_thread_is_stuck() {
     });
 }
 
-/// Stops the engine while one thread is stuck, after `cuts` snapshots that another one held up before it ended.
+/// Stops the engine while one thread is stuck, after `cuts` snapshots were delayed by another
+/// thread that has since exited.
 fn stop_after_incomplete_cuts(cuts: usize) {
     let engine = engine();
     let ended = OpenGroup::new(
@@ -123,7 +124,9 @@ fn stop_after_incomplete_cuts(cuts: usize) {
             group.set(&LEVEL, 3.0);
         },
     );
-    (0..cuts).for_each(|_| assert!(!engine.refresh().is_complete()));
+    for _ in 0..cuts {
+        assert!(!engine.refresh().is_complete());
+    }
     ended.close();
     let stuck = OpenGroup::empty();
     let last = engine.stop();

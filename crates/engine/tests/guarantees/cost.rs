@@ -1,4 +1,5 @@
-//! The cost of a snapshot follows what has changed, and memory is returned when series expire and threads end.
+//! The cost of a snapshot is proportional to the changes, and memory is released when series expire
+//! and threads exit.
 
 use crate::support::allocator::heap_bytes;
 use std::sync::{Barrier, mpsc};
@@ -14,12 +15,14 @@ fn histograms(registry: &Registry, count: usize) -> Vec<Histogram> {
     (0..count).map(|id| metric(id).histogram().unwrap()).collect()
 }
 
-/// Takes enough snapshots for the engine to notice what is idle.
+/// Takes enough snapshots for the engine to detect idle series and threads.
 fn settle(engine: &Engine) {
-    (0..6).for_each(|_| drop(engine.refresh()));
+    for _ in 0..6 {
+        drop(engine.refresh());
+    }
 }
 
-/// Resident memory, without what the C library keeps for later allocations.
+/// Returns resident memory, excluding free memory that the C library retains.
 fn resident() -> u64 {
     #[cfg(target_env = "gnu")]
     // SAFETY: takes no pointers.
@@ -37,14 +40,16 @@ fn one_update_on_an_idle_thread_makes_one_cut_read_one_shard() {
         let (all, jobs) =
             (histograms(&registry, 100), registry.counter("jobs_total", "Jobs.").unwrap());
         let engine = by_hand_with_own_metrics(&registry);
-        // A snapshot shows the figure of the cut before it.
+        // A snapshot reports the value for the previous cut.
         let shards_read = || engine.refresh().gauge("tachometer_shards_read").unwrap();
         thread::scope(|scope| {
             let (done, is_done) = mpsc::channel();
             let spawn = |_| {
                 let ((wake, woken), done, all, jobs) = (mpsc::channel(), done.clone(), &all, &jobs);
                 scope.spawn(move || {
-                    all.iter().for_each(|one| one.record(1_000));
+                    for one in all.iter() {
+                        one.record(1_000);
+                    }
                     done.send(()).unwrap();
                     for () in woken {
                         jobs.inc();
@@ -78,7 +83,9 @@ fn a_snapshot_does_not_allocate_for_unchanged_series() {
         let [few, many] = [10, 2_000].map(|count| {
             let registry = Registry::new();
             let (all, engine) = (histograms(&registry, count), by_hand(&registry));
-            all.iter().for_each(|one| one.record(1_000));
+            for one in all.iter() {
+                one.record(1_000);
+            }
             settle(&engine);
             all[0].record(1_000);
             allocations(|| settle(&engine))
@@ -101,7 +108,9 @@ fn expiry_lowers_memory() {
         let before = usage();
         for round in 0..2 {
             for client in (0..SERIES).map(|client| format!("{round}-{client}")) {
-                (8..24).for_each(|bit| sizes.at([&client]).record(1 << bit));
+                for bit in 8..24 {
+                    sizes.at([&client]).record(1 << bit);
+                }
             }
             assert_eq!(engine.refresh().len(), SERIES);
             let full = usage();
@@ -146,7 +155,9 @@ fn the_memory_of_ended_threads_is_returned() {
                 engine.refresh();
                 barrier.wait();
             }
-            threads.into_iter().for_each(|thread| thread.join().unwrap());
+            for thread in threads {
+                thread.join().unwrap();
+            }
             full
         });
         settle(&engine);

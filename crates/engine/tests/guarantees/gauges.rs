@@ -122,7 +122,7 @@ fn a_state_set_agrees_with_a_gauge_and_a_counter() {
                 .map(|role| now.gauge_with("role", &[("role", role)]).unwrap());
             assert_eq!(leader + follower, 1.0);
             let ended = now.counter("terms_ended_total").unwrap() as f64;
-            // It leads only in a term that has begun and not ended.
+            // The node is the leader only during a term that has started and not ended.
             check_order(&[now.gauge("term").unwrap(), ended + leader, ended])
         });
     });

@@ -140,7 +140,8 @@ impl Queue {
     }
 }
 
-/// Passes jobs from `client` to two workers that receive them inside groups. The queue stays short, so that one job too many shows.
+/// Passes jobs from `client` to two workers that receive them inside groups. The queue stays short,
+/// so that a single extra job is detected.
 fn check_busy_workers(client: fn(&Queue), applies: fn(&Snapshot) -> bool) {
     let engine = Engine::builder().registry(register()).interval(NEVER).start().unwrap();
     let queue = Queue::default();

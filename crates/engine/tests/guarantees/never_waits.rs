@@ -19,7 +19,7 @@ const IDLE: Duration = Duration::from_secs(60);
 
 tachometer::labels! { enum Role("role") { Follower = "follower", Leader = "leader" } }
 
-/// A family that has the series `known`, which another thread than the recorder has created.
+/// Returns a family with the series `known`, created on a thread other than the recorder.
 fn family<M: Metric>(registry: &Registry, name: &str, limit: usize) -> Family<M, 1> {
     let metric = registry.metric(name, "By client.").limit(limit).expire_after(IDLE);
     let family: Family<M, 1> = metric.family(["client"]).unwrap();
@@ -117,7 +117,9 @@ fn every_magnitude(with_engine: bool, histograms: usize, rounds: u64) {
     let metric = |id: usize| registry.metric("values", "Values.").label("id", id.to_string());
     let all: Vec<_> = (0..histograms).map(|id| metric(id).histogram().unwrap()).collect();
     let (rounds, last) = record(&registry, with_engine, rounds, move |number| {
-        all.iter().for_each(|one| one.record(1 << (number % 64)));
+        for one in all.iter() {
+            one.record(1 << (number % 64));
+        }
     });
     let values = last.histogram("values").unwrap();
     assert_eq!(values.count(), rounds * histograms as u64);
@@ -181,7 +183,8 @@ fn unknown_labels_of_a_full_family() {
     });
 }
 
-/// The main thread pauses at each of its allocations, inside the registry's locks, until the recorder has made a round.
+/// The main thread pauses at each of its allocations, inside the registry's locks, until the
+/// recorder has completed a round.
 #[test]
 fn a_known_label_while_other_series_are_added_and_expire() {
     own_process(|| {
@@ -206,7 +209,9 @@ fn a_known_label_while_other_series_are_added_and_expire() {
                 visit(200);
                 registry.counter("other_total", "Other.").unwrap();
                 requests.forget("client", "200");
-                (0..3).for_each(|_| drop(snapshot()));
+                for _ in 0..3 {
+                    drop(snapshot());
+                }
                 snapshot()
             },
         );
@@ -296,7 +301,7 @@ fn a_first_update_in_a_signal_handler_that_interrupts_malloc() {
 
 #[test]
 fn a_first_update_in_a_signal_handler_that_interrupts_a_registration() {
-    // Each thread is interrupted at another allocation, until there is none left.
+    // Each thread is interrupted at a different allocation, until all have been covered.
     let interrupt_at = |allocation: u64| {
         let thread = thread::spawn(move || {
             let seen = AtomicU64::new(0);

@@ -1,4 +1,4 @@
-//! The process stays ordinary: reservations are left out of core dumps, and leave room in a small address space.
+//! Reserved memory is excluded from core dumps, and leaves enough of a small address space free.
 
 use std::sync::Barrier;
 use std::thread;
@@ -44,7 +44,9 @@ fn reserved_memory_is_left_out_of_core_dumps() {
         thread::scope(|scope| scope.spawn(|| check_excluded(record)).join().unwrap());
         // Returning the memory of the ended thread keeps the flag.
         let (engine, excluded) = (by_hand(&registry), mapped_bytes().1);
-        (0..6).for_each(|_| drop(engine.refresh()));
+        for _ in 0..6 {
+            drop(engine.refresh());
+        }
         assert_eq!(mapped_bytes().1, excluded);
     });
 }

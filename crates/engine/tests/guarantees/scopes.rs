@@ -31,7 +31,9 @@ fn a_raft_group_takes_under_50_kb_even_after_it_was_exported() {
         let (registry, before) = (Registry::new(), heap_bytes());
         let engine = start(&registry);
         let _groups: Vec<_> = (0..GROUPS).map(|id| group(&registry, id)).collect();
-        (0..3).for_each(|_| drop(engine.refresh()));
+        for _ in 0..3 {
+            drop(engine.refresh());
+        }
         let now = engine.refresh();
         TextEncoder::new().encode(&now, &mut Vec::new());
         OpenMetricsEncoder::new().encode(&now, &mut Vec::new());

@@ -1,6 +1,6 @@
-//! After a thread's first record of a kind, recording allocates nothing: not for a new octave of a histogram, not for a
-//! timer, a group, an exemplar, a look-up in a family, nor for a thread without a shard. Neither does asking for the latest snapshot,
-//! nor writing a page once the encoder has seen the series.
+//! After a thread's first update of each kind, recording does not allocate. This covers new bucket
+//! ranges, timers, groups, exemplars, family lookups and threads without a shard. Reading the
+//! latest snapshot and encoding with a warm encoder do not allocate either.
 
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use test_support::counting::allocations;
 use test_support::own_process;
 
 labels! {
-    /// A closed set.
+    /// A label with fixed values.
     enum Color("color") { Red = "red", Blue = "blue" }
 }
 
@@ -24,15 +24,15 @@ struct Metrics {
     gauge: Gauge,
     histograms: [Histogram; 3],
     colors: EnumFamily<Counter, Color>,
-    shades: EnumFamily<Histogram, (Color, Color2)>,
+    shades: EnumFamily<Histogram, (Color, Background)>,
     peers: Family<Counter, 2>,
     sizes: Family<Histogram, 1>,
     levels: Family<Gauge, 1>,
 }
 
 labels! {
-    /// Another one.
-    enum Color2("background") { Black = "black", White = "white" }
+    /// A second label with fixed values.
+    enum Background("background") { Black = "black", White = "white" }
 }
 
 impl Metrics {
@@ -85,7 +85,7 @@ impl Metrics {
             histogram.record_with_exemplar(n, [1; 16], [2; 8]);
             group().record_with_exemplar(histogram, n, [3; 16], [4; 8]);
         }
-        self.shades.at((Color::Blue, Color2::White)).record_with_exemplar(n, [5; 16], [6; 8]);
+        self.shades.at((Color::Blue, Background::White)).record_with_exemplar(n, [5; 16], [6; 8]);
         self.sizes.at(["node-1"]).record_with_exemplar(n, [7; 16], [8; 8]);
     }
 
@@ -105,8 +105,8 @@ impl Metrics {
     fn families(&self, n: u64) {
         self.colors.at(Color::Red).inc();
         self.colors.at(Color::Blue).add(n);
-        self.shades.at((Color::Blue, Color2::White)).record(n);
-        self.shades.at((Color::Red, Color2::Black)).record(n);
+        self.shades.at((Color::Blue, Background::White)).record(n);
+        self.shades.at((Color::Red, Background::Black)).record(n);
         self.peers.at(["node-1", "vote"]).inc();
         self.peers.at(["node-2", "a somewhat longer value than most"]).add(n);
         self.sizes.at(["node-1"]).record(n);
@@ -128,7 +128,7 @@ impl Metrics {
         self.peers.at(["node-1", "vote"]).inc();
     }
 
-    /// Each kind with small values, then with values of every magnitude.
+    /// Checks each kind of update with small values, then with values of every magnitude.
     fn check(&self) {
         let steps: [(&str, &dyn Fn(u64)); 7] = [
             ("scalars", &|n| self.scalars(n)),
@@ -155,7 +155,7 @@ fn recording_does_not_allocate() {
     let engine = by_hand(&metrics.registry);
     assert!(allocations(|| drop(std::hint::black_box(Box::new(1)))) == 1, "the allocator counts");
     for _ in 0..3 {
-        // On fresh threads, which take shards over, with cuts in between.
+        // Use new threads, which reuse shards, with cuts in between.
         std::thread::scope(|scope| {
             scope.spawn(|| metrics.check()).join().unwrap();
         });
@@ -166,7 +166,7 @@ fn recording_does_not_allocate() {
 }
 
 #[test]
-fn a_thread_without_a_shard_does_not_allocate_either() {
+fn a_thread_without_a_shard_does_not_allocate() {
     own_process(|| {
         ProcessSettings::new().max_shards(0).apply().unwrap();
         Metrics::new().check();
@@ -174,7 +174,7 @@ fn a_thread_without_a_shard_does_not_allocate_either() {
 }
 
 #[test]
-fn nor_does_one_that_passes_fences() {
+fn recording_with_fences_does_not_allocate() {
     own_process(|| {
         ProcessSettings::new().barrier(Mode::Fence).apply().unwrap();
         Metrics::new().check();
@@ -182,16 +182,16 @@ fn nor_does_one_that_passes_fences() {
 }
 
 #[test]
-fn nor_does_one_whose_arena_is_full() {
+fn recording_with_a_full_arena_does_not_allocate() {
     own_process(|| {
         ProcessSettings::new().arena_bytes(ProcessSettings::MIN_ARENA_BYTES).apply().unwrap();
         Metrics::new().check();
     });
 }
 
-/// However many members it has: who asks for strangers may ask for many.
+/// The cost must not depend on the family's size, because unknown labels can be very frequent.
 #[test]
-fn a_stranger_costs_a_full_family_little() {
+fn an_unknown_label_in_a_full_family_allocates_little() {
     let registry = Registry::new();
     let peers: Family<Counter, 1> =
         registry.metric("peers_total", "By peer.").limit(1_000).family(["peer"]).unwrap();
@@ -206,13 +206,13 @@ fn a_stranger_costs_a_full_family_little() {
 }
 
 #[test]
-fn a_warm_page_does_not_allocate() {
-    warm(&mut TextEncoder::new());
-    warm(&mut OpenMetricsEncoder::new());
-    warm(&mut ProtobufEncoder::new());
+fn a_warm_encoder_does_not_allocate() {
+    assert_warm_encoder_does_not_allocate(&mut TextEncoder::new());
+    assert_warm_encoder_does_not_allocate(&mut OpenMetricsEncoder::new());
+    assert_warm_encoder_does_not_allocate(&mut ProtobufEncoder::new());
 }
 
-fn warm(encoder: &mut dyn Encoder) {
+fn assert_warm_encoder_does_not_allocate(encoder: &mut dyn Encoder) {
     let metrics = Metrics::new();
     for peer in 0..200 {
         let peer = format!("node-{peer} \"quoted\"");
@@ -223,11 +223,13 @@ fn warm(encoder: &mut dyn Encoder) {
     let engine = by_hand(&metrics.registry);
     let mut page = Vec::with_capacity(1 << 20);
     metrics.exemplars(1);
-    // The most buckets that there will be.
-    (0..5u64).for_each(|round| metrics.values(round << 40));
+    // Warm up with the largest number of buckets that the test will use.
+    for round in 0..5u64 {
+        metrics.values(round << 40);
+    }
     encoder.encode(&engine.refresh(), &mut page);
     let cold = page.clone();
-    assert!(cold.len() > 40_000, "a page worth measuring: {} bytes", cold.len());
+    assert!(cold.len() > 40_000, "too little output: {} bytes", cold.len());
     for round in 1..5u64 {
         metrics.values(round << 40);
         metrics.scalars(round << 40);
@@ -237,22 +239,22 @@ fn warm(encoder: &mut dyn Encoder) {
         page.clear();
         assert_eq!(allocations(|| encoder.encode(&now, &mut page)), 0, "round {round}");
     }
-    assert!(page != cold, "other numbers");
+    assert!(page != cold, "the values must have changed");
 }
 
 #[test]
-fn looking_at_the_latest_snapshot_does_not_allocate() {
+fn reading_the_latest_snapshot_does_not_allocate() {
     let metrics = Metrics::new();
     metrics.scalars(5);
     let engine = by_hand(&metrics.registry);
     engine.refresh();
     drop(engine.snapshot());
-    let looked = allocations(|| {
+    let count = allocations(|| {
         for _ in 0..100 {
             let now = engine.snapshot();
             assert_eq!(now.counter("count_total").unwrap(), 6);
             assert_eq!(now.series().count(), now.len());
         }
     });
-    assert_eq!(looked, 0);
+    assert_eq!(count, 0);
 }

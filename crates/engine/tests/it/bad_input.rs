@@ -1,15 +1,16 @@
-//! What a program gets for wrong names, second definitions, wrong bounds, callbacks that panic and strange text: an error
-//! that says what, where and what to do, and in every case a page that a scraper can read.
+//! Invalid names, conflicting definitions, invalid bounds, panicking callbacks and unusual text.
+//! Each error states the problem, its location and the remedy, and the scrape response always stays
+//! valid.
 
 use tachometer::limits::{MAX_BUCKETS, MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES};
 use tachometer::{Buckets, Counter, Engine, Error, Family, Histogram, Precision, Registry, Unit};
 use test_support::{by_hand, by_hand_with_own_metrics, page, page_of};
 
 #[test]
-fn metric_names_that_break_the_rules() {
+fn invalid_metric_names_are_rejected() {
     let registry = Registry::new();
     let long = "x".repeat(MAX_NAME_BYTES + 1);
-    for (name, why) in [
+    for (name, reason) in [
         ("", "a metric name must not be empty"),
         ("9lives_total", "'9' at byte 0; a metric name may contain only ASCII letters"),
         ("requests-total", "'-' at byte 8"),
@@ -23,16 +24,16 @@ fn metric_names_that_break_the_rules() {
         let Error::InvalidName { name: named, .. } = &error else { panic!("{error:?}") };
         assert_eq!(named, name);
         let text = error.to_string();
-        assert!(text.starts_with("invalid name \"") && text.contains(why), "{text}");
-        assert!(text.len() < 400, "a page of text is cut short: {text}");
+        assert!(text.starts_with("invalid name \"") && text.contains(reason), "{text}");
+        assert!(text.len() < 400, "long names must be truncated: {text}");
     }
     registry.counter("job:requests:rate5m", "A recording rule's name.").unwrap().inc();
     registry.counter("_x9", "Odd, and allowed.").unwrap().inc();
-    assert_eq!(by_hand(&registry).refresh().len(), 2, "what was refused left nothing behind");
+    assert_eq!(by_hand(&registry).refresh().len(), 2, "rejected metrics must leave no series");
 }
 
 #[test]
-fn label_names_that_break_the_rules() {
+fn invalid_label_names_are_rejected() {
     let registry = Registry::new();
     let names = [
         ("", "a label name must not be empty"),
@@ -43,7 +44,7 @@ fn label_names_that_break_the_rules() {
         ("__name__", "reserved by Prometheus"),
         ("__x", "reserved by Prometheus"),
     ];
-    for (name, why) in names {
+    for (name, reason) in names {
         let errors = [
             registry.metric("a_total", "A.").label(name, "v").counter().unwrap_err(),
             registry.metric("b_total", "B.").family::<Counter, 1>([name]).unwrap_err(),
@@ -52,7 +53,7 @@ fn label_names_that_break_the_rules() {
         ];
         for error in errors {
             assert!(matches!(&error, Error::InvalidName { name: n, .. } if n == name), "{error}");
-            assert!(error.to_string().contains(why), "{error}");
+            assert!(error.to_string().contains(reason), "{error}");
         }
     }
     let le = registry.metric("size", "Sizes.").label("le", "1").histogram().unwrap_err();
@@ -63,7 +64,7 @@ fn label_names_that_break_the_rules() {
 }
 
 #[test]
-fn labels_that_are_there_twice() {
+fn duplicate_labels_are_rejected() {
     let registry = Registry::new();
     let scope = registry.scope([("shard", "1")]).unwrap();
     let errors = [
@@ -82,7 +83,7 @@ fn labels_that_are_there_twice() {
 }
 
 #[test]
-fn suffixes_and_units() {
+fn a_name_must_end_in_the_suffix_of_its_unit() {
     let registry = Registry::new();
     for suffix in ["_bucket", "_count", "_sum"] {
         registry.histogram(&format!("size{suffix}"), "Sizes.").unwrap();
@@ -108,7 +109,7 @@ fn suffixes_and_units() {
 }
 
 #[test]
-fn a_second_definition_is_refused_with_both() {
+fn a_conflict_reports_both_definitions() {
     let registry = Registry::new();
     let metric = |help| registry.metric("wait_seconds", help).unit(Unit::Nanoseconds);
     metric("Waited.").histogram().unwrap();
@@ -143,26 +144,27 @@ fn a_second_definition_is_refused_with_both() {
 }
 
 #[test]
-fn a_histograms_lines_belong_to_nobody_else() {
+fn a_histogram_reserves_its_sample_names() {
     for suffix in ["_bucket", "_count", "_sum"] {
         let registry = Registry::new();
         registry.histogram("size", "Sizes.").unwrap();
         let name = format!("size{suffix}");
-        let error = registry.counter(&name, "Mine.").expect_err("it is the histogram's");
+        let error = registry.counter(&name, "Mine.").expect_err("the histogram uses this name");
         let Error::Conflict { existing, refused } = &error else { panic!("{error:?}") };
         assert!(existing.contains("histogram \"size\""), "{existing}");
         assert!(refused.contains(&format!("counter \"{name}\"")), "{refused}");
-        // And the other way round.
+        // The same conflict in the opposite order.
         let registry = Registry::new();
         registry.counter(&name, "Mine.").unwrap().inc();
-        let error = registry.histogram("size", "Sizes.").expect_err("a line of it is taken");
+        let error =
+            registry.histogram("size", "Sizes.").expect_err("one of its sample names is taken");
         assert!(matches!(&error, Error::Conflict { existing, .. } if existing.contains(&name)));
         page::parse(&page_of(&by_hand(&registry)));
     }
 }
 
 #[test]
-fn one_series_has_one_origin() {
+fn a_series_cannot_be_registered_in_two_ways() {
     let registry = Registry::new();
     let gauge = || registry.metric("level", "Read.").label("tank", "a");
     gauge().gauge_from(|| 1.0).unwrap();
@@ -178,26 +180,26 @@ fn one_series_has_one_origin() {
     let error = keys().family::<Counter, 1>(["node"]).unwrap_err();
     let text = error.to_string();
     assert!(text.contains("[\"peer\"]") && text.contains("[\"node\"]"), "{text}");
-    // Two values of an enum that read the same would be one line of the page for two series.
+    // Two variants with the same text would export two series under one name.
     let error = registry.metric("by_shade_total", "By shade.").enum_family::<Counter, Shade>();
-    let error = error.expect_err("dark and dark");
+    let error = error.expect_err("two variants have the same text");
     assert!(error.to_string().contains("dark"), "{error}");
 }
 
 tachometer::labels! {
-    /// A closed set.
+    /// A label with fixed values.
     enum Color("color") { Red = "red", Blue = "blue" }
 }
 tachometer::labels! {
-    /// Two variants of one text.
+    /// Two variants with the same text.
     enum Shade("shade") { Dark = "dark", Darker = "dark" }
 }
 
 #[test]
-fn bounds_that_are_no_buckets() {
+fn invalid_bucket_bounds_are_rejected() {
     let registry = Registry::new();
     let many: &'static [f64] = (0..=MAX_BUCKETS).map(|i| i as f64).collect::<Vec<_>>().leak();
-    for (bounds, why) in [
+    for (bounds, reason) in [
         (&[1.0, f64::NAN][..], "has the bound NaN"),
         (&[1.0, f64::INFINITY], "+Inf is added automatically"),
         (&[-1.0, 1.0], "has the bound -1"),
@@ -209,7 +211,7 @@ fn bounds_that_are_no_buckets() {
         let error = metric.histogram().unwrap_err();
         assert!(matches!(&error, Error::InvalidSetting { setting: "buckets", .. }), "{error:?}");
         let text = error.to_string();
-        assert!(text.contains("size") && text.contains(why), "{text}");
+        assert!(text.contains("size") && text.contains(reason), "{text}");
     }
     let none = registry.metric("size", "Sizes.").buckets(Buckets::Fixed(&[]));
     none.histogram().unwrap().record(3);
@@ -217,7 +219,7 @@ fn bounds_that_are_no_buckets() {
     assert_eq!(page::value(&samples, "size_bucket", &[("le", "+Inf")]), Some("1"));
 }
 
-/// Texts that break a page that does not escape, or a reader that splits it wrongly.
+/// Returns strings that break an encoder that does not escape, or a parser that splits naively.
 fn strange_texts() -> Vec<String> {
     let mut texts: Vec<String> = [
         "",
@@ -255,7 +257,7 @@ fn strange_texts() -> Vec<String> {
 }
 
 #[test]
-fn strange_label_values_and_helps_are_escaped() {
+fn unusual_label_values_and_help_texts_are_escaped() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let family: Family<Counter, 2> =
@@ -279,8 +281,8 @@ fn strange_label_values_and_helps_are_escaped() {
         assert_eq!(page::value(&samples, "texts_total", both), Some(&*count), "{text:?}");
         assert_eq!(page::value(&samples, &format!("helped_{index}"), first), Some("0.5"));
     }
-    assert_eq!(samples.len(), 2 * strange_texts().len(), "nothing else crept in");
-    // Values that only differ in where they are cut are different series.
+    assert_eq!(samples.len(), 2 * strange_texts().len(), "unexpected samples");
+    // Label values that differ only in where they are split are different series.
     family.at(["ab", "c"]).inc();
     family.at(["a", "bc"]).add(2);
     let now = engine.refresh();
@@ -289,10 +291,10 @@ fn strange_label_values_and_helps_are_escaped() {
 }
 
 #[test]
-fn callbacks_that_panic_or_have_no_number() {
+fn panicking_and_non_finite_callbacks_are_exported_safely() {
     let registry = Registry::new();
     let engine = by_hand_with_own_metrics(&registry);
-    let quiet = std::panic::take_hook();
+    let original_hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| ()));
     let gauge = |name: &str| registry.metric(name, "Read after each cut.");
     gauge("panics").gauge_from(|| panic!("no sensor")).unwrap();
@@ -301,7 +303,7 @@ fn callbacks_that_panic_or_have_no_number() {
     gauge("huge").gauge_from(|| f64::MAX).unwrap();
     gauge("tiny").gauge_from(|| -f64::MIN_POSITIVE / 3.0).unwrap();
     let inner = registry.clone();
-    // A callback may use everything but the snapshot that is being made.
+    // A callback may use anything except the snapshot that is being built.
     gauge("records")
         .gauge_from(move || {
             let counter = inner.counter("from_a_callback_total", "Counted.").unwrap();
@@ -309,9 +311,11 @@ fn callbacks_that_panic_or_have_no_number() {
             7.0
         })
         .unwrap();
-    (0..3).for_each(|_| drop(engine.refresh()));
+    for _ in 0..3 {
+        drop(engine.refresh());
+    }
     let now = engine.refresh();
-    std::panic::set_hook(quiet);
+    std::panic::set_hook(original_hook);
     assert!(now.gauge("panics").unwrap().is_nan());
     assert_eq!(now.gauge("works").unwrap(), 1.5);
     assert_eq!(now.counter("tachometer_callback_panics_total").unwrap(), 3);

@@ -1,7 +1,8 @@
-//! Without the kernel's barrier the engine says so and is as right as with it: a process told to use fences, one whose
-//! sandbox forbids `membarrier` from the start, and one whose sandbox forbids it later, which then falls back to fences.
+//! The engine stays correct without `membarrier`, and reports which mode it uses. The tests cover a
+//! process that is configured to use fences, a sandbox that forbids `membarrier` from the start,
+//! and one that forbids it later, which makes the engine fall back to fences.
 //!
-//! The mode is the process's, so each test has one of its own.
+//! The mode is process-wide, so each test runs in its own process.
 #![cfg(target_os = "linux")]
 
 use std::num::NonZeroU32;
@@ -11,30 +12,32 @@ use test_support::own_process;
 use test_support::random::Random;
 use test_support::{causality, conservation, page, page_of, stress_time};
 
-fn cutting(registry: &Registry) -> Engine {
+fn fast_engine(registry: &Registry) -> Engine {
     Engine::builder().registry(registry).interval(Duration::from_millis(1)).start().unwrap()
 }
 
-/// Everything that a cut promises, and what the engine says of itself.
+/// Checks all guarantees of a cut, and that the engine reports the fence mode.
 fn check_fence_mode() {
     let registry = Registry::new();
-    let engine = cutting(&registry);
+    let engine = fast_engine(&registry);
     assert_eq!(barrier_mode(), Mode::Fence);
     causality::tokens(&engine, &registry, stress_time() / 3);
     causality::groups(&engine, &registry, 2, stress_time() / 3);
     let samples = page::parse(&page_of(&engine));
     let info = page::value(&samples, "tachometer_info", &[("barrier", "fence")]);
-    assert_eq!(info, Some("1"), "said on the page");
+    assert_eq!(info, Some("1"), "the mode must be exported");
     let sampled = registry.histogram("sampled", "One in many.").unwrap();
     let one_in = NonZeroU32::new(10).unwrap();
-    (0..1_000).for_each(|_| sampled.start_sampled(one_in).stop());
+    for _ in 0..1_000 {
+        sampled.start_sampled(one_in).stop();
+    }
     assert!(engine.refresh().histogram("sampled").unwrap().count() > 0);
     let registry = Registry::new();
-    conservation::run(&cutting(&registry), &registry, 200, 4, 100);
+    conservation::run(&fast_engine(&registry), &registry, 200, 4, 100);
 }
 
 #[test]
-fn a_process_told_to_use_fences() {
+fn fences_can_be_selected_explicitly() {
     own_process(|| {
         ProcessSettings::new().barrier(Mode::Fence).apply().unwrap();
         check_fence_mode();
@@ -42,7 +45,7 @@ fn a_process_told_to_use_fences() {
 }
 
 #[test]
-fn a_sandbox_that_forbids_membarrier() {
+fn a_sandbox_without_membarrier_uses_fences() {
     own_process(|| {
         forbid_membarrier(libc::EPERM);
         let error = ProcessSettings::new().barrier(Mode::Membarrier).apply().unwrap_err();
@@ -53,7 +56,7 @@ fn a_sandbox_that_forbids_membarrier() {
 }
 
 #[test]
-fn a_kernel_without_membarrier() {
+fn a_kernel_without_membarrier_uses_fences() {
     own_process(|| {
         forbid_membarrier(libc::ENOSYS);
         check_fence_mode();
@@ -64,11 +67,14 @@ fn a_kernel_without_membarrier() {
 fn the_mode_is_chosen_once() {
     own_process(|| {
         assert_eq!(barrier_mode(), Mode::Membarrier, "this kernel has it");
-        ProcessSettings::new().barrier(Mode::Membarrier).apply().expect("it is what is used");
+        ProcessSettings::new()
+            .barrier(Mode::Membarrier)
+            .apply()
+            .expect("this mode is already in use");
         let error = ProcessSettings::new().barrier(Mode::Fence).apply().unwrap_err();
         assert!(error.to_string().contains("another mode is already in use"), "{error}");
         let registry = Registry::new();
-        let page = page_of(&cutting(&registry));
+        let page = page_of(&fast_engine(&registry));
         let samples = page::parse(&page);
         let info = page::value(&samples, "tachometer_info", &[("barrier", "membarrier")]);
         assert_eq!(info, Some("1"));
@@ -76,19 +82,19 @@ fn the_mode_is_chosen_once() {
 }
 
 #[test]
-fn a_sandbox_that_closes_after_the_start() {
+fn losing_membarrier_after_startup_falls_back_to_fences() {
     let logged = test_support::process::stderr_of(|| {
         let registry = Registry::new();
         let metrics = conservation::Metrics::new(&registry);
-        // The next cut must be this thread's, which is in the sandbox.
+        // The next cut must run on this thread, which is in the sandbox.
         let engine = test_support::by_hand_with_own_metrics(&registry);
         let mut random = Random::new(1);
-        let mut books = conservation::record(&metrics, &mut random, 1_000);
+        let mut expected_totals = conservation::record(&metrics, &mut random, 1_000);
         let open = engine.refresh();
         assert!(open.is_complete());
-        books.check(&open);
+        expected_totals.check(&open);
         forbid_membarrier(libc::EPERM);
-        books.add(conservation::record(&metrics, &mut random, 10));
+        expected_totals.add(conservation::record(&metrics, &mut random, 10));
         let after = engine.refresh();
         assert!(after.is_complete());
         assert_eq!(barrier_mode(), Mode::Fence);
@@ -105,10 +111,12 @@ fn a_sandbox_that_closes_after_the_start() {
             while threads.iter().any(|thread| !thread.is_finished()) {
                 assert!(engine.refresh().is_complete());
             }
-            threads.into_iter().for_each(|thread| books.add(thread.join().unwrap()));
+            for thread in threads {
+                expected_totals.add(thread.join().unwrap());
+            }
         });
         let last = engine.stop();
-        books.check(&last);
+        expected_totals.check(&last);
         assert_eq!(last.counter("tachometer_incomplete_cuts_total"), Ok(0));
     });
     if let Some(logged) = logged {
@@ -132,7 +140,7 @@ fn forbid_membarrier(error: i32) {
         statement(libc::BPF_RET as u16, libc::SECCOMP_RET_ALLOW),
     ];
     let program = libc::sock_fprog { len: filter.len() as u16, filter: filter.as_mut_ptr() };
-    // SAFETY: gives up a privilege, nothing else.
+    // SAFETY: this only drops a privilege.
     let bound = unsafe { libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) };
     assert_eq!(bound, 0, "{}", std::io::Error::last_os_error());
     // SAFETY: a valid program of four instructions, which the kernel copies.

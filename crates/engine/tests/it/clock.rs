@@ -1,4 +1,4 @@
-//! The engine's time while the wall's clock is set: short jumps reach nobody, what lasts is followed.
+//! The engine's time ignores short wall clock jumps and follows lasting ones.
 
 use std::time::Duration;
 use tachometer::limits::{CLOCK_PATIENCE, CLOCK_SLEW};
@@ -10,75 +10,76 @@ const SECOND: Duration = Duration::from_secs(1);
 const HOUR: Duration = Duration::from_secs(3_600);
 const DAY: Duration = Duration::from_secs(86_400);
 
-struct Host {
+struct App {
     clock: ManualClock,
     engine: Engine,
     work: Counter,
 }
 
-fn host(start: Duration) -> Host {
+fn start_app(start: Duration) -> App {
     let (registry, clock) = (Registry::new(), ManualClock::at(start));
     let work = registry.counter("work_total", "Work.").unwrap();
     let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(true);
-    Host { clock, engine: engine.start().unwrap(), work }
+    App { clock, engine: engine.start().unwrap(), work }
 }
 
-impl Host {
-    /// The time of a generation after so much time.
+impl App {
+    /// Advances the clock, and returns the time of the next snapshot.
     fn after(&self, passed: Duration) -> Duration {
         self.clock.advance(passed);
         self.engine.refresh().unix_time()
     }
 
-    /// What the next generation says of the clock: jumps, and seconds that it is off.
-    fn told(&self) -> (u64, f64) {
+    /// Returns the number of jumps and the clock's offset in seconds, as the next snapshot reports
+    /// them.
+    fn jumps_and_offset(&self) -> (u64, f64) {
         let now = self.engine.refresh();
-        let off = now.gauge("tachometer_clock_off_seconds").unwrap();
-        (now.counter("tachometer_clock_jumps_total").unwrap(), off)
+        let offset = now.gauge("tachometer_clock_off_seconds").unwrap();
+        (now.counter("tachometer_clock_jumps_total").unwrap(), offset)
     }
 }
 
 #[test]
-fn a_short_jump_reaches_nobody_and_is_counted() {
-    let host = host(START);
-    assert_eq!(host.after(SECOND), START + SECOND);
+fn a_short_jump_is_ignored_and_counted() {
+    let app = start_app(START);
+    assert_eq!(app.after(SECOND), START + SECOND);
     for (jumps, wall) in [(1, START + 2 * DAY), (3, START - HOUR)] {
-        let before = host.engine.snapshot().unix_time();
-        host.clock.set_wall(wall);
+        let before = app.engine.snapshot().unix_time();
+        app.clock.set_wall(wall);
         for second in 1..=3 {
-            assert_eq!(host.after(SECOND), before + second * SECOND);
+            assert_eq!(app.after(SECOND), before + second * SECOND);
         }
-        assert_eq!(host.told().0, jumps);
-        assert!(host.told().1.abs() > 3_000.0);
-        host.clock.set_wall(before + 3 * SECOND);
-        assert_eq!(host.after(SECOND), before + 4 * SECOND);
-        assert_eq!(host.told(), (jumps + 1, 0.0));
+        assert_eq!(app.jumps_and_offset().0, jumps);
+        assert!(app.jumps_and_offset().1.abs() > 3_000.0);
+        app.clock.set_wall(before + 3 * SECOND);
+        assert_eq!(app.after(SECOND), before + 4 * SECOND);
+        assert_eq!(app.jumps_and_offset(), (jumps + 1, 0.0));
     }
 }
 
 #[test]
 fn a_clock_that_stays_ahead_is_followed() {
-    let host = host(START);
-    host.clock.set_wall(START + 2 * DAY);
-    assert_eq!(host.after(SECOND), START + SECOND);
-    assert_eq!(host.after(CLOCK_PATIENCE - SECOND), START + CLOCK_PATIENCE);
-    assert_eq!(host.after(SECOND), START + 2 * DAY + CLOCK_PATIENCE + SECOND);
+    let app = start_app(START);
+    app.clock.set_wall(START + 2 * DAY);
+    assert_eq!(app.after(SECOND), START + SECOND);
+    assert_eq!(app.after(CLOCK_PATIENCE - SECOND), START + CLOCK_PATIENCE);
+    assert_eq!(app.after(SECOND), START + 2 * DAY + CLOCK_PATIENCE + SECOND);
 }
 
 #[test]
 fn a_clock_that_was_never_set_is_followed_at_once() {
-    let host = host(60 * SECOND);
-    host.clock.set_wall(START);
-    assert_eq!(host.after(SECOND), START + SECOND);
+    let app = start_app(60 * SECOND);
+    app.clock.set_wall(START);
+    assert_eq!(app.after(SECOND), START + SECOND);
 }
 
 #[test]
 fn a_small_step_back_is_absorbed_without_distorting_rates() {
-    let host = host(START);
-    host.clock.set_wall(START - CLOCK_SLEW);
+    let app = start_app(START);
+    app.clock.set_wall(START - CLOCK_SLEW);
     let (mut last, mut elapsed) = (START, 0);
     while last != START - CLOCK_SLEW + elapsed * SECOND {
-        let now = host.after(100 * SECOND);
+        let now = app.after(100 * SECOND);
         assert!(now - last >= Duration::from_millis(99_900), "rates are at most 0.1 % off");
         (last, elapsed) = (now, elapsed + 100);
         assert!(elapsed * SECOND < 9 * HOUR, "the clocks do not converge");
@@ -87,50 +88,50 @@ fn a_small_step_back_is_absorbed_without_distorting_rates() {
 
 #[test]
 fn a_large_step_back_is_followed_in_one_step() {
-    let host = host(START);
-    host.clock.set_wall(START - HOUR);
-    assert_eq!(host.after(SECOND), START + SECOND);
-    let followed = host.after(CLOCK_PATIENCE);
+    let app = start_app(START);
+    app.clock.set_wall(START - HOUR);
+    assert_eq!(app.after(SECOND), START + SECOND);
+    let followed = app.after(CLOCK_PATIENCE);
     assert_eq!(followed, START - HOUR + SECOND + CLOCK_PATIENCE);
-    assert_eq!(host.after(SECOND), followed + SECOND);
+    assert_eq!(app.after(SECOND), followed + SECOND);
 }
 
 #[test]
-fn a_clock_that_was_days_ahead_is_followed_back_and_no_series_is_younger_than_now() {
-    let host = host(START + DAY);
-    host.work.inc();
-    host.after(SECOND);
-    host.clock.set_wall(START);
-    assert_eq!(host.after(SECOND), START + DAY + 2 * SECOND);
+fn a_large_step_back_leaves_no_start_time_in_the_future() {
+    let app = start_app(START + DAY);
+    app.work.inc();
+    app.after(SECOND);
+    app.clock.set_wall(START);
+    assert_eq!(app.after(SECOND), START + DAY + 2 * SECOND);
     assert!(DAY > CLOCK_SLEW);
-    let now = host.after(CLOCK_PATIENCE);
+    let now = app.after(CLOCK_PATIENCE);
     assert_eq!(now, START + CLOCK_PATIENCE + SECOND);
     let created = || {
-        let now = host.engine.snapshot();
+        let now = app.engine.snapshot();
         now.series().map(|series| series.created).max().unwrap()
     };
     assert_eq!(created(), now);
-    host.after(SECOND);
-    assert_eq!(created(), now, "it began once");
+    app.after(SECOND);
+    assert_eq!(created(), now, "the start time must not change again");
 }
 
 #[test]
-fn time_goes_on_while_a_machine_sleeps() {
-    let host = host(START);
-    assert_eq!(host.after(2 * DAY), START + 2 * DAY);
-    assert_eq!(host.told(), (0, 0.0));
+fn time_advances_during_suspend() {
+    let app = start_app(START);
+    assert_eq!(app.after(2 * DAY), START + 2 * DAY);
+    assert_eq!(app.jumps_and_offset(), (0, 0.0));
 }
 
 #[test]
-fn a_jump_is_told_once_on_standard_error() {
-    let Some(said) = stderr_of(|| {
-        let host = host(START);
+fn a_jump_is_logged_once() {
+    let Some(log) = stderr_of(|| {
+        let app = start_app(START);
         for wall in [2 * DAY, Duration::ZERO, 2 * DAY] {
-            host.clock.set_wall(START + wall);
-            host.after(SECOND);
+            app.clock.set_wall(START + wall);
+            app.after(SECOND);
         }
     }) else {
         return;
     };
-    assert_eq!(said.matches("the system clock jumped and is now +172800 s off").count(), 1);
+    assert_eq!(log.matches("the system clock jumped and is now +172800 s off").count(), 1);
 }

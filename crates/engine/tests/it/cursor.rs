@@ -31,7 +31,7 @@ enum Operation {
     Remove(u8),
     /// A snapshot that the reader does not see.
     Skip,
-    /// The reader gets a snapshot, and loses the series whose bit is set. `None` loses all of it.
+    /// The reader gets a snapshot and loses the series whose bit is set. `None` loses all of them.
     Send(Option<u8>),
 }
 
@@ -53,7 +53,7 @@ proptest! {
         ..ProptestConfig::default()
     })]
 
-    /// Consecutive snapshots use a layout's list of changes, and the others the walk.
+    /// Consecutive snapshots use the layout's list of changes, and others compare the layouts.
     #[test]
     fn delivered_increases_add_up_to_the_values(
         operations in prop::collection::vec(operation(), 1..60),
@@ -62,7 +62,8 @@ proptest! {
         let engine = engine_of(&registry);
         let mut handles = BTreeMap::<u8, (Counter, Histogram)>::new();
         let (mut cursor, mut increase) = (Cursor::new(Tracked::Values), HistogramIncrease::default());
-        // The receiver's total of each series, and the series of the last snapshot that it got.
+        // The receiver's total for each series, and the series in the last snapshot that it
+        // received.
         let (mut totals, mut known) = (std::collections::HashMap::new(), series_of(&Layout::default()));
         for operation in operations {
             let lost = match operation {
@@ -134,7 +135,7 @@ proptest! {
 }
 
 #[test]
-fn a_series_with_other_constant_labels_goes_on_counting() {
+fn a_change_of_constant_labels_does_not_reset_a_series() {
     let registry = Registry::new();
     let counter = registry.counter("n_total", "").unwrap();
     let engine = engine_of(&registry);

@@ -1,4 +1,4 @@
-//! What a bundle declares of its series: types, labels, sections, panels and alerts.
+//! Bundle declarations: types, labels, sections, panels and alerts.
 
 #![allow(dead_code, reason = "the bundles here are declared, not recorded through")]
 
@@ -13,8 +13,7 @@ labels! {
 }
 
 bundle! {
-    /// What a store
-    /// records.
+    /// Metrics of a store.
     struct StoreMetrics("store_", "Event store") {
         "Reads":
         /// Reads by outcome.
@@ -22,7 +21,7 @@ bundle! {
         /// Reads by table.
         tables: Family<Counter, 2> = "table_bytes_total", unit(Unit::Bytes), keys(["table", "kind"]);
         "State":
-        /// What it is.
+        /// The store's state.
         state: Gauge = "state" => states(&[(0.0, "down"), (1.0, "up")]);
         /// Waited.
         wait: Histogram = "wait_seconds", unit(Unit::Nanoseconds)
@@ -50,7 +49,7 @@ fn a_declaration_has_types_labels_and_sections() {
         (store.name(), store.title(), store.id().as_str()),
         ("StoreMetrics", "Event store", "event_store")
     );
-    assert_eq!(store.help(), "What a store records.");
+    assert_eq!(store.help(), "Metrics of a store.");
     let sections: Vec<_> =
         store.sections().into_iter().map(|(name, series)| (name, series.len())).collect();
     assert_eq!(sections, [("Reads", 2), ("State", 3), ("Throughput", 1)]);
@@ -81,18 +80,18 @@ fn a_declaration_has_types_labels_and_sections() {
 }
 
 #[test]
-fn what_is_in_another_unit_has_a_panel_of_its_own() {
+fn an_expression_with_another_unit_gets_a_separate_panel() {
     let orders = StoreMetrics::declaration_as("orders_");
     let panels = orders.series()[3].panels();
-    let [own, rates, counts] = panels.as_slice() else { panic!("{panels:?}") };
-    assert_eq!(*own, orders.series()[3].panel());
+    let [main, rates, counts] = panels.as_slice() else { panic!("{panels:?}") };
+    assert_eq!(*main, orders.series()[3].panel());
     let text = |panel: &Panel| -> Vec<String> {
         panel.targets.iter().map(|target| target.expression("1h")).collect()
     };
-    assert!(text(own).iter().all(|text| !text.contains("_count")), "{own:?}");
+    assert!(text(main).iter().all(|text| !text.contains("_count")), "{main:?}");
     assert_eq!((rates.unit, rates.kind), (PanelUnit::PerSecond, PanelKind::Lines));
-    let wanted = ["1m", "1h"].map(|window| format!("rate(orders_wait_seconds_count[{window}])"));
-    assert_eq!(text(rates), wanted, "the alert's own first");
+    let expected = ["1m", "1h"].map(|window| format!("rate(orders_wait_seconds_count[{window}])"));
+    assert_eq!(text(rates), expected, "the alert's expression comes first");
     let bounds: Vec<_> = rates.thresholds.iter().map(|one| (one.alert, one.bound)).collect();
     assert_eq!(bounds, [("StoreIdle", Bound::Below(1.0))]);
     assert_eq!((counts.title.as_str(), counts.unit), ("Waits", PanelUnit::Number));
@@ -104,7 +103,7 @@ fn what_is_in_another_unit_has_a_panel_of_its_own() {
 }
 
 #[test]
-fn another_prefix_is_in_every_name_and_expression() {
+fn a_new_prefix_applies_to_every_name_and_expression() {
     let orders = StoreMetrics::declaration_as("orders_");
     let [.., wait, p99, throughput] = orders.series() else { panic!() };
     assert_eq!(wait.alerts()[0].expression(), "orders:wait:p99");
@@ -125,7 +124,7 @@ fn another_prefix_is_in_every_name_and_expression() {
 }
 
 #[test]
-fn a_registry_knows_what_was_registered() {
+fn a_registry_lists_its_bundles() {
     let registry = Registry::new();
     StoreMetrics::register(&registry.scope([("shard", "1")]).unwrap()).unwrap();
     StoreMetrics::register(&registry.scope([("shard", "2")]).unwrap()).unwrap();
@@ -151,7 +150,9 @@ fn a_bundle_is_registered_with_all_settings_and_names_of_its_declaration() {
     for group in ["a", "b"] {
         let scope = registry.scope([("group", group)]).unwrap();
         let mixed = MixedMetrics::register_as(&scope, "other_", |metric| metric).unwrap();
-        ["1", "2"].into_iter().for_each(|peer| mixed.calls.at([peer]).inc());
+        for peer in ["1", "2"] {
+            mixed.calls.at([peer]).inc();
+        }
         mixed.level.set(1.5);
     }
     assert_eq!(registry.bundles(), [MixedMetrics::declaration_as("other_").into()]);

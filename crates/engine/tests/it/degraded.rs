@@ -40,7 +40,9 @@ fn a_lasting_problem_is_logged_twice_and_listed_in_between() {
         assert_eq!((problem.part, &*problem.what), (Part::History, "attempt 100 failed"));
         assert_eq!(problem.since.unix, Duration::from_secs(1_000));
         assert_eq!(problems(&other), [""; 0]);
-        (0..2).for_each(|_| disk.clear());
+        for _ in 0..2 {
+            disk.clear();
+        }
         assert_eq!(problems(&engine), [""; 0]);
     });
     let Some(lines) = lines else { return };
@@ -63,7 +65,7 @@ fn a_flapping_problem_stays_until_it_is_really_over() {
         assert_eq!(problems(&engine), ["down"]);
         clock.advance(SECOND);
         assert_eq!(problems(&engine), [""; 0]);
-        // Much later it is a new problem, which ends at once.
+        // Much later, it counts as a new problem and ends immediately.
         clock.advance(DEGRADATION_RELAPSE);
         target.raise(Level::Warn, "down");
         target.clear();
@@ -104,7 +106,7 @@ fn a_problem_ends_with_its_condition_unless_it_persists() {
 }
 
 #[test]
-fn a_problem_of_a_registry_is_one_of_its_engine() {
+fn an_engine_lists_the_problems_of_its_registry() {
     let registry = Registry::new();
     let condition =
         registry_condition(&registry.scope([("a", "b")]).unwrap(), Part::Engine, "exported again");
@@ -120,7 +122,9 @@ fn a_full_family_degrades_only_its_own_engine() {
     let (full, (other, _)) = (builder.start().unwrap(), engine());
     let users: Family<Counter, 1> =
         registry.metric("logins_total", "Logins.").limit(2).family(["user"]).unwrap();
-    ["a", "b"].iter().for_each(|user| users.at([user]).inc());
+    for user in ["a", "b"].iter() {
+        users.at([user]).inc();
+    }
     full.refresh();
     assert_eq!(problems(&full), [""; 0]);
     users.at(["c"]).inc();

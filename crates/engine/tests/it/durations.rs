@@ -1,4 +1,4 @@
-//! Durations are exported in the unit that their histogram's name promises.
+//! Durations are exported in the unit that their histogram's name implies.
 
 use std::num::NonZeroU32;
 use std::time::Duration;
@@ -100,7 +100,7 @@ fn statics_and_bundles_convert() {
 }
 
 #[test]
-fn the_page_has_fractions_of_seconds() {
+fn buckets_and_sums_have_fractional_seconds() {
     let registry = Registry::new();
     let fixed = registry.metric("fixed_seconds", "F.").buckets(Buckets::Fixed(&[0.1, 0.5]));
     fixed.unit(Unit::Seconds).histogram().unwrap().record_duration(QUARTER);
@@ -164,9 +164,10 @@ fn integers_and_durations_add_up_in_either_order() {
             let (mut count, mut sum) = (0, 0.0);
             for is_integer in [integer_first, !integer_first, true, false] {
                 let value = if is_integer { 3.0 } else { 0.25 };
-                match is_integer {
-                    true => wait.record_with_exemplar(3, [1; 16], [1; 8]),
-                    false => wait.record_duration(QUARTER),
+                if is_integer {
+                    wait.record_with_exemplar(3, [1; 16], [1; 8])
+                } else {
+                    wait.record_duration(QUARTER)
                 }
                 (count, sum) = (count + 1, sum + value);
                 let now = engine.refresh();
@@ -175,7 +176,9 @@ fn integers_and_durations_add_up_in_either_order() {
                 assert_eq!((delta.count(), delta.sum_exported()), (1, value));
                 before = now;
             }
-            (0..4).for_each(|_| before = engine.refresh());
+            for _ in 0..4 {
+                before = engine.refresh();
+            }
             let all = before.histogram("wait_seconds").unwrap();
             assert_eq!((all.unit(), all.count()), (Unit::Nanoseconds, 4));
             assert_eq!((all.min(), all.max()), (Some(250_000_000), Some(3_000_000_000)));
@@ -233,7 +236,9 @@ fn durations_keep_a_series_from_expiring() {
         wait.at(["left"]).record_duration(QUARTER);
         assert_eq!(totals(&tick(), "wait_seconds", &[]), (count, count as f64 / 4.0));
     }
-    (0..10).for_each(|_| drop(tick()));
+    for _ in 0..10 {
+        drop(tick());
+    }
     assert!(tick().is_empty());
     // A later series starts from zero, and in the same unit.
     wait.at(["right"]).record(3);
@@ -241,9 +246,10 @@ fn durations_keep_a_series_from_expiring() {
     assert_eq!((seen.unit(), seen.count(), seen.sum_exported()), (Unit::Nanoseconds, 1, 3.0));
 }
 
-/// A push target is still sent the last values of a series that went before the unit changed.
+/// A push target still receives the final values of a series that was removed before the unit
+/// changed.
 #[test]
-fn a_series_that_went_is_sent_in_the_new_unit() {
+fn a_removed_series_is_sent_in_the_new_unit() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let wait = registry.metric("wait_seconds", "Wait.").family::<Histogram, 1>(["side"]).unwrap();
@@ -266,7 +272,7 @@ fn a_series_that_went_is_sent_in_the_new_unit() {
 }
 
 #[test]
-fn what_cannot_be_converted_is_logged_once() {
+fn conversion_problems_are_logged_once() {
     let log = stderr_of(|| {
         let registry = Registry::new();
         let engine = by_hand(&registry);
@@ -334,7 +340,9 @@ fn the_sum_of_durations_stays_exact_beyond_64_bits() {
     let wait = registry.histogram("wait_us", "Wait.").unwrap();
     // 20 s are 2e16 billionths of a microsecond, so 1,000 of them exceed 64 bits.
     for round in 1..=2_600 {
-        (0..500).for_each(|_| wait.record_duration(Duration::from_secs(20)));
+        for _ in 0..500 {
+            wait.record_duration(Duration::from_secs(20));
+        }
         let sum = engine.refresh().histogram("wait_us").unwrap().sum();
         assert_eq!(sum, round * 500 * 20_000_000_000_000_000, "round {round}");
     }

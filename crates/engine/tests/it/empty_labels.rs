@@ -44,7 +44,9 @@ fn builders_scopes_and_families_record_into_one_series() {
     ];
     for first in 0..routes.len() {
         let registry = Registry::new();
-        routes.iter().cycle().skip(first).take(routes.len()).for_each(|route| route(&registry));
+        for route in routes.iter().cycle().skip(first).take(routes.len()) {
+            route(&registry);
+        }
         assert_eq!(lines(&by_hand(&registry)), ["calls_total 63"], "starting with route {first}");
     }
 }
@@ -90,7 +92,9 @@ fn a_gauge_family_shares_an_existing_gauge_and_leaves_its_neighbours_alone() {
     let family: Family<Gauge, 1> = family.family(["tank"]).unwrap();
     level.set(1.5);
     // The first update adopts the series, and the second finds it.
-    (0..2).for_each(|_| family.at([""]).add(2.0));
+    for _ in 0..2 {
+        family.at([""]).add(2.0);
+    }
     family.at(["other"]).set(9.0);
     std::thread::scope(|scope| drop(scope.spawn(|| family.at([""]).add(2.0))));
     family.handle([""]).add(0.25);

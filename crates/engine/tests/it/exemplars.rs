@@ -1,6 +1,6 @@
-//! Exemplars: every one that a snapshot shows was recorded, whole, in a value that the snapshot counts; one for each factor
-//! of two; they stay until others take their place or the series goes; and where there is no place for one, its value counts
-//! all the same.
+//! Every exemplar in a snapshot is intact and belongs to an observation in that snapshot. There is
+//! one per power-of-two range, and it stays until it is replaced or its series is removed. If an
+//! exemplar cannot be stored, its value is still counted.
 
 use std::collections::BTreeMap;
 use std::sync::Barrier;
@@ -17,7 +17,7 @@ use test_support::{by_hand, by_hand_with, by_hand_with_own_metrics, stress_time}
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 
-/// A trace and a span that say which value they belong to, and who recorded it.
+/// Returns trace and span IDs that encode `value` and `seed`.
 fn ids(value: u64, seed: u64) -> ([u8; 16], [u8; 8]) {
     let mixed = value.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ seed;
     let trace = u128::from(mixed) << 64 | u128::from(value.rotate_left(17) | 1);
@@ -30,7 +30,7 @@ fn record(histogram: &Histogram, value: u64, seed: u64) {
 }
 
 /// Panics unless value, trace and span were recorded together.
-fn check_whole(exemplar: &Exemplar) {
+fn assert_intact(exemplar: &Exemplar) {
     let trace = u128::from_be_bytes(exemplar.trace_id);
     let mixed = (trace >> 64) as u64;
     let seed = exemplar.value.wrapping_mul(0x9E37_79B9_7F4A_7C15) ^ mixed;
@@ -46,9 +46,9 @@ fn values_of(now: &Snapshot, name: &str) -> Vec<u64> {
     exemplars_of(now, name).iter().map(|exemplar| exemplar.value).collect()
 }
 
-/// In a process of its own: another test's cut between two records would take the first one.
+/// Runs in its own process, because another test's cut between two updates would take the first.
 #[test]
-fn the_last_of_each_factor_of_two_is_kept() {
+fn the_last_exemplar_of_each_power_of_two_is_kept() {
     own_process(|| {
         let registry = Registry::new();
         let clock = ManualClock::at(START);
@@ -63,10 +63,10 @@ fn the_last_of_each_factor_of_two_is_kept() {
         assert_eq!(values_of(&now, "values"), [1, 3, 513, u64::MAX]);
         assert_eq!(now.histogram("values").unwrap().count(), 9);
         for exemplar in exemplars_of(&now, "values") {
-            check_whole(exemplar);
+            assert_intact(exemplar);
             assert_eq!(exemplar.unix_time, START);
         }
-        // They stay, with the time at which they were found, until others take their place.
+        // Exemplars keep the time at which they were found until they are replaced.
         clock.advance(Duration::from_secs(5));
         let later = engine.refresh();
         assert_eq!(exemplars_of(&later, "values"), exemplars_of(&now, "values"));
@@ -80,7 +80,7 @@ fn the_last_of_each_factor_of_two_is_kept() {
 }
 
 #[test]
-fn a_value_without_a_trace_is_a_value() {
+fn a_zero_trace_id_records_only_the_value() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let histogram = registry.histogram("values", "Values.").unwrap();
@@ -137,18 +137,18 @@ fn every_way_to_record_takes_exemplars() {
     }
     for series in now.select("peers", &[]) {
         assert_eq!(series.exemplars().len(), 1);
-        check_whole(&series.exemplars()[0]);
+        assert_intact(&series.exemplars()[0]);
     }
 }
 
-/// In a process of its own: another test's cut between a thread's two records would take the first one.
+/// Runs in its own process, because another test's cut between two updates would take the first.
 #[test]
-fn of_several_threads_the_largest_value_stays() {
+fn the_largest_exemplar_wins_among_threads() {
     own_process(|| {
         let registry = Registry::new();
         let engine = by_hand(&registry);
         let histogram = registry.histogram("values", "Values.").unwrap();
-        // All alive at once, so that each has a shard of its own.
+        // Keep all threads alive at once, so that each has its own shard.
         let all_recorded = Barrier::new(8);
         std::thread::scope(|scope| {
             for thread in 0..8 {
@@ -167,9 +167,9 @@ fn of_several_threads_the_largest_value_stays() {
     });
 }
 
-/// Threads record without a pause, some of them short-lived, while snapshots are taken: nothing is torn or made up.
+/// Short-lived threads record continuously while snapshots are taken.
 #[test]
-fn nothing_is_torn() {
+fn concurrent_exemplars_are_never_torn() {
     own_process(|| {
         let registry = Registry::new();
         let engine = by_hand(&registry);
@@ -204,7 +204,7 @@ fn nothing_is_torn() {
                 let exemplars = exemplars_of(&now, "values");
                 assert!(exemplars.len() <= 64 && exemplars.is_sorted_by_key(|e| e.value));
                 for exemplar in exemplars {
-                    check_whole(exemplar);
+                    assert_intact(exemplar);
                     let octave = (exemplar.value | 1).ilog2();
                     let is_new = known.insert(octave, exemplar.trace_id) != Some(exemplar.trace_id);
                     seen += usize::from(is_new);
@@ -218,10 +218,10 @@ fn nothing_is_torn() {
     });
 }
 
-/// A thread that stands in the middle of a record keeps its exemplar to itself until a cut is complete.
-/// In a process of its own: cuts of other tests would wait for that thread too.
+/// The exemplars of a thread that is inside an update appear only once a cut is complete. Runs in
+/// its own process, because other tests' cuts would also wait for that thread.
 #[test]
-fn an_incomplete_cut_leaves_exemplars_where_they_are() {
+fn an_incomplete_cut_defers_new_exemplars() {
     own_process(|| {
         let registry = Registry::new();
         let clock = ManualClock::at(START);
@@ -238,11 +238,11 @@ fn an_incomplete_cut_leaves_exemplars_where_they_are() {
         record(&histogram, 11, 2);
         record(&histogram, 300, 3);
         std::thread::scope(|scope| {
-            // On another thread, since this one stands inside the group.
+            // Use another thread, because this one is inside the group.
             let snapshots = scope.spawn(|| [engine.refresh(), engine.refresh(), engine.refresh()]);
             for now in snapshots.join().unwrap() {
                 assert!(!now.is_complete());
-                assert_eq!(values_of(&now, "values"), [10], "the one that was known");
+                assert_eq!(values_of(&now, "values"), [10], "only the earlier exemplar is visible");
             }
         });
         drop(open);
@@ -250,13 +250,13 @@ fn an_incomplete_cut_leaves_exemplars_where_they_are() {
         let now = engine.refresh();
         assert!(now.is_complete());
         assert_eq!(values_of(&now, "values"), [11, 300]);
-        exemplars_of(&now, "values").iter().for_each(check_whole);
+        exemplars_of(&now, "values").iter().for_each(assert_intact);
         assert_eq!(exemplars_of(&now, "values")[0].unix_time, START + Duration::from_secs(1));
     });
 }
 
 #[test]
-fn a_slot_s_next_series_has_none_of_them() {
+fn a_reused_slot_has_no_old_exemplars() {
     const IDLE: Duration = Duration::from_secs(60);
     let registry = Registry::new();
     let clock = ManualClock::at(START);
@@ -270,7 +270,7 @@ fn a_slot_s_next_series_has_none_of_them() {
             family.at([&key]).record_with_exemplar(value, trace, span);
         };
         at(100 + round);
-        // In both banks.
+        // Put an exemplar in each of the two buffers.
         engine.refresh();
         at(10_000 + round);
         engine.refresh();
@@ -278,19 +278,19 @@ fn a_slot_s_next_series_has_none_of_them() {
         let series = now.select("values", &[]).find(|s| s.label("key") == Some(&key)).unwrap();
         let values: Vec<u64> = series.exemplars().iter().map(|exemplar| exemplar.value).collect();
         assert_eq!(values, [100 + round, 10_000 + round], "those of {key} and no other");
-        series.exemplars().iter().for_each(check_whole);
+        series.exemplars().iter().for_each(assert_intact);
         for _ in 0..3 {
             clock.advance(IDLE);
             engine.refresh();
         }
-        // Zeroed, one bank after the other.
+        // The buffers are cleared one after the other.
         engine.refresh();
         assert_eq!(engine.refresh().select("values", &[]).count(), 0);
     }
 }
 
 #[test]
-fn an_engine_that_takes_over_knows_them() {
+fn a_new_engine_keeps_existing_exemplars() {
     let registry = Registry::new();
     let histogram = registry.histogram("values", "Values.").unwrap();
     let clock = ManualClock::at(START);
@@ -303,12 +303,14 @@ fn an_engine_that_takes_over_knows_them() {
     assert_eq!(exemplars_of(&second.refresh(), "values"), exemplars_of(&before, "values"));
 }
 
-/// Exemplars that were dropped, as the engine's own metric has it, and values that were counted.
+/// Returns the number of dropped exemplars and the number of recorded values.
 fn dropped_and_counted(records: u64) -> (u64, u64) {
     let registry = Registry::new();
     let engine = by_hand_with_own_metrics(&registry);
     let histogram = registry.histogram("values", "Values.").unwrap();
-    (0..records).for_each(|value| record(&histogram, value, 1));
+    for value in 0..records {
+        record(&histogram, value, 1);
+    }
     let open = group();
     let (trace, span) = ids(5, 5);
     open.record_with_exemplar(&histogram, 5, trace, span);

@@ -53,14 +53,16 @@ fn a_float_histogram_counts_exactly_at_its_bounds() {
 fn a_float_histogram_takes_negative_values() {
     let registry = Registry::new();
     let scores = registry.metric("score", "Scores.").float_histogram(&[-16e3, 0.0]).unwrap();
-    [-20e3, -0.5, 3.0].into_iter().for_each(|score| scores.record(score));
+    for score in [-20e3, -0.5, 3.0] {
+        scores.record(score);
+    }
     assert_eq!(scores.buckets(), [(-16e3, 1), (0.0, 2), (f64::INFINITY, 3)]);
     let lines = [r#"score_bucket{le="-16000.0"} 1"#, "score_sum -19997.5", "score_count 3"];
     assert_shows(&by_hand(&registry), &lines);
 }
 
 #[test]
-fn what_a_float_family_refuses_goes_to_its_overflow_series() {
+fn rejected_float_labels_go_to_the_overflow_series() {
     let registry = Registry::new();
     let spent =
         registry.metric("spent", "Spent.").limit(1).float_counter_family(&["shop"]).unwrap();
@@ -129,7 +131,7 @@ fn float_metrics_and_summaries_show_their_final_values_once() {
     assert_totals(0.75, 2);
     assert!(engine.refresh().is_empty());
 
-    // Those that end between two snapshots are added up, and their successor appears after them.
+    // Series that end between two snapshots are summed, and their successor appears afterwards.
     for value in [2.0, 0.5] {
         record(value);
         scope.unregister();
@@ -153,7 +155,9 @@ fn a_float_counter_can_have_a_fraction_in_only_some_scopes() {
     later.add(1.0);
     let lines = [("a", "3"), ("b", "0.25"), ("c", "1")];
     let lines = lines.map(|(group, value)| format!("spent_total{{group=\"{group}\"}} {value}"));
-    (0..2).for_each(|_| assert_shows(&engine, &lines.each_ref().map(String::as_str)));
+    for _ in 0..2 {
+        assert_shows(&engine, &lines.each_ref().map(String::as_str));
+    }
 }
 
 #[test]
@@ -187,7 +191,8 @@ fn a_removed_float_series_shows_its_final_value_once() {
     assert_totals(0.75, 2);
     assert!(engine.refresh().is_empty());
 
-    // Those that are removed between two snapshots are added up. Their successor is a new series, although its values are higher.
+    // Series that are removed between two snapshots are summed. Their successor is a new series,
+    // although its values are higher.
     for value in [0.25, 0.5] {
         record(value);
         remove();
@@ -306,7 +311,7 @@ fn a_float_series_expires_only_without_handles_and_returns_from_zero() {
     held.record(0.5);
     waits.at(&["idle"]).record(0.5);
     for _ in 0..10 {
-        // Zero changes only a count.
+        // Recording zero changes the count but not the sum.
         waits.at(&["busy"]).record(0.0);
         clock.advance(Duration::from_secs(1));
         engine.refresh();

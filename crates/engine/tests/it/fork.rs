@@ -1,8 +1,8 @@
-//! A forked child starts from nothing, and leaves the parent alone: what it records never reaches the parent, what the
-//! parent recorded is not repeated by the child, its own engine runs, and the parent's engine, of which it has a copy
-//! without a thread, answers and is dropped without waiting for anybody.
+//! A forked child starts from zero and does not affect its parent. It can run its own engine. Its
+//! copy of the parent's engine has no thread, but can be queried and dropped without blocking.
 //!
-//! Each test forks a process of its own. The child answers with its exit status, and is killed if it hangs.
+//! Each test forks from its own process. The child reports through its exit status, and is killed
+//! if it hangs.
 #![cfg(unix)]
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -17,7 +17,7 @@ use test_support::by_hand;
 use test_support::forked::{End, in_child};
 use test_support::own_process;
 
-/// One of each.
+/// One metric of each kind.
 struct Metrics {
     registry: Registry,
     counter: Counter,
@@ -42,7 +42,7 @@ impl Metrics {
         }
     }
 
-    /// Records `times` times in each, with values from `value` on.
+    /// Updates each metric `times` times, with values starting at `value`.
     fn record(&self, times: u64, value: u64) {
         for number in 0..times {
             self.counter.inc();
@@ -57,7 +57,7 @@ impl Metrics {
         self.gauge.set(times as f64);
     }
 
-    /// Checks a snapshot of `times` such records and no others.
+    /// Asserts that a snapshot has exactly the updates of one call to `record`.
     fn check(&self, now: &Snapshot, times: u64, value: u64) {
         assert!(now.is_complete());
         assert_eq!(now.counter("count_total").unwrap(), 2 * times);
@@ -75,24 +75,27 @@ impl Metrics {
 }
 
 #[test]
-fn a_child_starts_from_zero_and_keeps_to_itself() {
+fn a_child_starts_from_zero_and_does_not_affect_its_parent() {
     own_process(|| {
         let metrics = Metrics::new();
         metrics.record(50, 1 << 30);
         let engine = Engine::builder().registry(&metrics.registry).start().unwrap();
         metrics.check(&engine.refresh(), 50, 1 << 30);
         let end = in_child(|| {
-            let mine = Engine::builder().registry(&metrics.registry).start().expect("my own");
-            metrics.check(&mine.refresh(), 0, 0);
+            let child_engine = Engine::builder()
+                .registry(&metrics.registry)
+                .start()
+                .expect("the child can start an engine");
+            metrics.check(&child_engine.refresh(), 0, 0);
             metrics.record(7, 100);
-            metrics.check(&mine.refresh(), 7, 100);
-            // Other threads, shards of theirs and new series too.
+            metrics.check(&child_engine.refresh(), 7, 100);
+            // New threads, shards and series also work.
             std::thread::scope(|scope| {
                 scope.spawn(|| metrics.record(5, 100)).join().unwrap();
             });
             let fresh = metrics.registry.counter("fresh_total", "Of the child.").unwrap();
             fresh.add(9);
-            let last = mine.stop();
+            let last = child_engine.stop();
             assert_eq!(last.counter("count_total").unwrap(), 24);
             assert_eq!(last.counter("fresh_total").unwrap(), 9);
         });
@@ -102,7 +105,10 @@ fn a_child_starts_from_zero_and_keeps_to_itself() {
         metrics.gauge.set(50.0);
         let last = engine.stop();
         metrics.check(&last, 50, 1 << 30);
-        assert!(last.counter("fresh_total").is_err(), "the child's");
+        assert!(
+            last.counter("fresh_total").is_err(),
+            "the child's series must not reach the parent"
+        );
     });
 }
 
@@ -114,14 +120,14 @@ fn a_child_of_a_child_starts_from_zero_again() {
         let engine = by_hand(&metrics.registry);
         let end = in_child(|| {
             metrics.record(4, 20);
-            let mine = by_hand(&metrics.registry);
+            let child_engine = by_hand(&metrics.registry);
             let end = in_child(|| {
                 metrics.record(5, 30);
                 metrics.check(&by_hand(&metrics.registry).refresh(), 5, 30);
-                assert!(!mine.is_running() && !engine.is_running());
+                assert!(!child_engine.is_running() && !engine.is_running());
             });
             assert_eq!(end, End::Well);
-            metrics.check(&mine.refresh(), 4, 20);
+            metrics.check(&child_engine.refresh(), 4, 20);
         });
         assert_eq!(end, End::Well);
         metrics.check(&engine.refresh(), 3, 10);
@@ -129,7 +135,7 @@ fn a_child_of_a_child_starts_from_zero_again() {
 }
 
 #[test]
-fn the_parents_engine_answers_in_a_child_without_waiting() {
+fn an_inherited_engine_never_blocks() {
     own_process(|| {
         let metrics = Metrics::new();
         metrics.record(5, 10);
@@ -140,7 +146,7 @@ fn the_parents_engine_answers_in_a_child_without_waiting() {
             metrics.record(1, 10);
             let engine = engine.take().expect("a copy of the parent's");
             assert!(!engine.is_running());
-            // The parent's last snapshot, whatever is asked.
+            // Every method returns the parent's last snapshot.
             metrics.check(&engine.snapshot(), 5, 10);
             assert!(engine.refresh().generation() >= before);
             assert!(engine.wait_for(Duration::from_millis(1), |_| true).is_ok());
@@ -149,8 +155,8 @@ fn the_parents_engine_answers_in_a_child_without_waiting() {
             metrics.check(&last, 5, 10);
             assert!(std::sync::Arc::ptr_eq(&last, &engine.stop()));
             drop(engine);
-            let mine = by_hand(&metrics.registry);
-            metrics.check(&mine.refresh(), 1, 10);
+            let child_engine = by_hand(&metrics.registry);
+            metrics.check(&child_engine.refresh(), 1, 10);
         });
         assert_eq!(end, End::Well);
         let engine = engine.expect("only the child took it");
@@ -160,7 +166,7 @@ fn the_parents_engine_answers_in_a_child_without_waiting() {
 }
 
 #[test]
-fn a_group_that_is_open_across_a_fork() {
+fn a_group_can_be_open_across_a_fork() {
     own_process(|| {
         let metrics = Metrics::new();
         let open = group();
@@ -169,13 +175,13 @@ fn a_group_that_is_open_across_a_fork() {
         let open = std::cell::Cell::new(Some(open));
         let end = in_child(|| {
             let open = open.take().expect("a copy of the parent's");
-            // What the group has so far was the parent's. The child closes its own copy of it.
+            // The group's earlier updates belong to the parent. The child closes its own copy.
             open.add(&metrics.counter, 10);
             drop(open);
             metrics.counter.add(100);
-            let mine = by_hand(&metrics.registry);
+            let child_engine = by_hand(&metrics.registry);
             for _ in 0..3 {
-                let now = mine.refresh();
+                let now = child_engine.refresh();
                 assert!(now.is_complete(), "the group was closed");
                 assert_eq!(now.counter("count_total").unwrap(), 110);
                 assert!(now.histogram("values").unwrap().is_empty());
@@ -190,7 +196,7 @@ fn a_group_that_is_open_across_a_fork() {
 }
 
 #[test]
-fn forks_while_others_record_and_cut() {
+fn forking_is_safe_during_updates_and_cuts() {
     own_process(|| {
         const FORKS: u64 = 200;
         let metrics = Metrics::new();
@@ -207,7 +213,8 @@ fn forks_while_others_record_and_cut() {
                     }
                 });
             }
-            // Registers, joins families, and asks for snapshots: every lock of set-up is in use when the fork comes.
+            // Register, look up labels and take snapshots, so that every setup lock is in use
+            // during some fork.
             scope.spawn(|| {
                 let churn = metrics.registry.metric("churn_total", "Churned.").family(["key"]);
                 let churn: Family<Counter, 1> = churn.unwrap();
@@ -239,13 +246,15 @@ fn forks_while_others_record_and_cut() {
     });
 }
 
-/// Each generation asks the registry whom to call before it: also then a fork may come.
+/// Each snapshot starts by reading the registry's collectors, and a fork may happen during that.
 #[test]
-fn forks_while_a_generation_begins() {
+fn forking_is_safe_while_collectors_are_read() {
     own_process(|| {
         let metrics = Metrics::new();
-        // So many that looking them up takes most of the time.
-        (0..50_000).for_each(|_| metrics.registry.before_snapshots(|| ()));
+        // Add so many that reading them takes most of the time.
+        for _ in 0..50_000 {
+            metrics.registry.before_snapshots(|| ());
+        }
         let engine = by_hand(&metrics.registry);
         let end = AtomicBool::new(false);
         let ends: Vec<End> = std::thread::scope(|scope| {
@@ -268,9 +277,9 @@ fn forks_while_a_generation_begins() {
     });
 }
 
-/// Without a shard, the guard of a group counts its thread out of what the fork has set to zero.
+/// Without a shard, closing a group decrements a counter that the fork has reset to zero.
 #[test]
-fn a_guests_group_that_is_open_across_a_fork() {
+fn a_group_without_a_shard_can_be_open_across_a_fork() {
     own_process(|| {
         ProcessSettings::new().max_shards(0).apply().unwrap();
         let metrics = Metrics::new();
@@ -291,23 +300,23 @@ fn a_guests_group_that_is_open_across_a_fork() {
     });
 }
 
-/// Memory of requests that are under way belongs to the process that answers them.
+/// The memory of in-flight requests belongs to the process that serves them.
 #[test]
-fn a_child_has_none_of_its_parents_requests() {
+fn a_child_does_not_inherit_request_memory() {
     own_process(|| {
         Budget::new().memory(1 << 20).apply().unwrap();
         let bytes = || Memory::now().parts[2].1;
         let mut parents = Room::default();
         parents.hold(1 << 20, 4).unwrap();
-        assert_eq!(Room::default().hold(1, 4), Err(1 << 20), "all is taken");
+        assert_eq!(Room::default().hold(1, 4), Err(1 << 20), "the pool is exhausted");
         let mut parents = Some(parents);
         let end = in_child(|| {
             assert_eq!(bytes(), 0);
-            let mut mine = Room::default();
-            mine.hold(512 << 10, 4).unwrap();
+            let mut child_room = Room::default();
+            child_room.hold(512 << 10, 4).unwrap();
             drop(parents.take());
-            assert_eq!(bytes(), 512 << 10, "what was its parent's is not given back here");
-            drop(mine);
+            assert_eq!(bytes(), 512 << 10, "the parent's reservation must not be released here");
+            drop(child_room);
             assert_eq!(bytes(), 0);
         });
         assert_eq!(end, End::Well);
@@ -317,9 +326,9 @@ fn a_child_has_none_of_its_parents_requests() {
     });
 }
 
-/// Threads lock the accounts of memory and processor time all the time.
+/// Other threads lock the memory and CPU accounts continuously.
 #[test]
-fn forks_while_others_have_their_accounts_open() {
+fn forking_is_safe_while_the_budget_is_locked() {
     own_process(|| {
         let end = AtomicBool::new(false);
         let ends: Vec<End> = std::thread::scope(|scope| {
@@ -352,23 +361,26 @@ fn child_among_threads(metrics: &Metrics, parents: &Engine) {
     fresh.inc();
     assert!(!parents.is_running());
     parents.refresh();
-    let mine = Engine::builder().registry(&metrics.registry).start().expect("my own");
-    metrics.check(&mine.refresh(), 3, 50);
+    let child_engine = Engine::builder()
+        .registry(&metrics.registry)
+        .start()
+        .expect("the child can start an engine");
+    metrics.check(&child_engine.refresh(), 3, 50);
     metrics.record(2, 50);
-    let last = mine.stop();
+    let last = child_engine.stop();
     assert_eq!(last.counter("count_total").unwrap(), 10);
     assert_eq!(last.histogram("values").unwrap().count(), 10);
     assert_eq!(last.counter("fresh_total").unwrap(), 1);
 }
 
-/// The parent's engine is being stopped, waited for and asked on other threads, each at a point where it holds a lock
-/// that the fork does not know.
+/// Other threads are stopping and waiting for the parent's engine, each while holding a lock that
+/// the fork handlers do not take.
 #[test]
-fn forks_while_others_stop_and_wait() {
+fn forking_is_safe_during_stop_and_wait_for() {
     own_process(|| {
         let metrics = Metrics::new();
         let (reading, read) = mpsc::channel();
-        let (go_on, hold) = mpsc::channel::<()>();
+        let (resume, hold) = mpsc::channel::<()>();
         let hold = Mutex::new(hold);
         let slow = metrics.registry.metric("slow", "Read in a generation that takes its time.");
         slow.gauge_from(move || {
@@ -394,7 +406,7 @@ fn forks_while_others_stop_and_wait() {
             look.recv().unwrap();
             let forked = in_child(|| {
                 assert!(!engine.is_running());
-                assert_eq!(engine.refresh().generation(), 0, "the parent had none");
+                assert_eq!(engine.refresh().generation(), 0, "the parent had no snapshot yet");
                 assert_eq!(engine.stop().generation(), 0);
                 assert!(engine.wait_for(Duration::from_millis(1), |_| true).is_ok());
                 assert!(metrics.registry.rejected().is_empty());
@@ -402,7 +414,7 @@ fn forks_while_others_stop_and_wait() {
                 assert_eq!(metrics.counter.clone().inc(), ());
             });
             assert_eq!(forked, End::Well);
-            drop((go_on, end));
+            drop((resume, end));
         });
         assert_eq!(engine.snapshot().generation(), 1);
     });

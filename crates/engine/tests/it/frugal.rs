@@ -1,5 +1,5 @@
-//! What the engine reserves costs its host nothing until it is used: a host may lock its memory, limit its address space, or run
-//! where the system promises no more memory than it has.
+//! Reserved memory costs nothing until it is used, even if the application locks its memory, limits
+//! its address space or runs without overcommit.
 
 #![cfg(target_os = "linux")]
 
@@ -12,14 +12,15 @@ use test_support::process::{own_process, virtual_bytes};
 const KIB: u64 = 1 << 10;
 const GIB: u64 = 1 << 30;
 
-/// Bytes that the process has resident, counted page by page: what `/proc/self/statm` says may be some hundred pages old.
+/// Returns the exact resident size in bytes. `/proc/self/statm` can lag by hundreds of pages.
 fn resident() -> u64 {
     let pages = std::fs::read_to_string("/proc/self/smaps_rollup").unwrap();
     let line = pages.lines().find_map(|line| line.strip_prefix("Rss:")).unwrap();
     KIB * line.trim().trim_end_matches(" kB").parse::<u64>().unwrap()
 }
 
-/// Bytes of memory of the process's own that can be written: what locked memory, and strict overcommit, count.
+/// Returns the size of the private writable mappings, which is what `mlockall` and strict
+/// overcommit count.
 fn writable() -> u64 {
     let maps = std::fs::read_to_string("/proc/self/maps").unwrap();
     let size = |line: &str| {
@@ -31,7 +32,8 @@ fn writable() -> u64 {
     maps.lines().filter_map(size).sum()
 }
 
-/// Ten counters: what the first records took, and those of each of `threads` further threads, all alive together.
+/// Updates ten counters. Returns the memory used by the first updates, and by each of `threads`
+/// further threads that are alive at the same time.
 fn ten_counters(threads: usize, measure: fn() -> u64) -> (u64, Vec<u64>) {
     let tasks = || std::fs::read_dir("/proc/self/task").unwrap().count();
     let alone = tasks();
@@ -43,70 +45,73 @@ fn ten_counters(threads: usize, measure: fn() -> u64) -> (u64, Vec<u64>) {
     counters.iter().for_each(Counter::inc);
     let first = measure() - before;
     let end = Barrier::new(threads + 1);
-    let took = std::thread::scope(|scope| {
+    let used = std::thread::scope(|scope| {
         let one_more = |_| {
-            let (counters, end, (tell, told)) = (&counters, &end, std::sync::mpsc::channel());
+            let (counters, end, (sender, receiver)) = (&counters, &end, std::sync::mpsc::channel());
             scope.spawn(move || {
-                // Its stack and its allocator's memory are not the engine's.
+                // Exclude the thread's stack and allocator arena from the measurement.
                 drop(std::hint::black_box(vec![0_u8; 100]));
                 let before = measure();
                 counters.iter().for_each(Counter::inc);
-                tell.send(measure() - before).unwrap();
+                sender.send(measure() - before).unwrap();
                 end.wait();
             });
-            told.recv().unwrap()
+            receiver.recv().unwrap()
         };
-        let took = (0..threads).map(one_more).collect();
+        let used = (0..threads).map(one_more).collect();
         end.wait();
-        took
+        used
     });
-    // What the threads had is given back once the kernel has ended them, which nobody waits for.
-    wait_until("the threads have gone", || tasks() <= alone);
+    // The threads' memory is released only when the kernel has reaped them, which the scope does
+    // not wait for.
+    wait_until("the threads have exited", || tasks() <= alone);
     let engine = test_support::by_hand(&registry);
     let counted = engine.refresh().counter("counted_9_total").unwrap();
     assert_eq!(counted, threads as u64 + 1);
-    (first, took)
+    (first, used)
 }
 
-fn is_frugal(first: u64, threads: &[u64]) {
+fn assert_small_footprint(first: u64, threads: &[u64]) {
     assert!(first <= 1024 * KIB, "{first} bytes at the start");
-    assert!(threads.iter().all(|&took| took <= 64 * KIB), "{threads:?} bytes a thread");
+    assert!(threads.iter().all(|&used| used <= 64 * KIB), "{threads:?} bytes a thread");
 }
 
 #[test]
-fn what_is_reserved_cannot_be_written() {
+fn reserved_memory_is_not_writable() {
     own_process(|| {
         let (first, threads) = ten_counters(20, writable);
-        is_frugal(first, &threads);
+        assert_small_footprint(first, &threads);
     });
 }
 
-/// Before the engine, or after it: what is locked is resident, as much of it as can be written.
+/// Locking makes all writable memory resident, whether it happens before or after the engine
+/// starts.
 #[test]
 #[ignore = "needs permission to lock memory"]
-fn a_host_that_locks_its_memory() {
+fn locked_memory_stays_small() {
     let lock = || {
-        // SAFETY: changes how memory is kept, not what is in it.
+        // SAFETY: this changes only how memory is paged, not its contents.
         let locked = unsafe { libc::mlockall(libc::MCL_CURRENT | libc::MCL_FUTURE) };
         assert_eq!(locked, 0, "mlockall: {}", std::io::Error::last_os_error());
     };
     own_process(|| {
         lock();
         let (first, threads) = ten_counters(20, resident);
-        is_frugal(first, &threads);
+        assert_small_footprint(first, &threads);
         lock();
         let all = resident();
         let (first, threads) = ten_counters(20, resident);
-        is_frugal(first, &threads);
+        assert_small_footprint(first, &threads);
         assert!(resident() - all <= 4096 * KIB);
     });
 }
 
 #[test]
-fn a_host_with_little_address_space() {
+fn a_small_address_space_is_enough() {
     own_process(|| {
         let limit = libc::rlimit { rlim_cur: 8 * GIB, rlim_max: 8 * GIB };
-        // SAFETY: a valid structure. One heap for all threads: what further ones reserve is the host's own affair.
+        // SAFETY: `limit` is valid. A single malloc arena keeps the allocator's own reservations
+        // out of the test.
         unsafe {
             assert_eq!(libc::setrlimit(libc::RLIMIT_AS, &limit), 0);
             libc::mallopt(libc::M_ARENA_MAX, 1);
@@ -130,7 +135,7 @@ fn a_host_with_little_address_space() {
             }
             up.wait();
             let left = Vec::<u8>::new().try_reserve_exact((4 * GIB) as usize);
-            assert!(left.is_ok(), "4 GiB for the host, beside {} bytes", virtual_bytes());
+            assert!(left.is_ok(), "cannot allocate 4 GiB with {} bytes mapped", virtual_bytes());
             down.wait();
         });
         let now = test_support::by_hand(&registry).refresh();

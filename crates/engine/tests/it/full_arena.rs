@@ -1,8 +1,8 @@
-//! At the limits of shard memory nothing is lost and no guarantee is weaker: histogram records that find no room in their
-//! thread's arena, and threads that find no shard, go to shared cells, slower, counted as such, and as exact; cuts are
-//! causal and groups whole all the same.
+//! Exhausting shard memory loses nothing and weakens no guarantee. Histogram updates that do not
+//! fit in their thread's arena, and updates from threads without a shard, go to shared cells. That
+//! is slower and is counted, but values stay exact, cuts causal and groups atomic.
 //!
-//! The limits are the process's, so each test has one of its own.
+//! The limits are process-wide, so each test runs in its own process.
 
 use std::time::Duration;
 use tachometer::limits::{ARENA_BYTES, MAX_SHARDS};
@@ -12,21 +12,21 @@ use tachometer::{
 use test_support::own_process;
 use test_support::{by_hand_with_own_metrics, causality, conservation, stress_time};
 
-fn cutting(registry: &Registry) -> Engine {
+fn fast_engine(registry: &Registry) -> Engine {
     Engine::builder().registry(registry).interval(Duration::from_millis(1)).start().unwrap()
 }
 
-/// And groups whole, while threads record.
+/// Checks that cuts are causal and groups are atomic while threads record.
 fn cuts_are_causal() {
     let (tokens, groups) = (Registry::new(), Registry::new());
-    causality::tokens(&cutting(&tokens), &tokens, stress_time() / 3);
-    causality::groups(&cutting(&groups), &groups, 3, stress_time() / 3);
+    causality::tokens(&fast_engine(&tokens), &tokens, stress_time() / 3);
+    causality::groups(&fast_engine(&groups), &groups, 3, stress_time() / 3);
 }
 
 const LIVES: usize = if cfg!(debug_assertions) { 400 } else { 1_200 };
 
 #[test]
-fn an_arena_without_room_for_any_bucket() {
+fn histograms_are_exact_without_arena_space() {
     own_process(|| {
         ProcessSettings::new().arena_bytes(ProcessSettings::MIN_ARENA_BYTES).apply().unwrap();
         let registry = Registry::new();
@@ -37,7 +37,7 @@ fn an_arena_without_room_for_any_bucket() {
             let name = format!("values_{}", precision.figures());
             registry.metric(name, "Values.").precision(precision).histogram().unwrap()
         });
-        // Values of every magnitude on each thread, all of them racing for the same new buckets.
+        // Every thread records values of every magnitude, so they race to create the same buckets.
         const THREADS: u64 = 4;
         std::thread::scope(|scope| {
             for thread in 0..THREADS {
@@ -46,7 +46,9 @@ fn an_arena_without_room_for_any_bucket() {
                     for round in 0..100 {
                         for bit in 0..44 {
                             let value = (1 << bit) + thread * round;
-                            histograms.iter().for_each(|histogram| histogram.record(value));
+                            for histogram in histograms.iter() {
+                                histogram.record(value);
+                            }
                             counter.inc();
                         }
                     }
@@ -67,7 +69,7 @@ fn an_arena_without_room_for_any_bucket() {
             assert_eq!((values.min(), values.max()), (Some(1), Some((1 << 43) + 3 * 99)));
             causality::check_histogram(&values);
         }
-        // And two of the engine's own a generation; counters need no room.
+        // The engine adds two histogram updates per snapshot. Counters need no arena space.
         let overflow = || engine.refresh().counter("tachometer_overflow_records_total").unwrap();
         let before = overflow();
         assert!((records..=records + 6).contains(&before), "{before} of {records}");
@@ -100,17 +102,17 @@ fn a_family_that_found_no_slot_grows_again_when_slots_are_free() {
 }
 
 #[test]
-fn cuts_of_an_arena_without_room() {
+fn cuts_are_consistent_without_arena_space() {
     own_process(|| {
         ProcessSettings::new().arena_bytes(ProcessSettings::MIN_ARENA_BYTES).apply().unwrap();
         cuts_are_causal();
         let registry = Registry::new();
-        conservation::run(&cutting(&registry), &registry, LIVES, 4, 100);
+        conservation::run(&fast_engine(&registry), &registry, LIVES, 4, 100);
     });
 }
 
 #[test]
-fn an_arena_that_fills_up_on_the_way() {
+fn histograms_are_exact_when_the_arena_fills_up() {
     own_process(|| {
         let bytes = ProcessSettings::MIN_ARENA_BYTES + (96 << 10);
         ProcessSettings::new().arena_bytes(bytes).apply().unwrap();
@@ -118,9 +120,11 @@ fn an_arena_that_fills_up_on_the_way() {
         let engine = by_hand_with_own_metrics(&registry);
         let values = registry.metric("values", "Values.").precision(Precision::Three);
         let values = values.histogram().unwrap();
-        // They fill the journal, then the thread's buckets, and then go to the shared ones.
+        // The values fill the journal and the thread's buckets, and then go to the shared buckets.
         let all = (0..200_000).map(|index: u64| (1 << (index % 44)) + index);
-        all.clone().for_each(|value| values.record(value));
+        for value in all.clone() {
+            values.record(value);
+        }
         let now = engine.refresh();
         let overflow = now.counter("tachometer_overflow_records_total").unwrap();
         assert!((1..150_000).contains(&overflow), "some of them: {overflow}");
@@ -139,8 +143,9 @@ fn an_exemplar_without_room_is_dropped_and_its_value_is_kept() {
         let engine = by_hand_with_own_metrics(&registry);
         let family: Family<Histogram, 1> =
             registry.metric("values", "Values.").family(["id"]).unwrap();
-        (0..50)
-            .for_each(|id| family.at([&id.to_string()]).record_with_exemplar(id, [1; 16], [1; 8]));
+        for id in 0..50 {
+            family.at([&id.to_string()]).record_with_exemplar(id, [1; 16], [1; 8]);
+        }
         let now = engine.refresh();
         let kept: usize = now.select("values", &[]).map(|series| series.exemplars().len()).sum();
         assert!((1..50).contains(&kept), "{kept}");
@@ -150,11 +155,11 @@ fn an_exemplar_without_room_is_dropped_and_its_value_is_kept() {
 }
 
 #[test]
-fn more_threads_than_shards() {
+fn updates_are_exact_with_more_threads_than_shards() {
     own_process(|| {
         ProcessSettings::new().max_shards(2).apply().unwrap();
         let registry = Registry::new();
-        let engine = cutting(&registry);
+        let engine = fast_engine(&registry);
         conservation::run(&engine, &registry, LIVES, 8, 100);
         let now = engine.refresh();
         assert_eq!(now.gauge("tachometer_shards").unwrap(), 2.0);
@@ -164,11 +169,11 @@ fn more_threads_than_shards() {
 }
 
 #[test]
-fn no_shards_at_all() {
+fn updates_are_exact_without_shards() {
     own_process(|| {
         ProcessSettings::new().max_shards(0).apply().unwrap();
         let registry = Registry::new();
-        let engine = cutting(&registry);
+        let engine = fast_engine(&registry);
         conservation::run(&engine, &registry, LIVES, 4, 100);
         assert_eq!(engine.refresh().gauge("tachometer_shards").unwrap(), 0.0);
         cuts_are_causal();
@@ -176,11 +181,11 @@ fn no_shards_at_all() {
 }
 
 #[test]
-fn a_group_left_open_by_a_thread_without_a_shard() {
+fn an_open_group_without_a_shard_makes_cuts_incomplete() {
     own_process(|| {
         ProcessSettings::new().max_shards(0).apply().unwrap();
         let registry = Registry::new();
-        // Not one that waits for as long as it takes: it would wait for ever.
+        // Use the default cut timeout, because an engine without one would wait forever.
         let engine = Engine::builder().registry(&registry).manual(&ManualClock::at(Duration::ZERO));
         let engine = engine.start().unwrap();
         let counter = registry.counter("count_total", "Counted.").unwrap();
@@ -193,7 +198,7 @@ fn a_group_left_open_by_a_thread_without_a_shard() {
                     for _ in 0..round {
                         let now = engine.refresh();
                         assert!(!now.is_complete());
-                        assert_eq!(now.moving_shards(), 1, "the guests count as one");
+                        assert_eq!(now.moving_shards(), 1, "threads without a shard count as one");
                     }
                 };
                 scope.spawn(look).join().unwrap();
@@ -214,13 +219,13 @@ static NOWHERE_VALUES: Histogram = Histogram::new("nowhere", "There is no cell f
 
 #[test]
 #[cfg(target_os = "linux")]
-fn no_address_space_at_all() {
+fn exhausted_address_space_rejects_metrics_without_panicking() {
     own_process(|| {
         limit_address_space(4 << 20);
         let error = Registry::new().counter("count_total", "Counted.").unwrap_err();
         assert_eq!(error, Error::OutOfAddressSpace);
         assert!(error.to_string().contains("raise RLIMIT_AS (ulimit -v)"), "{error}");
-        // Recording does not fail, and says where it cannot count.
+        // Recording does not fail, and the registry lists the rejected metrics.
         for value in 0..100 {
             NOWHERE.inc();
             NOWHERE_VALUES.record(value << (value % 60));
@@ -235,7 +240,7 @@ fn no_address_space_at_all() {
     });
 }
 
-/// Leaves the process `more` bytes of address space beside what it has.
+/// Limits the address space to `more` bytes beyond its current size.
 #[cfg(target_os = "linux")]
 fn limit_address_space(more: u64) {
     let limit = test_support::process::virtual_bytes() + more;
@@ -246,11 +251,11 @@ fn limit_address_space(more: u64) {
 }
 
 #[test]
-fn settings_are_checked_and_come_first() {
+fn settings_are_validated_and_must_precede_recording() {
     own_process(|| {
         let small = ProcessSettings::MIN_ARENA_BYTES - 1;
         let settings = ProcessSettings::new();
-        for (settings, name, why) in [
+        for (settings, name, reason) in [
             (settings.clone().arena_bytes(small), "arena_bytes", small.to_string()),
             (settings.clone().arena_bytes(ARENA_BYTES + 1), "arena_bytes", ARENA_BYTES.to_string()),
             (settings.clone().max_shards(MAX_SHARDS + 1), "max_shards", MAX_SHARDS.to_string()),
@@ -258,9 +263,9 @@ fn settings_are_checked_and_come_first() {
             let error = settings.apply().unwrap_err();
             let Error::InvalidSetting { setting, .. } = &error else { panic!("{error:?}") };
             assert_eq!(*setting, name);
-            assert!(error.to_string().contains(&why), "{error}");
+            assert!(error.to_string().contains(&reason), "{error}");
         }
-        settings.clone().apply().expect("nobody has recorded");
+        settings.clone().apply().expect("no thread has recorded yet");
         Registry::new().counter("count_total", "Counted.").unwrap().inc();
         let error = settings.apply().unwrap_err();
         assert!(error.to_string().contains("at the start of main()"), "{error}");

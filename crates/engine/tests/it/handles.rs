@@ -1,5 +1,5 @@
-//! Handles: a series is the same whether it is reached through a `static`, a field, a clone or a second registration, and
-//! from whichever thread first uses it. Timers record what they return; sampled ones estimate without bias.
+//! A `static`, a field, a clone and a second registration all reach the same series, on any thread.
+//! Timers record the duration that they return, and sampled timers are unbiased.
 
 use std::num::NonZeroU32;
 use std::sync::Barrier;
@@ -12,7 +12,7 @@ use test_support::by_hand;
 use test_support::own_process;
 
 labels! {
-    /// A closed set.
+    /// A label with fixed values.
     enum Color("color") { Red = "red", Blue = "blue" }
 }
 
@@ -35,7 +35,7 @@ struct Component {
 }
 
 impl Component {
-    /// Registers what the statics above declare.
+    /// Registers the same metrics as the statics above.
     fn new(registry: &Registry) -> Self {
         let metric = |name: &str, help: &str| registry.metric(name, help);
         let values = metric("static_values_bytes", "Values.").unit(Unit::Bytes);
@@ -134,7 +134,7 @@ fn leaked(text: String) -> &'static str {
     Box::leak(text.into_boxed_str())
 }
 
-/// A set of statics that nobody has used yet.
+/// A set of static handles that have not been used yet.
 struct Fresh {
     count: Counter,
     values: Histogram,
@@ -157,10 +157,10 @@ impl Fresh {
 }
 
 #[test]
-fn a_static_that_many_threads_use_first() {
+fn concurrent_first_uses_of_a_static_lose_nothing() {
     test_support::own_process(|| {
         const THREADS: usize = 8;
-        // Fewer than the refused handles that are listed one by one.
+        // Fewer than the maximum number of individually listed rejections.
         const ROUNDS: usize = 40;
         let start = Barrier::new(THREADS);
         let all: Vec<_> = (0..ROUNDS).map(Fresh::new).collect();
@@ -180,7 +180,9 @@ fn a_static_that_many_threads_use_first() {
             }
         });
         let now = by_hand(Registry::global()).refresh();
-        (0..ROUNDS).for_each(|round| check_fresh(&now, round, THREADS as u64));
+        for round in 0..ROUNDS {
+            check_fresh(&now, round, THREADS as u64);
+        }
     });
 }
 
@@ -207,7 +209,9 @@ fn gauges_add_up_over_threads() {
         for thread in 0..4 {
             let level = &level;
             scope.spawn(move || {
-                (0..5_000).for_each(|_| level.add(if thread == 0 { -1.0 } else { 1.0 }));
+                for _ in 0..5_000 {
+                    level.add(if thread == 0 { -1.0 } else { 1.0 });
+                }
             });
         }
     });
@@ -216,7 +220,7 @@ fn gauges_add_up_over_threads() {
 }
 
 #[test]
-fn timers_record_what_they_return() {
+fn timers_record_the_duration_that_they_return() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let waits = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
@@ -234,7 +238,8 @@ fn timers_record_what_they_return() {
     let now = engine.refresh().histogram("wait_seconds").unwrap();
     assert_eq!((now.count(), now.sum()), (50, sum.as_nanos()));
     assert_eq!(now.max(), Some(longest.as_nanos() as u64));
-    // Dropped, timed around a function that returns or panics, stamped on one thread and read on another.
+    // Other ways to time: dropping, around a function that returns or panics, and with a stamp that
+    // is read on another thread.
     drop(waits.start());
     assert_eq!(waits.time(|| 7), 7);
     let panicking = std::thread::scope(|scope| {
@@ -251,14 +256,14 @@ fn timers_record_what_they_return() {
     std::thread::scope(|scope| {
         scope.spawn(|| waits.record(stamp.elapsed_ns()));
     });
-    assert_eq!(stamp.ns_since(Stamp::now()), 0, "the other way round");
+    assert_eq!(stamp.ns_since(Stamp::now()), 0, "a negative span is zero");
     let now = engine.refresh().histogram("wait_seconds").unwrap();
     assert_eq!(now.count(), 54);
     waits.record_duration(Duration::MAX);
     assert_eq!(engine.refresh().histogram("wait_seconds").unwrap().max(), Some(u64::MAX));
 }
 
-/// Checks an estimate of `calls` against five times its standard deviation.
+/// Asserts that `estimate` is within five standard deviations of `calls`.
 fn check_estimate(estimate: u64, calls: u64, deviation: f64, what: &str) {
     let off = (estimate as f64 - calls as f64).abs();
     assert!(off <= 5.0 * deviation, "{what}: {estimate} for {calls} calls, σ = {deviation:.0}");
@@ -283,16 +288,18 @@ fn check_sampled_counts() {
             for _ in 0..THREADS {
                 scope.spawn(|| {
                     let one_in = NonZeroU32::new(one_in).unwrap();
-                    // A thread without a shard times every call: let it have one.
+                    // Acquire a shard first, because a thread without one times every call.
                     warm.inc();
-                    (0..CALLS).for_each(|_| histogram.start_sampled(one_in).stop());
+                    for _ in 0..CALLS {
+                        histogram.start_sampled(one_in).stop();
+                    }
                 });
             }
         });
         let count = engine.refresh().histogram(&name).unwrap().count();
         assert!(count.is_multiple_of(one_in.into()), "each sample stands for {one_in}");
-        // Gaps are uniform from 1 to 2N - 1: N(N - 1) / 3 is their variance, and a renewal theorem does the rest. Each
-        // thread's first and last gap may be cut off.
+        // Gaps are uniform from 1 to 2N - 1, with variance N(N - 1) / 3, and the renewal theorem
+        // gives the deviation. Each thread's first and last gap may be truncated.
         let (n, calls) = (f64::from(one_in), (THREADS * CALLS) as f64);
         let deviation = (calls * (n - 1.0) / 3.0).sqrt();
         check_estimate(count, THREADS * CALLS, deviation, &name);
@@ -301,7 +308,8 @@ fn check_sampled_counts() {
 
 #[test]
 fn sampled_timers_that_are_rarely_started_count_without_bias() {
-    // Each is started too few times for more than one sample: what counts is how the first gap is drawn.
+    // Each timer rarely gets more than one sample, so the result depends on how the first gap is
+    // drawn.
     const TIMERS: u64 = 3_000;
     const CALLS: u64 = 30;
     let registry = Registry::new();
@@ -311,10 +319,12 @@ fn sampled_timers_that_are_rarely_started_count_without_bias() {
     for index in 0..TIMERS {
         let histogram = registry.metric("sampled", "One in a hundred.").precision(Precision::One);
         let histogram = histogram.label("index", index.to_string()).histogram().unwrap();
-        (0..CALLS).for_each(|_| drop(histogram.start_sampled(one_in)));
+        for _ in 0..CALLS {
+            drop(histogram.start_sampled(one_in));
+        }
     }
     let count = engine.refresh().histogram("sampled").unwrap().count();
-    // Three in ten of them record a hundred each (few record twice).
+    // Three in ten timers record a weight of 100, and few record twice.
     let deviation = 100.0 * (TIMERS as f64 * 0.3 * 0.7).sqrt();
     check_estimate(count, TIMERS * CALLS, deviation, "rarely started");
 }
@@ -346,7 +356,7 @@ fn a_handle_outlives_its_registry() {
     let family: Family<Counter, 1> =
         registry.metric("peers_total", "By peer.").family(["peer"]).unwrap();
     drop(registry);
-    // Others register and cut meanwhile: the slots stay the handles' own.
+    // Another registry registers and cuts meanwhile, and must not reuse the handles' slots.
     let other = Registry::new();
     let engine = by_hand(&other);
     for round in 0..20u64 {

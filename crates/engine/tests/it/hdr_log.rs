@@ -8,7 +8,9 @@ use tachometer::{HdrInterval, HistogramSnapshot, Unit};
 
 fn hdr(lowest: u64, figures: u8) -> Hdr<u64> {
     let mut hdr = Hdr::new_with_bounds(lowest, 3_600_000_000_000, figures).unwrap();
-    (0..40).for_each(|power| hdr.record_n(3 << power, power + 1).unwrap());
+    for power in 0..40 {
+        hdr.record_n(3 << power, power + 1).unwrap();
+    }
     hdr
 }
 

@@ -9,7 +9,9 @@ fn histogram(unit: Unit, values: &[u64]) -> HistogramSnapshot {
     let registry = Registry::new();
     let name = format!("values_{}", unit.suffix().unwrap_or("plain"));
     let histogram = registry.metric(&name, "Values.").unit(unit).histogram().unwrap();
-    values.iter().for_each(|&value| histogram.record(value));
+    for &value in values.iter() {
+        histogram.record(value);
+    }
     HistogramSnapshot::clone(&by_hand(&registry).refresh().histogram(&name).unwrap())
 }
 

@@ -1,6 +1,6 @@
-//! Histograms: bucket for bucket and quantile for quantile those of `hdrhistogram`, and exact where that is not: sums
-//! beyond what 64 bits hold, minimum and maximum. Merging two is recording all of both; pages count what lies below a
-//! bound.
+//! Buckets and quantiles match `hdrhistogram`, and sums (even beyond 64 bits), minimums and
+//! maximums are exact. Merging equals recording both inputs, and exported buckets count the values
+//! below each bound.
 
 use hdrhistogram::Histogram as Hdr;
 use proptest::prelude::*;
@@ -18,7 +18,7 @@ use test_support::random::Random;
 use test_support::{by_hand, page, page_of};
 
 #[test]
-fn a_value_recorded_no_times_leaves_no_trace() {
+fn a_zero_count_records_nothing() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let histogram = registry.histogram("values", "Values.").unwrap();
@@ -33,9 +33,9 @@ fn a_value_recorded_no_times_leaves_no_trace() {
     assert_eq!((values.min(), values.max()), (Some(100), Some(100)));
 }
 
-/// On the thread's own cells, inside a group, and more at once than one entry takes.
+/// Covers the plain path, groups, and batches that are larger than one chunk.
 #[test]
-fn a_batch_is_as_many_single_values() {
+fn a_batch_equals_its_single_values() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let mut random = Random::new(7);
@@ -48,7 +48,9 @@ fn a_batch_is_as_many_single_values() {
         let (singly, at_once, grouped) =
             (histogram("singly"), histogram("at_once"), histogram("grouped"));
         for values in [&some[..0], &some[..1], &[0, u64::MAX, 0], &some] {
-            values.iter().for_each(|&value| singly.record(value));
+            for &value in values.iter() {
+                singly.record(value);
+            }
             at_once.record_all(values);
             group().record_all(&grouped, values);
             let now = engine.refresh();
@@ -65,7 +67,7 @@ fn a_batch_is_as_many_single_values() {
 }
 
 #[test]
-fn a_batch_is_in_a_snapshot_whole_or_not_at_all() {
+fn a_batch_is_atomic() {
     own_process(|| {
         let registry = Registry::new();
         let engine = by_hand(&registry);
@@ -73,7 +75,9 @@ fn a_batch_is_in_a_snapshot_whole_or_not_at_all() {
         let (values, done) = ([3, 70_000, 5, 9, 1 << 33], AtomicBool::new(false));
         std::thread::scope(|scope| {
             scope.spawn(|| {
-                (0..200_000).for_each(|_| histogram.record_all(&values));
+                for _ in 0..200_000 {
+                    histogram.record_all(&values);
+                }
                 done.store(true, Ordering::Release);
             });
             while !done.load(Ordering::Acquire) {
@@ -104,7 +108,7 @@ fn a_lap_ends_one_span_and_begins_the_next() {
     let took = |name| now.histogram(name).unwrap();
     let (first, second) = (took("first_seconds"), took("second_seconds"));
     assert_eq!((first.count(), second.count()), (1, 1));
-    // A sleep takes no less than it was asked for, but for what the counter's rate is off.
+    // A sleep lasts at least as long as requested, within the counter's calibration error.
     assert!(first.sum() > 2_900_000 && second.sum() > 4_900_000, "{first:?} {second:?}");
     assert!(first.sum() + second.sum() <= all + 1_000, "{first:?} {second:?} {all}");
 }
@@ -120,7 +124,8 @@ fn a_sum_beyond_what_a_cell_holds_is_exact() {
         let mut random = Random::new(precision.figures().into());
         let mut sum = 0u128;
         for _ in 0..50 {
-            // As many as the documentation allows in one generation at one significant figure, near 2⁶⁰.
+            // The documented maximum number of values near 2⁶⁰ per snapshot at one significant
+            // figure.
             for _ in 0..200 {
                 let value = (1 << 60) + (random.next() >> 6);
                 histogram.record(value);
@@ -138,9 +143,9 @@ fn a_sum_beyond_what_a_cell_holds_is_exact() {
     }
 }
 
-/// A snapshot takes the memory of one that nobody has any more; of what somebody has, it takes none.
+/// A snapshot may reuse the memory of a dropped one, but never memory that is still referenced.
 #[test]
-fn what_is_held_does_not_change() {
+fn retained_snapshots_never_change() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let value = |at: usize| registry.metric("values", "Values.").label("at", at.to_string());
@@ -160,7 +165,9 @@ fn what_is_held_does_not_change() {
     let mut random = Random::new(5);
     for generation in 0..200 {
         for one in &histograms[..random.below(5) as usize] {
-            (0..random.below(9)).for_each(|_| one.record(random.magnitude(40)));
+            for _ in 0..random.below(9) {
+                one.record(random.magnitude(40));
+            }
         }
         let now = engine.refresh();
         match generation % 5 {
@@ -169,13 +176,17 @@ fn what_is_held_does_not_change() {
             _ => {}
         }
     }
-    snapshots.iter().for_each(|(then, now)| assert_eq!(then, &copies(&shown(now))));
-    some.iter().for_each(|(then, now)| assert_eq!(then, &copies(now)));
+    for (then, now) in snapshots.iter() {
+        assert_eq!(then, &copies(&shown(now)));
+    }
+    for (then, now) in some.iter() {
+        assert_eq!(then, &copies(now));
+    }
 }
 
 const PRECISIONS: [Precision; 3] = [Precision::One, Precision::Two, Precision::Three];
 
-/// A histogram of ours and one of `hdrhistogram`'s, of the same values.
+/// Records `values` in both a tachometer histogram and an `hdrhistogram` one.
 fn both(precision: Precision, values: &[u64]) -> (HistogramSnapshot, Hdr<u64>) {
     let registry = Registry::new();
     let histogram = registry.metric("values", "Values.").precision(precision).histogram().unwrap();
@@ -188,20 +199,20 @@ fn both(precision: Precision, values: &[u64]) -> (HistogramSnapshot, Hdr<u64>) {
     (HistogramSnapshot::clone(&ours), hdr)
 }
 
-/// The counts of a histogram of `hdrhistogram`'s, by the smallest value of their bucket.
+/// Returns the counts of an `hdrhistogram` histogram, by each bucket's lowest value.
 fn counts(hdr: &Hdr<u64>) -> Vec<(u64, u64)> {
     let recorded = hdr.iter_recorded();
     recorded.map(|v| (hdr.lowest_equivalent(v.value_iterated_to()), v.count_at_value())).collect()
 }
 
-/// The largest value of a bucket; `hdrhistogram` says one too few for the last bucket of the range.
+/// Returns the largest value of a bucket. `hdrhistogram` is off by one for the last bucket.
 fn upper(hdr: &Hdr<u64>, value: u64) -> u64 {
     let highest = hdr.highest_equivalent(value);
     if highest == u64::MAX - 1 { u64::MAX } else { highest }
 }
 
-/// Values as programs have them, and at every edge: small, of each magnitude, powers of two and their neighbours, zero
-/// and the largest.
+/// Generates typical values and edge cases: small values, every magnitude, powers of two and their
+/// neighbours, zero and the maximum.
 fn value() -> impl Strategy<Value = u64> {
     let power = (0..64u32, -1i64..=1).prop_map(|(bit, by)| (1u64 << bit).wrapping_add_signed(by));
     let magnitude = (any::<u64>(), 0..64u32).prop_map(|(value, shift)| value >> shift);
@@ -227,14 +238,15 @@ proptest! {
         prop_assert_eq!((ours.min(), ours.max()), (Some(min), Some(max)));
         prop_assert_eq!(ours.count(), values.len() as u64);
         let (count, sum) = (values.len() as f64, values.iter().map(|v| u128::from(*v)).sum::<u128>());
-        // At most 300 values: one generation of so few is exact but at the top of the range at one figure.
+        // With at most 300 values, the sum is exact except at the top of the range at one figure.
         if figures > 0 || values.iter().filter(|value| **value >= 1 << 60).count() < 16 {
             prop_assert_eq!(ours.sum(), sum);
             prop_assert_eq!(ours.mean(), Some(sum as f64 / count));
         }
         for q in [0.001, 0.01, 0.25, 0.5, 0.75, 0.9, 0.99, 0.999, 1.0].into_iter().chain(more) {
-            // Ours says the exact extremes where the bucket's end lies beyond them. (At zero, hdrhistogram gives the
-            // lower end of the first bucket, ours the upper end as everywhere.)
+            // tachometer clamps quantiles to the exact extremes. At quantile zero, which is not
+            // tested, `hdrhistogram` returns the first bucket's lower bound and tachometer its
+            // upper bound.
             let theirs = upper(&hdr, hdr.value_at_quantile(q)).clamp(min, max);
             prop_assert_eq!(ours.quantile(q), Some(theirs), "quantile {}", q);
         }
@@ -251,7 +263,7 @@ proptest! {
         prop_assert_eq!(back.buckets().collect::<Vec<_>>(), ours.buckets().collect::<Vec<_>>());
         prop_assert_eq!((back.count(), back.unit()), (ours.count(), Unit::Bytes));
         prop_assert_eq!(back.precision(), ours.precision());
-        // The middle of each bucket, where the exact sum is not known.
+        // Without an exact sum, each bucket contributes its midpoint.
         let middles = ours.buckets().map(|(low, _, n)| u128::from(hdr.median_equivalent(low)) * u128::from(n));
         prop_assert_eq!(back.sum(), middles.sum::<u128>());
         let bounds = ours.buckets().map(|b| b.0).min().zip(ours.buckets().map(|b| b.1).max());
@@ -259,7 +271,7 @@ proptest! {
     }
 
     #[test]
-    fn merging_is_recording_all_of_it(
+    fn merging_equals_recording_both_inputs(
         left in prop::collection::vec(value(), 0..100),
         right in prop::collection::vec(value(), 0..100),
         figures in 1..3usize,
@@ -274,7 +286,7 @@ proptest! {
         let mut backwards = other.clone();
         backwards.merge(&both(precision, &left).0).unwrap();
         prop_assert_eq!(&backwards, &merged);
-        // And back: what came after the left was the right.
+        // Subtracting the left input leaves the right one.
         let since = merged.since(&both(precision, &left).0).unwrap();
         prop_assert_eq!(since.buckets().collect::<Vec<_>>(), other.buckets().collect::<Vec<_>>());
         prop_assert_eq!((since.count(), since.sum()), (other.count(), other.sum()));
@@ -292,7 +304,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn pages_count_what_lies_below_each_bound(
+    fn exported_buckets_count_the_values_below_each_bound(
         rounds in prop::collection::vec(prop::collection::vec(value(), 0..60), 1..4),
         figures in 0..3usize,
         bounds in 0..BOUNDS.len(),
@@ -305,11 +317,11 @@ proptest! {
         let hdr = Hdr::<u64>::new_with_bounds(1, u64::MAX, precision.figures()).unwrap();
         let mut all = Vec::new();
         for values in rounds {
-            values.iter().for_each(|value| histogram.record(*value));
+            for value in values.iter() { histogram.record(*value); }
             all.extend(values);
             let samples = page::parse(&page_of(&engine));
             for bound in bounds {
-                // The bucket that holds the bound counts whole.
+                // The bucket that contains the bound is counted in full.
                 let highest = upper(&hdr, *bound as u64);
                 let below = all.iter().filter(|value| **value <= highest).count().to_string();
                 let le = bound.to_string();
@@ -338,7 +350,7 @@ fn histograms_of_different_precision_do_not_mix() {
 }
 
 #[test]
-fn quantiles_that_are_none() {
+fn quantiles_handle_empty_histograms_and_invalid_ranks() {
     let (empty, _) = both(Precision::Two, &[]);
     assert_eq!(
         (empty.quantile(0.5), empty.min(), empty.max(), empty.mean()),
@@ -350,9 +362,9 @@ fn quantiles_that_are_none() {
     assert_eq!(one.quantile_duration(0.5), Some(Duration::from_nanos(70)));
 }
 
-/// A weight that was computed wrong is the program's error, but neither the aggregator nor a page may end by it.
+/// An absurd weight is the application's bug, but it must not crash the aggregator or an encoder.
 #[test]
-fn weights_that_went_wrong_end_nothing() {
+fn overflowing_weights_do_not_panic() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let mut encoders: Vec<Box<dyn Encoder>> = vec![
@@ -403,7 +415,7 @@ fn one_in_n_is_drawn_with_weight_n() {
     const EVENTS: usize = 1 << 20;
     let mut eighth = sampler(8);
     let drawn = (0..EVENTS).filter_map(|_| eighth.draw()).inspect(|w| assert_eq!(w.get(), 8));
-    // Gaps are 8 ± 4.3 on average, so the count is 131,072 within about 200.
+    // Gaps are 8 ± 4.3, so the count is 131,072 ± 200.
     let drawn = drawn.count();
     assert!(drawn.abs_diff(EVENTS / 8) < 2_000, "{drawn}");
     let mut every = sampler(1);
@@ -414,8 +426,8 @@ fn one_in_n_is_drawn_with_weight_n() {
 }
 
 #[test]
-fn a_short_life_is_sampled_as_a_long_one() {
-    // Three events each: of 60,000 samplers' 180,000 events an eighth is 22,500, within about 150.
+fn a_short_lived_sampler_is_unbiased() {
+    // 60,000 samplers see three events each. An eighth of those is 22,500 ± 150.
     let drawn: usize = (0..60_000)
         .map(|_| {
             let mut sampler = sampler(8);

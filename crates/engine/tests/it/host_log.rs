@@ -1,4 +1,5 @@
-//! What tachometer has to say goes to the host's logger, once; and that may do what it likes: count, take a snapshot, wait, panic.
+//! Each message goes to the application's logger exactly once. The logger may record metrics, take
+//! snapshots, block or panic.
 #![cfg(all(feature = "log", feature = "tracing"))]
 
 use std::fmt::{Debug, Write as _};
@@ -9,13 +10,14 @@ use tachometer::{Counter, Engine, group};
 use tracing::field::{Field, Visit};
 use tracing::span::{Attributes, Id, Record};
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 static ENGINE: OnceLock<Engine> = OnceLock::new();
 static LINES: Counter = Counter::new("lines_total", "Lines that were logged.");
 static REFUSED: Counter = Counter::new("refused total", "A name with a space.");
 
-/// Both of the host's ways to log: writes one line at a time, as loggers do, and counts and looks at metrics meanwhile.
+/// A logger for both `log` and `tracing`. It holds a lock for each line, and records and reads
+/// metrics while it does.
 struct Logger(Mutex<Sender<(String, String)>>);
 
 impl Logger {
@@ -73,20 +75,21 @@ impl tracing::Subscriber for Logger {
     fn exit(&self, _: &Id) {}
 }
 
-/// Runs `body` in a process of its own, which tells nothing on standard error.
-fn alone(body: impl FnOnce()) {
-    if let Some(said) = test_support::process::stderr_of(body) {
-        assert!(!said.contains("tachometer: "), "{said}");
+/// Runs `body` in its own process, and asserts that tachometer writes nothing to standard error.
+fn without_stderr_output(body: impl FnOnce()) {
+    if let Some(stderr) = test_support::process::stderr_of(body) {
+        assert!(!stderr.contains("tachometer: "), "{stderr}");
     }
 }
 
-/// A metric is refused in the middle of a group, then a thread holds snapshots up for a while: `from` tells of both.
+/// Rejects a metric inside a group, and delays snapshots for a while. Asserts that the backend
+/// `from` logs both problems.
 fn check(from: &str, lines: &Receiver<(String, String)>) {
     let next = |level: &str, has: &str| {
-        let (place, line) = lines.recv_timeout(PATIENCE).unwrap();
+        let (source, line) = lines.recv_timeout(TIMEOUT).unwrap();
         assert!(
-            place == format!("{from} tachometer {level}") && line.contains(has),
-            "{place} {line}"
+            source == format!("{from} tachometer {level}") && line.contains(has),
+            "{source} {line}"
         );
     };
     let interval = Duration::from_millis(20);
@@ -94,8 +97,8 @@ fn check(from: &str, lines: &Receiver<(String, String)>) {
     ENGINE.set(engine.start().unwrap()).unwrap();
     let open = group();
     open.add(&REFUSED, 1);
-    // Two threads tell these, at about the same time.
-    let mut both = [lines.recv_timeout(PATIENCE).unwrap(), lines.recv_timeout(PATIENCE).unwrap()];
+    // Two threads log these at about the same time.
+    let mut both = [lines.recv_timeout(TIMEOUT).unwrap(), lines.recv_timeout(TIMEOUT).unwrap()];
     both.sort();
     let [(error, refused), (warning, held_up)] = both;
     assert_eq!(error, format!("{from} tachometer ERROR"));
@@ -107,8 +110,8 @@ fn check(from: &str, lines: &Receiver<(String, String)>) {
 }
 
 #[test]
-fn the_logger_of_the_log_crate_has_them() {
-    alone(|| {
+fn messages_go_to_the_log_crate() {
+    without_stderr_output(|| {
         let (logger, lines) = Logger::new();
         log::set_logger(Box::leak(Box::new(logger))).unwrap();
         log::set_max_level(log::LevelFilter::Info);
@@ -117,8 +120,8 @@ fn the_logger_of_the_log_crate_has_them() {
 }
 
 #[test]
-fn a_subscriber_of_tracing_comes_first() {
-    alone(|| {
+fn a_tracing_subscriber_takes_precedence() {
+    without_stderr_output(|| {
         let (logger, none) = Logger::new();
         log::set_logger(Box::leak(Box::new(logger))).unwrap();
         log::set_max_level(log::LevelFilter::Info);
@@ -126,12 +129,12 @@ fn a_subscriber_of_tracing_comes_first() {
         tracing::subscriber::set_global_default(subscriber).unwrap();
         check("tracing", &lines);
         ENGINE.get().unwrap().stop();
-        assert!(none.try_recv().is_err(), "each line is told once");
+        assert!(none.try_recv().is_err(), "each line is logged once");
     });
 }
 
 #[test]
-fn the_end_waits_for_a_slow_logger_and_a_panic_there_stays_there() {
+fn stop_waits_for_a_slow_logger_and_survives_its_panic() {
     struct Slow(Mutex<Sender<String>>);
     impl log::Log for Slow {
         fn enabled(&self, _: &log::Metadata<'_>) -> bool {
@@ -145,14 +148,14 @@ fn the_end_waits_for_a_slow_logger_and_a_panic_there_stays_there() {
         }
         fn flush(&self) {}
     }
-    alone(|| {
+    without_stderr_output(|| {
         let (send, lines) = channel();
         log::set_logger(Box::leak(Box::new(Slow(Mutex::new(send))))).unwrap();
         log::set_max_level(log::LevelFilter::Info);
         let engine = Engine::builder().start().unwrap();
         static FIRST: Counter = Counter::new("first total", "A space.");
         FIRST.inc();
-        assert!(lines.recv_timeout(PATIENCE).unwrap().contains("first total"));
+        assert!(lines.recv_timeout(TIMEOUT).unwrap().contains("first total"));
         REFUSED.inc();
         engine.stop();
         assert!(lines.try_recv().unwrap().contains("refused total"));

@@ -1,4 +1,4 @@
-//! Info metrics and state sets: what is registered is what a snapshot shows, and what breaks their rules is refused.
+//! Registration, export and validation of info metrics and state sets.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer::{Error, Kind, MetricBuilder, Registry, Snapshot, StateSet, Unit, bundle, labels};
@@ -6,7 +6,7 @@ use test_support::own_process;
 use test_support::{by_hand, page_of};
 
 labels! {
-    /// What a node is.
+    /// The role of a node.
     enum Role("role") { Follower = "follower", Candidate = "candidate", Leader = "leader" }
 }
 
@@ -15,8 +15,8 @@ labels! {
     enum Other("role") { Leader = "leader", Follower = "follower" }
 }
 
-/// The states of `name` that are at 1, over all of its series.
-fn holding(now: &Snapshot, name: &str) -> Vec<String> {
+/// Returns the active states of `name`, over all of its series.
+fn active_states(now: &Snapshot, name: &str) -> Vec<String> {
     let all = now.select(name, &[]).filter(|series| match series.value {
         tachometer::Value::Gauge(value) => value == 1.0,
         _ => panic!("{series:?}"),
@@ -30,7 +30,7 @@ fn a_state_set_has_one_state_from_the_start() {
     let engine = by_hand(&registry);
     let role: StateSet<Role> = registry.state_set("raft_role", "The role.").unwrap();
     assert!(role.is(Role::Follower));
-    assert_eq!(holding(&engine.refresh(), "raft_role"), ["follower"]);
+    assert_eq!(active_states(&engine.refresh(), "raft_role"), ["follower"]);
     let same = role.clone();
     for (state, name) in [
         (Role::Leader, "leader"),
@@ -41,12 +41,12 @@ fn a_state_set_has_one_state_from_the_start() {
         same.set(state);
         assert!(role.is(state));
         let now = engine.refresh();
-        assert_eq!(holding(&now, "raft_role"), [name]);
+        assert_eq!(active_states(&now, "raft_role"), [name]);
         assert_eq!(now.select("raft_role", &[]).count(), 3);
         assert_eq!(now.select("raft_role", &[]).next().unwrap().definition.kind, Kind::StateSet);
         assert_eq!(now.gauge("raft_role").unwrap(), 1.0);
     }
-    // Registered again alike: the same one.
+    // An identical registration returns the same state set.
     let again: StateSet<Role> = registry.state_set("raft_role", "The role.").unwrap();
     assert!(again.is(Role::Leader));
 }
@@ -69,7 +69,7 @@ fn state_sets_of_different_labels_are_different() {
     }
 }
 
-/// While it is set without a pause, no snapshot has two states, or none.
+/// The state changes continuously while snapshots are taken.
 #[test]
 fn every_snapshot_has_exactly_one_state() {
     own_process(|| {
@@ -86,7 +86,7 @@ fn every_snapshot_has_exactly_one_state() {
                 }
             });
             let counts: Vec<usize> =
-                (0..2_000).map(|_| holding(&engine.refresh(), "raft_role").len()).collect();
+                (0..2_000).map(|_| active_states(&engine.refresh(), "raft_role").len()).collect();
             stop.store(true, Ordering::Relaxed);
             assert!(counts.iter().all(|&count| count == 1), "{counts:?}");
         });
@@ -107,7 +107,7 @@ fn static_state_sets() {
         assert!(Registry::global().rejected().iter().any(|r| r.name == "refused role"));
         let engine = by_hand(Registry::global());
         let now = engine.refresh();
-        assert_eq!(holding(&now, "static_role"), ["candidate"]);
+        assert_eq!(active_states(&now, "static_role"), ["candidate"]);
         assert!(
             now.rejected_records().contains(&("refused role".to_owned(), 0)),
             "it has no count"
@@ -116,9 +116,9 @@ fn static_state_sets() {
 }
 
 bundle! {
-    /// Both in a bundle.
+    /// A bundle with a state set.
     struct Node("node_") {
-        /// What the node is.
+        /// The node's role.
         role: StateSet<Role> = "role";
     }
 }
@@ -128,16 +128,16 @@ fn a_bundle_has_state_sets() {
     let registry = Registry::new();
     let node = Node::register(&registry).unwrap();
     node.role.set(Role::Leader);
-    assert_eq!(holding(&by_hand(&registry).refresh(), "node_role"), ["leader"]);
+    assert_eq!(active_states(&by_hand(&registry).refresh(), "node_role"), ["leader"]);
 }
 
 #[test]
-fn a_state_set_that_goes_leaves_a_clean_slot() {
+fn a_dropped_state_set_leaves_a_clean_slot() {
     for _ in 0..3 {
         let registry = Registry::new();
         let engine = by_hand(&registry);
         let role: StateSet<Role> = registry.state_set("raft_role", "The role.").unwrap();
-        assert!(role.is(Role::Follower), "the first state, whoever had the slot before");
+        assert!(role.is(Role::Follower), "a reused slot starts in the first state");
         role.set(Role::Leader);
         drop((role, registry));
         for _ in 0..3 {
@@ -165,7 +165,7 @@ fn info_metrics() {
 }
 
 #[test]
-fn what_breaks_the_rules_is_refused() {
+fn invalid_info_metrics_and_state_sets_are_rejected() {
     let registry = Registry::new();
     let states = |metric: MetricBuilder<'_>| metric.state_set::<Role>().err();
     let info = |metric: MetricBuilder<'_>| metric.info().err();
@@ -179,7 +179,7 @@ fn what_breaks_the_rules_is_refused() {
         (states(metric("__role")), "reserved by Prometheus"),
         (states(metric("role").label("role", "x")), "twice"),
     ] {
-        let error = error.unwrap_or_else(|| panic!("nothing said {part:?}"));
+        let error = error.unwrap_or_else(|| panic!("expected an error containing {part:?}"));
         assert!(matches!(error, Error::InvalidName { .. }) && error.to_string().contains(part));
     }
     let _role: StateSet<Role> = registry.state_set("role", "Help.").unwrap();
@@ -191,5 +191,5 @@ fn what_breaks_the_rules_is_refused() {
         assert!(matches!(error, Some(Error::Conflict { .. })), "{error:?}");
     }
     let engine = by_hand(&registry);
-    assert_eq!(engine.refresh().len(), 3, "what was refused left nothing behind");
+    assert_eq!(engine.refresh().len(), 3, "rejected metrics must leave no series");
 }

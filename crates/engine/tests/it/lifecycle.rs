@@ -1,6 +1,6 @@
-//! An engine's life: one at a time on a registry, stopped as often as one likes, and everything recorded is in its last
-//! snapshot or in the next engine's first. Readers wait with a condition, share each other's cuts, and keep snapshots
-//! for as long as they like.
+//! The engine's lifecycle. A registry has one engine at a time, stopping is idempotent, and every
+//! update is in the final snapshot or in the next engine's first. Readers can wait for a condition,
+//! share cuts, and keep snapshots indefinitely.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Barrier, OnceLock, mpsc};
@@ -39,7 +39,7 @@ fn a_start_that_failed_leaves_the_registry_free() {
     let error = Engine::builder().registry(&registry).start().unwrap_err();
     assert!(matches!(error, Error::Conflict { .. }), "{error}");
     let builder = Engine::builder().registry(&registry).own_metrics(false);
-    let engine = builder.start().expect("nobody runs here");
+    let engine = builder.start().expect("no engine is running");
     assert!(engine.is_running());
 }
 
@@ -75,7 +75,7 @@ fn stopping_again_returns_the_same_snapshot() {
 }
 
 #[test]
-fn many_may_stop_and_refresh_at_once() {
+fn concurrent_stops_and_refreshes_agree_on_the_final_snapshot() {
     for _ in 0..20 {
         let registry = Registry::new();
         let counter = registry.counter("count_total", "Counted.").unwrap();
@@ -95,16 +95,24 @@ fn many_may_stop_and_refresh_at_once() {
                 }
             };
             let stoppers: Vec<_> = (0..3).map(|_| scope.spawn(stop)).collect();
-            (0..3).for_each(|_| drop(scope.spawn(refresh)));
+            for _ in 0..3 {
+                drop(scope.spawn(refresh));
+            }
             let last: Vec<_> = stoppers.into_iter().map(|s| s.join().unwrap()).collect();
-            assert!(last.iter().all(|one| Arc::ptr_eq(one, &last[0])), "three last snapshots");
-            assert!(Arc::ptr_eq(&engine.snapshot(), &last[0]), "one after the last");
+            assert!(
+                last.iter().all(|one| Arc::ptr_eq(one, &last[0])),
+                "all callers must get the same final snapshot"
+            );
+            assert!(
+                Arc::ptr_eq(&engine.snapshot(), &last[0]),
+                "no snapshot may follow the final one"
+            );
         });
     }
 }
 
 #[test]
-fn the_last_snapshot_has_everything() {
+fn the_final_snapshot_has_every_update() {
     let registry = Registry::new();
     let counter = registry.counter("count_total", "Counted.").unwrap();
     let up_down = registry.up_down_counter("balance", "Up and down.").unwrap();
@@ -125,7 +133,9 @@ fn the_last_snapshot_has_everything() {
             })
         })
         .collect();
-    threads.into_iter().for_each(|thread| thread.join().unwrap());
+    for thread in threads {
+        thread.join().unwrap();
+    }
     gauge.set(2.5);
     let last = engine.stop();
     assert!(last.is_complete());
@@ -138,7 +148,7 @@ fn the_last_snapshot_has_everything() {
 }
 
 #[test]
-fn threads_go_on_recording_when_an_engine_is_dropped() {
+fn recording_continues_when_an_engine_is_dropped() {
     own_process(|| {
         let registry = Registry::new();
         let counter = registry.counter("count_total", "Counted.").unwrap();
@@ -161,14 +171,16 @@ fn threads_go_on_recording_when_an_engine_is_dropped() {
                 let builder =
                     Engine::builder().registry(&registry).interval(Duration::from_millis(1));
                 let engine = builder.start().unwrap();
-                let least = recorded.load(Ordering::Acquire);
+                let minimum = recorded.load(Ordering::Acquire);
                 let now = engine.refresh().counter("count_total").unwrap();
-                assert!(now >= least && now >= seen, "{now} after {seen}, of at least {least}");
+                assert!(now >= minimum && now >= seen, "{now} after {seen}, of at least {minimum}");
                 seen = now;
                 drop(engine);
             }
             done.store(true, Ordering::Relaxed);
-            threads.into_iter().for_each(|thread| thread.join().expect("recording never panics"));
+            for thread in threads {
+                thread.join().expect("recording never panics");
+            }
         });
         let last = Engine::builder().registry(&registry).start().unwrap().stop();
         assert_eq!(last.counter("count_total").unwrap(), recorded.load(Ordering::Relaxed));
@@ -176,9 +188,10 @@ fn threads_go_on_recording_when_an_engine_is_dropped() {
     });
 }
 
-/// The cells of threads that rest are not read again and again, neither when others record nor when they go on.
+/// Cuts skip the cells of idle threads, both while other threads record and after those threads
+/// resume.
 #[test]
-fn threads_that_rest_are_in_every_snapshot() {
+fn idle_threads_are_in_every_snapshot() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let histograms: Vec<Histogram> =
@@ -196,10 +209,10 @@ fn threads_that_rest_are_in_every_snapshot() {
                 done.send(()).unwrap();
             }
         });
-        // More generations than a histogram is trusted for that says of itself that it did not change.
+        // Take more snapshots than the engine trusts a histogram's "unchanged" flag for.
         for generation in 0..2_200 {
-            let resting = generation % 90;
-            if resting < 2 || resting == 40 {
+            let phase = generation % 90;
+            if phase < 2 || phase == 40 {
                 for (at, (count, sum)) in expected.iter_mut().enumerate() {
                     value += 977;
                     to_thread.send((at, value)).unwrap();
@@ -207,7 +220,7 @@ fn threads_that_rest_are_in_every_snapshot() {
                     (*count, *sum) = (*count + 1, *sum + u128::from(value));
                 }
             }
-            if resting % 7 == 5 {
+            if phase % 7 == 5 {
                 histograms[generation % 5].record(1 << 20);
                 counter.inc();
                 let (count, sum) = expected[generation % 5];
@@ -226,7 +239,7 @@ fn threads_that_rest_are_in_every_snapshot() {
 }
 
 #[test]
-fn the_next_engine_goes_on_where_the_last_one_stopped() {
+fn the_next_engine_continues_from_the_previous_totals() {
     let registry = Registry::new();
     let counter = registry.counter("count_total", "Counted.").unwrap();
     let histogram = registry.histogram("values", "Values.").unwrap();
@@ -241,14 +254,14 @@ fn the_next_engine_goes_on_where_the_last_one_stopped() {
         expected += u128::from(round) * 1_000;
         let engine = by_hand(&registry);
         let now = engine.refresh();
-        assert_eq!(now.generation(), 1, "generations are the engine's own");
+        assert_eq!(now.generation(), 1, "each engine numbers its snapshots from one");
         assert_eq!(now.counter("count_total").unwrap(), 10 * round);
         assert_eq!(now.counter("by_peer_total").unwrap(), round);
         let values = now.histogram("values").unwrap();
         assert_eq!((values.count(), values.sum()), (round, expected));
         assert_eq!((values.min(), values.max()), (Some(1_000), Some(round * 1_000)));
         assert_eq!(values.quantile(1.0), Some(round * 1_000));
-        // One more generation, with nothing new in it.
+        // One more snapshot, without new updates.
         assert_eq!(*engine.refresh().histogram("values").unwrap(), *values);
     }
     let values = by_hand(&registry).refresh().histogram("values").unwrap();
@@ -257,16 +270,18 @@ fn the_next_engine_goes_on_where_the_last_one_stopped() {
 }
 
 #[test]
-fn the_next_engine_knows_an_exact_sum_that_no_cell_holds() {
+fn sums_beyond_64_bits_stay_exact_across_engines() {
     let registry = Registry::new();
     let histogram = registry.histogram("values", "Values.").unwrap();
-    // The largest value of its bucket: the counts alone leave most open.
+    // Use the largest value of its bucket, for which the counts alone give the worst estimate.
     let value = (1 << 60) + (1 << 53) - 1;
     let mut count = 0;
     for _ in 0..3 {
         let engine = by_hand(&registry);
         for _ in 0..40 {
-            (0..500).for_each(|_| histogram.record(value));
+            for _ in 0..500 {
+                histogram.record(value);
+            }
             count += 500;
             let values = engine.refresh().histogram("values").unwrap();
             assert_eq!(values.sum(), u128::from(value) * count);
@@ -275,7 +290,7 @@ fn the_next_engine_knows_an_exact_sum_that_no_cell_holds() {
 }
 
 #[test]
-fn registries_do_not_meet() {
+fn registries_are_independent() {
     let (left, right) = (Registry::new(), Registry::new());
     let left_counter = left.counter("count_total", "Counted on the left.").unwrap();
     let right_counter = right.counter("count_total", "Counted on the right.").unwrap();
@@ -286,7 +301,7 @@ fn registries_do_not_meet() {
     left_counter.add(1);
     right_counter.add(2);
     right_values.record(5);
-    // Cuts of one registry's engine do not take anything from the other's.
+    // One registry's cuts take nothing from the other registry.
     for _ in 0..5 {
         assert_eq!(left_engine.refresh().counter("count_total").unwrap(), 1);
     }
@@ -302,7 +317,7 @@ fn registries_do_not_meet() {
 }
 
 #[test]
-fn waiting_ends_with_the_condition_or_the_limit() {
+fn wait_for_returns_on_the_condition_or_the_timeout() {
     let registry = Registry::new();
     let counter = registry.counter("count_total", "Counted.").unwrap();
     let builder = Engine::builder().registry(&registry).interval(Duration::from_millis(2));
@@ -325,7 +340,8 @@ fn waiting_ends_with_the_condition_or_the_limit() {
     assert_eq!(error, Error::TimedOut(short));
     assert!(error.to_string().contains("20ms"), "{error}");
     assert!(engine.wait_for(Duration::ZERO, |_| false).is_err());
-    let at_once = engine.wait_for(Duration::MAX, |_| true).expect("the latest will do");
+    let at_once =
+        engine.wait_for(Duration::MAX, |_| true).expect("the latest snapshot meets the condition");
     assert!(at_once.generation() > 0);
 }
 
@@ -343,24 +359,24 @@ fn a_condition_may_use_the_engine_itself() {
 }
 
 #[test]
-fn questions_at_the_same_time_share_a_snapshot() {
+fn concurrent_refreshes_share_a_snapshot() {
     const READERS: u64 = 16;
     let registry = Registry::new();
     let counter = registry.counter("count_total", "Counted.").unwrap();
     let (entered, enter) = mpsc::channel();
-    let (go_on, hold) = mpsc::channel::<()>();
+    let (resume, hold) = mpsc::channel::<()>();
     let hold = std::sync::Mutex::new(hold);
     let slow = registry.metric("slow", "Read in a generation that takes its time.");
     slow.gauge_from(move || {
         let _ = entered.send(());
-        // Until told to go on; once nobody is left to tell, at once.
+        // Block until the sender is dropped. Later calls return immediately.
         let _ = hold.lock().unwrap().recv();
         1.0
     })
     .unwrap();
     let engine = by_hand(&registry);
-    let asking = AtomicU64::new(0);
-    let (about_to_ask, threads) = mpsc::channel();
+    let requests = AtomicU64::new(0);
+    let (thread_ids, threads) = mpsc::channel();
     std::thread::scope(|scope| {
         let first = scope.spawn(|| engine.refresh());
         enter.recv().unwrap();
@@ -368,20 +384,23 @@ fn questions_at_the_same_time_share_a_snapshot() {
             .map(|_| {
                 scope.spawn(|| {
                     counter.inc();
-                    let least = asking.fetch_add(1, Ordering::AcqRel) + 1;
-                    about_to_ask.send(thread_id()).unwrap();
+                    let minimum = requests.fetch_add(1, Ordering::AcqRel) + 1;
+                    thread_ids.send(thread_id()).unwrap();
                     let now = engine.refresh();
-                    assert!(now.counter("count_total").unwrap() >= least, "what happened before");
+                    assert!(
+                        now.counter("count_total").unwrap() >= minimum,
+                        "earlier updates must be visible"
+                    );
                     now.generation()
                 })
             })
             .collect();
         threads.iter().take(READERS as usize).for_each(wait_until_blocked);
-        drop(go_on);
+        drop(resume);
         assert_eq!(first.join().unwrap().generation(), 1);
         let generations: Vec<_> = readers.into_iter().map(|r| r.join().unwrap()).collect();
         let last = generations.iter().max().expect("there are readers");
-        assert!(*last < READERS, "each made its own: {generations:?}");
+        assert!(*last < READERS, "requests were not coalesced: {generations:?}");
     });
     assert_eq!(engine.refresh().counter("count_total").unwrap(), READERS);
 }
@@ -397,7 +416,7 @@ fn a_snapshot_outlives_its_engine_and_registry() {
     let kept = engine.refresh();
     drop(engine);
     drop(registry);
-    // Others take the slots over.
+    // Other series reuse the slots.
     let next = Registry::new();
     next.counter("other_total", "Another.").unwrap().add(1_000);
     next.histogram("others", "Others.").unwrap().record(1);
@@ -429,7 +448,7 @@ fn before_the_first_snapshot_there_is_an_empty_one() {
 }
 
 #[test]
-fn an_interval_of_any_length_is_kept() {
+fn an_interval_of_any_length_works() {
     static PANICS: AtomicU64 = AtomicU64::new(0);
     let before = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |info| {
@@ -447,18 +466,20 @@ fn an_interval_of_any_length_is_kept() {
         assert_eq!(engine.interval(), interval);
         assert_eq!(engine.stop().counter("count_total"), now.counter("count_total"));
     }
-    // The thread is joined by `stop`: what it did is known.
+    // `stop` joins the thread, so any panic has been counted.
     assert_eq!(PANICS.load(Ordering::Relaxed), 0, "the engine's thread died");
 }
 
 #[test]
-fn the_engine_tells_what_it_did() {
+fn the_engine_records_its_own_metrics() {
     let registry = Registry::new();
     let builder = Engine::builder().registry(&registry).interval(Duration::from_secs(3_600));
     let engine = builder.start().unwrap();
-    (0..5).for_each(|_| drop(engine.refresh()));
+    for _ in 0..5 {
+        drop(engine.refresh());
+    }
     let now = engine.refresh();
-    // What a generation learns of itself is in the next one.
+    // Each snapshot's own statistics appear in the next one.
     assert_eq!(now.counter("tachometer_generations_total").unwrap(), 5);
     assert_eq!(now.histogram("tachometer_cut_wait_seconds").unwrap().count(), 5);
     assert_eq!(now.histogram("tachometer_generation_seconds").unwrap().count(), 5);
@@ -470,18 +491,18 @@ fn the_engine_tells_what_it_did() {
 }
 
 #[test]
-fn the_first_to_join_gets_the_result_and_the_thread_does_not_wait_for_itself() {
-    let (ask, asked) = mpsc::channel::<()>();
+fn the_first_joiner_gets_the_result_and_self_join_does_not_block() {
+    let (stop_sender, stop_receiver) = mpsc::channel::<()>();
     let own: Arc<OnceLock<OwnThread<_>>> = Arc::default();
     let on_thread = own.clone();
     let run = move || {
-        let _ = asked.recv();
+        let _ = stop_receiver.recv();
         let own = on_thread.wait();
         (own.is_current(), own.join().is_none())
     };
     let thread = own.get_or_init(|| OwnThread::spawn("own", "start it", run).unwrap());
     assert!(!thread.is_current() && !thread.is_finished());
-    assert_eq!(thread.stop(|| drop(ask)), Some((true, true)));
+    assert_eq!(thread.stop(|| drop(stop_sender)), Some((true, true)));
     assert_eq!(thread.stop(|| ()), None);
     assert!(thread.is_finished());
 }

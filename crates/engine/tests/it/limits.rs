@@ -1,5 +1,5 @@
-//! Too many of anything: set-up gets an error that names the limit and what to do; what records cannot fail, so it goes to
-//! a series that is there for it, counted as such and never lost.
+//! Exceeding limits. Registration returns an error that names the limit and the remedy. Recording
+//! cannot fail, so it goes to an overflow series, where it is counted and never lost.
 
 use tachometer::limits::{MAX_HELP_BYTES, MAX_HISTOGRAMS, MAX_LABEL_VALUE_BYTES, MAX_LABELS};
 use tachometer::{
@@ -10,18 +10,18 @@ use test_support::process::{few_slots, own_process};
 use test_support::{by_hand, by_hand_with_own_metrics, page, page_of};
 
 tachometer::labels! {
-    /// A closed set.
+    /// A label with fixed values.
     enum Color("color") { Red = "red", Blue = "blue" }
 }
 
 #[test]
-fn too_much_of_it() {
+fn too_many_labels_and_overlong_texts_are_rejected() {
     let registry = Registry::new();
     let labelled = |count: usize| {
         let metric = registry.metric("wide_total", "Wide.");
         (0..count).fold(metric, |metric, i| metric.label(format!("l{i}"), "v"))
     };
-    labelled(MAX_LABELS).counter().expect("as many as there may be");
+    labelled(MAX_LABELS).counter().expect("exactly at the limit");
     let error = labelled(MAX_LABELS + 1).counter().unwrap_err();
     let Error::TooMany { limit, .. } = error else { panic!("{error:?}") };
     assert_eq!(limit, MAX_LABELS);
@@ -73,7 +73,7 @@ fn a_family_past_its_limit_counts_in_its_overflow_series() {
     assert_eq!(now.gauge_with("level", &overflow).unwrap(), 3.0);
     assert_eq!(now.histogram_with("size", &overflow).unwrap().count(), 7 * 4);
     assert_eq!(now.histogram("size").unwrap().sum(), 100 * 10 * 4);
-    // Counted for the whole process, so other tests of this binary may have added to it.
+    // The counter is process-wide, so other tests may have added to it.
     assert!(now.counter("tachometer_overflow_series_records_total").unwrap() >= 4 * 7 * 4);
     let series = now.select("count_total", &[]).count();
     assert_eq!(series, 4, "three and the overflow");
@@ -94,7 +94,9 @@ fn a_label_value_that_is_too_long_counts_in_the_overflow_series() {
     let family: Family<Counter, 2> =
         registry.metric("count_total", "By peer.").family(["peer", "kind"]).unwrap();
     let text = "z".repeat(10_000);
-    (0..5).for_each(|_| family.at([&text, "a"]).inc());
+    for _ in 0..5 {
+        family.at([&text, "a"]).inc();
+    }
     family.at(["a", &text]).inc();
     family.handle([&text, &text]).inc();
     family.at(["a", "b"]).inc();
@@ -104,14 +106,14 @@ fn a_label_value_that_is_too_long_counts_in_the_overflow_series() {
     assert_eq!(now.counter("count_total").unwrap(), 8);
     assert!(now.counter("tachometer_overflow_series_records_total").unwrap() >= 6);
     let page = page_of(&engine);
-    assert!(!page.contains("zzz"), "the text is nowhere on the page");
+    assert!(!page.contains("zzz"), "the long value must not be exported");
     page::parse(&page);
 }
 
-/// More counters than one step of an arena's opening has, on threads that were there before and after; and further ones than small
-/// arenas have room for.
+/// Uses more counters than an arena commits in one step, and more series than small arenas hold, on
+/// threads that start both before and after registration.
 #[test]
-fn a_hundred_thousand_series_and_more() {
+fn more_than_a_hundred_thousand_series_are_exact() {
     own_process(|| {
         const COUNTERS: usize = (1 << 17) + 1_000;
         const HISTOGRAMS: usize = (1 << 13) + 1_000;
@@ -126,7 +128,9 @@ fn a_hundred_thousand_series_and_more() {
             (0..HISTOGRAMS).map(|index| metric("values", index).histogram().unwrap()).collect();
         let record = || {
             counters.iter().for_each(Counter::inc);
-            histograms.iter().for_each(|histogram| histogram.record(5));
+            for histogram in histograms.iter() {
+                histogram.record(5);
+            }
         };
         record();
         std::thread::scope(|scope| drop(scope.spawn(record)));
@@ -138,12 +142,12 @@ fn a_hundred_thousand_series_and_more() {
 }
 
 #[test]
-fn a_process_without_slots_left() {
+fn running_out_of_slots_loses_no_updates() {
     own_process(|| {
         let slots = few_slots();
         let registry = Registry::new();
         let engine = by_hand_with_own_metrics(&registry);
-        let of_statics = by_hand(Registry::global());
+        let global_engine = by_hand(Registry::global());
         let kept = registry.counter("kept_total", "From before.").unwrap();
         let family: Family<Counter, 1> =
             registry.metric("by_peer_total", "By peer.").family(["peer"]).unwrap();
@@ -165,21 +169,23 @@ fn a_process_without_slots_left() {
         });
         let Some(Error::TooMany { limit, .. }) = &error else { panic!("{error:?}") };
         assert!((1..=MAX_HISTOGRAMS).contains(limit), "{limit}");
-        // What records cannot fail: it goes to series that exist.
+        // Recording cannot fail, so updates go to existing series.
         kept.add(5);
         family.at(["late"]).add(7);
-        static_handles_without_slots(&of_statics);
+        static_handles_without_slots(&global_engine);
         kept.add(64);
         let now = engine.refresh();
-        assert!(now.is_complete(), "nothing of a thread's own words was overwritten");
+        assert!(now.is_complete(), "the shard header must not be overwritten");
         assert_eq!(now.counter("kept_total").unwrap(), 5 + 64);
         assert_eq!(now.counter_with("by_peer_total", &[("overflow", "true")]).unwrap(), 7);
         assert_eq!(now.counter_with("by_peer_total", &[("peer", "early")]).unwrap(), 1);
-        // What was refused for want of room can be had, as anything, once there is room.
+        // A name that was rejected for lack of slots can be registered as any type once slots are
+        // free.
         let refused = registry.counter("refused_total", "A first attempt.").unwrap_err();
         assert!(matches!(refused, Error::TooMany { .. }));
         drop(full);
-        let taken = registry.gauge("refused_total", "Another attempt.").expect("room again");
+        let taken =
+            registry.gauge("refused_total", "Another attempt.").expect("slots are free again");
         taken.set(3.0);
         let fresh = registry.counter("fresh_total", "In a slot that was used.").unwrap();
         let now = engine.refresh();
@@ -204,44 +210,48 @@ fn static_handles_without_slots(engine: &Engine) {
     let now = engine.refresh();
     let rejected = Registry::global().rejected();
     let names: Vec<_> = rejected.iter().map(|refused| refused.name.as_str()).collect();
-    assert_eq!(names, ["late_total", "late"], "all that share a place are shown as its first");
+    assert_eq!(
+        names,
+        ["late_total", "late"],
+        "handles that share a slot are listed under the first"
+    );
     assert!(rejected.iter().all(|refused| matches!(refused.error, Error::TooMany { .. })));
     let counts: Vec<_> = now.rejected_records().iter().map(|(_, count)| *count).collect();
     assert_eq!(counts, [3 * 64, 64]);
 }
 
-/// Written by hand, and wrong: `labels!` cannot do that.
+/// An incorrect hand-written implementation, which `labels!` could not produce.
 #[derive(Clone, Copy)]
-struct Beyond(usize);
+struct OutOfRange(usize);
 
-impl LabelEnum for Beyond {
+impl LabelEnum for OutOfRange {
     const NAME: &'static str = "at";
     const VALUES: &'static [&'static str] = &["0", "1"];
-    const ALL: &'static [Self] = &[Beyond(0), Beyond(1)];
+    const ALL: &'static [Self] = &[OutOfRange(0), OutOfRange(1)];
     fn index(self) -> usize {
         self.0
     }
 }
 
 #[test]
-fn a_label_that_is_none_of_its_values_counts_for_nobody() {
+fn an_out_of_range_enum_index_records_in_no_series() {
     own_process(|| {
         let registry = Registry::new();
-        let counts: EnumFamily<Counter, Beyond> =
+        let counts: EnumFamily<Counter, OutOfRange> =
             registry.metric("count_total", "By value.").enum_family().unwrap();
-        let sizes: EnumFamily<Histogram, Beyond> =
+        let sizes: EnumFamily<Histogram, OutOfRange> =
             registry.metric("size", "By value.").enum_family().unwrap();
-        let levels: EnumFamily<Gauge, Beyond> =
+        let levels: EnumFamily<Gauge, OutOfRange> =
             registry.metric("level", "By value.").enum_family().unwrap();
         let neighbours: Vec<Counter> = (0..10)
             .map(|at| registry.metric("n_total", "N.").label("at", at.to_string()).counter())
             .collect::<Result<_, _>>()
             .unwrap();
         for at in [0, 1, 2, 3, 5, 1 << 40, usize::MAX / 8, usize::MAX] {
-            counts.at(Beyond(at)).inc();
-            counts.handle(Beyond(at)).inc();
-            levels.at(Beyond(at)).set(1.0);
-            sizes.at(Beyond(at)).record(5);
+            counts.at(OutOfRange(at)).inc();
+            counts.handle(OutOfRange(at)).inc();
+            levels.at(OutOfRange(at)).set(1.0);
+            sizes.at(OutOfRange(at)).record(5);
         }
         let now = by_hand(&registry).refresh();
         assert_eq!(now.counter("count_total").unwrap(), 4);

@@ -1,5 +1,6 @@
-//! What only a process that runs for long comes to: registries by the thousand, slots that have served everything before,
-//! engines that take each other's place, and series that one part of the program has done with and another has not.
+//! Situations that only long-running processes reach: thousands of registries, heavily reused
+//! slots, replaced engines, and series that one part of the program has released while another
+//! still uses them.
 
 use std::time::Duration;
 use tachometer::{
@@ -9,21 +10,21 @@ use test_support::process::{few_slots, own_process};
 use test_support::{by_hand, by_hand_with};
 
 labels! {
-    /// A closed set.
+    /// A label with fixed values.
     enum Color("color") { Red = "red", Blue = "blue" }
 }
 
 labels! {
-    /// There is only one.
+    /// A label with a single value.
     enum Node("node") { Only = "only" }
 }
 
 const IDLE: Duration = Duration::from_secs(60);
 
-/// A thread remembers the series of families; what it knew of those that are no more must not pile up.
+/// Each thread caches family lookups, and the entries of dropped families must not accumulate.
 #[test]
 #[cfg(target_os = "linux")]
-fn families_that_come_and_go_leave_nothing_with_a_thread_that_stays() {
+fn dropped_families_leak_nothing_in_a_long_lived_thread() {
     own_process(|| {
         let cuts = by_hand(&Registry::new());
         let mut resident = Vec::new();
@@ -41,15 +42,15 @@ fn families_that_come_and_go_leave_nothing_with_a_thread_that_stays() {
                 resident.push(test_support::process::resident_bytes());
             }
         }
-        // Half a kilobyte of each family would be ten megabytes.
+        // Leaking half a kilobyte per family would add ten megabytes.
         let grown = resident[2].saturating_sub(resident[0]);
         assert!(grown < 2 << 20, "{resident:?}");
     });
 }
 
-/// What a thread knew of a family is not taken for the next one that has its number.
+/// A thread's cached lookups must not apply to a later family that reuses the same ID.
 #[test]
-fn a_family_in_the_place_of_another_has_series_of_its_own() {
+fn a_family_that_reuses_an_id_has_its_own_series() {
     let family = |registry: &Registry| -> Family<Histogram, 1> {
         registry.metric("size", "Size.").family(["peer"]).unwrap()
     };
@@ -69,7 +70,7 @@ fn a_family_in_the_place_of_another_has_series_of_its_own() {
 }
 
 #[test]
-fn slots_that_went_in_pairs_serve_single_series_and_the_other_way_round() {
+fn slots_are_reused_between_enum_families_and_single_series() {
     own_process(|| {
         let singles = |registry: &Registry, count: usize| {
             for index in 0..count {
@@ -87,7 +88,8 @@ fn slots_that_went_in_pairs_serve_single_series_and_the_other_way_round() {
                 pair.at(Color::Blue).add(3);
             }
         };
-        // More than half of all slots each time, so that none of them can do without the others'.
+        // Use more than half of all slots each time, so that each phase must reuse the other's
+        // slots.
         let many = few_slots() / 2 + 1_000;
         for _ in 0..2 {
             let registry = Registry::new();
@@ -102,7 +104,7 @@ fn slots_that_went_in_pairs_serve_single_series_and_the_other_way_round() {
     });
 }
 
-/// A `static` that shares its series with a family whose series go: it counts there for as long as the process lives.
+/// A `static` that shares a series with an expiring family keeps it for the life of the process.
 #[test]
 fn a_static_keeps_the_series_that_it_shares() {
     static BY_NODE: EnumFamily<Counter, Node> = EnumFamily::new("shared_total", "Shared.");
@@ -123,7 +125,7 @@ fn a_static_keeps_the_series_that_it_shares() {
             clock.advance(IDLE);
             engine.refresh();
         }
-        // Whoever would get their slots.
+        // These would reuse the slots if they had been freed.
         let others: Vec<Counter> = (0..8)
             .map(|index| {
                 let metric = Registry::global().metric("other_total", "Another.");
@@ -138,9 +140,9 @@ fn a_static_keeps_the_series_that_it_shares() {
     });
 }
 
-/// Each engine has a clock of its own, which begins at zero.
+/// Each engine has its own clock, which starts at zero.
 #[test]
-fn series_go_in_time_under_an_engine_that_took_over() {
+fn series_expire_on_time_under_a_new_engine() {
     let registry = Registry::new();
     let metric = registry.metric("count_total", "By key.").expire_after(IDLE);
     let family: Family<Counter, 1> = metric.family(["key"]).unwrap();
@@ -163,7 +165,7 @@ fn series_go_in_time_under_an_engine_that_took_over() {
 }
 
 #[test]
-fn what_is_open_does_not_expire() {
+fn a_non_zero_up_down_counter_does_not_expire() {
     let registry = Registry::new();
     let metric = registry.metric("connections_open", "By peer.").expire_after(IDLE);
     let open: Family<UpDownCounter, 1> = metric.family(["peer"]).unwrap();
@@ -176,12 +178,16 @@ fn what_is_open_does_not_expire() {
         }
         engine.refresh()
     };
-    (0..5).for_each(|_| open.at(["a"]).inc());
+    for _ in 0..5 {
+        open.at(["a"]).inc();
+    }
     assert_eq!(pass().up_down_counter("connections_open").unwrap(), 5);
-    (0..5).for_each(|_| open.at(["a"]).dec());
+    for _ in 0..5 {
+        open.at(["a"]).dec();
+    }
     assert_eq!(engine.refresh().up_down_counter("connections_open").unwrap(), 0);
     assert!(pass().is_empty());
-    // Of a member that has gone, nothing is open any more.
+    // Forgetting a member also removes a non-zero series.
     open.at(["b"]).add(3);
     open.forget("peer", "b");
     assert!(pass().is_empty());

@@ -1,4 +1,5 @@
-//! More series than a cut reads each time: all of them are right all the same, whoever records, cuts and looks meanwhile.
+//! With more series than a cut reads unconditionally, all values stay exact, whichever threads
+//! record, cut and read.
 
 use std::sync::mpsc;
 use std::time::Duration;
@@ -7,10 +8,10 @@ use tachometer_engine::columns::SnapshotExt as _;
 use test_support::by_hand;
 use test_support::own_process;
 
-/// A third of them is behind those that each cut reads.
+/// A third of these lie beyond the range that every cut reads.
 const SERIES: usize = 24_000;
 
-/// Numbers as random as it takes, the same ones in each run.
+/// A simple deterministic random number generator.
 struct Random(u64);
 
 impl Random {
@@ -35,7 +36,7 @@ fn values(snapshot: &Snapshot, name: &str) -> Vec<u64> {
 }
 
 #[test]
-fn each_of_many_series_is_right_in_each_snapshot() {
+fn many_series_are_exact_in_every_snapshot() {
     own_process(|| {
         let (registry, other) = (Registry::new(), Registry::new());
         let metric = |at: usize| registry.metric("many_total", "Many.").label("at", at.to_string());
@@ -44,24 +45,28 @@ fn each_of_many_series_is_right_in_each_snapshot() {
         let mut expected = vec![0; SERIES];
         let (mut random, mut held) = (Random(7), Vec::new());
         for round in 0..48 {
-            // Two threads one after the other, then none for so long that they count as idle.
+            // Two threads record in turn, and then none for long enough to count as idle.
             let changes = [1, 100, 0, 3_000, 0, 0, SERIES, 0, 0, 0, 0, 10][round % 12];
             for half in 0..2 {
                 let changed: Vec<usize> =
                     (0..changes.div_ceil(2)).map(|_| random.below(SERIES)).collect();
-                changed.iter().for_each(|at| expected[*at] += half + 1);
+                for at in changed.iter() {
+                    expected[*at] += half + 1;
+                }
                 let record = || changed.iter().for_each(|at| counters[*at].add(half + 1));
                 match round % 5 {
                     0 => record(),
                     _ => std::thread::scope(|scope| drop(scope.spawn(record).join())),
                 }
             }
-            // More cuts than anybody remembers the changes of.
-            (0..random.below(12)).for_each(|_| drop(other.refresh()));
+            // Sometimes take more cuts than the change history covers.
+            for _ in 0..random.below(12) {
+                drop(other.refresh());
+            }
             let now = engine.refresh();
             assert!(now.is_complete());
             assert!(values(&now, "many_total") == expected, "round {round}");
-            // Snapshots that somebody keeps are not made into new ones.
+            // Retained snapshots must not be reused.
             held.push((now, expected.clone()));
             held.truncate(random.below(4));
             for (then, expected) in &held {
@@ -72,7 +77,7 @@ fn each_of_many_series_is_right_in_each_snapshot() {
 }
 
 #[test]
-fn what_an_incomplete_cut_missed_of_many_series_is_in_the_next() {
+fn updates_missed_by_an_incomplete_cut_are_in_the_next() {
     own_process(|| {
         let registry = Registry::new();
         let metric = |at: usize| registry.metric("level", "Many.").label("at", at.to_string());
@@ -81,40 +86,42 @@ fn what_an_incomplete_cut_missed_of_many_series_is_in_the_next() {
         let limit = Duration::from_millis(1);
         let engine = Engine::builder().registry(&registry).own_metrics(false).cut_timeout(limit);
         let engine = engine.interval(Duration::from_secs(3_600)).start().unwrap();
-        let (go, gone) = mpsc::sync_channel::<usize>(0);
-        let (did, done) = mpsc::sync_channel(0);
+        let (start_sender, start_receiver) = mpsc::sync_channel::<usize>(0);
+        let (done_sender, done) = mpsc::sync_channel(0);
         std::thread::scope(|scope| {
             let levels = &levels;
             scope.spawn(move || {
-                for at in gone {
+                for at in start_receiver {
                     let open = group();
                     open.add_signed(&levels[at], 5);
-                    did.send(()).unwrap();
+                    done_sender.send(()).unwrap();
                     std::thread::sleep(Duration::from_millis(5));
                     open.add_signed(&levels[SERIES - 1 - at], -5);
                     drop(open);
-                    did.send(()).unwrap();
+                    done_sender.send(()).unwrap();
                 }
             });
             let mut expected = vec![0; SERIES];
             for round in 0..20 {
                 let at = round * 590;
-                go.send(at).unwrap();
+                start_sender.send(at).unwrap();
                 done.recv().unwrap();
-                (0..round % 4).for_each(|_| drop(engine.refresh()));
+                for _ in 0..round % 4 {
+                    drop(engine.refresh());
+                }
                 done.recv().unwrap();
                 (expected[at], expected[SERIES - 1 - at]) = (5, 5_u64.wrapping_neg());
                 let now = engine.refresh();
                 assert!(now.is_complete());
                 assert!(values(&now, "level") == expected, "round {round}");
             }
-            drop(go);
+            drop(start_sender);
         });
     });
 }
 
 #[test]
-fn series_that_come_late_expire_and_begin_anew() {
+fn late_series_expire_and_restart_from_zero() {
     own_process(|| {
         let registry = Registry::new();
         let first: Vec<Gauge> = (0..SERIES)
@@ -134,7 +141,9 @@ fn series_that_come_late_expire_and_begin_anew() {
                 assert_eq!(values(&engine.refresh(), "late_total"), [3 * nth], "round {round}");
             }
             drop(member);
-            (0..4).for_each(|_| drop(engine.refresh()));
+            for _ in 0..4 {
+                drop(engine.refresh());
+            }
             let now = engine.refresh();
             assert!(now.columns().layout.families.iter().all(|f| f.definition.name == "first"));
             assert_eq!(f64::from_bits(values(&now, "first")[round]), round as f64);

@@ -13,7 +13,7 @@ use test_support::{by_hand_with, own_process};
 const SECOND: Duration = Duration::from_secs(1);
 
 #[test]
-fn a_snapshot_shows_the_number_and_the_oldest() {
+fn a_snapshot_has_the_count_and_the_oldest_age() {
     own_process(|| {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
         let engine = by_hand_with(&registry, &clock);
@@ -46,7 +46,9 @@ fn operations_beyond_the_capacity_are_counted_and_logged_once() {
         let engine = test_support::by_hand(&registry);
         let writes = Operations::register(&registry, "writes", "Writes.", 2).unwrap();
         let open: Vec<_> = (0..5).map(|_| writes.start()).collect();
-        (0..2).for_each(|_| assert_eq!(engine.refresh().gauge("writes_in_progress"), Ok(5.0)));
+        for _ in 0..2 {
+            assert_eq!(engine.refresh().gauge("writes_in_progress"), Ok(5.0));
+        }
         drop(open);
         assert_eq!(engine.refresh().gauge("writes_in_progress"), Ok(0.0));
     });
@@ -92,7 +94,7 @@ fn a_hung_operation_is_in_every_reading_under_contention() {
         }
         begin.wait();
         let is_always_seen = (0..200_000).all(|_| {
-            // The clock's rate is refined meanwhile, by far less than a tenth.
+            // The clock's rate may be refined meanwhile, but by far less than 10%.
             let least = Duration::from_nanos(after.elapsed_ns() * 9 / 10);
             writes.oldest_age() >= least && writes.count() >= 1
         });
@@ -106,7 +108,7 @@ fn a_hung_operation_is_in_every_reading_under_contention() {
 }
 
 #[test]
-fn a_manual_clock_drives_only_its_thread_and_only_meanwhile() {
+fn a_manual_clock_drives_only_its_thread_within_the_call() {
     own_process(|| {
         let (outer, inner) = (ManualClock::at(Duration::ZERO), ManualClock::at(Duration::ZERO));
         let moves = || {

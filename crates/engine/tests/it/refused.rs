@@ -1,5 +1,6 @@
-//! A `static` handle cannot report an error when it is first used. One that the registry refuses still counts: its records
-//! are shown under another name, beside the reason, however many of them there are; those of others do not notice.
+//! A `static` handle cannot return an error on first use. If the registry rejects it, its updates
+//! are counted under another name and the reason is listed. Other metrics are unaffected, however
+//! many handles are rejected.
 
 use tachometer::limits::MAX_REJECTED;
 use tachometer::{
@@ -9,14 +10,13 @@ use test_support::own_process;
 use test_support::{by_hand_with_own_metrics, page, page_of};
 
 tachometer::labels! {
-    /// A closed set.
+    /// A label with fixed values.
     enum Color("color") { Red = "red", Blue = "blue" }
 }
 fn leaked(text: String) -> &'static str {
     Box::leak(text.into_boxed_str())
 }
 
-/// An engine driven by hand that also records its own metrics.
 static GOOD: Counter = Counter::new("good_total", "A definition.");
 static BAD_HELP: Counter = Counter::new("good_total", "Another definition.");
 static BAD_NAME: Histogram = Histogram::new("9-bad", "Its name is wrong.");
@@ -36,7 +36,9 @@ fn a_static_handle_that_is_refused_still_counts() {
         GOOD.add(1);
         BAD_HELP.add(20);
         BAD_HELP.clone().add(1);
-        (0..5).for_each(|value| BAD_NAME.record(value));
+        for value in 0..5 {
+            BAD_NAME.record(value);
+        }
         BAD_UNIT.add(4);
         BAD_GAUGE.set(8.0);
         BAD_ENUM.at(Color::Red).add(6);
@@ -89,7 +91,7 @@ fn a_static_handle_that_is_refused_still_counts() {
     });
 }
 
-/// Records through `count` refused handles of each type, beside good ones that must not notice.
+/// Records through `count` rejected handles of each type, and through two valid ones.
 fn flood_of_refused_handles(count: usize) {
     let registry = Registry::global();
     let good = registry.counter("beside_total", "Beside them.").unwrap();
@@ -127,7 +129,7 @@ fn flood_of_refused_handles(count: usize) {
 }
 
 #[test]
-fn more_refused_handles_than_are_listed_one_by_one() {
+fn rejections_beyond_the_listing_limit_are_still_counted() {
     own_process(|| {
         let engine = by_hand_with_own_metrics(Registry::global());
         let handles = MAX_REJECTED as u64;
@@ -140,11 +142,12 @@ fn more_refused_handles_than_are_listed_one_by_one() {
         assert_eq!((values.min(), values.max()), (Some(100), Some(100)));
         let listed = Registry::global().rejected().len();
         assert!((MAX_REJECTED..MAX_REJECTED + 4).contains(&listed), "{listed} of the many");
-        // Counters 4 + 4 + 1, histograms 8 + 4 + 4, enums 8 + 8, families 8: all are counted somewhere. Gauges count nothing.
+        // Every update is counted somewhere: counters 4 + 4 + 1, histograms 8 + 4 + 4, enum
+        // families 8 + 8 and families 8. Gauges count nothing.
         let counted: u64 = now.rejected_records().iter().map(|(_, count)| count).sum();
         assert_eq!(counted, (9 + 16 + 16 + 8) * handles);
         page::parse(&page_of(&engine));
-        // A gauge that shares its place keeps no value, and spoils nobody's count.
+        // A gauge that shares a slot stores no value, so it cannot corrupt the counts.
         let level: Gauge = Gauge::new("refused level", "Refused.");
         let levels: Family<Gauge, 1> = Family::new("refused levels", "Refused.", ["peer"]);
         level.set(1e300);

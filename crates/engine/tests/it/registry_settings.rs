@@ -1,5 +1,5 @@
-//! What a registry says of metrics that leave it open: precision of histograms, limit of families; and that it comes in
-//! time or not at all.
+//! Registry defaults for histogram precision and family limits, which must be set before they are
+//! first needed.
 
 use std::time::Duration;
 use tachometer::{
@@ -25,16 +25,17 @@ fn snapshot(registry: &Registry) -> std::sync::Arc<Snapshot> {
     engine.start().unwrap().refresh()
 }
 
-/// The one test that uses the global registry: its settings are the process's.
+/// Uses the global registry, whose settings are process-wide.
 #[test]
-fn statics_take_what_the_global_registry_says() {
+fn statics_use_the_settings_of_the_global_registry() {
     own_process(|| {
         let settings = RegistrySettings::new()
             .precision(Precision::One)
             .precision_of("settings_named", Precision::Two)
             .family_limit(2);
         Registry::global().configure(settings.clone()).unwrap();
-        // Many threads at once, each of which may be the one that registers; all values tell one shape's bucket from another's.
+        // Any of these threads may register the metrics. The values are spread widely enough to
+        // distinguish the precisions.
         std::thread::scope(|scope| {
             for thread in 0..8_u64 {
                 scope.spawn(move || {
@@ -82,7 +83,8 @@ fn statics_take_what_the_global_registry_says() {
         }
         assert!(Registry::global().rejected().is_empty());
 
-        // The same again does nothing; others are too late, and say for which metric.
+        // Repeating the same settings is allowed. Different ones are too late, and the error names
+        // a metric.
         Registry::global().configure(settings.clone()).unwrap();
         let error = Registry::global().configure(settings.precision(Precision::Two)).unwrap_err();
         let Error::InvalidSetting { reason, .. } = &error else { panic!("{error}") };
@@ -94,12 +96,12 @@ fn statics_take_what_the_global_registry_says() {
 }
 
 #[test]
-fn what_a_registry_makes_takes_it_and_views_of_it_too() {
+fn settings_apply_to_a_registry_and_its_scopes() {
     let registry = Registry::new();
     let settings =
         RegistrySettings::new().precision(Precision::Three).precision_of("raft_*", Precision::One);
     let view = registry.scope([("group", "g")]).unwrap();
-    // A counter asks for nothing.
+    // A counter uses no settings, so they can still be changed.
     registry.counter("events_total", "Events.").unwrap();
     view.configure(settings).unwrap();
     view.histogram("raft_batch", "Batches.").unwrap().record(1_000_003);
@@ -116,13 +118,14 @@ fn what_a_registry_makes_takes_it_and_views_of_it_too() {
     );
     assert_eq!((precision("size"), precision("wait")), (Precision::Three, Precision::Three));
     assert_eq!(snapshot.histogram("wait").unwrap().max(), Some(1_000_003));
-    // The same definition again is the same series, however its precision came about.
+    // An identical definition gives the same series, whether its precision is explicit or the
+    // default.
     let again = registry.metric("size", "Sizes.").precision(Precision::Three).histogram();
     again.unwrap().record(1);
 }
 
 #[test]
-fn an_engine_s_own_histograms_make_settings_late() {
+fn settings_are_rejected_after_start_or_if_invalid() {
     let registry = Registry::new();
     let _engine = Engine::builder().registry(&registry).start().unwrap();
     let error = registry.configure(RegistrySettings::new().family_limit(7)).unwrap_err();

@@ -26,7 +26,7 @@ fn record_in_every_way(histogram: &Histogram) {
     histogram.record_all(&VALUES);
 }
 
-/// Asserts that the histogram `name` has each of [`VALUES`] so many `times`, at `precision`.
+/// Asserts that the histogram `name` has each of [`VALUES`] exactly `times` times, at `precision`.
 #[track_caller]
 fn assert_values(now: &Snapshot, name: &str, precision: Precision, times: u64) {
     let seen = now.histogram(name).unwrap();
@@ -52,11 +52,15 @@ fn precision_has_no_effect_on_a_registered_handle() {
 
         let by_enum = metric("by_enum").enum_family::<Histogram, Side>().unwrap().precision(late);
         by_enum.clone().at(Side::Left).record_all(&VALUES);
-        VALUES.iter().for_each(|&value| by_enum.at(Side::Right).record(value));
+        for &value in VALUES.iter() {
+            by_enum.at(Side::Right).record(value);
+        }
         record_in_every_way(&by_enum.handle(Side::Right).precision(late));
 
         let by_text = metric("by_text").family::<Histogram, 1>(["side"]).unwrap().precision(late);
-        VALUES.iter().for_each(|&value| by_text.at(["left"]).record(value));
+        for &value in VALUES.iter() {
+            by_text.at(["left"]).record(value);
+        }
         record_in_every_way(&by_text.precision(late).handle(["right"]).precision(late));
 
         let now = by_hand(&registry).refresh();
@@ -102,7 +106,9 @@ fn an_ignored_setter_logs_one_warning() {
         let metric = |name| registry.metric(name, "Help.");
         for _ in 0..3 {
             let counter = metric("a_total").counter().unwrap().unit(Unit::Bytes);
-            (0..2).for_each(|_| counter.inc());
+            for _ in 0..2 {
+                counter.inc();
+            }
             metric("b").gauge().unwrap().unit(Unit::Ratio).set(0.5);
             metric("c").up_down_counter().unwrap().unit(Unit::Bytes).inc();
             let histogram = metric("d").histogram().unwrap();
@@ -185,7 +191,7 @@ fn an_enum_family_over_series_in_another_order_is_refused() {
     });
 }
 
-/// A label whose index is whatever the caller says.
+/// A label with an arbitrary index.
 #[derive(Clone, Copy)]
 struct Any(usize);
 
@@ -293,7 +299,7 @@ fn a_label_value_is_read_once_and_before_the_lookup() {
         let calls = std::cell::Cell::new(0);
         let label = Label(|| {
             calls.set(calls.get() + 1);
-            // Inside an update, the cut would give up on this thread.
+            // If this ran inside an update, the cut would time out on this thread.
             assert!(engine.refresh().is_complete());
             "north"
         });

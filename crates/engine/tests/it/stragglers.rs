@@ -1,4 +1,5 @@
-//! A thread that holds snapshots up is known by its name: in the snapshot, in the engine's own metrics and on standard error.
+//! A thread that delays snapshots is named in the snapshot, in the self-monitoring metrics and in
+//! the log.
 #![cfg(target_os = "linux")]
 
 use std::sync::mpsc::{Sender, channel};
@@ -11,13 +12,13 @@ use test_support::process::stderr_of;
 
 const SECOND: Duration = Duration::from_secs(1);
 
-/// An engine whose time is moved by hand, and that tells of itself.
+/// Returns an engine with a manual clock and self-monitoring metrics.
 fn engine(clock: &ManualClock) -> Engine {
     let engine = Engine::builder().registry(&Registry::new()).manual(clock).own_metrics(true);
     engine.cut_timeout(Duration::from_millis(5)).start().unwrap()
 }
 
-/// A thread with a group open, until it is told to end.
+/// A thread that keeps a group open until `end` is called.
 struct Holder {
     thread: JoinHandle<()>,
     id: u32,
@@ -26,14 +27,14 @@ struct Holder {
 
 impl Holder {
     fn begin(name: &str) -> Holder {
-        let ((end, ended), (say, said)) = (channel(), channel());
+        let ((end, ended), (id_sender, id_receiver)) = (channel(), channel());
         let run = move || {
             let _group = group();
-            say.send(number()).unwrap();
+            id_sender.send(thread_id()).unwrap();
             ended.recv().unwrap_err();
         };
         let thread = Builder::new().name(name.to_owned()).spawn(run).unwrap();
-        Holder { thread, id: said.recv().unwrap(), end }
+        Holder { thread, id: id_receiver.recv().unwrap(), end }
     }
 
     fn end(self) {
@@ -42,9 +43,9 @@ impl Holder {
     }
 }
 
-/// The number that the system gave the calling thread.
-fn number() -> u32 {
-    // SAFETY: it takes nothing.
+/// Returns the calling thread's OS thread ID.
+fn thread_id() -> u32 {
+    // SAFETY: `gettid` has no preconditions.
     unsafe { libc::gettid() as u32 }
 }
 
@@ -52,13 +53,13 @@ fn names(now: &Snapshot) -> Vec<&str> {
     now.stragglers().iter().map(|one| one.name.as_str()).collect()
 }
 
-/// For how long threads of this name have held snapshots up.
-fn held(now: &Snapshot, name: &str) -> f64 {
+/// Returns how long threads called `name` have delayed snapshots.
+fn delay(now: &Snapshot, name: &str) -> f64 {
     now.gauge_with("tachometer_straggler_seconds", &[("thread", name)]).unwrap()
 }
 
 #[test]
-fn it_has_its_name_until_it_goes_on() {
+fn a_straggler_is_named_until_it_resumes() {
     own_process(|| {
         let clock = ManualClock::at(Duration::ZERO);
         let engine = engine(&clock);
@@ -68,16 +69,16 @@ fn it_has_its_name_until_it_goes_on() {
         let now = engine.refresh();
         assert_eq!((now.moving_shards(), names(&now)), (1, vec!["applier"]));
         assert_eq!((now.stragglers()[0].thread, now.stragglers()[0].since), (applier.id, SECOND));
-        // Another one comes later, with a name that would break a line.
+        // A second straggler, whose name needs escaping.
         let other = Holder::begin("a \"b\"\n\\");
         clock.advance(SECOND);
         let now = engine.refresh();
         assert_eq!(names(&now), ["applier", "a \"b\"\n\\"]);
-        assert!((0.005..0.5).contains(&held(&now, "applier")), "as of the snapshot before");
+        assert!((0.005..0.5).contains(&delay(&now, "applier")), "as of the snapshot before");
         clock.advance(SECOND);
         let now = engine.refresh();
-        assert!((1.0..1.5).contains(&held(&now, "applier")), "{}", held(&now, "applier"));
-        assert!(held(&now, "a \"b\"\n\\") < 0.5);
+        assert!((1.0..1.5).contains(&delay(&now, "applier")), "{}", delay(&now, "applier"));
+        assert!(delay(&now, "a \"b\"\n\\") < 0.5);
         let page = test_support::page_of(&engine);
         assert!(page.contains(r#"tachometer_straggler_seconds{thread="a \"b\"\n\\"} "#), "{page}");
         applier.end();
@@ -85,46 +86,48 @@ fn it_has_its_name_until_it_goes_on() {
         assert_eq!(engine.refresh().stragglers(), []);
         let now = engine.refresh();
         assert!(now.is_complete());
-        assert_eq!([held(&now, "applier"), held(&now, "a \"b\"\n\\")], [0.0, 0.0]);
-        // The name goes, too, but not before somebody could see it.
+        assert_eq!([delay(&now, "applier"), delay(&now, "a \"b\"\n\\")], [0.0, 0.0]);
+        // The series expires too, but only after it has been visible for a while.
         clock.advance(tachometer::limits::STRAGGLER_SERIES_IDLE - SECOND);
         engine.refresh();
-        assert_eq!(held(&engine.refresh(), "applier"), 0.0);
+        assert_eq!(delay(&engine.refresh(), "applier"), 0.0);
         clock.advance(2 * SECOND);
-        (0..3).for_each(|_| drop(engine.refresh()));
+        for _ in 0..3 {
+            drop(engine.refresh());
+        }
         assert_eq!(engine.refresh().select("tachometer_straggler_seconds", &[]).count(), 0);
     });
 }
 
 #[test]
-fn one_that_ended_or_has_another_name_is_still_the_same() {
+fn a_straggler_keeps_its_name_after_a_rename_or_exit() {
     own_process(|| {
         let clock = ManualClock::at(Duration::ZERO);
         let engine = engine(&clock);
-        let ((ask, asked), (done, is_done)) = (channel::<()>(), channel());
+        let ((resume, resumed), (done, is_done)) = (channel::<()>(), channel());
         let thread = Builder::new().name("first".to_owned()).spawn(move || {
-            // Nobody will ever close it.
+            // The group is never closed.
             std::mem::forget(group());
             for name in [c"second", c"third"] {
                 done.send(()).unwrap();
-                asked.recv().unwrap();
-                // SAFETY: a text with an end, which the system copies.
+                resumed.recv().unwrap();
+                // SAFETY: `name` is NUL-terminated, and the kernel copies it.
                 unsafe { libc::prctl(libc::PR_SET_NAME, name.as_ptr()) };
             }
         });
         is_done.recv().unwrap();
         assert_eq!(names(&engine.refresh()), ["first"]);
-        ask.send(()).unwrap();
+        resume.send(()).unwrap();
         is_done.recv().unwrap();
         assert_eq!(names(&engine.refresh()), ["first"]);
-        ask.send(()).unwrap();
+        resume.send(()).unwrap();
         thread.unwrap().join().unwrap();
         assert_eq!(names(&engine.refresh()), ["first"]);
-        // One that had ended before anybody asked.
+        // A thread that exited before its name was read.
         clock.advance(SECOND);
         std::thread::spawn(|| std::mem::forget(group())).join().unwrap();
         assert_eq!(names(&engine.refresh()), ["first", "unknown"]);
-        // Of many, some are named.
+        // Only some of many stragglers are named.
         let many: Vec<_> = (0..10).map(|_| Holder::begin("many")).collect();
         let now = engine.refresh();
         assert_eq!((now.moving_shards(), now.stragglers().len()), (12, 8));
@@ -133,33 +136,33 @@ fn one_that_ended_or_has_another_name_is_still_the_same() {
 }
 
 #[test]
-fn a_forked_child_has_another_number() {
+fn a_forked_child_reports_its_own_thread_id() {
     own_process(|| {
         drop(group());
         let end = in_child(|| {
             let _group = group();
             let look = || engine(&ManualClock::at(SECOND)).refresh().stragglers().to_vec();
             let seen = std::thread::spawn(look).join().unwrap();
-            assert_eq!((seen.len(), seen[0].thread), (1, number()));
+            assert_eq!((seen.len(), seen[0].thread), (1, thread_id()));
         });
         assert_eq!(end, End::Well);
     });
 }
 
 #[test]
-fn an_operator_is_told_when_it_lasts_and_when_it_is_over() {
-    let Some(said) = stderr_of(hold_up_briefly_and_then_for_long) else { return };
-    let lines: Vec<_> = said.lines().filter(|line| line.starts_with("tachometer: ")).collect();
-    let [began, over] = lines[..] else { panic!("{said}") };
-    let why = "tachometer: snapshots are incomplete because these threads have not finished an update or closed a group: ";
-    assert!(began.starts_with(&format!("{why}\"a\\\"b\\n\" (")), "{began}");
+fn a_lasting_delay_is_logged_when_it_starts_and_ends() {
+    let Some(log) = stderr_of(hold_up_briefly_and_then_for_long) else { return };
+    let lines: Vec<_> = log.lines().filter(|line| line.starts_with("tachometer: ")).collect();
+    let [began, over] = lines[..] else { panic!("{log}") };
+    let prefix = "tachometer: snapshots are incomplete because these threads have not finished an update or closed a group: ";
+    assert!(began.starts_with(&format!("{prefix}\"a\\\"b\\n\" (")), "{began}");
     assert_eq!(over, "tachometer: threads no longer delay snapshots");
 }
 
 fn hold_up_briefly_and_then_for_long() {
     let clock = ManualClock::at(Duration::ZERO);
     let engine = engine(&clock);
-    // A busy machine is no news.
+    // A brief delay is normal on a busy machine, and is not logged.
     let short = Holder::begin("short");
     assert!(!engine.refresh().is_complete());
     short.end();
@@ -171,5 +174,7 @@ fn hold_up_briefly_and_then_for_long() {
         clock.advance(SECOND);
     }
     long.end();
-    (0..2).for_each(|_| assert!(engine.refresh().is_complete()));
+    for _ in 0..2 {
+        assert!(engine.refresh().is_complete());
+    }
 }

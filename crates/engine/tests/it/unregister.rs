@@ -91,7 +91,9 @@ fn old_handles_reach_neither_the_next_registration_nor_other_series() {
     let peer = old.peer("2");
     old.entries_committed.add(5);
     old.unregister();
-    (0..3).for_each(|_| drop(engine.refresh()));
+    for _ in 0..3 {
+        drop(engine.refresh());
+    }
     let new = ["a", "b"].map(|name| RaftMetrics::register(&group(&registry, name)).unwrap());
     let _peers = new.each_ref().map(|raft| raft.peer("2"));
     let series = engine.refresh().len();
@@ -182,7 +184,9 @@ fn the_destructor_of_a_callback_may_use_the_registry() {
     add_and_remove();
     let engine = by_hand(&registry);
     add_and_remove();
-    (0..2).for_each(|_| drop(engine.refresh()));
+    for _ in 0..2 {
+        drop(engine.refresh());
+    }
     assert_eq!(engine.refresh().counter("dropped_total").unwrap(), 4);
 }
 
@@ -248,12 +252,14 @@ fn every_update_before_an_unregistration_is_in_some_snapshot() {
             take();
         }
     });
-    (0..3).for_each(|_| take());
+    for _ in 0..3 {
+        take();
+    }
     assert_eq!(total, 3 * ROUNDS);
 }
 
 #[test]
-fn groups_that_have_come_and_gone_leave_nothing_behind() {
+fn unregistered_groups_leak_no_slots_or_names() {
     own_process(|| {
         let registry = Registry::new();
         let next_slots = || {

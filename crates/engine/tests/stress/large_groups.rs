@@ -1,4 +1,4 @@
-//! Threads that are always inside large groups leave every snapshot complete, with whole groups.
+//! Snapshots stay complete, and groups atomic, even if threads are always inside large groups.
 
 use super::while_running;
 use tachometer::{Engine, Group, Registry, Snapshot, group};

@@ -42,7 +42,8 @@ fn handles_read_every_finished_update_once() {
     });
 }
 
-/// Series that are registered and unregistered between two snapshots are added to the one that is shown, while threads record.
+/// While threads record, series that are registered and unregistered between two snapshots are
+/// added to the exported one.
 #[test]
 fn series_that_are_registered_again_lose_nothing() {
     own_process(|| {

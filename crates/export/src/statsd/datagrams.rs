@@ -25,10 +25,11 @@ impl<'a> Iterator for Datagrams<'a> {
         if self.rest.is_empty() {
             return None;
         }
-        let end = match self.rest.len() <= self.limit {
-            true => self.rest.len(),
+        let end = if self.rest.len() <= self.limit {
+            self.rest.len()
+        } else {
             // The trailing newline does not count towards the limit.
-            false => end_of_lines(self.rest, self.limit),
+            end_of_lines(self.rest, self.limit)
         };
         let (datagram, rest) = self.rest.split_at(end);
         self.rest = rest.strip_prefix(b"\n").unwrap_or(rest);

@@ -55,7 +55,7 @@ impl Node {
         self.registry.counter("work_total", "Rounds.").unwrap().inc();
         for index in 0..values {
             let spread = index.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 54;
-            for latency in self.latency.iter() {
+            if let Some(latency) = &self.latency {
                 latency.record(spread * spread * spread);
             }
         }
@@ -92,7 +92,7 @@ fn points(text: &str, service: &str) -> Vec<Printed> {
                     seen += 1;
                     point.attributes.clear();
                     for key in POINT_FIELDS.iter() {
-                        drop(point.fields.remove(*key));
+                        point.fields.remove(*key);
                     }
                     point.buckets.clear();
                     in_exemplars = false;
@@ -119,7 +119,7 @@ impl Printed {
         } else if let Some((key, value)) =
             line.trim_start_matches("     -> ").split_once(": ").filter(|pair| !pair.1.is_empty())
         {
-            let into = if in_point && line.starts_with(xxxxxxxxxx) {
+            let into = if in_point && line.starts_with("     -> ") {
                 &mut self.attributes
             } else {
                 &mut self.fields

@@ -4,7 +4,7 @@ use super::*;
 fn ticks_stay_an_interval_apart_for_years() {
     let ms = Duration::from_millis(1);
     let start = Instant::now();
-    // After more ticks than 32 bits count: fifty days of one a millisecond.
+    // More ticks than fit in 32 bits: fifty days at one per millisecond.
     let mut due = start + ms * u32::MAX + ms * 1_000;
     for late in [0, 10, 999_999] {
         let (next, missed) = next_tick(due, ms, due + Duration::from_nanos(late));
@@ -13,7 +13,7 @@ fn ticks_stay_an_interval_apart_for_years() {
     }
     let (next, missed) = next_tick(due, ms, due + ms * 7 + Duration::from_nanos(5));
     assert_eq!((next, missed), (Some(due + ms * 8), 7));
-    // An aggregator that stood still all the while.
+    // An aggregator that was stalled for the whole time.
     let (next, missed) = next_tick(start, ms, due);
     assert_eq!((next, missed), (Some(due + ms), u64::from(u32::MAX) + 1_003));
     assert_eq!(next_tick(start, Duration::MAX, start), (None, 0));

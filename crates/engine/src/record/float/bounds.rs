@@ -7,15 +7,16 @@ use tachometer_kernel::locks;
 use tachometer_kernel::sync::held::lock;
 use tachometer_model::definition::DefinitionExt as _;
 
-/// The most entries of a lookup table.
-const MOST_STARTS: i64 = 1024;
-/// At best, the table tells apart values that differ in their sign, their exponent or the next four bits.
+/// The maximum size of the lookup table.
+const MAX_TABLE_LEN: i64 = 1024;
+/// At its finest, the table distinguishes values by sign, exponent and the top four mantissa bits.
 const FINEST_SHIFT: u32 = 48;
 
 /// The ascending upper bounds of a histogram's buckets, without `+Inf`.
 ///
-/// The bits of positive floats ascend with their values. A table that is indexed by the leading bits of a value gives the first
-/// bound that it needs to be compared with, and for most values that is also the last.
+/// The bit patterns of positive floats are ordered like their values. A table indexed by a value's
+/// leading bits gives the first bound to compare it with, and most values need no further
+/// comparison.
 #[derive(Debug)]
 pub struct Bounds {
     bounds: Box<[f64]>,
@@ -26,20 +27,20 @@ pub struct Bounds {
     shift: u32,
 }
 
-/// Negative for negative values.
+/// Returns the leading bits of `value`. The key of a negative value is negative.
 #[inline(always)]
 fn key(value: f64, shift: u32) -> i64 {
     value.to_bits() as i64 >> shift
 }
 
 impl Bounds {
-    /// Prepares the search in `bounds`, which ascend.
+    /// Builds the lookup table for `bounds`, which must be in ascending order.
     pub fn new(bounds: &[f64]) -> Bounds {
         let mut positive = bounds.iter().copied().filter(|bound| *bound > 0.0);
         let low = positive.next().unwrap_or(1.0);
         let high = positive.fold(low, f64::max);
         let mut shift = FINEST_SHIFT;
-        while key(high, shift) - key(low, shift) > MOST_STARTS {
+        while key(high, shift) - key(low, shift) > MAX_TABLE_LEN {
             shift += 1;
         }
         let first_key = key(low, shift) - 1;
@@ -64,13 +65,14 @@ impl Bounds {
         lock(&TABLES).entry(key).or_insert_with(|| Box::leak(Box::new(Bounds::new(bounds))))
     }
 
-    /// The bounds.
+    /// Returns the bounds.
     #[inline]
     pub fn as_slice(&self) -> &[f64] {
         &self.bounds
     }
 
-    /// The index of the first bound that is at least `value`. If there is none, as for NaN, it is the number of bounds.
+    /// Returns the index of the first bound that is at least `value`, or the number of bounds if
+    /// there is no such bound, as for NaN.
     #[inline(always)]
     pub fn bucket(&self, value: f64) -> usize {
         let entry = (key(value, self.shift) - self.first_key).max(0) as usize;

@@ -40,7 +40,7 @@ impl FloatCounter {
     #[inline]
     pub fn add(&self, value: f64) {
         if !(0.0..f64::INFINITY).contains(&value) {
-            return refuse(value);
+            return warn_invalid(value);
         }
         if !try_add_float(self.slot, value) {
             apply(Update::AddFloat { slot: self.slot, value });
@@ -59,7 +59,7 @@ impl FloatCounter {
 }
 
 #[cold]
-fn refuse(value: f64) {
+fn warn_invalid(value: f64) {
     static WARNED: AtomicBool = AtomicBool::new(false);
     // Relaxed: the flag publishes nothing. Logging allocates, and the allocator may record.
     if let Some(_busy) = Busy::begin()
@@ -132,7 +132,7 @@ impl FloatHistogram {
         result
     }
 
-    /// The slots of the buckets, including that of `+Inf`.
+    /// Returns the slots of the buckets, including that of `+Inf`.
     fn bucket_slots(&self) -> std::ops::Range<usize> {
         let first = self.cells.slot as usize + 1;
         first..first + self.bounds.as_slice().len() + 1
@@ -148,7 +148,7 @@ impl FloatHistogram {
         f64::from_bits(latest(self.cells.slot))
     }
 
-    /// Returns each bound, and last infinity, with the number of values up to it.
+    /// Returns each bound with its cumulative count. The last bound is infinity.
     ///
     /// See [`Histogram::sum`](crate::Histogram::sum) for the cost.
     pub fn buckets(&self) -> Vec<(f64, u64)> {
@@ -165,12 +165,12 @@ impl FloatHistogram {
 }
 
 impl HeldSlot {
-    /// A handle that records in this slot; `None` if the slot is of another kind.
+    /// Converts this slot to a handle, or returns `None` if it is not a float counter.
     pub fn into_float_counter(self) -> Option<FloatCounter> {
         (self.definition().kind == Kind::FloatCounter).then(|| FloatCounter::new(self))
     }
 
-    /// A handle that records in these slots; `None` if they are of another kind.
+    /// Converts this slot to a handle, or returns `None` if it is not a float histogram.
     pub fn into_float_histogram(self) -> Option<FloatHistogram> {
         let definition = self.definition();
         let bounds = (definition.kind == Kind::FloatHistogram).then(|| Bounds::of(definition))?;

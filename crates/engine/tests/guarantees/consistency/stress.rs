@@ -16,9 +16,10 @@ use test_support::loopback::NEVER;
 use test_support::random::Random;
 use test_support::{own_process, stress_time};
 
-const LEAST_SNAPSHOTS: u64 = 15;
-const LEAST_EXPIRED: usize = 10;
-/// The labels that are shared by all lanes. A few are in use at a time, so each expires and comes back.
+const MIN_SNAPSHOTS: u64 = 15;
+const MIN_EXPIRED: usize = 10;
+/// The number of client labels, shared by all lanes. Only a few are in use at a time, so each
+/// expires and is recreated.
 const CLIENTS: u64 = 64;
 
 /// The series of a succession of threads, of which one runs at a time.
@@ -43,15 +44,15 @@ struct Totals {
 
 impl Lane {
     fn new(registry: &Registry, number: usize) -> Self {
-        let own = registry.scope([("lane", number.to_string())]).unwrap();
+        let lane_scope = registry.scope([("lane", number.to_string())]).unwrap();
         Lane {
-            started: own.counter("started_total", "Started.").unwrap(),
-            finished: own.counter("finished_total", "Finished.").unwrap(),
-            bytes: own.counter("bytes_total", "The sum of the sizes.").unwrap(),
-            sizes: own.histogram("sizes", "Sizes.").unwrap(),
-            batches: own.gauge("batches", "Groups.").unwrap(),
-            committed: own.gauge("committed", "Committed.").unwrap(),
-            applied: own.gauge("applied", "Applied.").unwrap(),
+            started: lane_scope.counter("started_total", "Started.").unwrap(),
+            finished: lane_scope.counter("finished_total", "Finished.").unwrap(),
+            bytes: lane_scope.counter("bytes_total", "The sum of the sizes.").unwrap(),
+            sizes: lane_scope.histogram("sizes", "Sizes.").unwrap(),
+            batches: lane_scope.gauge("batches", "Groups.").unwrap(),
+            committed: lane_scope.gauge("committed", "Committed.").unwrap(),
+            applied: lane_scope.gauge("applied", "Applied.").unwrap(),
             period: histogram_period(),
         }
     }
@@ -103,7 +104,7 @@ struct Seen {
     generation: u64,
     /// The finished steps and the bytes of each lane.
     lanes: Vec<(u64, u64)>,
-    /// The last count of each client's series, by the time when it was created.
+    /// The last count of each client's series, by client and creation time.
     requests: HashMap<(String, Duration), u64>,
     expired: usize,
 }
@@ -161,7 +162,7 @@ fn every_snapshot_is_consistent_under_churn() {
             for _ in 0..=random.below(4_000) {
                 lane.step(random, totals);
                 if random.below(64) == 0 {
-                    // Mostly a client of the moment, and rarely one that may be about to expire.
+                    // Usually a current client, and occasionally one that may be about to expire.
                     let recent = 4 * checker.generation.load(Ordering::Relaxed) + CLIENTS;
                     let range = if random.below(512) == 0 { 24 } else { 4 };
                     let client = (recent - random.below(range)) % CLIENTS;
@@ -188,8 +189,8 @@ fn every_snapshot_is_consistent_under_churn() {
             let began = Instant::now();
             let is_enough = |_: &Snapshot| {
                 checker.seen.lock().map_or(true, |seen| {
-                    seen.generation >= LEAST_SNAPSHOTS
-                        && seen.expired >= LEAST_EXPIRED
+                    seen.generation >= MIN_SNAPSHOTS
+                        && seen.expired >= MIN_EXPIRED
                         && began.elapsed() >= stress_time()
                 })
             };

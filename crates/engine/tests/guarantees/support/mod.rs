@@ -15,7 +15,7 @@ pub fn many_threads() -> usize {
     8 * thread::available_parallelism().map_or(1, usize::from)
 }
 
-/// One in how many steps each of [`many_threads`] records in a histogram.
+/// Returns the number of steps between histogram updates on each of the [`many_threads`].
 ///
 /// The aggregator gets no more CPU time than one of them. Without optimization, it would take seconds to read their full journals.
 pub fn histogram_period() -> u64 {

@@ -100,10 +100,11 @@ impl Format for OtlpEncoder {
         } else {
             self.rollback();
         }
-        let request = match self.content_type() == OtlpEncoder::JSON {
+        let request = if self.content_type() == OtlpEncoder::JSON {
             // One line for each metric.
-            true => text(body).replace("{\"name\":", "\n{\"name\":"),
-            false => wire::otlp(&body),
+            text(body).replace("{\"name\":", "\n{\"name\":")
+        } else {
+            wire::otlp(&body)
         };
         request.replace(concat!('"', env!("CARGO_PKG_VERSION"), '"'), "VERSION")
     }

@@ -1,6 +1,6 @@
 //! Scenarios for the series that a program records itself.
 
-use super::Fate::{SendFails, Sent, Skipped};
+use super::Outcome::{SendFails, Sent, Skipped};
 use super::Timeline;
 use std::time::Duration;
 use tachometer::{
