@@ -1,7 +1,8 @@
 //! Reads snapshots in bulk, for encoders and the history.
 //!
-//! A snapshot consists of [`Columns`] of values (see [`SnapshotExt`]), and a [`Layout`] that gives each series its index in them. Snapshots share a layout
-//! until a series is added or removed, so a reader renders names and labels once for each layout and then reads only numbers.
+//! A snapshot consists of [`Columns`] of values (see [`SnapshotExt`]), and a [`Layout`] that gives
+//! each series its index in them. Snapshots share a layout until a series is added or removed, so a
+//! reader renders names and labels once for each layout and then reads only numbers.
 //!
 //! A [`Cursor`] reports which series have started, changed, reset or ended since the snapshot that
 //! a reader last committed.

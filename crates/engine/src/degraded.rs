@@ -1,11 +1,13 @@
 //! Degraded monitoring: data that is being dropped, or rules that cannot be evaluated.
 //!
-//! Every part of tachometer reports such a problem through a [`Condition`] of its engine. One line is logged when the problem
-//! starts and one when it ends. In between, [`EngineHandle::degradations`](crate::runtime::EngineHandle::degradations) lists it
-//! for health reports, and `tachometer_degradations` counts it.
+//! Every part of tachometer reports such a problem through a [`Condition`] of its engine. One line
+//! is logged when the problem starts and one when it ends. In between,
+//! [`EngineHandle::degradations`](crate::runtime::EngineHandle::degradations) lists it for health
+//! reports, and `tachometer_degradations` counts it.
 //!
-//! A problem that returns soon after it ended is flapping. It then ends only after it has been absent for a while, and that time
-//! doubles with each relapse, so neither the log nor the health status follows every oscillation.
+//! A problem that returns soon after it ended is flapping. It then ends only after it has been
+//! absent for a while, and that time doubles with each relapse, so neither the log nor the health
+//! status follows every oscillation.
 
 use crate::LabelEnum as _;
 use crate::Registry;
@@ -58,7 +60,8 @@ pub struct Degradation {
     pub since: Moment,
 }
 
-/// Reports one kind of problem. Dropping it removes the problem without logging, because the part that had it is gone.
+/// Reports one kind of problem. Dropping it removes the problem without logging, because the part
+/// that had it is gone.
 #[derive(Debug)]
 pub struct Condition {
     list: Arc<Conditions>,
@@ -71,7 +74,8 @@ pub(crate) struct Conditions {
     clock: Arc<EngineClock>,
     /// How long an event must not recur before its problem ends.
     quiet: Duration,
-    /// The fork generation of the engine. In a child, a thread that no longer exists may hold the lock.
+    /// The fork generation of the engine. In a child, a thread that no longer exists may hold the
+    /// lock.
     fork_generation: u64,
     /// For an engine, the conditions of its registry.
     registry: Option<Arc<Conditions>>,
@@ -229,7 +233,8 @@ impl Registry {
     }
 }
 
-/// Returns a new condition for code that has no engine. It uses the system's clock, and any engine of this registry lists it.
+/// Returns a new condition for code that has no engine. It uses the system's clock, and any engine
+/// of this registry lists it.
 pub fn registry_condition(
     registry: &Registry,
     part: Part,
@@ -239,7 +244,8 @@ pub fn registry_condition(
 }
 
 impl Condition {
-    /// Reports a problem that lasts until [`clear`](Condition::clear). Further calls update its description.
+    /// Reports a problem that lasts until [`clear`](Condition::clear). Further calls update its
+    /// description.
     pub fn raise(&self, level: Level, what: impl Display) {
         self.report(Some(level), what.to_string(), None);
     }
@@ -261,8 +267,8 @@ impl Condition {
         self.report(None, what, None);
     }
 
-    /// Reports that a [raised](Condition::raise) problem is over, and cancels a [delayed](Condition::raise_after) one.
-    /// Does nothing if there is none.
+    /// Reports that a [raised](Condition::raise) problem is over, and cancels a
+    /// [delayed](Condition::raise_after) one. Does nothing if there is none.
     pub fn clear(&self) {
         self.change(|entry, lines| {
             entry.pending = None;

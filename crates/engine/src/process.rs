@@ -7,7 +7,8 @@ use tachometer_kernel::{Statistic, Usage, has_recorded, sizes, statistic};
 
 /// Process-wide settings. Most programs need none.
 ///
-/// Apply them before the first metric is registered: storage that is already reserved keeps its size.
+/// Apply them before the first metric is registered: storage that is already reserved keeps its
+/// size.
 ///
 /// ```
 /// use tachometer::{Mode, ProcessSettings};
@@ -15,7 +16,7 @@ use tachometer_kernel::{Statistic, Usage, has_recorded, sizes, statistic};
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 #[derive(Clone, Debug)]
-#[must_use = "the budget has no effect until `apply` is called"]
+#[must_use = "the settings have no effect until `apply` is called"]
 pub struct ProcessSettings {
     arena_bytes: Option<usize>,
     max_shards: usize,
@@ -35,15 +36,16 @@ impl ProcessSettings {
         ProcessSettings { arena_bytes: None, max_shards: MAX_SHARDS, barrier: None }
     }
 
-    /// Sets the most address space that a recording thread reserves, from [`ProcessSettings::MIN_ARENA_BYTES`] to [`ARENA_BYTES`].
-    /// Only the pages in use take memory.
+    /// Sets the most address space that a recording thread reserves, from
+    /// [`ProcessSettings::MIN_ARENA_BYTES`] to [`ARENA_BYTES`]. Only the pages in use take memory.
     ///
-    /// The default is [`ARENA_BYTES`] or, under `ulimit -v`, a thousandth of the limit but at least 8 MiB. Shards after the first 64
-    /// reserve at most 32 MiB, and those after the first 1,024 at most 8 MiB. A shard that is smaller than 8.4 MiB still reserves
-    /// that much, and leaves the rest unused.
+    /// The default is [`ARENA_BYTES`] or, under `ulimit -v`, a thousandth of the limit but at least
+    /// 8 MiB. Shards after the first 64 reserve at most 32 MiB, and those after the first 1,024 at
+    /// most 8 MiB. A shard that is smaller than 8.4 MiB still reserves that much, and leaves the
+    /// rest unused.
     ///
-    /// With less than 128 MiB, the process has room for 1,048,575 counters and gauges, and 131,070 histograms. With less than
-    /// 32 MiB, it has room for 131,071 and 8,190.
+    /// With less than 128 MiB, the process has room for 1,048,575 counters and gauges, and 131,070
+    /// histograms. With less than 32 MiB, it has room for 131,071 and 8,190.
     pub fn arena_bytes(mut self, bytes: usize) -> Self {
         self.arena_bytes = Some(bytes);
         self
@@ -54,16 +56,19 @@ impl ProcessSettings {
     pub const MIN_ARENA_BYTES: usize = sizes::MIN_ARENA_BYTES;
 
     crate::setters! {
-        /// Sets how many threads can have a shard at once, at most [`MAX_SHARDS`]. Further threads use slower, shared storage.
+        /// Sets how many threads can have a shard at once, at most [`MAX_SHARDS`]. Further threads
+        /// use slower, shared storage.
         max_shards(shards: usize) => max_shards;
-        /// Selects how updates and snapshots are synchronized. By default, `membarrier` is used if the system has it.
+        /// Selects how updates and snapshots are synchronized. By default, `membarrier` is used if
+        /// the system has it.
         barrier(mode: Mode) => barrier;
     }
 
     /// Applies the settings.
     ///
     /// # Errors
-    /// Returns an error if a thread has already recorded, a setting is out of range, or the requested barrier is not available.
+    /// Returns an error if a thread has already recorded, a setting is out of range, or the
+    /// requested barrier is not available.
     pub fn apply(self) -> Result<(), Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         if has_recorded() {
@@ -101,7 +106,8 @@ impl ProcessSettings {
 /// Usage statistics for the per-thread shards and the overflow storage of this process.
 #[derive(Clone, Copy, Debug)]
 pub struct ShardUse {
-    /// The shards that exist: the peak number of live threads that have recorded or registered a metric.
+    /// The shards that exist: the peak number of live threads that have recorded or registered a
+    /// metric.
     pub shards: usize,
     /// Shards that a thread owns now.
     pub in_use: usize,
@@ -135,7 +141,8 @@ impl ShardUse {
 
 /// Returns how updates and snapshots are synchronized in this process.
 ///
-/// The mode changes to [`Mode::Fence`] if a sandbox forbids `membarrier` after the process has started to use it.
+/// The mode changes to [`Mode::Fence`] if a sandbox forbids `membarrier` after the process has
+/// started to use it.
 pub fn barrier_mode() -> Mode {
     barrier::mode()
 }

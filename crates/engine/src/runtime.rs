@@ -1,7 +1,7 @@
 //! Attaches components, such as a history or a listener, to a running engine.
 //!
-//! A component keeps an [`EngineHandle`], which does not keep the engine running. It receives each snapshot as a [`Subscriber`], and
-//! does slow work on an [`OwnThread`].
+//! A component keeps an [`EngineHandle`], which does not keep the engine running. It receives each
+//! snapshot as a [`Subscriber`], and does slow work on an [`OwnThread`].
 
 pub use crate::aggregate::core::is_tick;
 pub use crate::aggregate::handle::{EngineExt, EngineHandle};

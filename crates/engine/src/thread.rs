@@ -11,7 +11,8 @@ use std::sync::{Mutex, PoisonError};
 use std::thread::{self, JoinHandle, ThreadId};
 use tachometer_kernel::locks;
 
-/// A thread that its owner stops and joins. Dropping it without [`OwnThread::stop`] detaches the thread.
+/// A thread that its owner stops and joins. Dropping it without [`OwnThread::stop`] detaches the
+/// thread.
 #[derive(Debug)]
 pub struct OwnThread<T = ()> {
     handle: Mutex<Option<JoinHandle<T>>>,
@@ -62,7 +63,7 @@ impl<T> OwnThread<T> {
         self.id == Some(thread::current().id())
     }
 
-    /// Whether the thread has ended, or there is none.
+    /// Returns `true` if the thread has exited or was never started.
     pub fn is_finished(&self) -> bool {
         let handle = self.handle.lock().unwrap_or_else(PoisonError::into_inner);
         handle.as_ref().is_none_or(JoinHandle::is_finished)

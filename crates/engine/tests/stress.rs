@@ -70,7 +70,8 @@ fn conservation() {
     });
 }
 
-/// Repeats `step` on two threads, and meanwhile calls `check` `checks` times, with the number of steps that have finished.
+/// Repeats `step` on two threads, and meanwhile calls `check` `checks` times, with the number of
+/// steps that have finished.
 ///
 /// An optimized build checks ten times as often. Returns the final number of steps.
 fn while_running(checks: u32, step: &(dyn Fn() + Sync), mut check: impl FnMut(u64)) -> u64 {

@@ -215,7 +215,8 @@ fn subtract(counts: &mut [u32], cumulative: &[u32], below: &[u32]) {
     }
 }
 
-/// Sets `short` to the zigzag varints of the differences of `counts` and `before`. Returns whether all fit into two bytes.
+/// Sets `short` to the zigzag varints of the differences of `counts` and `before`. Returns whether
+/// all fit into two bytes.
 #[inline(never)]
 fn short_deltas(short: &mut [u16], counts: &[u32], before: &[u32]) -> bool {
     let mut longest = 0;

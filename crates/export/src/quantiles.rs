@@ -66,8 +66,9 @@ impl Quantiles {
         Ok(all)
     }
 
-    /// Calls `write` with the name and value of the sum, the extremes and the quantiles. Extremes and quantiles cover the values since
-    /// `earlier`. They are omitted if there are none, or if some of them are known only by their explicit bucket.
+    /// Calls `write` with the name and value of the sum, the extremes and the quantiles. Extremes
+    /// and quantiles cover the values since `earlier`. They are omitted if there are none, or if
+    /// some of them are known only by their explicit bucket.
     pub(crate) fn each(
         &self,
         histogram: &HistogramSnapshot,

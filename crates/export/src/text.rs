@@ -73,7 +73,8 @@ impl Encoder for TextEncoder {
     }
 }
 
-/// Renders the families in order, except that the sum and the count of a summary follow its quantiles.
+/// Renders the families in order, except that the sum and the count of a summary follow its
+/// quantiles.
 fn render_all(template: &mut Template<Number>, families: &[FamilyLayout]) {
     let totals = |of: &FamilyLayout| ["_sum", "_count"].map(|end| of.definition.name.clone() + end);
     let summaries = families.iter().filter(|family| is_summary(&family.definition));

@@ -21,8 +21,9 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! Durations are recorded in nanoseconds and exported in seconds. Recording rules (`RuleFile::of_bundles`) derive
-//! throughput, ratios and efficiency from the counters of all five parts.
+//! Durations are recorded in nanoseconds and exported in seconds. Recording rules
+//! (`RuleFile::of_bundles`) derive throughput, ratios and efficiency from the counters of all five
+//! parts.
 
 mod consensus;
 mod labels;

@@ -1,5 +1,4 @@
-//! Puts the aggregator thread to sleep between snapshots, and wakes it to drain the threads'
-//! journals if they could fill up.
+//! What the aggregator's thread does between snapshots: it sleeps, and reads the threads' journals if they could fill up.
 
 use crate::budget::processor::{Work, Working};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
@@ -8,7 +7,7 @@ use tachometer_kernel::locks;
 
 const SHORTEST_POLL: Duration = Duration::from_millis(5);
 const LONGEST_POLL: Duration = Duration::from_millis(100);
-/// The polling period adapts so that journals are drained at about this fill level.
+/// Journals are read about when they are this full.
 const TARGET_FILL: f64 = 0.25;
 
 /// Wakes the aggregator's thread.
@@ -21,8 +20,8 @@ pub(super) struct Alarm {
 #[derive(Debug, Default)]
 struct State {
     is_stopping: bool,
-    /// Whether the process has so many histograms that journals must be drained between snapshots.
-    should_poll: bool,
+    /// The process has so many histograms that journals must be read between snapshots.
+    polls: bool,
 }
 
 impl Alarm {
@@ -43,48 +42,40 @@ impl Alarm {
 /// The aggregator's side of an [`Alarm`].
 pub(super) struct Sleeper {
     alarm: Arc<Alarm>,
-    /// The current interval between journal polls.
+    /// The time between two reads of the journals.
     period: Duration,
     _watcher: Arc<dyn Fn() + Send + Sync>,
 }
 
 impl Sleeper {
     pub(super) fn new(alarm: Arc<Alarm>) -> Sleeper {
-        let (watched, fork_generation) = (alarm.clone(), locks::forks());
+        let (watched, born) = (alarm.clone(), locks::forks());
         let watcher: Arc<dyn Fn() + Send + Sync> = Arc::new(move || {
-            // In a forked child, the aggregator thread does not exist and may have left the mutex
-            // locked.
-            if locks::forks() == fork_generation {
-                watched.change(|state| state.should_poll = true);
+            // In a forked child the thread does not exist, and may have left the mutex locked.
+            if locks::forks() == born {
+                watched.change(|state| state.polls = true);
             }
         });
         let mut slots = locks::setup();
-        if slots.has_many_histograms() {
-            watcher()
-        } else {
-            slots.watch_histograms(Arc::downgrade(&watcher))
+        match slots.has_many_histograms() {
+            true => watcher(),
+            false => slots.watch_histograms(Arc::downgrade(&watcher)),
         }
         Sleeper { alarm, period: SHORTEST_POLL, _watcher: watcher }
     }
 
-    /// Sleeps until `due`, or indefinitely if it is `None`. Returns `true` if the engine is
-    /// stopping.
+    /// Sleeps until `due`, or for ever if that is `None`. Returns `true` if the engine is stopping.
     pub(super) fn sleep_until(&mut self, due: Option<Instant>) -> bool {
-        const MAX_SLEEP: Duration = Duration::from_secs(86_400);
+        const LONG: Duration = Duration::from_secs(86_400);
         loop {
-            let remaining =
-                due.map_or(MAX_SLEEP, |due| due.saturating_duration_since(Instant::now()));
+            let left = due.map_or(LONG, |due| due.saturating_duration_since(Instant::now()));
             let state = self.alarm.lock();
-            if state.is_stopping || remaining.is_zero() {
+            if state.is_stopping || left.is_zero() {
                 return state.is_stopping;
             }
-            let should_poll = state.should_poll && self.period < remaining;
-            drop(
-                self.alarm
-                    .changed
-                    .wait_timeout(state, if should_poll { self.period } else { remaining }),
-            );
-            if should_poll {
+            let polls = state.polls && self.period < left;
+            drop(self.alarm.changed.wait_timeout(state, if polls { self.period } else { left }));
+            if polls {
                 let _working = Working::begin(Work::Cuts);
                 self.period = next_period(self.period, locks::cutter().poll());
             }
@@ -92,7 +83,7 @@ impl Sleeper {
     }
 }
 
-/// Returns the next polling period, given that the fullest journal reached `fill` within `period`.
+/// The time to the next read, if the fullest journal reached `fill` within `period`.
 fn next_period(period: Duration, fill: f64) -> Duration {
     period.mul_f64((TARGET_FILL / fill).min(2.0)).clamp(SHORTEST_POLL, LONGEST_POLL)
 }

@@ -12,9 +12,11 @@ use crate::{Error, Snapshot};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Merges the updates of all threads into snapshots, periodically on a background thread and on demand.
+/// Merges the updates of all threads into snapshots, periodically on a background thread and on
+/// demand.
 ///
-/// A registry has at most one running engine. Dropping the engine takes a final snapshot and stops it.
+/// A registry has at most one running engine. Dropping the engine takes a final snapshot and stops
+/// it.
 ///
 /// ```
 /// use tachometer::{Engine, Registry};
@@ -65,15 +67,18 @@ impl Engine {
 
     /// Takes a snapshot, which contains every update that happened before this call.
     ///
-    /// The snapshot is built on the calling thread, which takes microseconds to milliseconds depending on the number of series
-    /// and shards. If another thread starts a snapshot after this call begins, that snapshot may be returned instead.
+    /// The snapshot is built on the calling thread, which takes microseconds to milliseconds
+    /// depending on the number of series and shards. If another thread starts a snapshot after this
+    /// call begins, that snapshot may be returned instead.
     ///
-    /// If the engine has stopped or was inherited through `fork`, this method returns its last snapshot.
+    /// If the engine has stopped or was inherited through `fork`, this method returns its last
+    /// snapshot.
     pub fn refresh(&self) -> Arc<Snapshot> {
         self.core.refresh()
     }
 
-    /// Waits for a snapshot that meets `condition`, starting with the latest one. New snapshots arrive at the engine's interval.
+    /// Waits for a snapshot that meets `condition`, starting with the latest one. New snapshots
+    /// arrive at the engine's interval.
     ///
     /// # Errors
     /// Returns an error if no snapshot meets the condition within `limit`.
@@ -95,15 +100,16 @@ impl Engine {
         self.core.interval
     }
 
-    /// Returns `true` if the engine has not been stopped and was started in this process, not inherited through `fork`.
+    /// Returns `true` if the engine has not been stopped and was started in this process, not
+    /// inherited through `fork`.
     pub fn is_running(&self) -> bool {
         !self.core.is_stopped() && !self.core.is_foreign()
     }
 
     /// Stops the aggregator and returns a final snapshot.
     ///
-    /// The snapshot contains every update that finished before this call. Later updates are not reported. Calling `stop` again
-    /// returns the same snapshot.
+    /// The snapshot contains every update that finished before this call. Later updates are not
+    /// reported. Calling `stop` again returns the same snapshot.
     pub fn stop(&self) -> Arc<Snapshot> {
         if !self.thread.is_foreign() && self.core.pulse.as_ref().is_some_and(is_helper_of) {
             // The aggregator may be waiting for this callback.
@@ -120,16 +126,17 @@ impl Engine {
         self.core.finish()
     }
 
-    /// [Stops](Engine::stop) the engine and flushes everything attached to it. Call this before exiting without running
-    /// destructors, for example with [`std::process::exit`].
+    /// [Stops](Engine::stop) the engine and flushes everything attached to it. Call this before
+    /// exiting without running destructors, for example with [`std::process::exit`].
     ///
-    /// Histories are written and synced. Rules are evaluated, their state is saved, and their notifications are sent. Push
-    /// targets receive their queued data. Returns `true` if all of this finished within `limit`. Unfinished work continues until
-    /// the process exits.
+    /// Histories are written and synced. Rules are evaluated, their state is saved, and their
+    /// notifications are sent. Push targets receive their queued data. Returns `true` if all of
+    /// this finished within `limit`. Unfinished work continues until the process exits.
     ///
-    /// Without this call, such an exit loses the updates since the last snapshot and any data queued in memory. It is not needed
-    /// if destructors run, as they do at the end of `main`. There is no `atexit` hook, because it would run concurrently with
-    /// other threads and delay the exit by waiting for servers.
+    /// Without this call, such an exit loses the updates since the last snapshot and any data
+    /// queued in memory. It is not needed if destructors run, as they do at the end of `main`.
+    /// There is no `atexit` hook, because it would run concurrently with other threads and delay
+    /// the exit by waiting for servers.
     ///
     /// ```no_run
     /// # use std::time::Duration;
@@ -161,30 +168,33 @@ impl EngineBuilder {
     crate::setters! {
         /// Sets the interval between snapshots. The default is one second.
         interval(interval: Duration) => interval;
-        /// Sets how long the engine waits for a thread that is stuck inside an update or a group before it publishes an
-        /// incomplete snapshot. The default is 100 ms. Time that the thread spends waiting for a CPU does not count, up to
+        /// Sets how long the engine waits for a thread that is stuck inside an update or a group
+        /// before it publishes an incomplete snapshot. The default is 100 ms. Time that the thread
+        /// spends waiting for a CPU does not count, up to
         /// [`MAX_PREEMPTION`](crate::limits::MAX_PREEMPTION).
         cut_timeout(limit: Duration) => cut_timeout;
     }
 
-    /// Adds a constant label, such as the node or cluster, to every series, including those of `static` handles. If a series has
-    /// its own label with that name, its own label takes precedence.
+    /// Adds a constant label, such as the node or cluster, to every series, including those of
+    /// `static` handles. If a series has its own label with that name, its own label takes
+    /// precedence.
     pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.labels.push((name.into(), value.into()));
         self
     }
 
-    /// Uses the manual `clock` and starts no background thread, so only [`Engine::refresh`] takes snapshots.
+    /// Uses the manual `clock` and starts no background thread, so only [`Engine::refresh`] takes
+    /// snapshots.
     ///
-    /// The same updates then produce the same snapshots in every run. The engine's own metrics are not deterministic, so they are
-    /// disabled by default.
+    /// The same updates then produce the same snapshots in every run. The engine's own metrics are
+    /// not deterministic, so they are disabled by default.
     pub fn manual(mut self, clock: &ManualClock) -> Self {
         self.clock = Some(clock.clone());
         self
     }
 
-    /// Sets whether the engine records its own `tachometer_…` metrics in the registry. They are enabled by default, except with a
-    /// manual clock.
+    /// Sets whether the engine records its own `tachometer_…` metrics in the registry. They are
+    /// enabled by default, except with a manual clock.
     pub fn own_metrics(mut self, enabled: bool) -> Self {
         self.own_metrics = Some(enabled);
         self
@@ -193,8 +203,8 @@ impl EngineBuilder {
     /// Starts the engine.
     ///
     /// # Errors
-    /// Returns an error if a setting is out of range, the registry already has a running engine, a constant label is invalid, or
-    /// the background thread cannot be spawned.
+    /// Returns an error if a setting is out of range, the registry already has a running engine, a
+    /// constant label is invalid, or the background thread cannot be spawned.
     pub fn start(self) -> Result<Engine, Error> {
         let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
         if self.interval < MIN_INTERVAL {

@@ -125,12 +125,14 @@ impl EngineHandle {
         self.core.upgrade().map_or(Vital::Stopped, |core| core.vital())
     }
 
-    /// Returns a new condition through which `part` reports one kind of problem. `recovery` is logged when the problem ends.
+    /// Returns a new condition through which `part` reports one kind of problem. `recovery` is
+    /// logged when the problem ends.
     pub fn condition(&self, part: Part, recovery: impl Into<String>) -> Condition {
         self.conditions.add(part, recovery.into())
     }
 
-    /// Returns the problems that currently degrade monitoring, oldest first. Does not wait for a snapshot.
+    /// Returns the problems that currently degrade monitoring, oldest first. Does not wait for a
+    /// snapshot.
     pub fn degradations(&self) -> Vec<Degradation> {
         self.conditions.current()
     }

@@ -16,7 +16,8 @@ use tachometer_model::snapshot::straggler::held_up;
 /// `reason`. Monitoring is degraded while it increases.
 pub const ADAPTER_REFUSALS: &str = "tachometer_facade_refused_total";
 
-/// A snapshot with more series than this is searched for full families at most once per [`SEARCH_PERIOD`].
+/// A snapshot with more series than this is searched for full families at most once per
+/// [`SEARCH_PERIOD`].
 const SMALL_SNAPSHOT: usize = 10_000;
 const SEARCH_PERIOD: Duration = Duration::from_secs(10);
 

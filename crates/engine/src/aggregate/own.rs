@@ -131,7 +131,8 @@ impl<const INDEX: usize> BundleField for Statistic<INDEX> {
     }
 }
 
-/// Calls `register` if an engine records its own metrics in `registry`, so that a component can add its own.
+/// Calls `register` if an engine records its own metrics in `registry`, so that a component can add
+/// its own.
 ///
 /// # Errors
 /// Returns the error of `register`.
@@ -210,7 +211,8 @@ impl OwnMetrics {
     }
 }
 
-/// Adds the `labels` of the scope that a component registers `bundle` in to every series of the declaration.
+/// Adds the `labels` of the scope that a component registers `bundle` in to every series of the
+/// declaration.
 pub fn in_scope(mut bundle: Bundle, labels: &[&str]) -> Bundle {
     for series in bundle.series.iter_mut() {
         series.scoped(labels);

@@ -48,7 +48,8 @@ impl<'a> Rename<'a> {
             let stems = SUFFIXES.iter().filter_map(|suffix| name.strip_suffix(suffix));
             return stems.chain([name]).any(is_declared).then(|| format!("{}{name}", self.to));
         }
-        // A recording rule's name, whose first part is the level: `raft:commit_latency_seconds:p99`.
+        // A recording rule's name, whose first part is the level:
+        // `raft:commit_latency_seconds:p99`.
         let (level, operation) = token.split_once(':')?;
         let is_own = level == self.from.trim_end_matches('_') && is_declared(token);
         is_own.then(|| format!("{}:{operation}", self.to.trim_end_matches('_')))

@@ -7,8 +7,8 @@ use crate::tell::Level;
 use std::sync::{Arc, Mutex, PoisonError};
 use tachometer_kernel::locks;
 
-/// A [`Collected`] that threads can share, and that a forked child can go on using. It reports monitoring as degraded while the
-/// registry refuses any of its series.
+/// A [`Collected`] that threads can share, and that a forked child can go on using. It reports
+/// monitoring as degraded while the registry refuses any of its series.
 #[derive(Debug)]
 pub struct Publisher {
     registry: crate::WeakRegistry,
@@ -19,7 +19,8 @@ pub struct Publisher {
 #[derive(Debug)]
 struct State {
     collected: Collected,
-    /// Created when a series is first refused. It only works in the fork generation that created it.
+    /// Created when a series is first refused. It only works in the fork generation that created
+    /// it.
     refused: Option<(u64, Arc<Condition>)>,
     is_closed: bool,
 }
@@ -35,9 +36,11 @@ impl Publisher {
         Publisher { registry: registry.downgrade(), state }
     }
 
-    /// Calls `change` under the locks, unless this is closed or the registry is gone. `change` must not log, because a logger may record metrics.
+    /// Calls `change` under the locks, unless this is closed or the registry is gone. `change` must
+    /// not log, because a logger may record metrics.
     fn change<T>(&self, change: impl FnOnce(&Registry, &mut State) -> T) -> Option<T> {
-        // Dropped after the locks: the last reference to a registry runs the application's destructors.
+        // Dropped after the locks: the last reference to a registry runs the application's
+        // destructors.
         let registry = self.registry.upgrade()?;
         let _no_fork = locks::external();
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
@@ -66,8 +69,9 @@ impl Publisher {
         condition.raise(Level::Warn, what);
     }
 
-    /// Removes all series because their values cannot be read. The counters and histograms of the next
-    /// [`publish`](Publisher::publish) resume them, so that their earlier values are not counted again.
+    /// Removes all series because their values cannot be read. The counters and histograms of the
+    /// next [`publish`](Publisher::publish) resume them, so that their earlier values are not
+    /// counted again.
     pub fn interrupt(&self) {
         self.change(|_, state| state.collected.table.interrupt(|_| ()));
     }
@@ -85,8 +89,9 @@ fn is_expected(refusal: &Refusal) -> bool {
     refusal.cause != Cause::Invalid && is_process_metric(&refusal.name)
 }
 
-/// Returns `true` if `name` is that of a standard metric of the process. Several libraries in one program may export these, and
-/// one copy is enough, so leaving out another does not degrade monitoring.
+/// Returns `true` if `name` is that of a standard metric of the process. Several libraries in one
+/// program may export these, and one copy is enough, so leaving out another does not degrade
+/// monitoring.
 pub fn is_process_metric(name: &str) -> bool {
     name.starts_with("process_")
 }

@@ -85,7 +85,8 @@ pub(crate) fn ticks() -> u64 {
     }
 }
 
-/// Nanoseconds from `start` to now; zero if the counter went backwards (another socket, a migrated machine).
+/// Nanoseconds from `start` to now; zero if the counter went backwards (another socket, a migrated
+/// machine).
 #[inline(always)]
 pub(crate) fn elapsed_ns(start: u64) -> u64 {
     ns_between(start, ticks())
@@ -234,7 +235,8 @@ fn reading() -> Reading {
     (0..8).map(one).min_by_key(|(width, _)| *width).expect("eight readings").1
 }
 
-/// The system's monotonic clock, or the manual clock that replaces it on this thread. Never zero, which callers use for "no time".
+/// The system's monotonic clock, or the manual clock that replaces it on this thread. Never zero,
+/// which callers use for "no time".
 #[inline(never)]
 fn system_ns() -> u64 {
     let manual = super::manual_time::now();

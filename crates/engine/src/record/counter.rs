@@ -6,8 +6,8 @@ use tachometer_kernel::record::{Update, apply, try_add};
 scalar_handle! {
     /// A count that only increases, such as the number of requests, bytes or errors.
     ///
-    /// The fast path takes no lock, uses no atomic read-modify-write and does not allocate. Every complete snapshot taken after
-    /// an update includes it. The count wraps at 2⁶⁴.
+    /// The fast path takes no lock, uses no atomic read-modify-write and does not allocate. Every
+    /// complete snapshot taken after an update includes it. The count wraps at 2⁶⁴.
     ///
     /// ```
     /// use tachometer::Counter;
@@ -16,7 +16,8 @@ scalar_handle! {
     /// COMMITS.add(3);
     /// ```
     Counter,
-    /// A borrowed reference to a counter. Family lookups return it, and [`Group`](crate::Group) methods accept it.
+    /// A borrowed reference to a counter. Family lookups return it, and [`Group`](crate::Group)
+    /// methods accept it.
     CounterRef,
     Counter
 }

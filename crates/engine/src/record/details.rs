@@ -35,17 +35,21 @@ const IS_HELD: Field = Field { shift: 31, width: 1 };
 const _: () = assert!(NAME_LEN.max() as usize > MAX_NAME_BYTES + 4);
 const _: () = assert!(HELP_LEN.max() as usize > MAX_HELP_BYTES + 4);
 
-/// The declaration of a `static` handle or the [`HeldSlot`] of any other, and the setters that were ignored.
+/// The declaration of a `static` handle or the [`HeldSlot`] of any other, and the setters that were
+/// ignored.
 #[repr(C, packed(4))]
 pub(super) struct Details {
     bits: u32,
-    /// If [`IS_HELD`], an owned [`HeldSlot::into_raw`]. Otherwise a `&'static str` of [`NAME_LEN`] bytes.
+    /// If [`IS_HELD`], an owned [`HeldSlot::into_raw`]. Otherwise a `&'static str` of [`NAME_LEN`]
+    /// bytes.
     first: *const u8,
-    /// If any setter is [`IGNORED`], the `&'static Location` of the last one. Otherwise a `&'static str` of [`HELP_LEN`] bytes.
+    /// If any setter is [`IGNORED`], the `&'static Location` of the last one. Otherwise a
+    /// `&'static str` of [`HELP_LEN`] bytes.
     second: *const u8,
 }
 
-// SAFETY: the pointers stand for `&'static` references and a `HeldSlot`, all of which are `Send` and `Sync`.
+// SAFETY: the pointers stand for `&'static` references and a `HeldSlot`, all of which are `Send`
+// and `Sync`.
 unsafe impl Send for Details {}
 // SAFETY: as above.
 unsafe impl Sync for Details {}

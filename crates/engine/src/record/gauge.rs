@@ -7,11 +7,12 @@ use tachometer_kernel::slots::SINK;
 scalar_handle! {
     /// A value that can be set, such as a term, a temperature or a size.
     ///
-    /// A gauge is a single value that all threads share. It is part of the consistent cut and can be updated in a
-    /// [`Group`](crate::Group). If `applied <= committed` is always true in the program, it is true in every complete snapshot.
+    /// A gauge is a single value that all threads share. It is part of the consistent cut and can
+    /// be updated in a [`Group`](crate::Group). If `applied <= committed` is always true in the
+    /// program, it is true in every complete snapshot.
     ///
-    /// `set` is a store to a shared cache line, and `add` is a compare-and-swap loop. If many threads add and subtract in hot
-    /// loops, use an [`UpDownCounter`](crate::UpDownCounter).
+    /// `set` is a store to a shared cache line, and `add` is a compare-and-swap loop. If many
+    /// threads add and subtract in hot loops, use an [`UpDownCounter`](crate::UpDownCounter).
     ///
     /// ```
     /// use tachometer::Gauge;
@@ -21,7 +22,8 @@ scalar_handle! {
     /// assert_eq!(TERM.value(), 8.0);
     /// ```
     Gauge,
-    /// A borrowed reference to a gauge. Family lookups return it, and [`Group`](crate::Group) methods accept it.
+    /// A borrowed reference to a gauge. Family lookups return it, and [`Group`](crate::Group)
+    /// methods accept it.
     GaugeRef,
     Gauge
 }

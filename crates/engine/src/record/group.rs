@@ -8,21 +8,24 @@ use tachometer_kernel::record;
 
 /// Updates that a complete snapshot contains together or not at all. Created by [`group`].
 ///
-/// A group counts as one update at the moment when it closes. A complete snapshot that contains the group also contains every
-/// update that happened before that moment, including those that the thread learned of through a message while the group was open.
-/// For messages that are *sent* inside a group, see [`Snapshot::deferred_groups`](crate::Snapshot::deferred_groups).
+/// A group counts as one update at the moment when it closes. A complete snapshot that contains the
+/// group also contains every update that happened before that moment, including those that the
+/// thread learned of through a message while the group was open. For messages that are *sent*
+/// inside a group, see [`Snapshot::deferred_groups`](crate::Snapshot::deferred_groups).
 ///
-/// Every update that the thread makes while the group is open is part of it, also through a plain handle, which is slower than the
-/// group's methods. Groups nest: the inner one joins the outer one.
+/// Every update that the thread makes while the group is open is part of it, also through a plain
+/// handle, which is slower than the group's methods. Groups nest: the inner one joins the outer
+/// one.
 ///
-/// A gauge that is set in a group may be written only when the group closes. If several threads set the same gauge, close the group
-/// before releasing the lock that orders them. Additions to the same gauge or float metric may be added up first, which can change the
-/// rounding of the result.
+/// A gauge that is set in a group may be written only when the group closes. If several threads set
+/// the same gauge, close the group before releasing the lock that orders them. Additions to the
+/// same gauge or float metric may be added up first, which can change the rounding of the result.
 ///
-/// A group can have up to [`MAX_STAGED_UPDATES`](crate::limits::MAX_STAGED_UPDATES) updates without the risk of an incomplete
-/// snapshot, but keep it short in time, and do not block in it. A snapshot waits for an open group until the
-/// [cut timeout](crate::EngineBuilder::cut_timeout), and is then marked incomplete. If a group is leaked with `std::mem::forget`,
-/// every later snapshot is incomplete. A group cannot be sent to another thread.
+/// A group can have up to [`MAX_STAGED_UPDATES`](crate::limits::MAX_STAGED_UPDATES) updates without
+/// the risk of an incomplete snapshot, but keep it short in time, and do not block in it. A
+/// snapshot waits for an open group until the [cut timeout](crate::EngineBuilder::cut_timeout), and
+/// is then marked incomplete. If a group is leaked with `std::mem::forget`, every later snapshot is
+/// incomplete. A group cannot be sent to another thread.
 ///
 /// ```
 /// use tachometer::{Counter, Histogram, group};
@@ -110,7 +113,8 @@ impl Group {
 impl Drop for Group {
     #[inline(always)]
     fn drop(&mut self) {
-        // SAFETY: it is dropped once, and the engine runs no code of the application while it has an `Access`.
+        // SAFETY: it is dropped once, and the engine runs no code of the application while it has
+        // an `Access`.
         unsafe { self.open.close() };
     }
 }

@@ -207,10 +207,11 @@ macro_rules! scalar_handle {
         }
 
         impl $name {
-            /// Creates a handle for use in a `static`. It registers itself in [`Registry::global`](crate::Registry::global) on
-            /// first use.
+            /// Creates a handle for use in a `static`. It registers itself in
+            /// [`Registry::global`](crate::Registry::global) on first use.
             ///
-            /// If the registry rejects the name or definition, [`Registry::rejected`](crate::Registry::rejected) reports it. Call
+            /// If the registry rejects the name or definition,
+            /// [`Registry::rejected`](crate::Registry::rejected) reports it. Call
             /// [`Self::register`] at startup to receive the error directly.
             pub const fn new(name: &'static str, help: &'static str) -> Self {
                 Self { place: $crate::record::handle::HandleSlot::unbound(name, help) }
@@ -225,18 +226,22 @@ macro_rules! scalar_handle {
                 self
             }
 
-            /// Registers a `static` handle immediately, so that its series is exported before its first use.
+            /// Registers a `static` handle immediately, so that its series is exported before its
+            /// first use.
             ///
             /// # Errors
-            /// Returns an error if the name is invalid or is already registered with a different definition.
+            /// Returns an error if the name is invalid or is already registered with a different
+            /// definition.
             pub fn register(&self) -> Result<(), $crate::Error> {
                 let (kind, buckets) = ($crate::Kind::$kind, &$crate::Buckets::Auto);
                 self.place.register(kind, buckets, $crate::record::handle::single)
             }
 
-            /// Unregisters the series, and the rest of its enum family if it has one, as described for [`Registry::unregister`](crate::Registry::unregister).
+            /// Unregisters the series, and the rest of its enum family if it has one, as described
+            /// for [`Registry::unregister`](crate::Registry::unregister).
             ///
-            /// This affects every handle to the same series. It does nothing if one of them is a `static`.
+            /// This affects every handle to the same series. It does nothing if one of them is a
+            /// `static`.
             pub fn unregister(&self) {
                 self.place.unregister();
             }
@@ -245,7 +250,8 @@ macro_rules! scalar_handle {
                 Self { place }
             }
 
-            /// Returns a borrowed reference to the series, for use in a [`Group`](crate::Group) or for repeated updates.
+            /// Returns a borrowed reference to the series, for use in a [`Group`](crate::Group) or
+            /// for repeated updates.
             #[inline(always)]
             pub(crate) fn as_ref(&self) -> $reference<'_> {
                 let slot = self.place.scalar($crate::Kind::$kind, $crate::record::handle::single);

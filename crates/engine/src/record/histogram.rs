@@ -14,12 +14,13 @@ use tachometer_model::durations::DurationScale;
 
 /// A distribution of values, such as latencies or sizes.
 ///
-/// A histogram records integers over the whole 64-bit range, without clamping. It uses the bucket layout of the `hdrhistogram`
-/// crate, with a [`Precision`] of 1 to 3 significant figures. By default, buckets are at most 0.8 % wide. The count, sum, minimum
-/// and maximum are exact, and describe the same observations in every complete snapshot.
+/// A histogram records integers over the whole 64-bit range, without clamping. It uses the bucket
+/// layout of the `hdrhistogram` crate, with a [`Precision`] of 1 to 3 significant figures. By
+/// default, buckets are at most 0.8 % wide. The count, sum, minimum and maximum are exact, and
+/// describe the same observations in every complete snapshot.
 ///
-/// Each thread appends values to a journal, or counts them in its own buckets if the histogram is updated frequently. Every
-/// complete snapshot taken after an observation includes it.
+/// Each thread appends values to a journal, or counts them in its own buckets if the histogram is
+/// updated frequently. Every complete snapshot taken after an observation includes it.
 ///
 /// ```
 /// use tachometer::{Histogram, Unit};
@@ -35,7 +36,8 @@ pub struct Histogram {
     buckets: Buckets,
 }
 
-/// A borrowed reference to a histogram. Family lookups return it, and [`Group`](crate::Group) methods accept it.
+/// A borrowed reference to a histogram. Family lookups return it, and [`Group`](crate::Group)
+/// methods accept it.
 #[derive(Clone, Copy, Debug)]
 pub struct HistogramRef<'a> {
     pub(crate) slot: u32,
@@ -44,10 +46,12 @@ pub struct HistogramRef<'a> {
 }
 
 impl Histogram {
-    /// Creates a handle for use in a `static`. It registers itself in [`Registry::global`](crate::Registry::global) on first use.
+    /// Creates a handle for use in a `static`. It registers itself in
+    /// [`Registry::global`](crate::Registry::global) on first use.
     ///
-    /// If the registry rejects the name or definition, [`Registry::rejected`](crate::Registry::rejected) reports it. Call
-    /// [`Histogram::register`] at startup to receive the error directly.
+    /// If the registry rejects the name or definition,
+    /// [`Registry::rejected`](crate::Registry::rejected) reports it. Call [`Histogram::register`]
+    /// at startup to receive the error directly.
     pub const fn new(name: &'static str, help: &'static str) -> Self {
         Histogram::from_slot(HandleSlot::unbound(name, help))
     }
@@ -81,15 +85,18 @@ impl Histogram {
         self
     }
 
-    /// Registers a `static` handle immediately, so that its series is exported before its first use.
+    /// Registers a `static` handle immediately, so that its series is exported before its first
+    /// use.
     ///
     /// # Errors
-    /// Returns an error if the name is invalid or is already registered with a different definition.
+    /// Returns an error if the name is invalid or is already registered with a different
+    /// definition.
     pub fn register(&self) -> Result<(), Error> {
         self.place.register(Kind::Histogram, &self.buckets, single)
     }
 
-    /// Unregisters the series, and the rest of its enum family if it has one, as described for [`Registry::unregister`](crate::Registry::unregister).
+    /// Unregisters the series, and the rest of its enum family if it has one, as described for
+    /// [`Registry::unregister`](crate::Registry::unregister).
     ///
     /// This affects every handle to the same series. It does nothing if one of them is a `static`.
     pub fn unregister(&self) {
@@ -128,9 +135,11 @@ impl Histogram {
         record_slowly(self.as_ref().slot, value, n);
     }
 
-    /// Records each of `values` once. This is faster than calling [`Histogram::record`] for each value.
+    /// Records each of `values` once. This is faster than calling [`Histogram::record`] for each
+    /// value.
     ///
-    /// Values are recorded in chunks of [`BATCH_VALUES`](crate::limits::BATCH_VALUES). A chunk is not split across snapshots.
+    /// Values are recorded in chunks of [`BATCH_VALUES`](crate::limits::BATCH_VALUES). A chunk is
+    /// not split across snapshots.
     ///
     /// ```
     /// # let registry = tachometer::Registry::new();
@@ -144,12 +153,12 @@ impl Histogram {
 
     /// Records `value` and attaches its trace and span IDs as an [exemplar](crate::Exemplar).
     ///
-    /// Each thread keeps its latest exemplar in each power-of-two range for the next snapshot. If the trace ID is all zeros, only
-    /// the value is recorded.
+    /// Each thread keeps its latest exemplar in each power-of-two range for the next snapshot. If
+    /// the trace ID is all zeros, only the value is recorded.
     ///
-    /// This method takes no lock and does not allocate on the heap. Each exemplar takes 40 bytes in the thread's shard. If the
-    /// shard is full or the thread has none, the value is still recorded, but the exemplar is dropped and counted in
-    /// `tachometer_dropped_exemplars_total`.
+    /// This method takes no lock and does not allocate on the heap. Each exemplar takes 40 bytes in
+    /// the thread's shard. If the shard is full or the thread has none, the value is still
+    /// recorded, but the exemplar is dropped and counted in `tachometer_dropped_exemplars_total`.
     ///
     /// ```
     /// # let registry = tachometer::Registry::new();
@@ -171,9 +180,10 @@ impl Histogram {
     /// | no unit and any other name | 250000000 | nanoseconds, without a unit |
     /// | [`Unit::Bytes`], [`Unit::Ratio`] | 250000000, and a warning is logged | the declared unit |
     ///
-    /// In the second and third cases, [`Histogram::record`] still takes whole units, and snapshots use whole units until the
-    /// first duration is recorded. At that point, the snapshot's [unit](crate::HistogramSnapshot::unit) and the
-    /// [default buckets](Buckets::Auto) change once. Prefer `Unit::Nanoseconds`, for which they never change.
+    /// In the second and third cases, [`Histogram::record`] still takes whole units, and snapshots
+    /// use whole units until the first duration is recorded. At that point, the snapshot's
+    /// [unit](crate::HistogramSnapshot::unit) and the [default buckets](Buckets::Auto) change once.
+    /// Prefer `Unit::Nanoseconds`, for which they never change.
     ///
     /// ```
     /// # use std::time::Duration;
@@ -189,7 +199,8 @@ impl Histogram {
         self.as_ref().record_duration(duration);
     }
 
-    /// Starts a timer that records its [duration](Histogram::record_duration) when it is stopped or dropped.
+    /// Starts a timer that records its [duration](Histogram::record_duration) when it is stopped or
+    /// dropped.
     #[inline(always)]
     pub fn start(&self) -> Timer<'_> {
         self.as_ref().start()
@@ -202,8 +213,8 @@ impl Histogram {
 
     /// Returns the sum of the values recorded so far, in the unit that [`Histogram::record`] takes.
     ///
-    /// This needs no engine. It collects the pending updates of all threads, as a snapshot does, so it takes microseconds and waits
-    /// for open [groups](crate::group). Do not call it inside one.
+    /// This needs no engine. It collects the pending updates of all threads, as a snapshot does, so
+    /// it takes microseconds and waits for open [groups](crate::group). Do not call it inside one.
     pub fn sum(&self) -> f64 {
         self.as_ref().totals().1
     }
@@ -214,7 +225,8 @@ impl Histogram {
         self.as_ref().time(f)
     }
 
-    /// Starts a timer that samples one in `one_in` calls on average and records with that weight; see [`SampledTimer`].
+    /// Starts a timer that samples one in `one_in` calls on average and records with that weight;
+    /// see [`SampledTimer`].
     #[inline(always)]
     pub fn start_sampled(&self, one_in: NonZeroU32) -> SampledTimer<'_> {
         self.as_ref().start_sampled(one_in)
@@ -276,7 +288,8 @@ impl<'a> HistogramRef<'a> {
         }
     }
 
-    /// Starts a timer that records its [duration](Histogram::record_duration) when it is stopped or dropped.
+    /// Starts a timer that records its [duration](Histogram::record_duration) when it is stopped or
+    /// dropped.
     #[inline(always)]
     pub fn start(self) -> Timer<'a> {
         Timer::start(self)
@@ -305,7 +318,8 @@ fn record(slot: u32, value: u64, n: u64) {
     }
 }
 
-/// Records a duration that is not stored as nanoseconds in `slot`. Takes no [`HistogramRef`], which callers would have to keep in memory.
+/// Records a duration that is not stored as nanoseconds in `slot`. Takes no [`HistogramRef`], which
+/// callers would have to keep in memory.
 #[cold]
 #[inline]
 fn record_converted(slot: u32, scale: DurationScale, duration: Duration, n: u64) {

@@ -42,7 +42,8 @@ impl Lease {
         self.0.renew(held.slot() as u32);
     }
 
-    /// Adds to a counter by the fast path. Returns `false` without an effect if the caller must use [`Lease::add`].
+    /// Adds to a counter by the fast path. Returns `false` without an effect if the caller must use
+    /// [`Lease::add`].
     #[inline(always)]
     pub fn add_fast(&self, n: u64) -> bool {
         try_add_leased(&self.0, n)
@@ -102,7 +103,8 @@ impl LeasedBuckets {
         self.bounds.as_slice()
     }
 
-    /// Moves to the series in `held`, which has the same bounds and unit. Call this before [`Lease::renew`].
+    /// Moves to the series in `held`, which has the same bounds and unit. Call this before
+    /// [`Lease::renew`].
     pub fn renew(&self, held: &HeldSlot) {
         assert_eq!(
             held.definition().bounds(),

@@ -10,14 +10,16 @@ use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-/// Whether any thread has ever replaced its clock. Until then `CLOCK` is not touched, because its first use may allocate.
+/// Whether any thread has ever replaced its clock. Until then `CLOCK` is not touched, because its
+/// first use may allocate.
 static IS_USED: AtomicBool = AtomicBool::new(false);
 
 thread_local!(static CLOCK: RefCell<Option<ManualClock>> = const { RefCell::new(None) });
 
 impl ManualClock {
-    /// Runs `body` with this clock as the calling thread's clock for timers, [stamps](crate::Stamp),
-    /// [operations](crate::Operations) and the Raft adapters. It is meant for tests and simulations.
+    /// Runs `body` with this clock as the calling thread's clock for timers,
+    /// [stamps](crate::Stamp), [operations](crate::Operations) and the Raft adapters. It is meant
+    /// for tests and simulations.
     ///
     /// ```
     /// use std::time::Duration;
@@ -32,10 +34,12 @@ impl ManualClock {
     /// # Ok::<(), tachometer::Error>(())
     /// ```
     ///
-    /// A measurement must start and end on the same clock, so call this on each thread that takes part in one.
+    /// A measurement must start and end on the same clock, so call this on each thread that takes
+    /// part in one.
     ///
-    /// The first call permanently switches the timers of the whole process from the processor's counter to the system's monotonic
-    /// clock, which is slower to read. A timer that is running on any thread at that moment measures a wrong duration.
+    /// The first call permanently switches the timers of the whole process from the processor's
+    /// counter to the system's monotonic clock, which is slower to read. A timer that is running on
+    /// any thread at that moment measures a wrong duration.
     pub fn drive_timers<T>(&self, body: impl FnOnce() -> T) -> T {
         struct Restore(Option<ManualClock>);
         impl Drop for Restore {
@@ -60,8 +64,8 @@ pub(super) fn now() -> Option<Moment> {
     CLOCK.try_with(|clock| clock.borrow().as_ref().map(ManualClock::now)).ok()?
 }
 
-/// Returns the time since the Unix epoch, by the clock that [drives](ManualClock::drive_timers) this thread's timers or else by the
-/// system's.
+/// Returns the time since the Unix epoch, by the clock that [drives](ManualClock::drive_timers)
+/// this thread's timers or else by the system's.
 pub fn wall_time() -> Duration {
     now().map_or_else(unix_now, |now| now.unix)
 }

@@ -1,4 +1,5 @@
-//! Tracks operations while they are in progress. The protocol is in the kernel's `operations` module.
+//! Tracks operations while they are in progress. The protocol is in the kernel's `operations`
+//! module.
 
 use super::clock;
 use crate::adapter::{add_collector_of, attached};
@@ -12,7 +13,8 @@ use tachometer_kernel::operations::{Table, Ticket};
 
 /// Tracks how many operations of one kind are in progress, and the age of the oldest.
 ///
-/// A [`Timer`](crate::Timer) records nothing until it stops, so it cannot show an operation that hangs. This type can.
+/// A [`Timer`](crate::Timer) records nothing until it stops, so it cannot show an operation that
+/// hangs. This type can.
 ///
 /// ```
 /// use std::time::Duration;
@@ -31,14 +33,15 @@ use tachometer_kernel::operations::{Table, Ticket};
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 ///
-/// Starting an operation reads the clock and makes one compare-and-swap, and ending it is one store. Neither locks or allocates.
-/// Clones track the same operations.
+/// Starting an operation reads the clock and makes one compare-and-swap, and ending it is one
+/// store. Neither locks or allocates. Clones track the same operations.
 ///
 /// # Capacity
 ///
-/// The capacity is the number of simultaneous operations whose age is known. It is rounded up to a power of two, and each takes
-/// 8 bytes. Further operations are counted but have no age, so the age of the oldest can be too low. The first snapshot that finds
-/// a registered tracker over its capacity logs a warning.
+/// The capacity is the number of simultaneous operations whose age is known. It is rounded up to a
+/// power of two, and each takes 8 bytes. Further operations are counted but have no age, so the age
+/// of the oldest can be too low. The first snapshot that finds a registered tracker over its
+/// capacity logs a warning.
 #[derive(Clone)]
 pub struct Operations(Arc<Table>);
 
@@ -70,14 +73,16 @@ impl Exported {
 }
 
 impl Operations {
-    /// Creates a tracker without series. Read it with [`count`](Self::count) and [`oldest_age`](Self::oldest_age), for example to
-    /// set the gauges of a bundle [before snapshots](Registry::before_snapshots).
+    /// Creates a tracker without series. Read it with [`count`](Self::count) and
+    /// [`oldest_age`](Self::oldest_age), for example to set the gauges of a bundle [before
+    /// snapshots](Registry::before_snapshots).
     pub fn with_capacity(capacity: u16) -> Operations {
         Operations(Arc::new(Table::new(capacity.into())))
     }
 
-    /// Creates a tracker that each snapshot shows in the gauges `{name}_in_progress` and `{name}_oldest_age_seconds`, until the
-    /// scope is [unregistered](Registry::unregister). If the scope already has a tracker with this name, returns that one.
+    /// Creates a tracker that each snapshot shows in the gauges `{name}_in_progress` and
+    /// `{name}_oldest_age_seconds`, until the scope is [unregistered](Registry::unregister). If the
+    /// scope already has a tracker with this name, returns that one.
     ///
     /// # Errors
     /// See [`MetricBuilder::gauge`](crate::MetricBuilder::gauge).
@@ -141,8 +146,8 @@ fn preferred_slot() -> usize {
 
 /// An operation in progress. Created by [`Operations::start`].
 ///
-/// It ends when it is stopped or dropped, on any thread. A future that holds it across an `await` therefore also ends it when the
-/// future is cancelled.
+/// It ends when it is stopped or dropped, on any thread. A future that holds it across an `await`
+/// therefore also ends it when the future is cancelled.
 #[derive(Debug)]
 #[must_use = "an operation that is dropped immediately is never seen in progress"]
 pub struct Operation<'a> {
@@ -153,13 +158,15 @@ pub struct Operation<'a> {
 }
 
 impl Operation<'_> {
-    /// Ends the operation and returns its duration, which can be [recorded](crate::Histogram::record_duration) without a second timer.
+    /// Ends the operation and returns its duration, which can be
+    /// [recorded](crate::Histogram::record_duration) without a second timer.
     #[inline]
     pub fn stop(self) -> Duration {
         Duration::from_nanos(clock::elapsed_ns(self.start))
     }
 
-    /// Returns the same operation without the borrow, so that it can be stored or spawned. This clones an `Arc`.
+    /// Returns the same operation without the borrow, so that it can be stored or spawned. This
+    /// clones an `Arc`.
     #[inline]
     pub fn into_owned(mut self) -> Operation<'static> {
         let operations = Cow::Owned(Operations::clone(&self.operations));

@@ -8,10 +8,12 @@ use tachometer_kernel::locks;
 use tachometer_kernel::slots::{NOWHERE, SINK};
 
 impl Counter {
-    /// Returns the current count, which includes every update that happens before the call. It needs no engine.
+    /// Returns the current count, which includes every update that happens before the call. It
+    /// needs no engine.
     ///
-    /// This reads one word of each recording thread. It takes no lock, does not allocate and does not wait for a snapshot, but a
-    /// signal handler must not call it. Values that are read one after another are not a consistent cut; use a snapshot to compare series.
+    /// This reads one word of each recording thread. It takes no lock, does not allocate and does
+    /// not wait for a snapshot, but a signal handler must not call it. Values that are read one
+    /// after another are not a consistent cut; use a snapshot to compare series.
     ///
     /// ```
     /// let commits = tachometer::Registry::new().counter("commits_total", "Commits.")?;
@@ -34,7 +36,8 @@ impl CounterRef<'_> {
 impl UpDownCounter {
     /// Returns the current count; see [`Counter::value`].
     ///
-    /// While other threads update it, the result can include a decrement without the increment that caused it.
+    /// While other threads update it, the result can include a decrement without the increment that
+    /// caused it.
     pub fn value(&self) -> i64 {
         self.as_ref().value()
     }

@@ -9,15 +9,16 @@ use std::fmt;
 use std::marker::PhantomData;
 use tachometer_kernel::record::GaugeChange;
 
-/// One active state out of a fixed set, such as the role of a node or the phase of a job. Declare the states as an enum with
-/// [`labels!`](crate::labels).
+/// One active state out of a fixed set, such as the role of a node or the phase of a job. Declare
+/// the states as an enum with [`labels!`](crate::labels).
 ///
-/// Each state is exported as a series whose value is 1 if the state is active and 0 otherwise. As in OpenMetrics, the state's
-/// label has the same name as the metric, so that name must also be a valid label name. The type is `stateset` in OpenMetrics and
-/// gauge in other formats.
+/// Each state is exported as a series whose value is 1 if the state is active and 0 otherwise. As
+/// in OpenMetrics, the state's label has the same name as the metric, so that name must also be a
+/// valid label name. The type is `stateset` in OpenMetrics and gauge in other formats.
 ///
-/// Like a gauge, a state set is shared by all threads and is part of the consistent cut. Exactly one state is active in every
-/// snapshot, initially the first. Setting the state costs one store to a shared cache line.
+/// Like a gauge, a state set is shared by all threads and is part of the consistent cut. Exactly
+/// one state is active in every snapshot, initially the first. Setting the state costs one store to
+/// a shared cache line.
 ///
 /// ```
 /// use tachometer::{Engine, Registry, StateSet};
@@ -36,22 +37,25 @@ pub struct StateSet<S: LabelEnum> {
 }
 
 impl<S: LabelEnum> StateSet<S> {
-    /// Creates a handle for use in a `static`. It registers itself in [`Registry::global`](crate::Registry::global) on first use.
-    /// See [`Gauge::new`](crate::Gauge::new).
+    /// Creates a handle for use in a `static`. It registers itself in
+    /// [`Registry::global`](crate::Registry::global) on first use. See
+    /// [`Gauge::new`](crate::Gauge::new).
     pub const fn new(name: &'static str, help: &'static str) -> Self {
         StateSet { place: HandleSlot::unbound(name, help), states: PhantomData }
     }
 
-    /// Registers a `static` handle immediately, so that its series are exported before its first use.
+    /// Registers a `static` handle immediately, so that its series are exported before its first
+    /// use.
     ///
     /// # Errors
-    /// Returns an error if the name is not valid as both a metric name and a label name, or is already registered with a
-    /// different definition.
+    /// Returns an error if the name is not valid as both a metric name and a label name, or is
+    /// already registered with a different definition.
     pub fn register(&self) -> Result<(), Error> {
         self.place.register(Kind::StateSet, &Buckets::Auto, || states::<S>(&self.place.name()))
     }
 
-    /// Unregisters the series of all states, as described for [`Registry::unregister`](crate::Registry::unregister).
+    /// Unregisters the series of all states, as described for
+    /// [`Registry::unregister`](crate::Registry::unregister).
     ///
     /// This affects every handle to the same series. It does nothing if one of them is a `static`.
     pub fn unregister(&self) {

@@ -10,7 +10,8 @@ use std::time::Duration;
 use tachometer_kernel::record::sampling_word;
 use tachometer_kernel::sync::Ordering;
 
-/// A running timer. Records its [duration](crate::Histogram::record_duration) when it is stopped or dropped.
+/// A running timer. Records its [duration](crate::Histogram::record_duration) when it is stopped or
+/// dropped.
 ///
 /// A timer costs two reads of the time-stamp counter and one histogram update.
 ///
@@ -52,7 +53,8 @@ impl<'a> Timer<'a> {
 
     /// Stops this timer, records its duration and starts the next timer at the same instant.
     ///
-    /// Consecutive phases then need one clock read each instead of two, and have no gap between them.
+    /// Consecutive phases then need one clock read each instead of two, and have no gap between
+    /// them.
     ///
     /// ```
     /// # let registry = tachometer::Registry::new();
@@ -75,8 +77,9 @@ impl<'a> Timer<'a> {
         Timer { histogram, start: now }
     }
 
-    /// Like [`Timer::stop`], but also attaches the trace and span IDs as an [exemplar](crate::Exemplar), which takes a few more
-    /// nanoseconds. See [`Histogram::record_with_exemplar`](crate::Histogram::record_with_exemplar).
+    /// Like [`Timer::stop`], but also attaches the trace and span IDs as an
+    /// [exemplar](crate::Exemplar), which takes a few more nanoseconds. See
+    /// [`Histogram::record_with_exemplar`](crate::Histogram::record_with_exemplar).
     ///
     /// ```
     /// # let registry = tachometer::Registry::new();
@@ -107,11 +110,13 @@ impl Drop for Timer<'_> {
     }
 }
 
-/// A timer that samples one in N calls on average and records with weight N. Use it where timing every call costs too much.
+/// A timer that samples one in N calls on average and records with weight N. Use it where timing
+/// every call costs too much.
 ///
-/// Calls are sampled at random, independently for each histogram and thread, so sampling does not synchronize with a periodic
-/// workload. The gaps between samples are uniform from 1 to 2N − 1, and the first call is as likely to be sampled as any other.
-/// The count and sum are therefore unbiased estimates, even for a timer that is rarely started.
+/// Calls are sampled at random, independently for each histogram and thread, so sampling does not
+/// synchronize with a periodic workload. The gaps between samples are uniform from 1 to 2N − 1, and
+/// the first call is as likely to be sampled as any other. The count and sum are therefore unbiased
+/// estimates, even for a timer that is rarely started.
 ///
 /// A thread without a shard times every call. N is capped at [`MAX_SAMPLE_EVERY`].
 #[derive(Debug)]
@@ -199,8 +204,9 @@ fn next_gap(slot: u32, one_in: u32, left: u64) -> u32 {
 }
 
 /// Draws the first gap so that the first call is as likely to be sampled as any other. With gaps
-/// uniform from 1 to 2N - 1, an arbitrary call is k calls from the next sample with probability (2N
-/// - k) / N(2N - 1). That is the distribution of the smaller of two distinct numbers from 1 to 2N.
+/// uniform from 1 to 2N - 1, an arbitrary call is k calls from the next sample with probability
+/// `(2N - k) / N(2N - 1)`. That is the distribution of the smaller of two distinct numbers from 1
+/// to 2N.
 pub(super) fn first_gap(random: u64, n: u64) -> u64 {
     let one = (random >> 32) % (2 * n);
     let other = u64::from(random as u32) % (2 * n - 1);

@@ -5,10 +5,12 @@ use super::handle::scalar_handle;
 use tachometer_kernel::record::try_add;
 
 scalar_handle! {
-    /// A count that can increase and decrease, such as the number of connections, queued items or bytes in use.
+    /// A count that can increase and decrease, such as the number of connections, queued items or
+    /// bytes in use.
     ///
-    /// It is sharded like a [`Counter`](crate::Counter), has the same cost, and is exported as a gauge. One thread may subtract
-    /// what another added. A complete snapshot does not show a decrement without the increment that happened before it.
+    /// It is sharded like a [`Counter`](crate::Counter), has the same cost, and is exported as a
+    /// gauge. One thread may subtract what another added. A complete snapshot does not show a
+    /// decrement without the increment that happened before it.
     ///
     /// ```
     /// use tachometer::UpDownCounter;
@@ -17,7 +19,8 @@ scalar_handle! {
     /// OPEN.dec();
     /// ```
     UpDownCounter,
-    /// A borrowed reference to an up-down counter. Family lookups return it, and [`Group`](crate::Group) methods accept it.
+    /// A borrowed reference to an up-down counter. Family lookups return it, and
+    /// [`Group`](crate::Group) methods accept it.
     UpDownCounterRef,
     UpDownCounter
 }

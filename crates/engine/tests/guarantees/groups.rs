@@ -1,4 +1,5 @@
-//! Groups are causal, for messages that are received inside them and for messages that are sent inside them.
+//! Groups are causal, for messages that are received inside them and for messages that are sent
+//! inside them.
 
 use crate::support::{OpenGroup, Step, check_while_busy, snapshot_around};
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,5 @@
-//! Updating an existing series on a prepared thread takes no lock, does not allocate and makes no system call.
+//! Updating an existing series on a prepared thread takes no lock, does not allocate and makes no
+//! system call.
 
 use crate::support::allocator::at_each_allocation;
 use crate::support::sandbox::Recorder;

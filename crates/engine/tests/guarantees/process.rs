@@ -21,7 +21,8 @@ fn mapped_bytes() -> (u64, u64) {
     (dumped, excluded)
 }
 
-/// Checks that `work` reserves address space, and that core dumps grow by no more than its heap could.
+/// Checks that `work` reserves address space, and that core dumps grow by no more than its heap
+/// could.
 fn check_excluded<T>(work: impl FnOnce() -> T) -> T {
     let before = mapped_bytes();
     let result = work();

@@ -23,7 +23,7 @@ bundle! {
         "State":
         /// The store's state.
         state: Gauge = "state" => states(&[(0.0, "down"), (1.0, "up")]);
-        /// Waited.
+        /// Time spent waiting.
         wait: Histogram = "wait_seconds", unit(Unit::Nanoseconds)
             => titled("Waiting"),
                alert(Alert::when_beyond("StoreSlow", "store:wait:p99", Bound::Above(0.25)).hold(Duration::from_secs(5))),

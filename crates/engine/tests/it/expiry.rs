@@ -394,7 +394,8 @@ fn no_update_is_lost_under_series_churn() {
                         for _ in 0..random.below(200) {
                             std::hint::spin_loop();
                         }
-                        // With fewer CPUs than threads, each cut would otherwise wait for whole time slices.
+                        // With fewer CPUs than threads, each cut would otherwise wait for whole
+                        // time slices.
                         if random.below(16) == 0 {
                             std::thread::yield_now();
                         }

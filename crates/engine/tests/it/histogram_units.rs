@@ -1,4 +1,5 @@
-//! A histogram's unit does not depend on its values, and operations on two histograms never mix units.
+//! A histogram's unit does not depend on its values, and operations on two histograms never mix
+//! units.
 
 use tachometer::{Error, HistogramSnapshot, Precision, Registry, Unit};
 use test_support::by_hand;

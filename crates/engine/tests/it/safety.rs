@@ -243,7 +243,8 @@ fn a_slot_makes_only_a_handle_of_its_own_kind() {
     assert_eq!(by_hand(&registry).refresh().counter("calls_total"), Ok(1));
 }
 
-/// Threads record while one of them registers the handle. The loom model `binding` covers the orderings that this CPU does not show.
+/// Threads record while one of them registers the handle. The loom model `binding` covers the
+/// orderings that this CPU does not show.
 #[test]
 fn threads_race_for_the_first_record() {
     own_process(|| {

@@ -5,7 +5,8 @@ use tachometer::{Engine, Group, Registry, Snapshot, group};
 use test_support::loopback::NEVER;
 use test_support::own_process;
 
-/// Repeats `record` in groups on two threads. `groups_in` checks a snapshot, and returns the number of groups in it.
+/// Repeats `record` in groups on two threads. `groups_in` checks a snapshot, and returns the number
+/// of groups in it.
 fn check(
     registry: &Registry,
     record: impl Fn(&Group) + Sync,

@@ -1,4 +1,5 @@
-//! Float metrics, reads through handles, and totals that pass from one series to another, while threads record and cuts run.
+//! Float metrics, reads through handles, and totals that pass from one series to another, while
+//! threads record and cuts run.
 
 use super::while_running;
 use std::sync::atomic::{AtomicU64, Ordering};

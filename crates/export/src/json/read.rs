@@ -323,7 +323,8 @@ fn histogram(
         return Err(sum.error("the sum of an empty histogram must be 0"));
     }
     let histogram = Parts { precision, unit, buckets: &buckets, sums, extremes }.assemble();
-    // Buckets count at full width, which merging can give them. Runs of empty buckets take no memory, but time to decompress.
+    // Buckets count at full width, which merging can give them. Runs of empty buckets take no
+    // memory, but time to decompress.
     charge(allowance, histogram.cells().widest_heap().max(inflated_bytes), node)?;
     Ok(histogram)
 }

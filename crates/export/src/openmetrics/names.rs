@@ -1,9 +1,10 @@
 //! Chooses the OpenMetrics type of each family. A type reserves more names than those of its
 //! samples (<https://prometheus.io/docs/specs/om/open_metrics_spec/#metricfamily>).
 //!
-//! A counter `x_total` also reserves `x` and `x_created`, for example. Samples keep the names that they have in the other formats, so
-//! if another family needs such a name, the counter gives up its type and is written as `unknown`, without a `_created` line. The
-//! same happens to a counter whose name does not end in `_total`.
+//! A counter `x_total` also reserves `x` and `x_created`, for example. Samples keep the names that
+//! they have in the other formats, so if another family needs such a name, the counter gives up its
+//! type and is written as `unknown`, without a `_created` line. The same happens to a counter whose
+//! name does not end in `_total`.
 
 use crate::summaries::{Role, Summaries};
 use crate::{REJECTED, REJECTED_FAMILY};
@@ -45,7 +46,8 @@ impl Header {
         }
     }
 
-    /// Reserves the names that the type needs in addition to the samples' own. Returns `false` if one is taken.
+    /// Reserves the names that the type needs in addition to the samples' own. Returns `false` if
+    /// one is taken.
     fn reserve(&self, definition_name: &str, taken: &mut HashSet<String>) -> bool {
         let suffixes: &[&str] = match self.kind {
             "counter" | "histogram" => &["", "_created"],

@@ -64,8 +64,8 @@ pub enum Temporality {
 /// temporality, only those from the time span that the point covers.
 ///
 /// A float counter is a monotonic sum of doubles. A float histogram becomes a histogram with its
-/// explicit buckets, and has a minimum and maximum only if all of its values are known individually.
-/// A summary becomes a summary, which is always cumulative.
+/// explicit buckets, and has a minimum and maximum only if all of its values are known
+/// individually. A summary becomes a summary, which is always cumulative.
 ///
 /// Metric names are the same as in the other formats, including suffixes. Values are in the
 /// exported unit, which each metric declares in UCUM notation (`s`, `By` or `1`). An integer is

@@ -39,8 +39,8 @@ impl OtlpRequests {
         self.encoder.layout = 0;
     }
 
-    /// Returns the request bodies for `snapshot`. Each has at most `max_bytes` bytes, unless a single
-    /// metric is larger.
+    /// Returns the request bodies for `snapshot`. Each has at most `max_bytes` bytes, unless a
+    /// single metric is larger.
     pub fn encode(&mut self, snapshot: &Snapshot, max_bytes: usize) -> Vec<Vec<u8>> {
         let encoded = self.encoder.to_vec(snapshot);
         let (open, close) = match self.encoder.encoding {

@@ -31,8 +31,8 @@ pub(super) fn by_bucket<'a>(
     bin.write(&mut line);
 }
 
-/// Like [`by_bucket`], but divides the sorted observations evenly among the lines, so that counts differ
-/// by at most one.
+/// Like [`by_bucket`], but divides the sorted observations evenly among the lines, so that counts
+/// differ by at most one.
 pub(super) fn by_rank<'a>(
     precision: Precision,
     octaves: impl Iterator<Item = (usize, &'a [u64])> + Clone,

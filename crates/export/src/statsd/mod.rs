@@ -1,5 +1,5 @@
-//! StatsD (<https://github.com/statsd/statsd/blob/master/docs/metric_types.md>) and its dialect DogStatsD
-//! (<https://docs.datadoghq.com/developers/dogstatsd/datagram_shell/>).
+//! StatsD (<https://github.com/statsd/statsd/blob/master/docs/metric_types.md>) and its dialect
+//! DogStatsD (<https://docs.datadoghq.com/developers/dogstatsd/datagram_shell/>).
 //!
 //! A StatsD server sums the values it receives, so counters and histograms are sent as deltas from
 //! the last delivered snapshot. The sender identifies that snapshot with

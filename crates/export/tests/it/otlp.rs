@@ -1,4 +1,5 @@
-//! OTLP requests, protobuf and JSON, decoded by `opentelemetry-proto` and compared with the snapshot, field by field.
+//! OTLP requests, protobuf and JSON, decoded by `opentelemetry-proto` and compared with the
+//! snapshot, field by field.
 
 use opentelemetry_proto::tonic::collector::metrics::v1::ExportMetricsServiceRequest;
 use opentelemetry_proto::tonic::metrics::v1::{metric::Data, number_data_point::Value as Number};

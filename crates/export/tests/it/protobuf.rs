@@ -17,7 +17,8 @@ use test_support::{by_hand, by_hand_with, page_of};
 const ODD: &str = "a \"quoted\" back\\slash, a\nline and ünïcödé";
 const SECOND: u64 = 1_000_000_000;
 
-/// One metric of each kind and unit, and histograms of each precision with values from 0 to an hour.
+/// One metric of each kind and unit, and histograms of each precision with values from 0 to an
+/// hour.
 fn registry() -> Registry {
     let registry = Registry::new();
     let counter = registry.metric("busy_seconds_total", "Time, with a \\ and a\nline.");

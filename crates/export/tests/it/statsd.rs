@@ -1,7 +1,8 @@
 //! The totals that StatsD servers compute from deltas match the recorded values. The servers are
 //! modelled here, based on their source code:
 //!
-//! - the Datadog Agent at 095bb38e: `comp/dogstatsd/server/impl/parse.go`, `pkg/metrics/{counter,gauge,histogram}.go`;
+//! - the Datadog Agent at 095bb38e: `comp/dogstatsd/server/impl/parse.go`,
+//!   `pkg/metrics/{counter,gauge,histogram}.go`;
 //! - Telegraf at 010e2320: `plugins/inputs/statsd/{statsd,running_stats}.go`;
 //! - statsd 0.10: `stats.js`, `lib/process_metrics.js`.
 

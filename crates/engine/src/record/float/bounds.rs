@@ -20,8 +20,8 @@ const FINEST_SHIFT: u32 = 48;
 #[derive(Debug)]
 pub struct Bounds {
     bounds: Box<[f64]>,
-    /// For each key from `first_key` on, the number of bounds below all values with that key. Lower keys share the first entry, and
-    /// higher ones the last.
+    /// For each key from `first_key` on, the number of bounds below all values with that key. Lower
+    /// keys share the first entry, and higher ones the last.
     starts: Box<[u32]>,
     first_key: i64,
     shift: u32,

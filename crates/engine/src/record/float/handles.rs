@@ -14,8 +14,8 @@ use tachometer_kernel::sync::held::Busy;
 
 /// A total that only increases and can have a fraction, such as an amount of money or of CPU time.
 ///
-/// It records like a [`Counter`](crate::Counter), is part of the consistent cut, and joins the thread's open
-/// [group](crate::group). Each thread rounds its own part of the total.
+/// It records like a [`Counter`](crate::Counter), is part of the consistent cut, and joins the
+/// thread's open [group](crate::group). Each thread rounds its own part of the total.
 ///
 /// ```
 /// let registry = tachometer::Registry::new();
@@ -36,7 +36,8 @@ impl FloatCounter {
         FloatCounter { slot: held.slot() as u32, held }
     }
 
-    /// Adds `value`. A value that is negative, infinite or NaN is ignored; the first one in the process logs a warning.
+    /// Adds `value`. A value that is negative, infinite or NaN is ignored; the first one in the
+    /// process logs a warning.
     #[inline]
     pub fn add(&self, value: f64) {
         if !(0.0..f64::INFINITY).contains(&value) {
@@ -52,7 +53,8 @@ impl FloatCounter {
         f64::from_bits(latest(self.slot))
     }
 
-    /// Unregisters the series, as described for [`Registry::unregister`](crate::Registry::unregister).
+    /// Unregisters the series, as described for
+    /// [`Registry::unregister`](crate::Registry::unregister).
     pub fn unregister(&self) {
         self.held.unregister();
     }
@@ -70,7 +72,8 @@ fn warn_invalid(value: f64) {
     }
 }
 
-/// A distribution of `f64` values, which may be negative, with exact counts at the bounds that it was registered with.
+/// A distribution of `f64` values, which may be negative, with exact counts at the bounds that it
+/// was registered with.
 ///
 /// It is part of the consistent cut, and joins the thread's open [group](crate::group). It also
 /// counts its values in HDR buckets, so snapshots and queries have quantiles within 1 % and
@@ -158,7 +161,8 @@ impl FloatHistogram {
         self.bounds.as_slice().iter().copied().chain([f64::INFINITY]).zip(counts).collect()
     }
 
-    /// Unregisters the series, as described for [`Registry::unregister`](crate::Registry::unregister).
+    /// Unregisters the series, as described for
+    /// [`Registry::unregister`](crate::Registry::unregister).
     pub fn unregister(&self) {
         self.held.unregister();
     }

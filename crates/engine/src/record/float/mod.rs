@@ -1,6 +1,8 @@
-//! Metrics with the data model of Prometheus: `f64` values, and histograms that count exactly at given bounds.
+//! Metrics with the data model of Prometheus: `f64` values, and histograms that count exactly at
+//! given bounds.
 //!
-//! They are registered, recorded and read like integer metrics. Their totals are *float cells*: scalars that hold the bits of an `f64`.
+//! They are registered, recorded and read like integer metrics. Their totals are *float cells*:
+//! scalars that hold the bits of an `f64`.
 
 pub(crate) mod bounds;
 pub(crate) mod cells;

@@ -13,16 +13,18 @@ impl MetricBuilder<'_> {
     /// Registers a counter of `f64` values.
     ///
     /// # Errors
-    /// Returns the errors of [`MetricBuilder::counter`]. Float metrics take values in the exported unit, so it is also an error to
-    /// set a scaled unit such as [`Unit::Nanoseconds`].
+    /// Returns the errors of [`MetricBuilder::counter`]. Float metrics take values in the exported
+    /// unit, so it is also an error to set a scaled unit such as [`Unit::Nanoseconds`].
     pub fn float_counter(self) -> Result<FloatCounter, Error> {
         register_slot(self.checked(&[])?, Kind::FloatCounter).map(FloatCounter::new)
     }
 
-    /// Registers a histogram of `f64` values with the given inclusive upper bounds. `+Inf` is implied.
+    /// Registers a histogram of `f64` values with the given inclusive upper bounds. `+Inf` is
+    /// implied.
     ///
     /// # Errors
-    /// Returns the errors of [`MetricBuilder::float_counter`], or an error if the bounds are not finite and ascending.
+    /// Returns the errors of [`MetricBuilder::float_counter`], or an error if the bounds are not
+    /// finite and ascending.
     pub fn float_histogram(self, bounds: &[f64]) -> Result<FloatHistogram, Error> {
         let held = register_slot(self.checked(bounds)?.with_bounds(bounds), Kind::FloatHistogram)?;
         let bounds = Bounds::of(held.definition());

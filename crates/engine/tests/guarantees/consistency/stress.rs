@@ -34,7 +34,7 @@ struct Lane {
     period: u64,
 }
 
-/// What a lane has recorded.
+/// The totals that a lane has recorded.
 #[derive(Default)]
 struct Totals {
     steps: u64,

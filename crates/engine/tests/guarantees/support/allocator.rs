@@ -37,7 +37,8 @@ pub fn heap_bytes() -> usize {
     BYTES.load(Ordering::Relaxed)
 }
 
-/// Runs `work`, and calls `hook` before each of its allocations, with whatever locks it then holds. `hook` must not panic.
+/// Runs `work`, and calls `hook` before each of its allocations, with whatever locks it then holds.
+/// `hook` must not panic.
 pub fn at_each_allocation<T>(hook: impl Fn() + 'static, work: impl FnOnce() -> T) -> T {
     HOOK.set(Some(Box::leak(Box::new(hook))));
     let result = work();

@@ -17,7 +17,8 @@ pub fn many_threads() -> usize {
 
 /// Returns the number of steps between histogram updates on each of the [`many_threads`].
 ///
-/// The aggregator gets no more CPU time than one of them. Without optimization, it would take seconds to read their full journals.
+/// The aggregator gets no more CPU time than one of them. Without optimization, it would take
+/// seconds to read their full journals.
 pub fn histogram_period() -> u64 {
     2 * many_threads() as u64
 }
@@ -29,7 +30,8 @@ pub struct OpenGroup {
 }
 
 impl OpenGroup {
-    /// Opens a group on a new thread and returns after `first` has run in it. `last` runs when it is [closed](Self::close).
+    /// Opens a group on a new thread and returns after `first` has run in it. `last` runs when it
+    /// is [closed](Self::close).
     pub fn new(
         first: impl FnOnce(&Group) + Send + 'static,
         last: impl FnOnce(&Group) + Send + 'static,
@@ -58,7 +60,8 @@ impl OpenGroup {
     }
 }
 
-/// Takes a snapshot, and runs `action` while the cut waits for an [`OpenGroup`]. `action` must close all open groups.
+/// Takes a snapshot, and runs `action` while the cut waits for an [`OpenGroup`]. `action` must
+/// close all open groups.
 pub fn snapshot_around(engine: &Engine, action: impl FnOnce()) -> Arc<Snapshot> {
     thread::scope(|scope| {
         let (sender, id) = mpsc::channel();
@@ -75,7 +78,8 @@ pub fn snapshot_around(engine: &Engine, action: impl FnOnce()) -> Arc<Snapshot> 
 /// One step of a busy thread. The argument counts its steps from one.
 pub type Step<'a> = &'a (dyn Fn(u64) + Sync);
 
-/// Repeats each of `steps` on a thread of its own until `check` has returned `true` for `snapshots` snapshots.
+/// Repeats each of `steps` on a thread of its own until `check` has returned `true` for `snapshots`
+/// snapshots.
 ///
 /// Every snapshot must be complete. Returns the number of steps that each thread made.
 pub fn check_while_busy(

@@ -1,6 +1,7 @@
 //! A recording thread that may neither allocate nor make a system call.
 //!
-//! A seccomp filter applies to that thread alone. Waiting for a lock is a system call, so it is caught too.
+//! A seccomp filter applies to that thread alone. Waiting for a lock is a system call, so it is
+//! caught too.
 
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
@@ -20,7 +21,8 @@ struct State {
     has_stopped: AtomicBool,
 }
 
-/// A prepared thread that repeats a round of updates. A violation ends the process, because the thread may have held a lock.
+/// A prepared thread that repeats a round of updates. A violation ends the process, because the
+/// thread may have held a lock.
 #[derive(Clone)]
 pub struct Recorder(Arc<State>);
 
@@ -110,7 +112,8 @@ fn first_call_of(work: fn()) -> Option<i64> {
     is_filtered.load(Ordering::SeqCst).then(|| TRAPPED.swap(NO_CALL, Ordering::SeqCst))
 }
 
-/// Makes every other system call of this thread raise `SIGSYS`. Returns `false` if seccomp is unavailable.
+/// Makes every other system call of this thread raise `SIGSYS`. Returns `false` if seccomp is
+/// unavailable.
 fn allow_only(calls: &[i64]) -> bool {
     let instruction = |code: u32, jf, k| libc::sock_filter { code: code as u16, jt: 0, jf, k };
     // The number of the call is at offset zero of `struct seccomp_data`.
