@@ -93,7 +93,7 @@ impl LeasedBuckets {
         let (detail, definition) = (AtomicU32::new(held.detail()), held.definition());
         LeasedBuckets {
             detail,
-            bounds: Bounds::definition(definition),
+            bounds: Bounds::of(definition),
             scale: definition.unit.divisor() as f64,
         }
     }
