@@ -1,11 +1,13 @@
 //! Degraded monitoring: data that is being dropped, or rules that cannot be evaluated.
 //!
-//! Every part of tachometer reports such a problem through a [`Condition`] of its engine. One line is logged when the problem
-//! starts and one when it ends. In between, [`EngineHandle::degradations`](crate::runtime::EngineHandle::degradations) lists it
-//! for health reports, and `tachometer_degradations` counts it.
+//! Every part of tachometer reports such a problem through a [`Condition`] of its engine. One line
+//! is logged when the problem starts and one when it ends. In between,
+//! [`EngineHandle::degradations`](crate::runtime::EngineHandle::degradations) lists it for health
+//! reports, and `tachometer_degradations` counts it.
 //!
-//! A problem that returns soon after it ended is flapping. It then ends only after it has been absent for a while, and that time
-//! doubles with each relapse, so neither the log nor the health status follows every oscillation.
+//! A problem that returns soon after it ended is flapping. It then ends only after it has been
+//! absent for a while, and that time doubles with each relapse, so neither the log nor the health
+//! status follows every oscillation.
 
 use crate::LabelEnum as _;
 use crate::Registry;
@@ -58,7 +60,8 @@ pub struct Degradation {
     pub since: Moment,
 }
 
-/// Reports one kind of problem. Dropping it removes the problem without logging, because the part that had it is gone.
+/// Reports one kind of problem. Dropping it removes the problem without logging, because the part
+/// that had it is gone.
 #[derive(Debug)]
 pub struct Condition {
     list: Arc<Conditions>,
@@ -71,8 +74,9 @@ pub(crate) struct Conditions {
     clock: Arc<EngineClock>,
     /// How long an event must not recur before its problem ends.
     quiet: Duration,
-    /// The fork generation of the engine. In a child, a thread that no longer exists may hold the lock.
-    born: u64,
+    /// The fork generation of the engine. In a child, a thread that no longer exists may hold the
+    /// lock.
+    fork_generation: u64,
     /// For an engine, the conditions of its registry.
     registry: Option<Arc<Conditions>>,
     state: Mutex<State>,
@@ -96,7 +100,7 @@ struct Entry {
     ended: Option<Duration>,
     /// How long the problem must be absent before it ends.
     hold: Duration,
-    /// The entry outlives its condition.
+    /// Whether an active problem stays listed after its condition is dropped.
     persists: bool,
     is_orphan: bool,
 }
@@ -118,9 +122,10 @@ impl Entry {
         let since = self.active.as_ref().map(|active| active.since);
         if since.is_none() {
             let is_recent = |ended| now.elapsed.saturating_sub(ended) < DEGRADATION_RELAPSE;
-            self.hold = match self.ended.is_some_and(is_recent) {
-                true => (self.hold * 2).clamp(DEGRADATION_QUIET * 2, DEGRADATION_RELAPSE),
-                false => Duration::ZERO,
+            self.hold = if self.ended.is_some_and(is_recent) {
+                (self.hold * 2).clamp(DEGRADATION_QUIET * 2, DEGRADATION_RELAPSE)
+            } else {
+                Duration::ZERO
             };
         }
         let until = quiet.map(|quiet| now.elapsed.saturating_add(quiet.max(self.hold)));
@@ -147,19 +152,27 @@ impl Conditions {
         // Some events can only recur with the next snapshot.
         let quiet = DEGRADATION_QUIET.max(interval.saturating_mul(2));
         let registry = registry.map(Registry::conditions);
-        Conditions { clock, quiet, born: locks::forks(), registry, state: Mutex::default() }
+        Conditions {
+            clock,
+            quiet,
+            fork_generation: locks::forks(),
+            registry,
+            state: Mutex::default(),
+        }
     }
 
     fn change<T: Default>(&self, change: impl FnOnce(&mut State, &mut Lines) -> T) -> T {
-        if self.born != locks::forks() {
+        if self.fork_generation != locks::forks() {
             return T::default();
         }
         let mut lines = Lines::new();
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let result = change(&mut state, &mut lines);
-        // Standard error can block, and health reports must not.
+        // Unlock before logging, because standard error can block and health reports must not.
         drop(state);
-        lines.into_iter().for_each(|(level, line)| tell(level, line));
+        for (level, line) in lines {
+            tell(level, line);
+        }
         result
     }
 
@@ -215,12 +228,13 @@ impl Conditions {
 impl Registry {
     fn conditions(&self) -> Arc<Conditions> {
         let new = || Conditions::new(Arc::new(EngineClock::new(None)), DEFAULT_INTERVAL, None);
-        // A forked child has its own.
+        // The key includes the fork generation, so that a forked child gets its own conditions.
         attached(&self.without_scope(), &locks::forks().to_string(), new)
     }
 }
 
-/// Returns a new condition for code that has no engine. It uses the system's clock, and any engine of this registry lists it.
+/// Returns a new condition for code that has no engine. It uses the system's clock, and any engine
+/// of this registry lists it.
 pub fn registry_condition(
     registry: &Registry,
     part: Part,
@@ -230,7 +244,8 @@ pub fn registry_condition(
 }
 
 impl Condition {
-    /// Reports a problem that lasts until [`clear`](Condition::clear). Further calls update its description.
+    /// Reports a problem that lasts until [`clear`](Condition::clear). Further calls update its
+    /// description.
     pub fn raise(&self, level: Level, what: impl Display) {
         self.report(Some(level), what.to_string(), None);
     }
@@ -252,8 +267,8 @@ impl Condition {
         self.report(None, what, None);
     }
 
-    /// Reports that a [raised](Condition::raise) problem is over, and cancels a [delayed](Condition::raise_after) one.
-    /// Does nothing if there is none.
+    /// Reports that a [raised](Condition::raise) problem is over, and cancels a
+    /// [delayed](Condition::raise_after) one. Does nothing if there is none.
     pub fn clear(&self) {
         self.change(|entry, lines| {
             entry.pending = None;

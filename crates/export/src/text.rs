@@ -73,7 +73,8 @@ impl Encoder for TextEncoder {
     }
 }
 
-/// Renders the families in order, except that the sum and the count of a summary follow its quantiles.
+/// Renders the families in order, except that the sum and the count of a summary follow its
+/// quantiles.
 fn render_all(template: &mut Template<Number>, families: &[FamilyLayout]) {
     let totals = |of: &FamilyLayout| ["_sum", "_count"].map(|end| of.definition.name.clone() + end);
     let summaries = families.iter().filter(|family| is_summary(&family.definition));
@@ -90,7 +91,9 @@ fn render_all(template: &mut Template<Number>, families: &[FamilyLayout]) {
         samples(template, family);
         if is_summary(&family.definition) {
             let totals = totals(family).into_iter().filter_map(|name| parts[&name]);
-            totals.for_each(|total| samples(template, total));
+            for total in totals {
+                samples(template, total);
+            }
         }
     }
 }

@@ -1,4 +1,4 @@
-//! `Counter`: a count that only rises.
+//! `Counter`: a count that only increases.
 
 use super::handle::scalar_handle;
 use tachometer_kernel::record::{Update, apply, try_add};
@@ -6,8 +6,8 @@ use tachometer_kernel::record::{Update, apply, try_add};
 scalar_handle! {
     /// A count that only increases, such as the number of requests, bytes or errors.
     ///
-    /// The fast path takes no lock, uses no atomic read-modify-write and does not allocate. Every complete snapshot taken after
-    /// an update includes it. The count wraps at 2⁶⁴.
+    /// The fast path takes no lock, uses no atomic read-modify-write and does not allocate. Every
+    /// complete snapshot taken after an update includes it. The count wraps at 2⁶⁴.
     ///
     /// ```
     /// use tachometer::Counter;
@@ -16,7 +16,8 @@ scalar_handle! {
     /// COMMITS.add(3);
     /// ```
     Counter,
-    /// A borrowed reference to a counter. Family lookups return it, and [`Group`](crate::Group) methods accept it.
+    /// A borrowed reference to a counter. Family lookups return it, and [`Group`](crate::Group)
+    /// methods accept it.
     CounterRef,
     Counter
 }
@@ -65,7 +66,8 @@ pub(crate) fn add(slot: u32, n: u64) {
     }
 }
 
-/// `extern "C"` tells the compiler that it does not unwind, so a caller need not keep its group in memory.
+/// `extern "C"` guarantees that this does not unwind, so a caller need not keep its group in
+/// memory.
 #[cold]
 #[inline(never)]
 pub(crate) extern "C" fn add_slowly(slot: u32, n: u64) {

@@ -1,4 +1,5 @@
-//! Recording in a slot that can be taken back while handles of it exist. [`tachometer_kernel::lease`] explains why nothing is lost.
+//! Recording in a slot that can be reclaimed while handles to it exist.
+//! [`tachometer_kernel::lease`] explains why no update is lost.
 
 use super::float::bounds::Bounds;
 use super::float::cells::BucketCells;
@@ -41,7 +42,8 @@ impl Lease {
         self.0.renew(held.slot() as u32);
     }
 
-    /// Adds to a counter by the fast path. Returns `false` without an effect if the caller must use [`Lease::add`].
+    /// Adds to a counter by the fast path. Returns `false` without an effect if the caller must use
+    /// [`Lease::add`].
     #[inline(always)]
     pub fn add_fast(&self, n: u64) -> bool {
         try_add_leased(&self.0, n)
@@ -76,7 +78,7 @@ impl Lease {
     }
 }
 
-/// What a float histogram needs in addition to its [`Lease`].
+/// The state that a float histogram needs in addition to its [`Lease`].
 #[derive(Debug)]
 pub struct LeasedBuckets {
     /// Relaxed: it is stored before the lease is renewed, and loaded after the lease is claimed.
@@ -88,8 +90,12 @@ pub struct LeasedBuckets {
 impl LeasedBuckets {
     /// Creates the state for the float histogram in `held`.
     pub fn new(held: &HeldSlot) -> LeasedBuckets {
-        let (detail, of) = (AtomicU32::new(held.detail()), held.definition());
-        LeasedBuckets { detail, bounds: Bounds::of(of), scale: of.unit.divisor() as f64 }
+        let (detail, definition) = (AtomicU32::new(held.detail()), held.definition());
+        LeasedBuckets {
+            detail,
+            bounds: Bounds::of(definition),
+            scale: definition.unit.divisor() as f64,
+        }
     }
 
     /// Returns the upper bounds of the buckets.
@@ -97,12 +103,13 @@ impl LeasedBuckets {
         self.bounds.as_slice()
     }
 
-    /// Moves to the series in `held`, which has the same bounds and unit. Call this before [`Lease::renew`].
+    /// Moves to the series in `held`, which has the same bounds and unit. Call this before
+    /// [`Lease::renew`].
     pub fn renew(&self, held: &HeldSlot) {
         assert_eq!(
             held.definition().bounds(),
             self.bounds(),
-            "the slots are those of other buckets"
+            "the new slot must have the same bounds"
         );
         self.detail.store(held.detail(), Ordering::Relaxed);
     }

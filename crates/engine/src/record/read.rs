@@ -8,10 +8,12 @@ use tachometer_kernel::locks;
 use tachometer_kernel::slots::{NOWHERE, SINK};
 
 impl Counter {
-    /// Returns the current count, which includes every update that happens before the call. It needs no engine.
+    /// Returns the current count, which includes every update that happens before the call. It
+    /// needs no engine.
     ///
-    /// This reads one word of each recording thread. It takes no lock, does not allocate and does not wait for a snapshot, but a
-    /// signal handler must not call it. Values that are read one after another are not a consistent cut; use a snapshot to compare series.
+    /// This reads one word of each recording thread. It takes no lock, does not allocate and does
+    /// not wait for a snapshot, but a signal handler must not call it. Values that are read one
+    /// after another are not a consistent cut; use a snapshot to compare series.
     ///
     /// ```
     /// let commits = tachometer::Registry::new().counter("commits_total", "Commits.")?;
@@ -34,7 +36,8 @@ impl CounterRef<'_> {
 impl UpDownCounter {
     /// Returns the current count; see [`Counter::value`].
     ///
-    /// While other threads update it, the result can include a decrement without the increment that caused it.
+    /// While other threads update it, the result can include a decrement without the increment that
+    /// caused it.
     pub fn value(&self) -> i64 {
         self.as_ref().value()
     }
@@ -47,7 +50,8 @@ impl UpDownCounterRef<'_> {
     }
 }
 
-/// The sink is shared by unrelated handles, so it has no value.
+/// Returns the current total of a slot. The sink is shared by unrelated handles, so it reads as
+/// zero.
 pub(crate) fn latest(slot: u32) -> u64 {
     let slot = slot as usize;
     if slot == SINK { 0 } else { cut::latest(slot..slot + 1, Banks::All) }
@@ -61,7 +65,7 @@ pub(crate) fn with_cut<T>(read: impl FnOnce(&Cutter, &Cut) -> T) -> T {
 }
 
 impl HistogramRef<'_> {
-    /// The count, and the sum in the declared unit.
+    /// Returns the count, and the sum in the declared unit.
     pub(super) fn totals(self) -> (u64, f64) {
         if [SINK, NOWHERE].contains(&(self.slot as usize)) {
             return (0, 0.0);

@@ -1,4 +1,5 @@
-//! Groups are causal, for messages that are received inside them and for messages that are sent inside them.
+//! Groups are causal, for messages that are received inside them and for messages that are sent
+//! inside them.
 
 use crate::support::{OpenGroup, Step, check_while_busy, snapshot_around};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -140,7 +141,8 @@ impl Queue {
     }
 }
 
-/// Passes jobs from `client` to two workers that receive them inside groups. The queue stays short, so that one job too many shows.
+/// Passes jobs from `client` to two workers that receive them inside groups. The queue stays short,
+/// so that a single extra job is detected.
 fn check_busy_workers(client: fn(&Queue), applies: fn(&Snapshot) -> bool) {
     let engine = Engine::builder().registry(register()).interval(NEVER).start().unwrap();
     let queue = Queue::default();

@@ -1,11 +1,12 @@
-//! Threads that are always inside large groups leave every snapshot complete, with whole groups.
+//! Snapshots stay complete, and groups atomic, even if threads are always inside large groups.
 
 use super::while_running;
 use tachometer::{Engine, Group, Registry, Snapshot, group};
 use test_support::loopback::NEVER;
 use test_support::own_process;
 
-/// Repeats `record` in groups on two threads. `groups_in` checks a snapshot, and returns the number of groups in it.
+/// Repeats `record` in groups on two threads. `groups_in` checks a snapshot, and returns the number
+/// of groups in it.
 fn check(
     registry: &Registry,
     record: impl Fn(&Group) + Sync,

@@ -1,4 +1,5 @@
-//! Float metrics, reads through handles, and totals that pass from one series to another, while threads record and cuts run.
+//! Float metrics, reads through handles, and totals that pass from one series to another, while
+//! threads record and cuts run.
 
 use super::while_running;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -42,7 +43,8 @@ fn handles_read_every_finished_update_once() {
     });
 }
 
-/// Series that are registered and unregistered between two snapshots are added to the one that is shown, while threads record.
+/// While threads record, series that are registered and unregistered between two snapshots are
+/// added to the exported one.
 #[test]
 fn series_that_are_registered_again_lose_nothing() {
     own_process(|| {

@@ -14,8 +14,8 @@ use tachometer_kernel::sync::held::Busy;
 
 /// A total that only increases and can have a fraction, such as an amount of money or of CPU time.
 ///
-/// It records like a [`Counter`](crate::Counter), is part of the consistent cut, and joins the thread's open
-/// [group](crate::group). Each thread rounds its own part of the total.
+/// It records like a [`Counter`](crate::Counter), is part of the consistent cut, and joins the
+/// thread's open [group](crate::group). Each thread rounds its own part of the total.
 ///
 /// ```
 /// let registry = tachometer::Registry::new();
@@ -36,11 +36,12 @@ impl FloatCounter {
         FloatCounter { slot: held.slot() as u32, held }
     }
 
-    /// Adds `value`. A value that is negative, infinite or NaN is ignored; the first one in the process logs a warning.
+    /// Adds `value`. A value that is negative, infinite or NaN is ignored; the first one in the
+    /// process logs a warning.
     #[inline]
     pub fn add(&self, value: f64) {
         if !(0.0..f64::INFINITY).contains(&value) {
-            return refuse(value);
+            return warn_invalid(value);
         }
         if !try_add_float(self.slot, value) {
             apply(Update::AddFloat { slot: self.slot, value });
@@ -52,14 +53,15 @@ impl FloatCounter {
         f64::from_bits(latest(self.slot))
     }
 
-    /// Unregisters the series, as described for [`Registry::unregister`](crate::Registry::unregister).
+    /// Unregisters the series, as described for
+    /// [`Registry::unregister`](crate::Registry::unregister).
     pub fn unregister(&self) {
         self.held.unregister();
     }
 }
 
 #[cold]
-fn refuse(value: f64) {
+fn warn_invalid(value: f64) {
     static WARNED: AtomicBool = AtomicBool::new(false);
     // Relaxed: the flag publishes nothing. Logging allocates, and the allocator may record.
     if let Some(_busy) = Busy::begin()
@@ -70,7 +72,8 @@ fn refuse(value: f64) {
     }
 }
 
-/// A distribution of `f64` values, which may be negative, with exact counts at the bounds that it was registered with.
+/// A distribution of `f64` values, which may be negative, with exact counts at the bounds that it
+/// was registered with.
 ///
 /// It is part of the consistent cut, and joins the thread's open [group](crate::group). It also
 /// counts its values in HDR buckets, so snapshots and queries have quantiles within 1 % and
@@ -132,7 +135,7 @@ impl FloatHistogram {
         result
     }
 
-    /// The slots of the buckets, including that of `+Inf`.
+    /// Returns the slots of the buckets, including that of `+Inf`.
     fn bucket_slots(&self) -> std::ops::Range<usize> {
         let first = self.cells.slot as usize + 1;
         first..first + self.bounds.as_slice().len() + 1
@@ -148,7 +151,7 @@ impl FloatHistogram {
         f64::from_bits(latest(self.cells.slot))
     }
 
-    /// Returns each bound, and last infinity, with the number of values up to it.
+    /// Returns each bound with its cumulative count. The last bound is infinity.
     ///
     /// See [`Histogram::sum`](crate::Histogram::sum) for the cost.
     pub fn buckets(&self) -> Vec<(f64, u64)> {
@@ -158,19 +161,20 @@ impl FloatHistogram {
         self.bounds.as_slice().iter().copied().chain([f64::INFINITY]).zip(counts).collect()
     }
 
-    /// Unregisters the series, as described for [`Registry::unregister`](crate::Registry::unregister).
+    /// Unregisters the series, as described for
+    /// [`Registry::unregister`](crate::Registry::unregister).
     pub fn unregister(&self) {
         self.held.unregister();
     }
 }
 
 impl HeldSlot {
-    /// A handle that records in this slot; `None` if the slot is of another kind.
+    /// Converts this slot to a handle, or returns `None` if it is not a float counter.
     pub fn into_float_counter(self) -> Option<FloatCounter> {
         (self.definition().kind == Kind::FloatCounter).then(|| FloatCounter::new(self))
     }
 
-    /// A handle that records in these slots; `None` if they are of another kind.
+    /// Converts this slot to a handle, or returns `None` if it is not a float histogram.
     pub fn into_float_histogram(self) -> Option<FloatHistogram> {
         let definition = self.definition();
         let bounds = (definition.kind == Kind::FloatHistogram).then(|| Bounds::of(definition))?;
