@@ -1,7 +1,8 @@
-//! The column of one series in one block of rows: in which rows the series was there, and what it had in them.
+//! The column of one series in one block: the rows that contain the series, and its values in them.
 //!
-//! The rows' times belong to the block and are shared by all series. In the open block a column is a [`Head`](head::Head),
-//! which grows. When the block has closed it becomes a [`Chunk`](chunk::Chunk), which never changes.
+//! Row timestamps belong to the block and are shared by all series. In the open block a column is a
+//! growable [`Head`](head::Head). When the block closes, it becomes an immutable
+//! [`Chunk`](chunk::Chunk).
 
 pub(crate) mod chunk;
 pub(crate) mod head;
@@ -13,24 +14,24 @@ use tachometer_engine::HistogramSnapshot;
 use tachometer_engine::columns::Gain;
 use tachometer_engine::columns::HistogramExt as _;
 
-/// What an allocation costs beside its bytes.
+/// The overhead of an allocation, in bytes.
 pub(crate) const ALLOCATION: usize = 16;
-/// What a reference-counted allocation costs beside its bytes.
+/// The overhead of a reference-counted allocation, in bytes.
 pub(crate) const SHARED: usize = ALLOCATION + 16;
 
-/// What came before a run of rows.
+/// How a run of rows relates to the preceding row.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Origin {
-    /// The row before: the run goes on.
+    /// The run continues from the previous row.
     Continues,
-    /// Nothing: the series began after the row before, from zero.
+    /// The series started from zero after the previous row.
     #[default]
     New,
-    /// Something that history did not see.
+    /// The history did not observe the series' earlier values.
     Unknown,
 }
 
-/// Rows, one after the other, in which a series was there.
+/// Consecutive rows that contain a series.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Run {
     pub(crate) start: u16,
@@ -44,25 +45,26 @@ impl Run {
     }
 }
 
-/// The runs of one column: almost always one.
+/// The runs of one column. There is almost always just one.
 #[derive(Clone, Debug)]
 pub(crate) struct Runs {
     pub(crate) first: Run,
-    more: Option<Box<Later>>,
+    more: Option<Box<ExtraRuns>>,
 }
 
 /// The runs after the first.
 #[derive(Clone, Debug, Default)]
-struct Later {
+struct ExtraRuns {
     runs: Vec<Run>,
-    /// The value of a histogram in the first row of each run of unknown origin. It does not follow from the gains before it.
+    /// The value of a histogram in the first row of each run of unknown origin, which cannot be
+    /// derived from the preceding gains.
     bases: Vec<(u16, Base)>,
 }
 
 impl Runs {
     const NONE: Runs = Runs { first: Run { start: 0, len: 0, origin: Origin::New }, more: None };
 
-    /// All rows of a block of so many, which go on from those of the block before.
+    /// A single run that covers a block of `rows` rows and continues from the previous block.
     pub(crate) fn whole(rows: usize) -> Runs {
         let first = Run { start: 0, len: rows as u16, origin: Origin::Continues };
         Runs { first, more: None }
@@ -79,7 +81,7 @@ impl Runs {
         } else if origin == Origin::Continues && last.end() == usize::from(row) {
             last.len += 1;
         } else {
-            // What comes back after rows without it began anew.
+            // A series that reappears after a gap has been reset.
             let origin = if origin == Origin::Continues { Origin::New } else { origin };
             self.more.get_or_insert_default().runs.push(Run { start: row, len: 1, origin });
         }
@@ -96,7 +98,7 @@ impl Runs {
         bases.find(|(start, _)| usize::from(*start) == row).map(|(_, base)| base)
     }
 
-    /// Adds so many rows, each of which continues.
+    /// Appends `rows` rows, each of which continues the previous one.
     fn extend(&mut self, row: u16, rows: u16) {
         self.push(row, Origin::Continues);
         self.last().len += rows - 1;
@@ -112,14 +114,14 @@ impl Runs {
     }
 
     pub(crate) fn heap(&self) -> usize {
-        let Some(Later { runs, bases }) = self.more.as_deref() else { return 0 };
+        let Some(ExtraRuns { runs, bases }) = self.more.as_deref() else { return 0 };
         let lists =
             runs.capacity() * size_of::<Run>() + bases.capacity() * size_of::<(u16, Base)>();
         let packed: usize = bases.iter().map(|(_, base)| base.heap()).sum();
-        size_of::<Later>() + 3 * ALLOCATION + lists + packed
+        size_of::<ExtraRuns>() + 3 * ALLOCATION + lists + packed
     }
 
-    /// No run is added any more.
+    /// Frees spare capacity. Call it after the last run has been added.
     pub(crate) fn settle(&mut self) {
         if let Some(more) = &mut self.more {
             more.runs.shrink_to_fit();
@@ -127,16 +129,16 @@ impl Runs {
         }
     }
 
-    /// Whether the series was there in all of so many rows, and before them.
+    /// Whether the series continues from the previous block and is present in all `rows` rows.
     pub(crate) fn is_whole(&self, rows: usize) -> bool {
         self.more.is_none() && self.first == Runs::whole(rows).first
     }
 }
 
-/// What a histogram had before the first row of a block.
+/// The cumulative value of a histogram before the first row of a block.
 #[derive(Clone, Debug, Default)]
 pub(crate) enum Base {
-    /// It had not begun.
+    /// The histogram did not exist yet.
     #[default]
     None,
     Live(Arc<HistogramSnapshot>),
@@ -148,7 +150,7 @@ impl Base {
         histogram.map_or(Base::None, Base::Live)
     }
 
-    /// Packs all counts of a histogram.
+    /// Compresses the cumulative counts of a histogram.
     pub(crate) fn pack(all: &Gain) -> Base {
         Base::Packed(plain::whole(all).into())
     }
@@ -161,7 +163,7 @@ impl Base {
         }
     }
 
-    /// The same in as few bytes as are quickly read.
+    /// Returns the same value in a compact encoding that is fast to decode.
     pub(crate) fn packed(&self) -> Base {
         match self {
             Base::Live(histogram) => Base::pack(&explicit::whole(histogram)),
@@ -178,7 +180,7 @@ impl Base {
     }
 }
 
-/// Bytes of a histogram, counted as if the history alone held it.
+/// The size of a histogram in bytes, counted as if the history were its only owner.
 pub(crate) fn weight(histogram: &HistogramSnapshot) -> usize {
     let explicit = histogram.explicit().map_or(0, |it| size_of_val(it.cumulative()) + SHARED);
     explicit + histogram.counts().heap() + size_of::<HistogramSnapshot>() + SHARED + 3 * ALLOCATION

@@ -25,7 +25,7 @@ struct Last {
     has_logged_limit: bool,
 }
 
-/// Follows a count of data that was dropped before its tier's span was over.
+/// Tracks a count of data that was dropped before it expired.
 #[derive(Debug, Default)]
 struct Displacement {
     count: u64,
@@ -43,7 +43,8 @@ impl Displacement {
     }
 }
 
-/// What the store says after a generation. It is reported once the store is unlocked, because logging can block.
+/// The state of the store after a snapshot. It is reported once the store is unlocked, because
+/// logging can block.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Status {
     refused: usize,

@@ -74,7 +74,7 @@ fn prepend(gain: &mut Gain, of: &ExplicitBuckets, counts: impl Iterator<Item = u
     gain.buckets.rotate_left(detail);
 }
 
-/// The values of a float histogram, taken apart.
+/// The counts of a float histogram, separated into explicit and HDR buckets.
 #[derive(Debug)]
 pub(crate) struct Split {
     /// The count of each explicit bucket.
@@ -84,7 +84,7 @@ pub(crate) struct Split {
 }
 
 impl Split {
-    /// Splits the stored ordinals of a histogram that has so many explicit `buckets`.
+    /// Splits the stored ordinals of a histogram, of which the first `buckets` are explicit.
     pub(crate) fn new(counted: impl Iterator<Item = (usize, u64)>, buckets: usize) -> Split {
         let mut split = Split { counts: vec![0; buckets], detail: Vec::new() };
         counted.for_each(|(ordinal, count)| match ordinal.checked_sub(buckets) {

@@ -11,20 +11,20 @@ use tachometer_engine::columns::Gain;
 use tachometer_engine::resources::{Claim, Kept};
 use tachometer_limits::HISTORY_BLOCK_ROWS;
 
-/// Buckets by ordinal, ascending, with counts above zero; and the sum.
+/// Non-empty buckets as ascending `(ordinal, count)` pairs, and the sum.
 pub type Part = (Vec<(u32, u64)>, u128);
 
 fn precision(figures: u8) -> Precision {
     [Precision::One, Precision::Two, Precision::Three][usize::from(figures) % 3]
 }
 
-/// How many buckets there can be, including the explicit ones of a float histogram.
+/// The maximum number of buckets, including the explicit ones of a float histogram.
 pub fn buckets(figures: u8) -> u32 {
     ordinal_limit(precision(figures)) as u32
 }
 
-/// Packs what a histogram had, and what rows gained; `None` if that is more than the dense way tells. The other way packs
-/// rows alone.
+/// Encodes a histogram's base value and the gains of its rows. Returns `None` if the counts are too
+/// large for the dense encoding. The plain encoding ignores `base`.
 pub fn pack(
     figures: u8,
     base: Option<&Part>,
@@ -57,7 +57,7 @@ pub fn unpack(figures: u8, bytes: &[u8], dense: bool) -> (Option<Part>, Vec<(u32
     (base, rows)
 }
 
-/// What some of the rows that [`pack`] wrote the dense way add up to.
+/// Returns the total gain of `rows` in a densely encoded result of [`pack`].
 pub fn gained(figures: u8, bytes: &[u8], rows: Range<u32>) -> Part {
     let (mut buckets, mut sum) = (BTreeMap::new(), 0u128);
     Dense::open(bytes, precision(figures)).rows(rows, true, |_, gain| {
@@ -70,29 +70,29 @@ pub fn gained(figures: u8, bytes: &[u8], rows: Range<u32>) -> Part {
     (buckets.into_iter().collect(), sum)
 }
 
-/// Packs numbers, counts or the bits of floats.
+/// Encodes integers, or the bits of floats.
 pub fn pack_numbers(values: &[u64], floats: bool) -> Vec<u8> {
     numbers::pack(values, floats)
 }
 
-/// Reads so many of what [`pack_numbers`] wrote.
+/// Decodes `count` values that [`pack_numbers`] wrote.
 pub fn unpack_numbers(bytes: &[u8], count: usize) -> Vec<u64> {
     numbers::unpack(bytes, count)
 }
 
-/// A history that has what some segments have, and goes on nowhere; and how many of them are damaged.
+/// Loads `segments` into a read-only history. Also returns the number of damaged segments.
 pub fn history(tiers: &[(i64, i64)], max_bytes: usize, segments: &[&[u8]]) -> (History, usize) {
     let mut store = Store::new(tiers, max_bytes);
     let damaged = log::read_slices(&mut store, segments);
-    (History::at_rest(store, Claim::new(Kept::History, max_bytes)), damaged)
+    (History::detached(store, Claim::new(Kept::History, max_bytes)), damaged)
 }
 
-/// A segment with these rows, whatever they say, and checksums that are right.
+/// Builds a segment with valid checksums from arbitrary row payloads.
 pub fn segment(step: i64, finest: bool, number: u64, payloads: &[Vec<u8>]) -> Vec<u8> {
     log::assemble(step, finest, number, payloads)
 }
 
-/// The rows of a sound segment.
+/// Returns the row payloads of an undamaged segment.
 pub fn payloads(segment: &[u8]) -> Vec<Vec<u8>> {
-    log::take_apart(segment)
+    log::split_rows(segment)
 }

@@ -1,8 +1,10 @@
-//! A panic's last generation: what threads recorded since the last one reaches the disk before a panic can end the process.
+//! Writes a final snapshot on panic, so that recent updates reach the disk before the process can
+//! end.
 //!
-//! The first history with a directory installs a panic hook for the process, which also calls the previous one. The thread that
-//! panics may be inside a record, or hold a lock that a generation needs. So another thread makes it, and the hook waits for that no
-//! longer than [`PATIENCE`]. A program that catches panics has one generation more a second at most.
+//! The first history with a directory installs a process-wide panic hook, which also calls the
+//! previous hook. The panicking thread may be in the middle of an update, or hold a lock that a
+//! snapshot needs. Another thread therefore takes the snapshot, and the hook waits for at most
+//! [`WRITE_TIMEOUT`]. A program that catches panics takes at most one extra snapshot per second.
 
 use crate::SharedStore;
 use std::panic;
@@ -12,56 +14,56 @@ use std::thread;
 use std::time::{Duration, Instant};
 use tachometer_engine::runtime::EngineHandle;
 
-/// How long a thread that panics waits.
-const PATIENCE: Duration = Duration::from_millis(250);
-/// How long the next panic does without.
-const PAUSE: Duration = Duration::from_secs(1);
+/// The longest that a panicking thread waits.
+const WRITE_TIMEOUT: Duration = Duration::from_millis(250);
+/// The minimum time between two snapshots caused by panics.
+const MIN_INTERVAL: Duration = Duration::from_secs(1);
 
-type Kept = (EngineHandle, Weak<SharedStore>);
+type Watched = (EngineHandle, Weak<SharedStore>);
 
-static KEPT: Mutex<Vec<Kept>> = Mutex::new(Vec::new());
+static WATCHED: Mutex<Vec<Watched>> = Mutex::new(Vec::new());
 
-/// Has a panic write the last generation of `engine` to this history.
+/// Registers `history` to receive a final snapshot of `engine` on panic.
 pub(crate) fn watch(engine: EngineHandle, history: &Arc<SharedStore>) {
     static HOOK: Once = Once::new();
     HOOK.call_once(|| {
-        let before = panic::take_hook();
+        let previous_hook = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
             write();
-            before(info);
+            previous_hook(info);
         }));
     });
-    let mut kept = KEPT.lock().unwrap_or_else(PoisonError::into_inner);
-    kept.retain(|(_, history)| history.strong_count() > 0);
-    kept.push((engine, Arc::downgrade(history)));
+    let mut watched = WATCHED.lock().unwrap_or_else(PoisonError::into_inner);
+    watched.retain(|(_, history)| history.strong_count() > 0);
+    watched.push((engine, Arc::downgrade(history)));
 }
 
 fn write() {
     static LAST: Mutex<Option<Instant>> = Mutex::new(None);
-    let kept = match KEPT.try_lock() {
-        Ok(kept) => kept.clone(),
-        Err(TryLockError::Poisoned(kept)) => kept.into_inner().clone(),
+    let watched = match WATCHED.try_lock() {
+        Ok(watched) => watched.clone(),
+        Err(TryLockError::Poisoned(watched)) => watched.into_inner().clone(),
         Err(TryLockError::WouldBlock) => return,
     };
-    // Whoever else has it writes.
+    // If another thread holds the lock, that thread writes the snapshot.
     let Ok(mut last) = LAST.try_lock() else { return };
-    if last.is_some_and(|last| last.elapsed() < PAUSE) {
+    if last.is_some_and(|last| last.elapsed() < MIN_INTERVAL) {
         return;
     }
     *last = Some(Instant::now());
     drop(last);
     let (done, is_done) = mpsc::channel::<()>();
     let writer = move || {
-        for (engine, history) in kept {
+        for (engine, history) in watched {
             let Some(history) = history.upgrade() else { continue };
             engine.refresh();
             if let Some(log) = history.log.get() {
-                log.queue.wait(false, PATIENCE);
+                log.queue.wait(false, WRITE_TIMEOUT);
             }
         }
         drop(done);
     };
     if thread::Builder::new().name("tachometer-panic".to_owned()).spawn(writer).is_ok() {
-        let _ = is_done.recv_timeout(PATIENCE);
+        let _ = is_done.recv_timeout(WRITE_TIMEOUT);
     }
 }

@@ -82,7 +82,7 @@ struct SharedStore {
     log: OnceLock<OnDisk>,
     /// Whether the engine has a manual clock, and can therefore take snapshots faster than they are written.
     is_manual: bool,
-    /// What it may keep, and how often it takes a generation.
+    /// The history's share of the memory budget. `pace` limits how often it stores a snapshot.
     claim: Claim,
     pace: Pace,
 }
@@ -90,7 +90,7 @@ struct SharedStore {
 impl Subscriber for SharedStore {
     fn published(&self, snapshot: &Snapshot) {
         self.pace.want();
-        // A generation that is left out is in the next one; but series that end with it would not be.
+        // A skipped snapshot is included in the next one, except for series that end with it.
         let is_left_out = || self.held.lock().layout.id == snapshot.columns().layout.id;
         if !self.pace.wait().is_zero() && is_left_out() {
             return;
@@ -125,8 +125,8 @@ impl Subscriber for SharedStore {
 }
 
 impl History {
-    /// One that no engine adds to.
-    fn at_rest(store: Store, claim: Claim) -> History {
+    /// Creates a history that is not attached to an engine.
+    fn detached(store: Store, claim: Claim) -> History {
         let (held, own) = (Arc::new(Held::new(store)), OwnMetrics::default());
         let (log, pace) = (OnceLock::new(), Pace::new(Work::History));
         let shared =
@@ -171,7 +171,7 @@ impl History {
         self.read(name, labels, millis(from), millis(to))
     }
 
-    /// The store with its past, if the reader waits for it.
+    /// Locks the store, after waiting for it to load unless the current query opts out.
     fn store(&self) -> MutexGuard<'_, Store> {
         #[cfg(feature = "promql")]
         if self.loaded(Duration::ZERO).is_err() && tachometer_query::current::skips_waiting() {
@@ -202,7 +202,7 @@ impl History {
         let store = self.store();
         let rows = store.rows(after, to);
         let named = || {
-            // Series of one metric share its definition, and most stand side by side.
+            // The series of one metric share its definition, and most of them are adjacent.
             let mut last: Option<(*const Definition, bool)> = None;
             store.series.iter().flatten().filter(move |series| {
                 let definition = &series.key.definition;
@@ -215,7 +215,7 @@ impl History {
         let carries = |series: &&store::series::Series| has_labels(&series.key.labels, labels);
         let read = |series| Some((series, store.read(series, &rows)?));
         let found: Vec<_> = named().filter(carries).filter_map(read).collect();
-        // With an upgrade a metric may have become another: then it is what it was last.
+        // An upgrade may have changed the metric's definition. Use the most recent one.
         if let Some((last, _)) =
             found.iter().max_by_key(|(one, _)| (one.live, one.in_layout, one.seen))
         {

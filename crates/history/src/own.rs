@@ -1,4 +1,4 @@
-//! What a history counts about itself: in the engine's registry, if the engine records its own metrics.
+//! The history's self-monitoring metrics, which are registered if the engine has those enabled.
 
 use super::log;
 use super::store::{Counts, Store};
@@ -9,12 +9,12 @@ use tachometer_engine::runtime::register_own_metrics;
 use tachometer_engine::{Counter, EnumFamily, Error, Gauge, Histogram, Registry, Unit};
 
 tachometer_engine::labels! {
-    /// Why rows left the history: their tier's span was over, or all bytes were taken.
+    /// Why data was deleted: it expired, or the size limit was reached.
     enum Deleted("reason") { Age = "age", Bytes = "bytes" }
 }
 
 tachometer_engine::labels! {
-    /// Why rows were not written: too many waited, or the disk had no room or refused.
+    /// Why rows were not written: the queue was full, or the write failed.
     enum Unwritten("reason") { Waiting = "waiting", Failed = "failed" }
 }
 
@@ -72,12 +72,12 @@ pub fn own_declarations() -> Vec<Bundle> {
     vec![InMemory::declaration(), OnDisk::declaration()]
 }
 
-/// The log's metrics, with what it had counted when they were last shown.
-type OfLog = (OnDisk, Mutex<log::Counts>);
+/// The log's metrics, and its counts at their last update.
+type LogMetrics = (OnDisk, Mutex<log::Counts>);
 
-/// A history's metrics, and its log's if it has one; records nothing if they are off.
+/// The metrics of a history and of its log, if any. Records nothing if self-monitoring is off.
 #[derive(Debug, Default)]
-pub(super) struct OwnMetrics(Option<(InMemory, Option<OfLog>)>);
+pub(super) struct OwnMetrics(Option<(InMemory, Option<LogMetrics>)>);
 
 impl OwnMetrics {
     pub(super) fn register(registry: &Registry, on_disk: bool) -> Result<OwnMetrics, Error> {
@@ -88,7 +88,7 @@ impl OwnMetrics {
         Ok(OwnMetrics(own?))
     }
 
-    /// After a generation; `before` is what the store had counted before it.
+    /// Updates the metrics after a snapshot. `before` has the store's counts from before it.
     pub(super) fn appended(
         &self,
         store: &Store,
@@ -110,7 +110,7 @@ impl OwnMetrics {
         own.append.record_duration(took);
         if let (Some((own, last)), Some(counts)) = (log, counts) {
             let mut last = last.lock().unwrap_or_else(PoisonError::into_inner);
-            own.show(&counts, &last);
+            own.update(&counts, &last);
             if let Some(opened) = opened {
                 own.damaged_segments.set(opened.damaged as f64);
                 own.damaged_bytes.set(opened.damaged_bytes as f64);
@@ -122,7 +122,7 @@ impl OwnMetrics {
 }
 
 impl OnDisk {
-    fn show(&self, now: &log::Counts, last: &log::Counts) {
+    fn update(&self, now: &log::Counts, last: &log::Counts) {
         self.bytes.set(now.bytes as f64);
         self.segments.set(now.segments as f64);
         self.written.add(now.written_bytes - last.written_bytes);

@@ -1,11 +1,11 @@
-//! How columns become bytes. Nothing in here knows series, tiers or times.
+//! Compression of columns. This module is independent of series, tiers and timestamps.
 //!
 //! | module | packs | used for |
 //! |---|---|---|
-//! | [`numbers`] | a block of counters or gauges, by their differences | closed blocks of coarse tiers |
-//! | [`pieces`] | the same, some numbers at a time | open blocks and the finest tier |
-//! | [`plain`] | what rows added to a histogram, as bytes that are read fast | open blocks and the finest tier |
-//! | [`dense`] | the same in the fewest bytes, by a range coder | closed blocks of coarse tiers |
+//! | [`numbers`] | a block of scalars, delta-encoded | closed blocks of coarse tiers |
+//! | [`pieces`] | scalars, a few at a time | open blocks and the finest tier |
+//! | [`plain`] | histogram gains, fast to decode | open blocks and the finest tier |
+//! | [`dense`] | histogram gains, range-coded for size | closed blocks of coarse tiers |
 
 mod bits;
 pub(crate) mod dense;

@@ -1,7 +1,7 @@
 //! The builder of a history: its settings, their limits, and the start.
 
 use crate::conditions::Conditions;
-use crate::held::{Beginning, Held, Waiting};
+use crate::held::{Held, StartState, Waiting};
 use crate::log::{Directory, OnDisk, Place, Queue, look};
 use crate::own::OwnMetrics;
 use crate::store::axis::millis;
@@ -109,7 +109,7 @@ impl HistoryBuilder {
         if let Some(Err(reason)) = &directory {
             conditions.unopened(reason);
         }
-        // A manual clock does not tell how long the registry existed before the engine.
+        // A manual clock cannot measure how long the registry existed before the engine.
         let zero = match handle.is_by_hand() {
             true => Zero::EngineStart,
             false => {
@@ -129,7 +129,7 @@ impl HistoryBuilder {
         let subscriber: Weak<dyn Subscriber> = weak;
         handle.subscribe(subscriber, |latest, fresh| {
             let latest = latest.map(|_| handle.latest());
-            let beginning = Beginning { now: handle.now(), latest, fresh, zero, same_run };
+            let beginning = StartState { now: handle.now(), latest, fresh, zero, same_run };
             let mut store = shared.held.lock();
             store.begin(&beginning);
             let (engine, later) = (handle.clone(), Vec::new());
@@ -139,7 +139,7 @@ impl HistoryBuilder {
             let queue = Arc::new(Queue::new(shared.held.lock().tiers.len()));
             let place = Place { path, disk_bytes: self.disk_bytes, run, queue };
             let _ = shared.log.set(OnDisk::start(shared.held.clone(), place, directory)?);
-            // One that is driven by hand has generations when its driver says so.
+            // With a manual clock, only the caller decides when snapshots are taken.
             if !handle.is_by_hand() {
                 last::watch(handle, &shared);
             }
@@ -193,7 +193,7 @@ impl HistoryBuilder {
         let claim = Claim::new(Kept::History, self.max_bytes);
         let (store, opened) = look(&path, claim.limit(), &mut progress)?;
         claim.hold(store.bytes());
-        let history = History::at_rest(store, claim);
+        let history = History::detached(store, claim);
         let _ = history.shared.held.opened.set(opened);
         Ok(history)
     }

@@ -1,8 +1,9 @@
-//! All series' columns in all tiers, behind the history's lock.
+//! The columns of all series in all tiers, protected by the history's lock.
 //!
-//! A generation is a row of the finest tier. A row of a coarser tier is the last generation of a step; it is made when the
-//! first generation of the next step comes. If a series begins anew within a step (it expired and came back, a counter fell),
-//! the step gets an extra row before that, so every tier has what the series counted until then.
+//! Each snapshot is a row of the finest tier. A coarser tier stores the last snapshot of each step,
+//! once the first snapshot of the next step arrives. If a series is reset within a step (it expired
+//! and reappeared, or a counter decreased), the step gets an extra row before the reset, so that
+//! every tier has the series' final value.
 
 mod admission;
 pub(crate) mod axis;
@@ -26,7 +27,7 @@ use crate::store::admission::Admission;
 use crate::store::axis::{Axis, millis};
 use crate::store::bound::Packing;
 use crate::store::layouts::Ids;
-use crate::store::rows::PACE_OF_REST;
+use crate::store::rows::MIN_HOLD_INTERVAL;
 use crate::store::series::{Key, Series};
 use crate::store::tier::{Part, Tier};
 use crate::store::track::Class;
@@ -43,28 +44,29 @@ pub(crate) const BATCH: usize = 16;
 /// While there are rules, series are evicted rather than retained for less than this many milliseconds.
 pub(crate) const SHORTEST_RETENTION: i64 = 60_000;
 
-/// Stands for a series that was refused.
+/// The ID of a series that was refused.
 pub(crate) const REFUSED: u32 = u32::MAX;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Counts {
     pub(crate) generations: u64,
-    /// Rows of coarser tiers that were made before their step was over: as a series began anew, or at the bound.
+    /// Rows of coarser tiers added before the end of their step, because of a reset or the memory
+    /// limit.
     pub(crate) early_rows: u64,
-    /// Chunks that left because their tier's span was over.
+    /// Chunks dropped because they expired.
     pub(crate) aged: u64,
-    /// Chunks that left because all bytes were taken.
+    /// Chunks dropped because of the memory limit.
     pub(crate) displaced: u64,
     /// Ended series that no rule read, removed early to make room. This does not degrade monitoring.
     pub(crate) ended_evicted: u64,
-    /// Series that there was no room for.
+    /// Series refused because of the memory limit.
     pub(crate) refused: u64,
 }
 
 /// When the series of the first generation were zero.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Zero {
-    /// When the engine started, which the first generation tells.
+    /// At the engine's start, whose time is taken from the first snapshot.
     EngineStart,
     /// At this time, in milliseconds.
     At(i64),
@@ -90,7 +92,8 @@ pub(crate) struct Store {
     pub(crate) values: Vec<u64>,
     /// The [`Series::class`] of each series, by ID.
     pub(crate) classes: Vec<Class>,
-    /// Series that the last generation does not have, and that some tier has not shown to the end.
+    /// Series that are absent from the last snapshot, and whose final value some tier has yet to
+    /// store.
     pub(crate) leaving: Vec<u32>,
     /// Series that rules record, which no layout has.
     #[cfg(feature = "promql")]
@@ -99,31 +102,32 @@ pub(crate) struct Store {
     #[cfg(feature = "promql")]
     pub(crate) has_scrapes: bool,
     pub(crate) axis: Axis,
-    /// What came before the series of the first generation. All later ones are new.
+    /// The origin of the series in the first snapshot. Series that appear later are new.
     pub(crate) first: Origin,
-    /// What came before series that a log had, where the next generation has them: nothing, as it is another process's;
-    /// or what history did not see.
+    /// The origin of loaded series that reappear in the next snapshot: new if another process wrote
+    /// the log, and unknown otherwise.
     pub(crate) anew: Origin,
-    /// Whether the last generation has what was counted before the history began. All tiers need it, to count from there.
+    /// Whether the last snapshot includes updates from before the history started. Every tier needs
+    /// it as a baseline.
     is_base: bool,
-    /// The time of the last row that a log had.
+    /// The time of the last row loaded from a log.
     pub(crate) replayed: Option<i64>,
-    /// What waits for the past, while that is being read.
+    /// The backlog, while the persisted history is loading.
     pub(crate) waiting: Option<Waiting>,
-    /// Where rows are written down, too.
+    /// The log to which rows are also written.
     pub(crate) log: Option<Log>,
     pub(crate) max_bytes: usize,
-    /// Bytes of series that they take as long as they are here.
+    /// The fixed memory cost of all stored series, in bytes.
     pub(crate) fixed: usize,
     /// Bytes of the definitions of series that the engine does not have.
     pub(crate) definitions: usize,
-    /// Bytes of columns.
+    /// The memory used by columns, in bytes.
     pub(crate) columns: usize,
     pub(crate) chunks: usize,
     /// Closed blocks whose columns are not all packed.
     pub(crate) packing: VecDeque<Packing>,
     pub(crate) counts: Counts,
-    /// Kept for its memory.
+    /// A scratch buffer, kept to reuse its allocation.
     pub(crate) gain: Gain,
 }
 
@@ -137,7 +141,7 @@ impl Store {
         Store { tiers, axis, max_bytes, ..Store::default() }
     }
 
-    /// Appends a generation. `origin` is what came before series that no generation had yet.
+    /// Appends a snapshot. `origin` applies to series that appear for the first time.
     pub(crate) fn append(&mut self, snapshot: &Snapshot, origin: Origin) {
         let (last, columns) = (self.axis.last(), snapshot.columns());
         let time = self.axis.place(snapshot.moment());
@@ -156,14 +160,14 @@ impl Store {
         let breaks =
             relayout.as_ref().is_some_and(|one| self.begins_anew(one)) || changed.iter().any(falls);
         let is_base = std::mem::replace(&mut self.is_base, origin == Origin::Unknown);
-        let mut rare = false;
+        let mut skips_packing = false;
         for tier in 1..self.tiers.len() {
             let Some(last) = last else { break };
             let over = self.tiers[tier].step_of(last) != self.tiers[tier].step_of(time);
             if self.tiers[tier].shown < self.counts.generations && (over || breaks || is_base) {
                 self.counts.early_rows += u64::from(!over && breaks);
-                rare |= !self.push_row(tier, last, &Gains::default())
-                    && self.tiers[tier].pace >= PACE_OF_REST;
+                skips_packing |= !self.push_row(tier, last, &Gains::default())
+                    && self.tiers[tier].pace >= MIN_HOLD_INTERVAL;
             }
         }
         self.counts.generations += 1;
@@ -182,8 +186,9 @@ impl Store {
             let over = (self.tiers[tier].pace.saturating_sub(1) as usize).clamp(least, most);
             self.add_held(tier, self.ids.histograms.len().div_ceil(over));
         }
-        // A generation that compares all histograms with a coarser tier's last row has enough to do.
-        if !rare {
+        // Skip compression if this snapshot already compared all histograms with a coarser tier's
+        // last row.
+        if !skips_packing {
             self.pack();
         }
         self.limit_ended();
@@ -235,7 +240,7 @@ impl Store {
         }
     }
 
-    /// Ends the series that all tiers have shown to their end.
+    /// Ends the series whose final value all tiers have stored.
     pub(crate) fn release_ended(&mut self) {
         let shown = self.tiers.iter().map(|tier| tier.shown).min().unwrap_or_default();
         let mut leaving = std::mem::take(&mut self.leaving);
@@ -255,8 +260,9 @@ impl Store {
         self.leaving = leaving;
     }
 
-    /// The rows of `after` (exclusive) to `to` (inclusive) and the one before them: of the finest tier as far as it
-    /// reaches, and before that of coarser ones. By time.
+    /// Returns the rows from `after` (exclusive) to `to` (inclusive) and the preceding row, in time
+    /// order. They come from the finest tier as far back as it reaches, and from coarser tiers
+    /// before that.
     pub(crate) fn parts(&self, after: i64, to: i64) -> Vec<Part> {
         let (mut newest_first, mut to) = (Vec::new(), to);
         for (at, tier) in self.tiers.iter().enumerate() {
@@ -269,8 +275,8 @@ impl Store {
                 tier.parts(at, after, to, true, &mut newest_first);
                 break;
             }
-            // Both tiers have this row: up to it the coarser one tells, from there on this one, and nothing is told
-            // twice. Rows of this one may be missing, where a log was damaged.
+            // Switch tiers at a row that both have, so that nothing is counted twice. This tier may
+            // lack rows if the log was damaged.
             let seam = coarser.and_then(|coarser| tier.first_in_common(coarser, oldest));
             if seam.is_none_or(|seam| seam < to) {
                 let from = seam.unwrap_or(oldest - 1).max(after);
@@ -282,14 +288,15 @@ impl Store {
         newest_first
     }
 
-    /// The times between which rows are kept, on the axis.
+    /// The axis times of the oldest and newest retained rows.
     pub(crate) fn kept(&self) -> Option<(i64, i64)> {
         let oldest = self.tiers.iter().filter_map(Tier::oldest).min()?;
         let newest = self.tiers.iter().filter_map(Tier::newest).max()?;
         Some((oldest, newest))
     }
 
-    /// What a series that is no histogram showed in the last generation; `None` if that did not have it.
+    /// The value of a scalar series in the last snapshot, or `None` if it was absent or is a
+    /// histogram.
     #[cfg(feature = "promql")]
     pub(crate) fn shown(&self, series: &Series) -> Option<u64> {
         let is_shown = series.live && series.class != Class::Histogram;

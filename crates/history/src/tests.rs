@@ -1,4 +1,4 @@
-//! What only the inside shows: that bytes and chunks are counted right, whatever happens.
+//! Tests that need access to the store's internals, such as its accounting of bytes and chunks.
 
 use crate::History;
 use crate::column::Origin;
@@ -13,19 +13,19 @@ use tachometer_engine::{
 };
 use test_support::loopback::wait_until;
 
-/// An engine that is driven by hand.
-struct Host {
+/// An engine with a manual clock.
+struct Fixture {
     registry: Registry,
     clock: ManualClock,
     engine: Engine,
 }
 
-impl Host {
-    fn new() -> Host {
+impl Fixture {
+    fn new() -> Fixture {
         let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
         let registry = Registry::new();
         let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
-        Host { registry, clock, engine }
+        Fixture { registry, clock, engine }
     }
 
     /// A metric with a label `at`.
@@ -33,12 +33,12 @@ impl Host {
         self.registry.metric(name, "Of a test.").label("at", at.to_string())
     }
 
-    /// A metric whose series go some seconds after their last record.
-    fn brief(&self, name: &str, seconds: u64) -> MetricBuilder<'_> {
+    /// A metric whose series expire `seconds` after their last update.
+    fn expiring(&self, name: &str, seconds: u64) -> MetricBuilder<'_> {
         self.registry.metric(name, "Of a test.").expire_after(Duration::from_secs(seconds))
     }
 
-    /// Appends a generation, a second after the last.
+    /// Advances the clock by a second, and appends a snapshot.
     fn append(&self, store: &mut Store) -> Arc<Snapshot> {
         self.clock.advance(Duration::from_secs(1));
         let snapshot = self.engine.refresh();
@@ -48,22 +48,22 @@ impl Host {
     }
 }
 
-/// A store of series that come and go, and of `many` gauges that stay and move.
-fn run(max_bytes: usize, generations: u64, many: usize) -> Store {
-    let host = Host::new();
-    let counters: Family<Counter, 1> = host.brief("work_total", 7).family(["key"]).unwrap();
-    let sizes: Family<Histogram, 1> = host.brief("size", 7).family(["key"]).unwrap();
-    host.metric("still", 0).gauge().unwrap().set(1.0);
-    let gauge = |at: usize| host.metric("level", at).gauge().unwrap();
+/// Fills a store with short-lived series, and with `many` permanent gauges that keep changing.
+fn run(max_bytes: usize, count: u64, many: usize) -> Store {
+    let fixture = Fixture::new();
+    let counters: Family<Counter, 1> = fixture.expiring("work_total", 7).family(["key"]).unwrap();
+    let sizes: Family<Histogram, 1> = fixture.expiring("size", 7).family(["key"]).unwrap();
+    fixture.metric("still", 0).gauge().unwrap().set(1.0);
+    let gauge = |at: usize| fixture.metric("level", at).gauge().unwrap();
     let moving: Vec<Gauge> = (0..many).map(gauge).collect();
     let mut store = Store::new(&[(1_000, 300_000), (15_000, 3_600_000)], max_bytes);
     let (mut dropped, mut last) = (0, 0);
-    for at in 0..generations {
+    for at in 0..count {
         let key = format!("{}", at * 7 / 100 % 9);
         counters.at([&key]).add(at * at % 1_009);
         (0..at % 4).for_each(|more| sizes.at([&key]).record(at * 1_003 + more));
         moving.iter().zip(1..).for_each(|(one, by)| one.set((at * at * by % 1_013) as f64 / 4.0));
-        host.append(&mut store);
+        fixture.append(&mut store);
         assert!(store.bytes() <= max_bytes, "{} of {max_bytes} bytes", store.bytes());
         dropped += u64::from(store.chunks < last);
         last = store.chunks;
@@ -73,35 +73,35 @@ fn run(max_bytes: usize, generations: u64, many: usize) -> Store {
 }
 
 #[test]
-fn bytes_are_counted_right() {
+fn byte_accounting_matches_a_recount() {
     let aging = run(64 << 20, 6_700, 0);
     assert!(aging.counts.aged > 0);
     assert_eq!((aging.counts.displaced, aging.counts.refused), (0, 0));
-    assert_eq!(aging.packing.len(), 0, "all is packed");
+    assert_eq!(aging.packing.len(), 0, "all columns are compressed");
     let full = run(40 << 10, 3_000, 0);
     assert!(full.counts.displaced > 0);
     assert_eq!(full.counts.refused, 0);
 }
 
 #[test]
-fn bytes_are_counted_right_while_rows_wait() {
-    // Where only open blocks are there to go, and where there may be closed ones.
+fn byte_accounting_matches_a_recount_while_rows_are_staged() {
+    // One limit leaves only open blocks to drop; the other may also leave closed ones.
     let displaced = [88, 104].map(|kib| run(kib << 10, 1_500, 40).counts.displaced);
     assert!(displaced[0] > 0);
     let store = run(64 << 20, 1_500, 40);
-    assert!(store.tiers.iter().any(|tier| tier.staged.slots() > 0), "a part of the rows waits");
+    assert!(store.tiers.iter().any(|tier| tier.staged.slots() > 0), "some rows are staged");
     assert!(store.counts.aged > 0);
 }
 
 #[test]
-fn what_waits_is_told_as_what_was_handed_out() {
-    let host = Host::new();
-    let gauge = |at: usize| host.metric(["level", "noise"][at % 2], at).gauge().unwrap();
+fn staged_scalars_are_read_like_flushed_ones() {
+    let fixture = Fixture::new();
+    let gauge = |at: usize| fixture.metric(["level", "noise"][at % 2], at).gauge().unwrap();
     let gauges: Vec<Gauge> = (0..100).map(gauge).collect();
-    let late: Family<Counter, 1> = host.brief("late_total", 3).family(["key"]).unwrap();
+    let late: Family<Counter, 1> = fixture.expiring("late_total", 3).family(["key"]).unwrap();
     let mut store = Store::new(&[(1_000, 600_000), (15_000, 3_600_000)], 64 << 20);
-    // The time of each generation, and its numbers: what the store is to tell.
-    let mut shown: Vec<(i64, Vec<f64>)> = Vec::new();
+    // The expected time and values of each snapshot.
+    let mut snapshots: Vec<(i64, Vec<f64>)> = Vec::new();
     let (mut waited, mut unclosed) = (0, 0);
     for step in 0..1_000u64 {
         let number = |at: u64| match at % 5 {
@@ -110,12 +110,12 @@ fn what_waits_is_told_as_what_was_handed_out() {
         };
         let numbers: Vec<f64> = (0..100).map(number).collect();
         gauges.iter().zip(&numbers).for_each(|(one, number)| one.set(*number));
-        // A series comes and goes in the middle of what waits.
+        // Add a series that expires while rows are staged.
         if step % 100 == 57 || step % 240 == 236 {
             late.at(["a"]).inc();
         }
-        host.append(&mut store);
-        shown.push((store.axis.last().unwrap(), numbers));
+        fixture.append(&mut store);
+        snapshots.push((store.axis.last().unwrap(), numbers));
         let mut tracks = store.series.iter().flatten().map(|series| &series.tracks[0]);
         let is_behind = tracks.any(|track| !track.has_row(store.tiers[0].rows));
         waited += u64::from(is_behind && store.tiers[0].staged.slots() > 0);
@@ -125,14 +125,14 @@ fn what_waits_is_told_as_what_was_handed_out() {
         if step % 23 != 0 && !(238..252).contains(&(step % 240)) {
             continue;
         }
-        // The finest tier has at least so many.
-        let last = &shown[shown.len().saturating_sub(300)..];
+        // The finest tier retains at least 300 rows.
+        let last = &snapshots[snapshots.len().saturating_sub(300)..];
         let rows = store.rows(last[0].0 - 1, i64::MAX);
         for series in store.series.iter().flatten() {
             let Some(at) = series.key.label("at") else { continue };
             let at: usize = at.parse().unwrap();
             let mut found = Vec::new();
-            store.read(series, &rows).expect("it is there").scalars(|time, value| {
+            store.read(series, &rows).expect("the series is stored").scalars(|time, value| {
                 found.push((time, series.key.number(value.expect("in each row"))));
             });
             found.retain(|(time, _)| *time >= last[0].0);
@@ -140,34 +140,31 @@ fn what_waits_is_told_as_what_was_handed_out() {
             assert_eq!(found, expected, "series {at} in step {step}");
         }
     }
-    assert!(waited > 500, "{waited} generations left rows that wait");
-    assert!(
-        unclosed > 5,
-        "{unclosed} generations saw a column that its block's end has not come to"
-    );
+    assert!(waited > 500, "{waited} snapshots left staged rows");
+    assert!(unclosed > 5, "{unclosed} snapshots left an open column in a closed block");
 }
 
 #[test]
-fn histograms_that_wait_are_told_as_what_was_handed_out() {
-    let host = Host::new();
-    let size = |at: usize| host.metric("size", at).histogram().unwrap();
+fn held_histograms_are_read_like_flushed_ones() {
+    let fixture = Fixture::new();
+    let size = |at: usize| fixture.metric("size", at).histogram().unwrap();
     let sizes: Vec<Histogram> = (0..10).map(size).collect();
-    let late: Family<Counter, 1> = host.brief("late_total", 3).family(["key"]).unwrap();
+    let late: Family<Counter, 1> = fixture.expiring("late_total", 3).family(["key"]).unwrap();
     let mut store = Store::new(&[(1_000, 300_000), (15_000, 7_200_000)], 64 << 20);
-    let (mut shown, mut waited) = (Vec::new(), 0);
+    let (mut snapshots, mut waited) = (Vec::new(), 0);
     for step in 0..4_000u64 {
         for (one, at) in sizes.iter().zip(0..) {
-            // Some stand still, and some begin late.
+            // Some histograms start late and then stay constant.
             let many = if at % 5 == 4 { u64::from(step == 40 * at) } else { step % 4 };
             (0..many).for_each(|more| one.record((step * 7_919 + more * 104_729 * at) % 60_000));
         }
-        // A series comes and goes in the middle of what waits, and at all places of a step.
+        // Add a series that expires while histograms are held, at every offset within a step.
         if step % 97 == 0 {
             late.at(["a"]).inc();
         }
-        let snapshot = host.append(&mut store);
+        let snapshot = fixture.append(&mut store);
         let sizes = |at: usize| snapshot.histogram_with("size", &[("at", &at.to_string())]).ok();
-        shown.push((store.axis.last().unwrap(), (0..10).map(sizes).collect::<Vec<_>>()));
+        snapshots.push((store.axis.last().unwrap(), (0..10).map(sizes).collect::<Vec<_>>()));
         let holds = store.by_key.values().any(|&id| store.tiers[1].staged.held(id).is_some());
         waited += u64::from(holds);
         if !holds && step % 29 != 0 {
@@ -179,23 +176,23 @@ fn histograms_that_wait_are_told_as_what_was_handed_out() {
         let rows = Rows { parts: parts.into(), after: 0, start: None };
         let Some(newest) = store.tiers[1].newest() else { continue };
         let (_, last) =
-            shown.iter().find(|(time, _)| *time == newest).expect("it was a generation");
+            snapshots.iter().find(|(time, _)| *time == newest).expect("the row matches a snapshot");
         for series in store.series.iter().flatten().filter(|series| series.key.is_histogram()) {
             let at: usize = series.key.label("at").unwrap().parse().unwrap();
-            let read = store.read(series, &rows).expect("it is there").gained(0, i64::MAX);
+            let read = store.read(series, &rows).expect("the series is stored").gained(0, i64::MAX);
             let read = read.histogram(&series.key.definition);
-            let last = last[at].as_ref().expect("it was there");
+            let last = last[at].as_ref().expect("the snapshot has the histogram");
             assert!(read.buckets().eq(last.buckets()), "series {at} in step {step}");
             assert_eq!(read.sum(), last.sum(), "series {at} in step {step}");
         }
     }
-    assert!(waited > 800, "{waited} generations left histograms that wait");
+    assert!(waited > 800, "{waited} snapshots left held histograms");
 }
 
 #[test]
-fn a_column_is_read_and_counted_while_a_part_of_it_is_packed() {
-    let host = Host::new();
-    let size = |at: usize| host.metric("size", at).histogram().unwrap();
+fn a_partly_compressed_column_is_readable_and_accounted_for() {
+    let fixture = Fixture::new();
+    let size = |at: usize| fixture.metric("size", at).histogram().unwrap();
     let sizes: Vec<Histogram> = (0..3).map(size).collect();
     let mut store = Store::new(&[(1_000, 86_400_000)], 64 << 20);
     let mut partly = 0;
@@ -205,28 +202,29 @@ fn a_column_is_read_and_counted_while_a_part_of_it_is_packed() {
                 one.record(1_000 + (step * 7_919 + more * 104_729) % (50_000 + at as u64))
             });
         }
-        host.append(&mut store);
-        let part = store.packing.iter().any(|packing| packing.is_amid());
+        fixture.append(&mut store);
+        let part = store.packing.iter().any(|packing| packing.is_in_progress());
         partly += u64::from(part);
         if part && partly % 5 == 0 || step == 699 {
             let rows = store.rows(0, i64::MAX);
             for series in store.series.iter().flatten().filter(|series| series.key.is_histogram()) {
-                let reading = store.read(series, &rows).expect("it is there");
+                let reading = store.read(series, &rows).expect("the series is stored");
                 let all = reading.gained(0, i64::MAX);
                 // The histogram began with the first row.
                 assert_eq!(all.histogram(&series.key.definition).count(), 60 * (step + 1));
             }
         }
     }
-    assert!(partly > 8, "{partly} generations left a column packed in part");
-    assert_eq!(store.packing.len(), 0, "all is packed");
+    assert!(partly > 8, "{partly} snapshots left a partly compressed column");
+    assert_eq!(store.packing.len(), 0, "all columns are compressed");
 }
 
 #[test]
 fn a_row_visits_only_the_series_that_changed() {
-    let host = Host::new();
-    let gauges: Vec<Gauge> = (0..100).map(|at| host.metric("level", at).gauge().unwrap()).collect();
-    let _size = host.metric("size", 0).histogram().unwrap();
+    let fixture = Fixture::new();
+    let gauges: Vec<Gauge> =
+        (0..100).map(|at| fixture.metric("level", at).gauge().unwrap()).collect();
+    let _size = fixture.metric("size", 0).histogram().unwrap();
     let mut store = Store::new(&[(1_000, 300_000), (15_000, 3_600_000)], 64 << 20);
     // The series whose columns have grown since their first row.
     let visited = |store: &Store| {
@@ -237,23 +235,24 @@ fn a_row_visits_only_the_series_that_changed() {
     for step in 0..100 {
         gauges[7].set(step.into());
         match step {
-            40 => host.metric("level", 100).gauge().unwrap().set(1.0),
+            40 => fixture.metric("level", 100).gauge().unwrap().set(1.0),
             60 => gauges[9].unregister(),
             _ => {}
         }
-        host.append(&mut store);
+        fixture.append(&mut store);
     }
     assert_eq!(visited(&store), ["7", "9", "100"]);
 }
 
 #[test]
 fn numbers_are_right_after_the_block_of_their_staged_rows_was_dropped() {
-    let host = Host::new();
-    let gauges: Vec<Gauge> = (0..300).map(|at| host.metric("level", at).gauge().unwrap()).collect();
+    let fixture = Fixture::new();
+    let gauges: Vec<Gauge> =
+        (0..300).map(|at| fixture.metric("level", at).gauge().unwrap()).collect();
     let mut store = Store::new(&[(1_000, 86_400_000)], 64 << 20);
     for step in 0..240 {
         gauges.iter().for_each(|one| one.set(step.into()));
-        host.append(&mut store);
+        fixture.append(&mut store);
     }
     // The limit falls just as the block has closed.
     store.max_bytes = store.bytes() - 1;
@@ -261,7 +260,7 @@ fn numbers_are_right_after_the_block_of_their_staged_rows_was_dropped() {
     assert_eq!(store.kept(), None);
     store.max_bytes = 64 << 20;
     for _ in 0..70 {
-        host.append(&mut store);
+        fixture.append(&mut store);
     }
     let rows = store.rows(0, i64::MAX);
     for series in store.series.iter().flatten().filter(|one| one.key.definition.name == "level") {
@@ -276,13 +275,13 @@ fn numbers_are_right_after_the_block_of_their_staged_rows_was_dropped() {
 fn a_directory_that_is_opened_late_does_not_continue_the_previous_process() {
     let path = std::env::temp_dir().join(format!("tachometer-history-late-{}", std::process::id()));
     for (start, increment) in [(0, 100), (60, 1)] {
-        let host = Host::new();
-        host.clock.advance(Duration::from_secs(start));
-        let work = host.metric("work_total", 0).counter().unwrap();
+        let fixture = Fixture::new();
+        fixture.clock.advance(Duration::from_secs(start));
+        let work = fixture.metric("work_total", 0).counter().unwrap();
         let held = Arc::new(Held::new(Store::new(&[(1_000, 300_000)], 64 << 20)));
         let step = || {
             work.add(increment);
-            host.append(&mut held.lock());
+            fixture.append(&mut held.lock());
         };
         step();
         let (directory, queue) = (Directory::open(&path).unwrap(), Arc::new(Queue::new(1)));

@@ -1,4 +1,5 @@
-//! Columns of closed blocks. They never change, are packed a few at a time, and are shared with readers.
+//! Columns of closed blocks. Their values are immutable; they are compressed a few at a time and
+//! shared with readers.
 
 use crate::column::{ALLOCATION, Base, Origin, Run, Runs, SHARED};
 use crate::packing::dense::{self, Dense};
@@ -10,32 +11,34 @@ use tachometer_engine::Precision;
 use tachometer_engine::columns::Gain;
 use tachometer_limits::HISTORY_BLOCK_ROWS;
 
-/// Fixed work of a histogram's column. The unit of work is packing one byte of numbers.
+/// The fixed work of compressing a histogram's column. One unit of work is compressing one byte of
+/// scalars.
 const GAINS_WORK: usize = 512;
-/// As much for each byte of its rows, where they are packed to the fewest.
+/// The work per byte of a histogram's rows in the dense encoding.
 const DENSE_WORK: usize = 10;
-/// As much for a column of numbers that stay in pieces.
+/// The work for a scalar column that stays in pieces.
 const SETTLING_WORK: usize = 128;
 
 #[derive(Clone, Debug)]
 pub(crate) enum Body {
-    /// In all rows the same number.
+    /// The same scalar in every row.
     Same(u64),
-    /// A number for each row, not packed as a whole.
+    /// One scalar per row, not yet compressed as a whole.
     Raw(Arc<Pieces>),
-    /// The same in one allocation, as the finest tier keeps it.
+    /// The pieces in a single allocation, as the finest tier stores them.
     Pieces(Arc<[u8]>),
-    /// Numbers, packed. There are most of these, and what would count who shares them is a part of their bytes.
+    /// Scalars, compressed as a whole. This is the most common variant, and a reference count would
+    /// be a significant part of its size.
     Packed(Box<[u8]>),
-    /// A histogram's, as it grew.
+    /// A histogram's rows, as they were appended.
     Gains(Arc<Gains>),
-    /// The same without room for more rows: as the finest tier keeps it.
+    /// A histogram's rows without spare capacity, as the finest tier stores them.
     Settled(Arc<Gains>),
-    /// The same in the fewest bytes, which take more time.
+    /// A histogram's rows in the dense encoding, which is the smallest but slower.
     DenseGains(Arc<[u8]>),
 }
 
-/// What a histogram had before the first row, and [rows](plain) of what it gained.
+/// A histogram's value before the first row, and its gain in each [row](plain).
 #[derive(Clone, Debug)]
 pub(crate) struct Gains {
     pub(crate) base: Base,
@@ -49,17 +52,17 @@ impl Gains {
     }
 }
 
-/// The work of packing so many numbers.
+/// The work of compressing a column of `rows` scalars.
 pub(crate) fn scalars_work(rows: usize, dense: bool) -> usize {
     if dense { 8 * rows } else { SETTLING_WORK }
 }
 
-/// The work of packing so many bytes of so many rows of a histogram.
+/// The work of compressing `rows` histogram rows that take `bytes` bytes.
 pub(crate) fn gains_work(bytes: usize, rows: usize, dense: bool) -> usize {
     GAINS_WORK + if dense { DENSE_WORK * (bytes + rows * dense::ROW_WORK) } else { 0 }
 }
 
-/// A closed column of a histogram that is being packed to the fewest bytes.
+/// An in-progress conversion of a closed histogram column to the dense encoding.
 #[derive(Debug)]
 pub(crate) struct DensePacking {
     gains: Arc<Gains>,
@@ -67,59 +70,61 @@ pub(crate) struct DensePacking {
 }
 
 impl DensePacking {
-    /// Does about so much of it; how much it was: nothing when all is packed.
+    /// Does approximately `work` units of work. Returns the work done, or 0 if it had already
+    /// finished.
     pub(crate) fn advance(&mut self, work: usize) -> usize {
         DENSE_WORK * self.packer.advance(&self.gains.rows, work.div_ceil(DENSE_WORK))
     }
 
-    /// Bytes that it takes until it is over.
+    /// The memory held until the conversion finishes, in bytes.
     pub(crate) fn heap(&self) -> usize {
         self.packer.heap() + ALLOCATION
     }
 }
 
-/// A column of a closed block; or of several, one after the other, in which nothing changed.
+/// The column of one closed block, or of consecutive blocks in which the series did not change.
 #[derive(Clone, Debug)]
 pub(crate) struct Chunk {
     pub(crate) first: u32,
     pub(crate) last: u32,
-    /// Of the first block; in the others the series was there in all rows.
+    /// The runs in the first block. In later blocks the series is present in every row.
     runs: Runs,
     body: Body,
 }
 
 impl Chunk {
-    /// A column of one block.
+    /// Creates the chunk of a single block.
     pub(crate) fn new(block: u32, runs: Runs, body: Body) -> Chunk {
         Chunk { first: block, last: block, runs, body }
     }
 
-    /// A histogram's rows, unless they take the fewest bytes.
-    fn grown(&self) -> Option<&Arc<Gains>> {
+    /// Returns a histogram's rows, unless they are densely encoded.
+    fn plain_gains(&self) -> Option<&Arc<Gains>> {
         match &self.body {
             Body::Gains(gains) | Body::Settled(gains) => Some(gains),
             _ => None,
         }
     }
 
-    /// Takes in the chunk of the next block, if nothing changed in it. That block has `rows` rows.
+    /// Absorbs the chunk of the next block, which has `rows` rows, if the series did not change in
+    /// it. Returns `true` in that case.
     pub(crate) fn extend(&mut self, next: &Chunk, rows: usize) -> bool {
-        let quiet = match (&self.body, &next.body) {
+        let is_unchanged = match (&self.body, &next.body) {
             (Body::Same(mine), Body::Same(next)) => mine == next,
             _ => {
-                let both = self.grown().zip(next.grown());
+                let both = self.plain_gains().zip(next.plain_gains());
                 // A histogram that restarted in the first block no longer has that block's base.
                 usize::from(self.runs.first.len) == self.runs.len()
                     && both.is_some_and(|(mine, next)| mine.rows.is_empty() && next.rows.is_empty())
             }
         };
         // A whole block continues from the last row of the block before.
-        let joins = quiet && self.last + 1 == next.first && next.runs.is_whole(rows);
+        let joins = is_unchanged && self.last + 1 == next.first && next.runs.is_whole(rows);
         self.last += u32::from(joins);
         joins
     }
 
-    /// Leaves out the blocks before `block`.
+    /// Drops the blocks before `block`.
     pub(crate) fn advance(&mut self, block: u32, rows: usize) {
         if self.first < block {
             self.first = block;
@@ -127,12 +132,12 @@ impl Chunk {
         }
     }
 
-    /// Whether it waits to be packed.
-    pub(crate) fn is_loose(&self) -> bool {
+    /// Whether the chunk has yet to be compressed.
+    pub(crate) fn needs_packing(&self) -> bool {
         matches!(self.body, Body::Raw(_) | Body::Gains(_))
     }
 
-    /// About how many bytes of numbers are packed in the time that packing it takes.
+    /// The estimated work of compressing the chunk. See [`GAINS_WORK`] for the unit.
     pub(crate) fn work(&self, dense: bool) -> usize {
         match &self.body {
             Body::Raw(values) => scalars_work(values.len(), dense),
@@ -141,7 +146,8 @@ impl Chunk {
         }
     }
 
-    /// The packing of it to the fewest bytes, some rows at a time; `None` if it is not for that.
+    /// Starts an incremental conversion to the dense encoding. Returns `None` if the chunk is not
+    /// eligible.
     pub(crate) fn dense_packing(&self, precision: Precision) -> Option<DensePacking> {
         let Body::Gains(gains) = &self.body else { return None };
         let base = (!gains.rows.is_empty()).then(|| gains.base.gain())?;
@@ -149,18 +155,19 @@ impl Chunk {
         Some(DensePacking { gains: gains.clone(), packer: Box::new(packer) })
     }
 
-    /// Whether it is the one that is packed there.
+    /// Whether `packing` is compressing this chunk.
     pub(crate) fn is_of(&self, packing: &DensePacking) -> bool {
         matches!(&self.body, Body::Gains(gains) if Arc::ptr_eq(gains, &packing.gains))
     }
 
-    /// Takes over what was packed.
+    /// Replaces the body with the result of `packing`.
     pub(crate) fn take_dense(&mut self, packing: DensePacking) {
         self.body = Body::DenseGains(packing.packer.finish().into());
         self.runs.settle();
     }
 
-    /// Packs it at once: numbers to the fewest bytes, if that is asked for; else so that nothing takes room for more.
+    /// Compresses the chunk in one step. Scalars get the smallest encoding if `dense` is set;
+    /// otherwise this only frees spare capacity.
     pub(crate) fn pack(&mut self, floats: bool, dense: bool) {
         self.body = match &self.body {
             Body::Raw(values) if !dense => Body::Pieces(values.settled(floats)),
@@ -185,7 +192,7 @@ impl Chunk {
         body + self.runs.heap()
     }
 
-    /// In which of the `rows` of `block` the series was there.
+    /// The runs of the series in `block`, which has `rows` rows.
     pub(crate) fn runs(&self, block: u32, rows: usize) -> impl Iterator<Item = Run> + '_ {
         let whole = Runs::whole(rows).first;
         let own = (block == self.first).then(|| self.runs.iter());
@@ -193,14 +200,15 @@ impl Chunk {
         own.into_iter().flatten().chain(later)
     }
 
-    /// Whether the series was there before the block, and goes on in its first row.
+    /// Whether the first row of `block` continues the series from the previous block.
     pub(crate) fn continues(&self, block: u32) -> bool {
         let first = self.runs.first;
         block != self.first
             || (first.len > 0 && first.start == 0 && first.origin == Origin::Continues)
     }
 
-    /// The numbers, one for each row in which the series was there. A histogram has zeros.
+    /// Returns one scalar for each row that contains the series. For a histogram, they are all
+    /// zero.
     pub(crate) fn values(&self) -> Vec<u64> {
         match &self.body {
             Body::Raw(values) => values.values(),
@@ -211,21 +219,21 @@ impl Chunk {
         }
     }
 
-    /// One of the [numbers](Chunk::values).
+    /// Returns one of the [values](Chunk::values).
     pub(crate) fn value(&self, index: usize) -> u64 {
         let value = match &self.body {
             Body::Same(value) => Some(*value),
             Body::Raw(values) => values.value(index),
             Body::Pieces(bytes) => pieces::value(bytes, index),
             Body::Packed(bytes) => {
-                numbers::unpack_some(bytes, self.runs.len(), index + 1).get(index).copied()
+                numbers::unpack_prefix(bytes, self.runs.len(), index + 1).get(index).copied()
             }
             _ => None,
         };
         value.unwrap_or_default()
     }
 
-    /// What a histogram had before the first row.
+    /// The value of a histogram before the first row.
     pub(crate) fn base(&self, precision: Precision) -> Option<Gain> {
         match &self.body {
             Body::Gains(gains) | Body::Settled(gains) => gains.base.gain(),
@@ -234,7 +242,7 @@ impl Chunk {
         }
     }
 
-    /// What a histogram had before the gain of `row`, in which a run with this origin starts.
+    /// The value of a histogram before the gain of `row`, in which a run with this origin starts.
     pub(crate) fn base_at(&self, row: usize, origin: Origin, precision: Precision) -> Option<Gain> {
         match (origin, self.runs.base(row)) {
             (Origin::New, _) => None,
@@ -243,7 +251,8 @@ impl Chunk {
         }
     }
 
-    /// Calls `each` with these rows of `block` in which a histogram gained something; some as one, if they may be `joined`.
+    /// Calls `each` for those `rows` of `block` in which a histogram has a gain. If the flag is
+    /// set, several rows may be merged into one call.
     pub(crate) fn gained(
         &self,
         block: u32,
@@ -256,7 +265,7 @@ impl Chunk {
 
     /// The total of the sums that a histogram gained in these rows of `block`.
     pub(crate) fn gained_sum(&self, block: u32, precision: Precision, rows: Range<usize>) -> u128 {
-        if let Some(gains) = self.grown().filter(|_| block == self.first) {
+        if let Some(gains) = self.plain_gains().filter(|_| block == self.first) {
             return plain::sum(&gains.rows, rows.start as u32..rows.end as u32);
         }
         let mut sum = 0_u128;

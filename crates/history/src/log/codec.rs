@@ -1,4 +1,5 @@
-//! The numbers of a row as bytes, and back. Reading never panics: bytes that no encoder wrote are an error with a reason.
+//! Encodes and decodes the numbers in a row. Decoding never panics: invalid input yields an error
+//! with a reason.
 
 use crate::packing::plain::varint;
 
@@ -10,7 +11,7 @@ pub(super) fn put(out: &mut Vec<u8>, mut value: u64) {
     out.push(value as u8);
 }
 
-/// Small differences of either sign take few bytes.
+/// Writes a zigzag varint, so that small values of either sign take few bytes.
 pub(super) fn put_signed(out: &mut Vec<u8>, value: i64) {
     put(out, ((value << 1) ^ (value >> 63)) as u64);
 }
@@ -20,7 +21,7 @@ pub(super) fn put_text(out: &mut Vec<u8>, text: &str) {
     out.extend_from_slice(text.as_bytes());
 }
 
-/// The bits in which a float differs from the one before: without the bytes at either end that are zero.
+/// Writes the XOR of a float with the previous one, without its leading and trailing zero bytes.
 pub(super) fn put_float(out: &mut Vec<u8>, bits: u64, last: u64) {
     let differing = bits ^ last;
     let lead = (differing.leading_zeros() / 8).min(7) as usize;
@@ -29,7 +30,7 @@ pub(super) fn put_float(out: &mut Vec<u8>, bits: u64, last: u64) {
     out.extend_from_slice(&differing.to_be_bytes()[lead..8 - trail]);
 }
 
-/// Ordinals as gaps, counts, and the sum.
+/// Writes each bucket as the gap from the previous ordinal and a count, followed by the sum.
 pub(super) fn put_gain(out: &mut Vec<u8>, buckets: &[(u32, u64)], sum: u128) {
     put(out, buckets.len() as u64);
     let mut next = 0;
@@ -41,7 +42,7 @@ pub(super) fn put_gain(out: &mut Vec<u8>, buckets: &[(u32, u64)], sum: u128) {
     varint(out, sum);
 }
 
-/// What is left to be read of a row.
+/// The unread remainder of a row.
 #[derive(Debug)]
 pub(super) struct Input<'a>(pub(super) &'a [u8]);
 
@@ -107,7 +108,7 @@ impl<'a> Input<'a> {
         self.number().map(|value| (value >> 1) as i64 ^ -((value & 1) as i64))
     }
 
-    /// How many of something follow, each of at least a byte.
+    /// Reads the length of a list whose items take at least one byte each.
     #[inline]
     pub(super) fn count(&mut self) -> Result<usize, &'static str> {
         let count = self.number()?;

@@ -1,4 +1,4 @@
-//! Decodes the rows of one segment. A row takes effect only once all of it was read.
+//! Decodes the rows of one segment. A row takes effect only once it has been read completely.
 
 use super::codec::Input;
 use super::encode::{KINDS, UNITS, flags};
@@ -18,17 +18,17 @@ use tachometer_engine::{Buckets, Definition, Kind};
 
 /// The state of a series in a segment.
 #[derive(Debug)]
-struct Named {
+struct SeriesState {
     class: Class,
-    /// Whether the last row had it.
-    there: bool,
+    /// Whether the last row contained the series.
+    is_present: bool,
     /// The number of buckets that a histogram can have.
     ordinals: u32,
     /// Its last number, or the count of a histogram.
     bits: u64,
 }
 
-impl Named {
+impl SeriesState {
     /// Validates a histogram's gain at the end of `payload`, and returns its position there.
     #[inline]
     fn gain(
@@ -46,16 +46,16 @@ impl Named {
 #[derive(Clone, Debug)]
 pub(super) enum Content {
     Scalar(u64),
-    /// The position in the payload of all that a histogram has.
+    /// The position of a histogram's cumulative value in the payload.
     Histogram(Range<usize>),
 }
 
-/// A series that came or began anew.
+/// A series that was added or reset.
 #[derive(Debug)]
-pub(super) struct Came {
+pub(super) struct Added {
     pub(super) number: usize,
     pub(super) origin: Origin,
-    /// When it began, and whether it is known that it began from zero.
+    /// The series' start time. `unknown` is set unless it is known to have started from zero.
     pub(super) began: i64,
     pub(super) unknown: bool,
     pub(super) content: Content,
@@ -66,8 +66,8 @@ pub(super) struct Row {
     pub(super) time: i64,
     /// The series that get the segment's next numbers.
     pub(super) named: Vec<Key>,
-    pub(super) gone: Vec<usize>,
-    pub(super) came: Vec<Came>,
+    pub(super) removed: Vec<usize>,
+    pub(super) added: Vec<Added>,
     /// The numbers that changed, with their new values.
     pub(super) scalars: Vec<(usize, u64)>,
     /// The histograms that changed, with the positions of their gains in the payload.
@@ -78,7 +78,7 @@ pub(super) struct Row {
 #[derive(Debug, Default)]
 pub(super) struct Names {
     definitions: HashMap<String, Arc<Definition>, foldhash::fast::RandomState>,
-    /// By their encoding.
+    /// Keyed by their encoded bytes.
     labels: HashMap<Box<[u8]>, Labels, foldhash::fast::RandomState>,
 }
 
@@ -112,16 +112,16 @@ impl Names {
     }
 }
 
-/// What the rows of a segment build on.
+/// The state that carries over from row to row within a segment.
 #[derive(Debug, Default)]
 pub(super) struct Decoder {
     definitions: Vec<Arc<Definition>>,
-    series: Vec<Named>,
+    series: Vec<SeriesState>,
     time: i64,
 }
 
 impl Decoder {
-    /// Reads a row. After an error nothing more can be read.
+    /// Decodes a row. The decoder is unusable after an error.
     pub(super) fn read(
         &mut self,
         payload: &[u8],
@@ -132,23 +132,23 @@ impl Decoder {
         self.time = self.time.checked_add(input.signed()?).ok_or("a timestamp is too large")?;
         row.time = self.time;
         row.named.clear();
-        row.gone.clear();
-        row.came.clear();
+        row.removed.clear();
+        row.added.clear();
         row.scalars.clear();
         row.gains.clear();
         let mut last = -1;
         for _ in 0..input.count()? {
             let number = self.number(input, &mut last)?;
             let series = &mut self.series[number];
-            if !std::mem::take(&mut series.there) {
+            if !std::mem::take(&mut series.is_present) {
                 return Err("a row removes an unknown series");
             }
-            row.gone.push(number);
+            row.removed.push(number);
         }
         let mut last = -1;
         for _ in 0..input.count()? {
-            let came = self.came((payload, input), &mut last, names, &mut row.named)?;
-            row.came.push(came);
+            let added = self.added((payload, input), &mut last, names, &mut row.named)?;
+            row.added.push(added);
         }
         let mut last = -1;
         let changes = input.count()?;
@@ -158,7 +158,7 @@ impl Decoder {
         for _ in 0..changes {
             let number = self.number(input, &mut last)?;
             let series = &mut self.series[number];
-            if !series.there {
+            if !series.is_present {
                 return Err("a row changes an unknown series");
             }
             series.bits = match series.class {
@@ -185,29 +185,29 @@ impl Decoder {
         Ok(*last as usize)
     }
 
-    fn came(
+    fn added(
         &mut self,
         (payload, input): (&[u8], &mut Input<'_>),
         last: &mut i64,
         names: &mut Names,
         named: &mut Vec<Key>,
-    ) -> Result<Came, &'static str> {
-        let says = input.byte()?;
-        let origin = match says & (flags::NEW | flags::UNKNOWN) {
+    ) -> Result<Added, &'static str> {
+        let flag_bits = input.byte()?;
+        let origin = match flag_bits & (flags::NEW | flags::UNKNOWN) {
             0 => Origin::Continues,
             flags::NEW => Origin::New,
             flags::UNKNOWN => Origin::Unknown,
             _ => return Err("a series has conflicting start flags"),
         };
-        if says & !flags::ALL != 0 {
+        if flag_bits & !flags::ALL != 0 {
             return Err("a flag is unknown");
         }
-        let number = if says & flags::NAMED != 0 {
-            let key = self.key(input, names, says & flags::SUMMARY_SUM != 0)?;
+        let number = if flag_bits & flags::NAMED != 0 {
+            let key = self.key(input, names, flag_bits & flags::SUMMARY_SUM != 0)?;
             let class = Class::of(key.definition.kind);
             let explicit = explicit::buckets(&key.definition).unwrap_or(0);
             let ordinals = (explicit + most_ordinals(key.definition.precision)) as u32;
-            self.series.push(Named { class, there: false, ordinals, bits: 0 });
+            self.series.push(SeriesState { class, is_present: false, ordinals, bits: 0 });
             named.push(key);
             self.series.len() - 1
         } else {
@@ -215,7 +215,7 @@ impl Decoder {
         };
         let age = i64::try_from(input.number()?).map_err(|_| "a timestamp is too large")?;
         let series = &mut self.series[number];
-        series.there = true;
+        series.is_present = true;
         let content = if series.class == Class::Histogram {
             series.bits = 0;
             Content::Histogram(series.gain(payload, input)?)
@@ -225,8 +225,8 @@ impl Decoder {
             series.bits = u64::from_le_bytes(*bits);
             Content::Scalar(series.bits)
         };
-        let unknown = says & flags::BEGAN_UNKNOWN != 0;
-        Ok(Came { number, origin, began: self.time.saturating_sub(age), unknown, content })
+        let unknown = flag_bits & flags::BEGAN_UNKNOWN != 0;
+        Ok(Added { number, origin, began: self.time.saturating_sub(age), unknown, content })
     }
 
     fn key(

@@ -1,7 +1,7 @@
 //! The directory of a log: creates and locks it, and reads the headers of its segments.
 
 use super::Damage;
-use super::format::{self, HEADER, Header, Unfit};
+use super::format::{self, HEADER, Header, HeaderError};
 use super::writer::Segment;
 use std::fs::{DirEntry, File, OpenOptions};
 use std::io::{self, ErrorKind, Read as _, Write as _};
@@ -9,34 +9,34 @@ use std::path::{Path, PathBuf};
 use tachometer_engine::Error;
 use tachometer_log::{Locked, create_private_folder, may_pass, open_or_create};
 
-/// The lock file. It marks the directory as a history's, and its lock says that a process uses it.
+/// The lock file. It marks the directory as a history's, and is locked while a process uses it.
 const LOCK: &str = "tachometer-history.lock";
 
 /// A segment to be read.
 #[derive(Debug)]
 pub(super) struct Found {
     pub(super) header: Header,
-    /// What the header was read from.
+    /// The encoded header.
     pub(super) bytes: Vec<u8>,
-    /// Open behind the header.
+    /// Positioned after the header.
     pub(super) file: File,
     pub(super) segment: Segment,
 }
 
-/// A directory that this process alone uses.
+/// A directory that this process has locked.
 #[derive(Debug)]
 pub(crate) struct Directory {
     pub(super) path: PathBuf,
     pub(super) lock: Locked,
-    /// By number: the order in which they were begun.
+    /// Sorted by segment number, which is the order of creation.
     pub(super) found: Vec<Found>,
-    /// Segments of which nothing can be read. They take room.
+    /// Unreadable segments, which still count towards the size limit.
     pub(super) lost: Vec<Segment>,
     pub(super) next_number: u64,
     pub(super) damage: Vec<Damage>,
 }
 
-fn refused(path: &Path, attempt: &str, error: &io::Error) -> Error {
+fn io_error(path: &Path, attempt: &str, error: &io::Error) -> Error {
     let advice = match error.kind() {
         ErrorKind::NotFound => "; create the parent directory first",
         ErrorKind::PermissionDenied => {
@@ -55,40 +55,40 @@ fn refused(path: &Path, attempt: &str, error: &io::Error) -> Error {
     }
 }
 
-fn unfit(path: &Path, reason: String) -> Error {
+fn invalid_directory(path: &Path, reason: String) -> Error {
     Error::InvalidSetting { setting: "directory", reason: format!("{}: {reason}", path.display()) }
 }
 
 impl Directory {
-    /// Makes the directory if there is none, locks it, and looks what segments it has. Gives the reason back if that may succeed
-    /// later.
+    /// Creates the directory if necessary, locks it, and lists its segments. The inner error is the
+    /// reason for a failure that is worth retrying.
     pub(crate) fn open(path: &Path) -> Result<Result<Directory, String>, Error> {
-        let made = create_private_folder(path);
-        if let Err(error) = made
+        let created = create_private_folder(path);
+        if let Err(error) = created
             && error.kind() != ErrorKind::AlreadyExists
         {
-            let refused = refused(path, "create the directory", &error);
+            let io_error = io_error(path, "create the directory", &error);
             return if may_pass(error.kind()) {
-                Ok(Err(refused.to_string()))
+                Ok(Err(io_error.to_string()))
             } else {
-                Err(refused)
+                Err(io_error)
             };
         }
         let name =
             |entry: io::Result<DirEntry>| Ok(entry?.file_name().to_string_lossy().into_owned());
         let names = std::fs::read_dir(path).and_then(|all| all.map(name).collect());
         let names: Vec<String> =
-            names.map_err(|error| refused(path, "list the directory", &error))?;
-        // A copy may lack the lock.
+            names.map_err(|error| io_error(path, "list the directory", &error))?;
+        // A copied directory may lack the lock file.
         let is_own = |name: &String| name == LOCK || format::number_of(name).is_some();
         if !names.is_empty() && !names.iter().any(is_own) {
             let reason =
                 "the directory contains other files and no history; choose an empty directory";
-            return Err(unfit(path, reason.into()));
+            return Err(invalid_directory(path, reason.into()));
         }
         let lock = match lock(path)? {
             Ok(lock) => lock,
-            Err(why) => return Ok(Err(why)),
+            Err(reason) => return Ok(Err(reason)),
         };
         let mut numbers: Vec<(u64, String)> = names
             .into_iter()
@@ -105,28 +105,28 @@ impl Directory {
             damage: Vec::new(),
         };
         for (number, name) in numbers {
-            directory.look_at(number, path.join(name))?;
+            directory.read_header(number, path.join(name))?;
         }
         Ok(Ok(directory))
     }
 
-    /// Whose counts the last segment has.
+    /// The ID of the registry that wrote the last segment.
     pub(crate) fn run(&self) -> Option<u64> {
         self.found.last().map(|last| last.header.run)
     }
 
     /// Reads the header of a segment.
-    fn look_at(&mut self, number: u64, path: PathBuf) -> Result<(), Error> {
+    fn read_header(&mut self, number: u64, path: PathBuf) -> Result<(), Error> {
         let read = |path: &Path| {
             let file = OpenOptions::new().read(true).write(true).open(path);
-            let file = or_read(path, file)?;
+            let file = or_read_only(path, file)?;
             let mut bytes = Vec::with_capacity(HEADER);
             (&file).take(HEADER as u64).read_to_end(&mut bytes)?;
             let length = file.metadata()?.len();
             io::Result::Ok((file, bytes, length))
         };
         let (file, bytes, length) =
-            read(&path).map_err(|error| refused(&path, "read the history segment", &error))?;
+            read(&path).map_err(|error| io_error(&path, "read the history segment", &error))?;
         let reason = match Header::read(&bytes) {
             Ok(header) if header.number == number => {
                 let segment = Segment { path, bytes: length, last: i64::MIN, span: header.span };
@@ -134,21 +134,21 @@ impl Directory {
                 return Ok(());
             }
             Ok(_) => "the file name does not match the segment number",
-            Err(Unfit::Version(version)) => {
+            Err(HeaderError::Version(version)) => {
                 let known = format::VERSION;
                 let reason = format!(
                     "the file has format version {version}, but this program supports up to {known}: \
                      upgrade the program, or choose another directory"
                 );
-                return Err(unfit(&path, reason));
+                return Err(invalid_directory(&path, reason));
             }
-            Err(Unfit::Foreign) => "the file is not a history segment and is left unchanged",
-            Err(Unfit::Torn) => {
-                // The process was killed when it had just made it: there is nothing in it.
+            Err(HeaderError::Foreign) => "the file is not a history segment and is left unchanged",
+            Err(HeaderError::Torn) => {
+                // The process was killed just after creating the file, so it has no rows.
                 let _ = std::fs::remove_file(&path);
                 "the header is truncated"
             }
-            Err(Unfit::Damaged) => {
+            Err(HeaderError::Damaged) => {
                 let path = path.clone();
                 self.lost.push(Segment { path, bytes: length, last: i64::MAX, span: 0 });
                 "the header is damaged"
@@ -159,32 +159,32 @@ impl Directory {
     }
 }
 
-/// The process that wrote its number into a lock.
+/// Reads the process ID from a lock file.
 fn holder(lock: &Path) -> Option<u32> {
     let mut holder = String::new();
     File::open(lock).ok()?.take(32).read_to_string(&mut holder).ok()?;
     holder.trim().parse().ok()
 }
 
-/// The file, or if the disk allows no more, for reading alone.
-fn or_read(path: &Path, opened: io::Result<File>) -> io::Result<File> {
+/// Falls back to opening the file read-only if the disk is full or read-only.
+fn or_read_only(path: &Path, opened: io::Result<File>) -> io::Result<File> {
     opened.or_else(|error| {
         if may_pass(error.kind()) { File::open(path).map_err(|_| error) } else { Err(error) }
     })
 }
 
-/// The locked file, or why there can be none yet.
+/// Locks the directory. The inner error is the reason for a failure that is worth retrying.
 fn lock(path: &Path) -> Result<Result<Locked, String>, Error> {
     let path = path.join(LOCK);
-    let file = match or_read(&path, open_or_create(&path)) {
+    let file = match or_read_only(&path, open_or_create(&path)) {
         Err(error) if may_pass(error.kind()) => {
-            return Ok(Err(refused(&path, "make", &error).to_string()));
+            return Ok(Err(io_error(&path, "make", &error).to_string()));
         }
-        opened => opened.map_err(|error| refused(&path, "open", &error))?,
+        opened => opened.map_err(|error| io_error(&path, "open", &error))?,
     };
     let lock = Locked::new(file).map_err(|error| {
         if error.kind() != ErrorKind::WouldBlock {
-            return refused(&path, "lock", &error);
+            return io_error(&path, "lock", &error);
         }
         let holder = holder(&path);
         let holder = holder.map_or("another process".to_owned(), |id| format!("process {id}"));
@@ -192,9 +192,9 @@ fn lock(path: &Path) -> Result<Result<Locked, String>, Error> {
             "{holder} keeps its history there: give each process its own directory, or stop the \
              other process first"
         );
-        unfit(path.parent().unwrap_or(&path), reason)
+        invalid_directory(path.parent().unwrap_or(&path), reason)
     })?;
-    // This process's number, for the next one's error. A failure does not matter.
+    // The process ID is only for another process's error message, so a failure is harmless.
     let _ = lock.set_len(0).and_then(|()| writeln!(&*lock, "{}", std::process::id()));
     Ok(Ok(lock))
 }

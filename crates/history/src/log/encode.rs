@@ -1,19 +1,20 @@
 //! Encodes the rows of one tier for its log, on the aggregator's thread.
 //!
-//! A row has what changed since the row before in the same segment: series that are gone; series that came or began anew,
-//! with all that they have, and in a segment's first row with their names; and what changed of the others. A segment's first
-//! row has all series, so each segment can be read by itself.
+//! A row holds the changes since the previous row of its segment: removed series; added or reset
+//! series, with their full values and, on first use in the segment, their names; and the deltas of
+//! the others. The first row of a segment contains all series, so each segment can be read
+//! independently.
 //!
-//! | part of a row | |
+//! | part of a row | content |
 //! |---|---|
-//! | time | milliseconds since the row before; in the first row since 1970 |
-//! | gone | count; the number of each |
-//! | came | count; of each: flags, definition and labels or number, when it began, all that it has |
-//! | changed | count; of each: number, and what it gained, or the changed bits of a float |
+//! | time | milliseconds since the previous row, or since the Unix epoch in the first row |
+//! | removed | count; then each series' number |
+//! | added | count; then each series' flags, definition and labels or number, age, full value |
+//! | changed | count; then each series' number, and its delta or the changed bits of a float |
 //!
 //! A float histogram has its bounds in its definition, and the counts and sums that [`explicit`] describes.
 //!
-//! Numbers of series are differences from the one before.
+//! Series numbers are delta-encoded.
 
 use super::codec::{put, put_float, put_gain, put_signed, put_text};
 use crate::column::Origin;
@@ -24,17 +25,17 @@ use std::sync::Arc;
 use tachometer_engine::columns::Gain;
 use tachometer_engine::{Definition, HistogramSnapshot, Kind, Unit};
 
-/// What the flags of a series that came say.
+/// The flags of an added series.
 pub(super) mod flags {
     /// Its definition and labels follow.
     pub(crate) const NAMED: u8 = 1;
-    /// What came before this row: nothing.
+    /// It started from zero after the previous row.
     pub(crate) const NEW: u8 = 2;
-    /// What came before this row is not known.
+    /// Its value before this row is unknown.
     pub(crate) const UNKNOWN: u8 = 4;
-    /// What came before it began is not known.
+    /// Its value before its start time is unknown.
     pub(crate) const BEGAN_UNKNOWN: u8 = 8;
-    /// The series that is named is the sum of a summary.
+    /// The newly named series is the sum of a summary.
     pub(crate) const SUMMARY_SUM: u8 = 16;
     pub(crate) const ALL: u8 = 31;
 }
@@ -66,17 +67,17 @@ pub(crate) enum Value<'a> {
     Histogram(&'a HistogramSnapshot, &'a Gain),
 }
 
-/// What a tier's log has of a series.
+/// The state of a series in a tier's log.
 #[derive(Clone, Copy, Debug)]
 struct SeriesInLog {
-    /// The segment in which it has a number, and that.
+    /// The last segment that assigned the series a number, and that number.
     segment: u32,
     number: u32,
-    /// Whether it is in the rows of that segment until it is removed.
-    is_there: bool,
-    /// Its last number.
+    /// Whether the series is present in that segment. It stays present until it is removed.
+    is_present: bool,
+    /// Its last scalar value.
     last: u64,
-    /// The row in which it began, and whether it is known that it began from zero.
+    /// The time of its first row. `unknown` is set unless it is known to have started from zero.
     began: i64,
     unknown: bool,
 }
@@ -85,22 +86,22 @@ impl SeriesInLog {
     const NONE: SeriesInLog = SeriesInLog {
         segment: 0,
         number: 0,
-        is_there: false,
+        is_present: false,
         last: 0,
         began: i64::MIN,
         unknown: true,
     };
 }
 
-/// Lines of a list of series, with the number of the last one.
+/// An encoded list of series, with the number of the last one for delta encoding.
 #[derive(Debug, Default)]
-struct Lines {
+struct SeriesList {
     bytes: Vec<u8>,
     count: u64,
     number: i64,
 }
 
-impl Lines {
+impl SeriesList {
     fn clear(&mut self) {
         self.bytes.clear();
         (self.count, self.number) = (0, -1);
@@ -112,69 +113,69 @@ impl Lines {
     }
 }
 
-/// The log of one tier, as it is written.
+/// Encodes the log of one tier.
 #[derive(Debug, Default)]
 pub(crate) struct Encoder {
-    /// By the store's numbers of the series.
+    /// Indexed by the store's series ID.
     places: Vec<SeriesInLog>,
-    /// Definitions of the segment by their address, which is theirs for as long as they are held.
+    /// The segment's definitions by address. Holding the `Arc` keeps the address from being reused.
     definitions: HashMap<usize, (u32, Arc<Definition>), foldhash::fast::RandomState>,
-    /// How many segments were begun.
+    /// The number of segments started so far.
     segment: u32,
-    /// How many series have numbers in this segment.
+    /// The number of series named in this segment.
     numbers: u32,
     first_time: i64,
     last_time: i64,
     time: i64,
-    /// Bytes of the segment, and of its first row alone.
+    /// The size of the segment, and of its first row.
     bytes: usize,
     key_bytes: usize,
-    /// Whether a segment is open, and the row is to be written.
+    /// Whether a segment is open, and whether the current row will be written.
     open: bool,
     recording: bool,
-    gone: Lines,
-    came: Lines,
-    changed: Lines,
+    removed: SeriesList,
+    added: SeriesList,
+    changed: SeriesList,
 }
 
 impl Encoder {
-    /// Whether the segment is to end before a row at `time`.
+    /// Whether a row at `time` needs a new segment.
     pub(super) fn is_over(&self, time: i64, longest: i64, largest: usize) -> bool {
         let full = self.bytes >= largest.max(4 * self.key_bytes);
         !self.open || full || time.saturating_sub(self.first_time) >= longest
     }
 
-    /// Begins a row, in a new segment if `anew`.
-    pub(super) fn begin(&mut self, time: i64, anew: bool) {
-        if anew {
+    /// Starts a row, and also a segment if `new_segment` is set.
+    pub(super) fn begin(&mut self, time: i64, new_segment: bool) {
+        if new_segment {
             self.segment += 1;
             (self.numbers, self.bytes, self.key_bytes) = (0, 0, 0);
             (self.first_time, self.last_time) = (time, 0);
             self.definitions.clear();
-            self.gone.clear();
+            self.removed.clear();
         }
         (self.time, self.open, self.recording) = (time, true, true);
-        self.came.clear();
+        self.added.clear();
         self.changed.clear();
     }
 
-    /// Begins a row that is not written down. The next one that is begins a segment.
-    pub(super) fn leave_out(&mut self, time: i64) {
+    /// Starts a row that will not be written. The next written row starts a new segment.
+    pub(super) fn skip_row(&mut self, time: i64) {
         (self.time, self.open, self.recording) = (time, false, false);
     }
 
-    /// Whether the segment has a series that is not gone.
+    /// Whether the series is present in the current segment.
     pub(crate) fn has(&self, id: u32) -> bool {
         let place = self.places.get(id as usize);
-        place.is_some_and(|place| place.is_there && place.segment == self.segment)
+        place.is_some_and(|place| place.is_present && place.segment == self.segment)
     }
 
-    /// Leaves a series out from the next row on.
+    /// Removes a series from the next row onward.
     pub(crate) fn remove(&mut self, id: u32) {
         if self.has(id) {
-            self.places[id as usize].is_there = false;
-            self.gone.count += 1;
-            self.gone.number(self.places[id as usize].number);
+            self.places[id as usize].is_present = false;
+            self.removed.count += 1;
+            self.removed.number(self.places[id as usize].number);
         }
     }
 
@@ -204,8 +205,8 @@ impl Encoder {
         if !known && key.is_none() {
             return;
         }
-        let there = std::mem::replace(&mut place.is_there, true) && known;
-        if there && before == Some(Origin::Continues) {
+        let is_present = std::mem::replace(&mut place.is_present, true) && known;
+        if is_present && before == Some(Origin::Continues) {
             match value {
                 Value::Scalar(value, _) if value == place.last => {}
                 Value::Histogram(_, gain) if gain.is_empty() => {}
@@ -223,31 +224,32 @@ impl Encoder {
                 }
             }
         } else {
-            let mut says = match origin {
+            let mut flag_bits = match origin {
                 Origin::Continues => 0,
                 Origin::New => flags::NEW,
                 Origin::Unknown => flags::UNKNOWN,
             };
-            says |= if place.unknown { flags::BEGAN_UNKNOWN } else { 0 };
-            says |= if known { 0 } else { flags::NAMED };
-            says |= if key.is_some_and(|key| key.is_summary_sum) { flags::SUMMARY_SUM } else { 0 };
-            self.came.count += 1;
-            self.came.bytes.push(says);
+            flag_bits |= if place.unknown { flags::BEGAN_UNKNOWN } else { 0 };
+            flag_bits |= if known { 0 } else { flags::NAMED };
+            flag_bits |=
+                if key.is_some_and(|key| key.is_summary_sum) { flags::SUMMARY_SUM } else { 0 };
+            self.added.count += 1;
+            self.added.bytes.push(flag_bits);
             if let Some(key) = key {
                 (place.segment, place.number) = (self.segment, self.numbers);
                 self.numbers += 1;
-                name(&mut self.came.bytes, &mut self.definitions, key);
+                encode_key(&mut self.added.bytes, &mut self.definitions, key);
             } else {
-                self.came.number(place.number);
+                self.added.number(place.number);
             }
-            put(&mut self.came.bytes, self.time.saturating_sub(place.began) as u64);
+            put(&mut self.added.bytes, self.time.saturating_sub(place.began) as u64);
             match value {
                 Value::Scalar(value, _) => {
-                    self.came.bytes.extend_from_slice(&value.to_le_bytes());
+                    self.added.bytes.extend_from_slice(&value.to_le_bytes());
                 }
                 Value::Histogram(now, _) => {
                     let all = explicit::whole(now);
-                    put_gain(&mut self.came.bytes, &all.buckets, all.sum);
+                    put_gain(&mut self.added.bytes, &all.buckets, all.sum);
                 }
             }
         }
@@ -256,16 +258,16 @@ impl Encoder {
         }
     }
 
-    /// Whether the row is to be written down.
+    /// Whether the current row will be written.
     pub(super) fn is_recording(&self) -> bool {
         self.recording
     }
 
-    /// Ends the row, and adds it to `out`; whether it begins a segment.
+    /// Finishes the row and appends it to `out`. Returns `true` if it is the first of a segment.
     pub(super) fn end(&mut self, out: &mut Vec<u8>) -> bool {
         let from = out.len();
         put_signed(out, self.time.wrapping_sub(self.last_time));
-        for lines in [&self.gone, &self.came, &self.changed] {
+        for lines in [&self.removed, &self.added, &self.changed] {
             put(out, lines.count);
             out.extend_from_slice(&lines.bytes);
         }
@@ -275,21 +277,21 @@ impl Encoder {
         if begins {
             self.key_bytes = self.bytes;
         }
-        self.gone.clear();
+        self.removed.clear();
         if begins {
             // This row named all series, so it is much larger than the next ones.
-            self.came = Lines::default();
+            self.added = SeriesList::default();
         }
         begins
     }
 
     /// Frees the buffers of the last row.
     pub(super) fn release_buffers(&mut self) {
-        (self.came, self.changed) = Default::default();
-        self.gone.bytes.shrink_to_fit();
+        (self.added, self.changed) = Default::default();
+        self.removed.bytes.shrink_to_fit();
     }
 
-    /// The series of a number is no more; the number may be another's.
+    /// Forgets a series, so that its ID can be reused.
     pub(super) fn forget(&mut self, id: u32) {
         self.remove(id);
         if let Some(place) = self.places.get_mut(id as usize) {
@@ -297,7 +299,7 @@ impl Encoder {
         }
     }
 
-    /// When a series began, of which a log that was read tells.
+    /// Restores the start time of a series from a loaded log.
     pub(super) fn remember(&mut self, id: u32, began: i64, unknown: bool) {
         self.make_room(id);
         self.places[id as usize] = SeriesInLog { began, unknown, ..SeriesInLog::NONE };
@@ -316,15 +318,15 @@ impl Encoder {
     }
 
     pub(super) fn heap(&self) -> usize {
-        let lines = [&self.gone, &self.came, &self.changed].map(|lines| lines.bytes.capacity());
+        let lines = [&self.removed, &self.added, &self.changed].map(|lines| lines.bytes.capacity());
         self.places.capacity() * size_of::<SeriesInLog>()
             + lines.iter().sum::<usize>()
             + self.definitions.capacity() * 32
     }
 }
 
-/// Tells who a series is.
-fn name(
+/// Encodes the definition and labels of a series.
+fn encode_key(
     out: &mut Vec<u8>,
     definitions: &mut HashMap<usize, (u32, Arc<Definition>), foldhash::fast::RandomState>,
     key: &Key,

@@ -1,18 +1,18 @@
-//! Segments: what a file begins with, and how records follow each other in it.
+//! The file format of a segment: a header followed by records.
 //!
-//! | bytes | of the header |
+//! | bytes | header field |
 //! |---|---|
 //! | 8 | `tachhist` |
 //! | 4 | version |
-//! | 4 | CRC-32 of the twelve bytes before: so much any version has |
+//! | 4 | CRC-32 of the preceding 12 bytes; all versions share the fields up to here |
 //! | 8, 8 | the tier's step and span, in milliseconds |
 //! | 1 | whether it is the finest tier |
-//! | 8 | the segment's number, which rises over all tiers |
-//! | 8 | whose counts these are: the registry's, drawn at random |
-//! | 4 | CRC-32 of the 33 bytes before |
+//! | 8 | the segment's number, from one sequence for all tiers |
+//! | 8 | the random ID of the registry |
+//! | 4 | CRC-32 of the preceding 33 bytes |
 //!
-//! Then records in the frames of [`tachometer_log`], each of which is one row. Their checksums are chained from the header:
-//! a row counts only where it was written. All numbers are little-endian.
+//! Each record is one row in a [`tachometer_log`] frame. Checksums are chained from the header, so
+//! a row is valid only at the position where it was written. All numbers are little-endian.
 
 use std::io::Read;
 use tachometer_limits::MAX_HISTORY_RECORD_BYTES;
@@ -22,10 +22,10 @@ use tachometer_log::{Checksum, FRAME, Scanned, scan, seal};
 pub(super) const VERSION: u32 = 2;
 const MAGIC: [u8; 8] = *b"tachhist";
 const PRELUDE: usize = 16;
-/// Bytes of a header.
+/// The size of a header, in bytes.
 pub(super) const HEADER: usize = PRELUDE + 33 + 4;
 
-/// What a segment says of itself.
+/// The header of a segment.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Header {
     pub(super) step: i64,
@@ -37,11 +37,11 @@ pub(super) struct Header {
 
 /// Why a file is not a segment of a known version.
 #[derive(Debug)]
-pub(super) enum Unfit {
+pub(super) enum HeaderError {
     Version(u32),
-    /// It does not even begin like one.
+    /// The magic bytes are wrong.
     Foreign,
-    /// It ends within its header.
+    /// The header is truncated.
     Torn,
     Damaged,
 }
@@ -61,29 +61,29 @@ impl Header {
         bytes
     }
 
-    /// The header at the beginning of `bytes`.
-    pub(super) fn read(bytes: &[u8]) -> Result<Header, Unfit> {
+    /// Parses the header at the start of `bytes`.
+    pub(super) fn read(bytes: &[u8]) -> Result<Header, HeaderError> {
         let (Some(prelude), whole) =
             (bytes.first_chunk::<PRELUDE>(), bytes.first_chunk::<HEADER>())
         else {
             let begins = MAGIC.starts_with(bytes.get(..8).unwrap_or(bytes));
-            return Err(if begins { Unfit::Torn } else { Unfit::Foreign });
+            return Err(if begins { HeaderError::Torn } else { HeaderError::Foreign });
         };
         if bytes.iter().all(|byte| *byte == 0) {
-            // Made before a loss of power, and not synced.
-            return Err(Unfit::Torn);
+            // The file was created but not synced before a power failure.
+            return Err(HeaderError::Torn);
         }
         if prelude[..8] != MAGIC {
-            return Err(Unfit::Foreign);
+            return Err(HeaderError::Foreign);
         }
         if crc32fast::hash(&prelude[..12]).to_le_bytes() != prelude[12..] {
-            return Err(Unfit::Damaged);
+            return Err(HeaderError::Damaged);
         }
         let version = u32::from_le_bytes(word(&prelude[8..]));
         if !(1..=VERSION).contains(&version) {
-            return Err(Unfit::Version(version));
+            return Err(HeaderError::Version(version));
         }
-        let body = &whole.ok_or(Unfit::Torn)?[PRELUDE..];
+        let body = &whole.ok_or(HeaderError::Torn)?[PRELUDE..];
         let header = Header {
             step: i64::from_le_bytes(word(body)),
             span: i64::from_le_bytes(word(&body[8..])),
@@ -92,18 +92,19 @@ impl Header {
             run: u64::from_le_bytes(word(&body[25..])),
         };
         if crc32fast::hash(&body[..33]).to_le_bytes() != body[33..] || header.step <= 0 {
-            return Err(Unfit::Damaged);
+            return Err(HeaderError::Damaged);
         }
         Ok(header)
     }
 }
 
-/// The first bytes, as many as are needed; there are always enough.
+/// Returns the first `N` bytes. Callers have already checked the length.
 fn word<const N: usize>(bytes: &[u8]) -> [u8; N] {
     bytes.first_chunk().copied().unwrap_or([0; N])
 }
 
-/// Calls `each` with the rows of a segment of `length` bytes, whose header was read already, until one is damaged or refused.
+/// Calls `each` with the rows that follow `header` in a segment of `length` bytes. Stops at the
+/// first row that is damaged or that `each` rejects.
 pub(super) fn rows(
     from: impl Read,
     header: &[u8],
@@ -114,7 +115,7 @@ pub(super) fn rows(
     scan(from, HEADER as u64..length, checksum, MAX_HISTORY_RECORD_BYTES, each)
 }
 
-/// A segment of these rows, none of which is empty.
+/// Builds a segment from non-empty rows.
 pub(crate) fn assemble(step: i64, finest: bool, number: u64, rows: &[Vec<u8>]) -> Vec<u8> {
     let mut bytes = Header { step, span: step, finest, number, run: 0 }.write();
     let mut checksum = Checksum::chained(&bytes);
@@ -127,8 +128,8 @@ pub(crate) fn assemble(step: i64, finest: bool, number: u64, rows: &[Vec<u8>]) -
     bytes
 }
 
-/// The rows of a segment, up to what is damaged.
-pub(crate) fn take_apart(segment: &[u8]) -> Vec<Vec<u8>> {
+/// Returns the rows of a segment, up to the first damaged one.
+pub(crate) fn split_rows(segment: &[u8]) -> Vec<Vec<u8>> {
     let Some((header, rest)) = segment.split_at_checked(HEADER) else { return Vec::new() };
     let mut found = Vec::new();
     rows(rest, header, segment.len() as u64, |row| {
@@ -143,7 +144,7 @@ pub(super) fn name(step: i64, number: u64) -> String {
     format!("{number:012}-{step}ms.history")
 }
 
-/// The number in the name of a segment's file, if it is one.
+/// Parses the segment number from a file name.
 pub(super) fn number_of(name: &str) -> Option<u64> {
     let (number, step) = name.strip_suffix("ms.history")?.split_once('-')?;
     let digits = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
@@ -155,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_are_known_by_their_names() {
+    fn only_segment_file_names_have_a_number() {
         assert_eq!(number_of(&name(15_000, 42)), Some(42));
         for other in ["x.history", "1-.history", "-1ms.history", "a-1ms.history", "1-1ms.historyx"]
         {

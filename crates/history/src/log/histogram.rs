@@ -22,7 +22,7 @@ pub(super) fn decode(input: &mut Input<'_>, gain: &mut Gain) {
     gain.sum = sum.unwrap_or_default();
 }
 
-/// Returns what `later` has more than `earlier`, or `None` if it has less in any bucket.
+/// Returns `later` minus `earlier`, or `None` if any bucket decreased.
 pub(super) fn difference(later: &Gain, earlier: &Gain) -> Option<Gain> {
     let mut before = earlier.buckets.iter().peekable();
     let mut buckets = Vec::with_capacity(later.buckets.len());
@@ -66,7 +66,7 @@ impl Histogram {
         self.pending.len() - before
     }
 
-    /// Loads the place where the next gain goes. The result means nothing.
+    /// Prefetches the memory for the next gain. The result is meaningless.
     pub(super) fn touch(&self) -> u64 {
         self.pending.last().copied().unwrap_or_default().into()
     }

@@ -1,11 +1,11 @@
-//! Looks into the directory of a history that is another process's, or was one's: without a lock, and without writing.
+//! Loads the history directory of another process, running or not, without locking or writing.
 //!
-//! The process may go on meanwhile. It appends to segments, of which so much is read as was there, and deletes old ones, which are
-//! then left out.
+//! The process may keep running meanwhile. Rows that it appends after a segment was opened are
+//! ignored, and so are segments that it deletes before they are opened.
 
 use super::Damage;
-use super::format::{self, HEADER, Header, Unfit};
-use super::reading::{Opened, Piece, read_pieces};
+use super::format::{self, HEADER, Header, HeaderError};
+use super::reading::{Opened, SegmentReader, load_segments};
 use crate::store::Store;
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -16,7 +16,7 @@ use tachometer_engine::{Error, Moment};
 use tachometer_limits::{DEFAULT_HISTORY_TIERS, MAX_HISTORY_TIERS};
 use tachometer_log::Stopped;
 
-fn refused(path: &Path, error: &io::Error) -> Error {
+fn io_error(path: &Path, error: &io::Error) -> Error {
     Error::Io {
         attempt: format!("read the history in {}", path.display()),
         kind: error.kind(),
@@ -24,53 +24,53 @@ fn refused(path: &Path, error: &io::Error) -> Error {
     }
 }
 
-fn unfit(path: &Path, reason: &str) -> Error {
+fn invalid_directory(path: &Path, reason: &str) -> Error {
     Error::InvalidSetting { setting: "directory", reason: format!("{}: {reason}", path.display()) }
 }
 
-/// Reads all that a directory has into a store, with the tiers that it was written with.
+/// Loads a directory into a new store, with the tiers that it was written with.
 pub(crate) fn look(
     path: &Path,
     max_bytes: usize,
     progress: &mut dyn FnMut(u64, u64),
 ) -> Result<(Store, Opened), Error> {
     let began = Instant::now();
-    let (mut paths, mut pieces, mut opened) = (Vec::new(), Vec::new(), Opened::default());
-    for entry in std::fs::read_dir(path).map_err(|error| refused(path, &error))? {
-        let entry = entry.map_err(|error| refused(path, &error))?;
+    let (mut paths, mut segments, mut opened) = (Vec::new(), Vec::new(), Opened::default());
+    for entry in std::fs::read_dir(path).map_err(|error| io_error(path, &error))? {
+        let entry = entry.map_err(|error| io_error(path, &error))?;
         if format::number_of(&entry.file_name().to_string_lossy()).is_none() {
             continue;
         }
         let file = entry.path();
-        match piece(&file) {
-            Ok(Ok(piece)) => {
+        match open_segment(&file) {
+            Ok(Ok(segment)) => {
                 paths.push(file);
-                pieces.push(piece);
+                segments.push(segment);
             }
-            Ok(Err(Unfit::Version(version))) => {
+            Ok(Err(HeaderError::Version(version))) => {
                 let reason = format!(
                     "the history has format version {version}: upgrade this program to read it"
                 );
-                return Err(unfit(&file, &reason));
+                return Err(invalid_directory(&file, &reason));
             }
-            // The process is just making it.
-            Ok(Err(Unfit::Torn)) => {}
+            // The process is still creating the file.
+            Ok(Err(HeaderError::Torn)) => {}
             Ok(Err(_)) => opened.damage.push(Damage::new(file, 0..0, &"the header is damaged")),
             Err(error) if error.kind() == ErrorKind::NotFound => {}
-            Err(error) => return Err(refused(&file, &error)),
+            Err(error) => return Err(io_error(&file, &error)),
         }
     }
-    if pieces.is_empty() {
-        return Err(unfit(
+    if segments.is_empty() {
+        return Err(invalid_directory(
             path,
             "the directory contains no history; specify the history directory of a process",
         ));
     }
-    let mut store = Store::new(&tiers(&pieces), max_bytes);
-    let lengths: Vec<u64> = pieces.iter().map(|piece| piece.length).collect();
-    opened.rows = read_pieces(&mut store, pieces, progress, |at, read| {
-        // A process that lives, or was killed, ends within a record.
-        if let Some(stopped) = read.stopped.filter(|why| !matches!(why, Stopped::Torn)) {
+    let mut store = Store::new(&tiers(&segments), max_bytes);
+    let lengths: Vec<u64> = segments.iter().map(|segment| segment.length).collect();
+    opened.rows = load_segments(&mut store, segments, progress, |at, read| {
+        // A partial last record is normal if the process is running or was killed.
+        if let Some(stopped) = read.stopped.filter(|reason| !matches!(reason, Stopped::Torn)) {
             opened.damage.push(Damage::new(paths[at].clone(), read.end..lengths[at], &stopped));
         }
     });
@@ -83,18 +83,18 @@ pub(crate) fn look(
     Ok((store, opened))
 }
 
-fn piece(path: &PathBuf) -> io::Result<Result<Piece<'static>, Unfit>> {
+fn open_segment(path: &PathBuf) -> io::Result<Result<SegmentReader<'static>, HeaderError>> {
     let mut file = File::open(path)?;
     let length = file.metadata()?.len();
     let mut bytes = Vec::with_capacity(HEADER);
     (&mut file).take(HEADER as u64).read_to_end(&mut bytes)?;
     let rest = Box::new(BufReader::new(file));
-    Ok(Header::read(&bytes).map(|header| Piece { header, bytes, length, rest }))
+    Ok(Header::read(&bytes).map(|header| SegmentReader { header, bytes, length, rest }))
 }
 
-/// Step and span of each tier, as the last segment of it has them.
-fn tiers(pieces: &[Piece<'_>]) -> Vec<(i64, i64)> {
-    let mut newest: Vec<&Header> = pieces.iter().map(|piece| &piece.header).collect();
+/// The step and span of each tier, taken from its newest segment.
+fn tiers(segments: &[SegmentReader<'_>]) -> Vec<(i64, i64)> {
+    let mut newest: Vec<&Header> = segments.iter().map(|segment| &segment.header).collect();
     newest.sort_by_key(|header| header.number);
     let finest = newest.iter().rev().find(|header| header.finest).map(|one| (one.step, one.span));
     let (step, span) = DEFAULT_HISTORY_TIERS[0];

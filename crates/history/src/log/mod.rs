@@ -1,14 +1,16 @@
 //! The history on disk: a directory of append-only segments.
 //!
-//! Each row of a tier is one record. The aggregator's thread encodes it into one buffer and puts it into a bounded queue;
-//! the log's own thread writes it with one system call. A segment has rows of one tier, and its first row has all series with
-//! their names and all that they have. So old segments are deleted as whole files, and damage costs the rest of one.
+//! Each row of a tier is one record. The aggregator's thread encodes it into a buffer and pushes
+//! that onto a bounded queue; the log's thread writes it with one system call. A segment holds rows
+//! of one tier, and its first row has the names and full values of all series. Old segments can
+//! therefore be deleted as whole files, and damage loses at most the rest of one segment.
 //!
-//! - [`encode`], [`decode`]: a row as bytes, and back; [`codec`]: the numbers in it.
+//! - [`encode`], [`decode`]: the encoding of a row; [`codec`]: the numbers in it.
 //! - [`format`]: a segment's header.
-//! - [`thread`]: opens the directory and reads it, then writes.
-//! - [`queue`], [`writer`]: from the aggregator to the disk, and the bound of bytes.
-//! - [`directory`], [`reading`], [`replay`], [`histogram`]: from a directory back into the store; [`looking`]: the same of one that is not ours.
+//! - [`thread`]: opens and loads the directory, then runs the writer.
+//! - [`queue`], [`writer`]: move rows from the aggregator to the disk, within the size limit.
+//! - [`directory`], [`reading`], [`replay`], [`histogram`]: load a directory into the store;
+//!   [`looking`]: does so read-only for another process's directory.
 
 mod codec;
 mod decode;
@@ -28,7 +30,7 @@ pub use status::{Damage, Persistence};
 
 pub(super) use directory::Directory;
 pub(super) use encode::Value;
-pub(super) use format::{assemble, take_apart};
+pub(super) use format::{assemble, split_rows};
 pub(super) use looking::look;
 pub(super) use queue::{Counts, Queue};
 pub(super) use reading::{Opened, read_slices};
@@ -40,23 +42,24 @@ use std::sync::Arc;
 use tachometer_limits::MAX_HISTORY_RECORD_BYTES;
 use tachometer_log::FRAME;
 
-/// A log that is written.
+/// The aggregator's side of a log that is open for writing.
 #[derive(Debug)]
 pub(super) struct Log {
-    /// Of each tier.
+    /// One per tier.
     pub(super) encoders: Vec<Encoder>,
-    /// How long a segment of each tier may be, in milliseconds.
+    /// The maximum duration of a segment in each tier, in milliseconds.
     longest: Vec<i64>,
     segment_bytes: usize,
     pub(super) queue: Arc<Queue>,
 }
 
 impl Log {
-    /// Begins a row of `tier`. Returns `true` if it is the first of a segment, which must be shown all series.
+    /// Starts a row of `tier`. Returns `true` if it is the first of a segment, to which the caller
+    /// must add all series.
     pub(super) fn begin(&mut self, tier: usize, time: i64) -> bool {
         let encoder = &mut self.encoders[tier];
         let Some(begins) = self.queue.admits(tier) else {
-            encoder.leave_out(time);
+            encoder.skip_row(time);
             return false;
         };
         let begins = begins || encoder.is_over(time, self.longest[tier], self.segment_bytes);
@@ -64,7 +67,7 @@ impl Log {
         begins
     }
 
-    /// Ends the row, and has it written. Its segment ages by `time`.
+    /// Finishes the row and queues it for writing. `time` determines when its segment expires.
     pub(super) fn end(&mut self, tier: usize, time: i64) {
         let encoder = &mut self.encoders[tier];
         if !encoder.is_recording() {
@@ -75,16 +78,16 @@ impl Log {
         record.resize(FRAME, 0);
         let begins = encoder.end(&mut record);
         if record.len() > MAX_HISTORY_RECORD_BYTES {
-            let why = format!(
+            let reason = format!(
                 "a row of {} bytes exceeds the limit of {MAX_HISTORY_RECORD_BYTES}: there are too many series",
                 record.len()
             );
-            return self.queue.fail(tier, why, true);
+            return self.queue.fail(tier, reason, true);
         }
         self.queue.push(Job { tier, time, begins, record });
     }
 
-    /// The store has no such series any more, and gives its number away.
+    /// Forgets a series that the store has removed, so that its ID can be reused.
     pub(super) fn forget(&mut self, id: u32) {
         self.encoders.iter_mut().for_each(|encoder| encoder.forget(id));
     }
@@ -100,7 +103,7 @@ impl Log {
         self.encoders.iter_mut().for_each(Encoder::release_buffers);
     }
 
-    /// Bytes of memory that it takes, but for rows that wait to be written.
+    /// The memory used in bytes, excluding queued rows.
     pub(super) fn heap(&self) -> usize {
         self.encoders.iter().map(Encoder::heap).sum()
     }

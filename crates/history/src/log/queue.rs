@@ -1,4 +1,4 @@
-//! The bounded queue between the aggregator's thread and the writer's, and how writing goes.
+//! The bounded queue between the aggregator's thread and the writer, and the writer's status.
 
 use std::collections::VecDeque;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
@@ -6,108 +6,111 @@ use std::time::{Duration, Instant};
 use tachometer_engine::resources::{Claim, Kept};
 use tachometer_limits::{HISTORY_LOG_RETRY, MAX_HISTORY_QUEUE_BYTES, MAX_HISTORY_QUEUE_ROWS};
 
-/// A row that waits to be written.
+/// A queued row.
 #[derive(Debug)]
 pub(super) struct Job {
     pub(super) tier: usize,
-    /// By which segments age.
+    /// The time that determines when the segment expires.
     pub(super) time: i64,
-    /// Whether a segment begins with it.
+    /// Whether the row starts a segment.
     pub(super) begins: bool,
-    /// The payload, behind as many bytes as its frame takes.
+    /// The payload, preceded by space for its frame header.
     pub(super) record: Vec<u8>,
 }
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Counts {
-    /// Bytes of all segments, and how many there are.
+    /// The total size and the number of segments.
     pub(crate) bytes: u64,
     pub(crate) segments: usize,
     pub(crate) written_bytes: u64,
     pub(crate) rows: u64,
-    /// Rows that were not written, because too many waited; because the system or the bound did not let them.
+    /// Rows dropped because the queue was full, and because of an I/O error or the size limit.
     pub(crate) dropped_waiting: u64,
     pub(crate) dropped_failed: u64,
     pub(crate) aged_segments: u64,
     pub(crate) displaced_segments: u64,
     pub(crate) errors: u64,
-    /// Why a tier's last row was not written, or the last sync not made.
+    /// The reason why a tier's last write, or the last sync, failed.
     pub(crate) failing: Option<String>,
 }
 
-/// How writing a tier goes.
+/// The write status of one tier.
 #[derive(Clone, Debug, Default)]
-struct Course {
-    left_out: bool,
-    /// Whether the writer has no open segment, although one was begun.
+struct TierStatus {
+    skipped: bool,
+    /// Whether the writer has no open segment, although the encoder started one.
     failed: bool,
-    /// Why the last row was not written, if so.
-    why: Option<String>,
+    /// The reason why the last write failed, if it did.
+    reason: Option<String>,
     retry: Option<Instant>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct QueueState {
     pub(super) jobs: VecDeque<Job>,
-    /// Bytes of them.
+    /// The total size of `jobs`, in bytes.
     pub(super) waiting: usize,
-    /// Buffers to be used again.
+    /// Buffers for reuse.
     pub(super) spare: Vec<Vec<u8>>,
-    tiers: Vec<Course>,
-    /// Why the last sync was not made, or a segment not deleted, if so.
+    tiers: Vec<TierStatus>,
+    /// The reason why the last sync or deletion failed, if it did.
     pub(super) refused: Option<String>,
     pub(super) counts: Counts,
-    /// Whether the writer is at a job.
+    /// Whether the writer is processing a job.
     pub(super) busy: bool,
     pub(super) stop: bool,
     /// Whether [`Queue::wait_for_room`] has timed out since it last found the queue empty.
     has_stalled: bool,
-    /// Syncs that were asked for, and that were made.
-    pub(super) asked: u64,
-    pub(super) done: u64,
+    /// The numbers of requested and completed syncs.
+    pub(super) syncs_requested: u64,
+    pub(super) syncs_completed: u64,
 }
 
 #[derive(Debug)]
 pub(crate) struct Queue {
     state: Mutex<QueueState>,
-    /// What waits may keep.
+    /// The queue's share of the memory budget.
     pub(super) claim: Claim,
-    /// There is something for the writer to do.
+    /// Notified when the writer has work.
     pub(super) work: Condvar,
-    /// The writer did something.
-    pub(super) news: Condvar,
+    /// Notified when the writer has made progress.
+    pub(super) progress: Condvar,
 }
 
 impl Queue {
     pub(crate) fn new(tiers: usize) -> Queue {
-        let state = QueueState { tiers: vec![Course::default(); tiers], ..QueueState::default() };
+        let state =
+            QueueState { tiers: vec![TierStatus::default(); tiers], ..QueueState::default() };
         let claim = Claim::new(Kept::Queues, MAX_HISTORY_QUEUE_BYTES);
-        let (work, news) = Default::default();
-        Queue { state: Mutex::new(state), claim, work, news }
+        let (work, progress) = Default::default();
+        Queue { state: Mutex::new(state), claim, work, progress }
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, QueueState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether a row of `tier` may be written, and if so, whether it has to begin a segment: rows before it are missing.
+    /// Returns `None` if the next row of `tier` must be dropped. Otherwise returns whether it must
+    /// start a segment because earlier rows are missing.
     pub(super) fn admits(&self, tier: usize) -> Option<bool> {
         let mut state = self.lock();
         let state = &mut *state;
         let full =
             state.jobs.len() >= MAX_HISTORY_QUEUE_ROWS || state.waiting >= self.claim.limit();
-        let course = &mut state.tiers[tier];
-        let begins = course.failed || course.left_out;
+        let status = &mut state.tiers[tier];
+        let begins = status.failed || status.skipped;
         let admitted = if begins {
-            // A segment's first row is a large one: not before the writer has caught up, or can be expected to succeed.
-            let later = course.retry.is_some_and(|at| Instant::now() < at);
+            // A segment's first row is large, so wait until the writer has caught up and the
+            // backoff has elapsed.
+            let later = status.retry.is_some_and(|at| Instant::now() < at);
             state.jobs.is_empty() && !state.busy && !later
         } else {
             !full
         };
-        course.left_out = !admitted;
-        match (admitted, course.failed) {
-            (true, _) => course.failed = false,
+        status.skipped = !admitted;
+        match (admitted, status.failed) {
+            (true, _) => status.failed = false,
             (false, true) => state.counts.dropped_failed += 1,
             (false, false) => state.counts.dropped_waiting += 1,
         }
@@ -123,7 +126,7 @@ impl Queue {
                 || state.waiting > self.claim.limit() / 2;
             is_half_full && !state.has_stalled
         };
-        let waited = self.news.wait_timeout_while(self.lock(), limit, is_crowded);
+        let waited = self.progress.wait_timeout_while(self.lock(), limit, is_crowded);
         let (mut state, result) = waited.unwrap_or_else(PoisonError::into_inner);
         state.has_stalled = result.timed_out() || state.has_stalled && !state.jobs.is_empty();
     }
@@ -141,41 +144,46 @@ impl Queue {
         self.work.notify_one();
     }
 
-    /// Notes that a row of a tier could not be written: its next one begins a segment, after a pause if that is asked for.
-    pub(super) fn fail(&self, tier: usize, why: String, pause: bool) {
+    /// Records a failed write. The tier's next row starts a segment, after a backoff if `backoff` is
+    /// set.
+    pub(super) fn fail(&self, tier: usize, reason: String, backoff: bool) {
         let mut state = self.lock();
         state.counts.dropped_failed += 1;
-        let retry = pause.then(|| Instant::now() + HISTORY_LOG_RETRY);
-        state.tiers[tier] = Course { left_out: false, failed: true, why: Some(why), retry };
+        let retry = backoff.then(|| Instant::now() + HISTORY_LOG_RETRY);
+        state.tiers[tier] =
+            TierStatus { skipped: false, failed: true, reason: Some(reason), retry };
     }
 
     pub(super) fn written(&self, tier: usize, bytes: u64) {
         let mut state = self.lock();
         state.counts.written_bytes += bytes;
         state.counts.rows += 1;
-        let course = &mut state.tiers[tier];
-        (course.why, course.retry) = (None, None);
+        let status = &mut state.tiers[tier];
+        (status.reason, status.retry) = (None, None);
     }
 
-    /// Notes that the system refused to sync or to delete.
-    pub(super) fn refused(&self, why: String) {
+    /// Records a failed sync or deletion.
+    pub(super) fn refused(&self, reason: String) {
         let mut state = self.lock();
         state.counts.errors += 1;
-        state.refused = Some(why);
+        state.refused = Some(reason);
     }
 
-    /// Notes that nothing can be written yet, and waits until it is to be tried again; `false` if the history has ended.
-    pub(super) fn put_off(&self, why: String) -> bool {
+    /// Records that the directory cannot be opened yet, and waits until the next attempt is due.
+    /// Returns `false` if the history has stopped.
+    pub(super) fn wait_to_retry(&self, reason: String) -> bool {
         let mut state = self.lock();
         state.counts.errors += 1;
-        (state.refused, state.done) = (Some(why), state.asked);
-        self.news.notify_all();
-        let is_idle = |state: &mut QueueState| !state.stop && state.asked == state.done;
+        (state.refused, state.syncs_completed) = (Some(reason), state.syncs_requested);
+        self.progress.notify_all();
+        let is_idle =
+            |state: &mut QueueState| !state.stop && state.syncs_requested == state.syncs_completed;
         let waited = self.work.wait_timeout_while(state, HISTORY_LOG_RETRY, is_idle);
         !waited.unwrap_or_else(PoisonError::into_inner).0.stop
     }
 
-    /// Notes rows that no log was given: too many waited for the past, or there is no log yet.
+    /// Counts rows that never reached the log, because the startup backlog was full or the log was
+    /// not open yet.
     pub(crate) fn lose(&self, waiting: u64, failed: u64) {
         let mut state = self.lock();
         state.counts.dropped_waiting += waiting;
@@ -184,20 +192,21 @@ impl Queue {
 
     pub(crate) fn counts(&self) -> Counts {
         let state = self.lock();
-        let mut why = state.tiers.iter().map(|course| &course.why).chain([&state.refused]);
-        Counts { failing: why.find_map(Clone::clone), ..state.counts.clone() }
+        let mut reason = state.tiers.iter().map(|status| &status.reason).chain([&state.refused]);
+        Counts { failing: reason.find_map(Clone::clone), ..state.counts.clone() }
     }
 
-    /// Waits until the writer has nothing left to do, and has synced if that is asked for, at most `limit`; whether it has.
+    /// Waits until the writer is idle and, if `sync` is set, has synced. Returns `false` if that
+    /// takes longer than `limit`.
     pub(crate) fn wait(&self, sync: bool, limit: Duration) -> bool {
         let mut state = self.lock();
-        state.asked += u64::from(sync);
-        let ticket = state.asked;
+        state.syncs_requested += u64::from(sync);
+        let ticket = state.syncs_requested;
         self.work.notify_one();
-        let is_at_work = |state: &mut QueueState| {
-            !state.jobs.is_empty() || state.busy || sync && state.done < ticket
+        let is_busy = |state: &mut QueueState| {
+            !state.jobs.is_empty() || state.busy || sync && state.syncs_completed < ticket
         };
-        let waited = self.news.wait_timeout_while(state, limit, is_at_work);
+        let waited = self.progress.wait_timeout_while(state, limit, is_busy);
         !waited.unwrap_or_else(PoisonError::into_inner).1.timed_out()
     }
 }

@@ -1,4 +1,4 @@
-//! Reads all segments of a directory into a store, and makes the writer of new ones.
+//! Loads all segments of a directory into a store, and creates the writer for new ones.
 
 use super::decode::{Decoder, Names, Row};
 use super::directory::{Directory, Found};
@@ -13,11 +13,11 @@ use std::time::{Duration, Instant};
 use tachometer_limits::{HISTORY_SPAN_SEGMENTS, MAX_HISTORY_DAMAGE};
 use tachometer_log::{Scanned, Stopped};
 
-/// What was found in a directory.
+/// The outcome of loading a directory.
 #[derive(Debug, Default)]
 pub(crate) struct Opened {
     pub(crate) damage: Vec<Damage>,
-    /// How many segments are damaged, and how many bytes were skipped. The list is bounded.
+    /// The numbers of damaged segments and skipped bytes, including those truncated from `damage`.
     pub(crate) damaged: usize,
     pub(crate) damaged_bytes: u64,
     pub(crate) rows: u64,
@@ -25,7 +25,7 @@ pub(crate) struct Opened {
 }
 
 impl Opened {
-    /// Counts all that is listed, and keeps as much of the list as its limit allows.
+    /// Totals the damage, then truncates the list to its limit.
     pub(super) fn count_damage(&mut self) {
         self.damaged = self.damage.len();
         self.damaged_bytes = self.damage.iter().map(|damage| damage.bytes).sum();
@@ -33,7 +33,8 @@ impl Opened {
     }
 }
 
-/// Reads a directory into `store`, which is empty, and has its log go on there; the writer. `None` if the reader has `ended`.
+/// Loads a directory into the empty `store`, and attaches a log that continues there. Returns
+/// `None` if `ended` cancels the loading.
 pub(super) fn read_all(
     store: &mut Store,
     mut directory: Directory,
@@ -43,12 +44,13 @@ pub(super) fn read_all(
     let began = Instant::now();
     let mut opened = Opened { damage: std::mem::take(&mut directory.damage), ..Opened::default() };
     let tiers: Vec<(i64, i64)> = store.tiers.iter().map(|tier| (tier.step, tier.span)).collect();
-    // Behind the tiers' own files, those of tiers that this history has not.
+    // The extra last entry collects segments of tiers that this history does not have.
     let mut files: Vec<TierFiles> =
         tiers.iter().chain([&(0, 0)]).map(|&(step, span)| TierFiles::new(step, span)).collect();
     let mut encoders: Vec<_> = tiers.iter().map(|_| super::Encoder::default()).collect();
     let mut replay = Replay::new(store);
-    // Coarse tiers first; before them segments of tiers that this history has not, of which only the end is of interest.
+    // Load coarse tiers first. Segments of unknown tiers come before those, and are read only to
+    // find their last timestamp.
     for tier in (0..files.len()).rev() {
         let own = |found: &Found| tier_of(&found.header, &tiers) == tier;
         for mut found in directory.found.extract_if(.., |found| own(found)) {
@@ -63,7 +65,7 @@ pub(super) fn read_all(
             if let Some(stopped) = read.stopped {
                 let file = found.segment.path.clone();
                 opened.damage.push(Damage::new(file, read.end..length, &stopped));
-                // What is behind the last whole record is of no use to anybody.
+                // Discard the partial record at the end.
                 if matches!(stopped, Stopped::Torn) && found.file.set_len(read.end).is_ok() {
                     found.segment.bytes = read.end;
                 }
@@ -104,7 +106,7 @@ pub(super) fn read_all(
     Some((opened, writer))
 }
 
-/// The tier that a segment's rows belong to; behind all others if there is none.
+/// The index of a segment's tier, or `tiers.len()` if no tier matches.
 fn tier_of(header: &Header, tiers: &[(i64, i64)]) -> usize {
     if header.finest {
         return 0;
@@ -113,7 +115,8 @@ fn tier_of(header: &Header, tiers: &[(i64, i64)]) -> usize {
     coarser.map_or(tiers.len(), |at| at + 1)
 }
 
-/// Reads a segment's rows into a tier of a store, or into nothing: the time of the last one, and how far it was read.
+/// Reads a segment's rows into a tier, or discards them if `into` is `None`. Returns the time of
+/// the last row and the outcome of the scan.
 ///
 /// `ended` is called with the size of each row before it is read, and stops the reading by returning `true`.
 fn read(
@@ -142,29 +145,30 @@ fn read(
     (last, scanned)
 }
 
-/// A segment that is read and not owned: its header, that as bytes, how long all of it is, and what follows.
-pub(super) struct Piece<'a> {
+/// A read-only segment: its parsed and encoded header, its total length, and a reader for its rows.
+pub(super) struct SegmentReader<'a> {
     pub(super) header: Header,
     pub(super) bytes: Vec<u8>,
     pub(super) length: u64,
     pub(super) rest: Box<dyn Read + 'a>,
 }
 
-/// Reads segments into `store`, which is empty. Calls `stopped` with the place of each that is damaged, and how far it was read.
-pub(super) fn read_pieces(
+/// Loads segments into the empty `store`, and returns the number of rows. Calls `stopped` with the
+/// index and scan outcome of each damaged segment.
+pub(super) fn load_segments(
     store: &mut Store,
-    mut pieces: Vec<Piece<'_>>,
+    mut readers: Vec<SegmentReader<'_>>,
     progress: &mut dyn FnMut(u64, u64),
     mut stopped: impl FnMut(usize, Scanned),
 ) -> u64 {
     let tiers: Vec<(i64, i64)> = store.tiers.iter().map(|tier| (tier.step, tier.span)).collect();
     let mut replay = Replay::new(store);
-    let (mut done, total) = (0, pieces.iter().map(|piece| piece.length).sum());
-    let mut order: Vec<usize> = (0..pieces.len()).collect();
-    order.sort_by_key(|at| pieces[*at].header.number);
+    let (mut done, total) = (0, readers.iter().map(|reader| reader.length).sum());
+    let mut order: Vec<usize> = (0..readers.len()).collect();
+    order.sort_by_key(|at| readers[*at].header.number);
     for tier in (0..tiers.len()).rev() {
         for &at in &order {
-            let Piece { header, bytes, length, rest } = &mut pieces[at];
+            let SegmentReader { header, bytes, length, rest } = &mut readers[at];
             if tier_of(header, &tiers) == tier {
                 let end = done + *length;
                 let mut report = |row: usize| {
@@ -187,19 +191,19 @@ pub(super) fn read_pieces(
     rows
 }
 
-/// Reads segments that are in memory; how many of them are damaged. For tests and fuzz targets.
+/// Loads in-memory segments, and returns the number of damaged ones. For tests and fuzz targets.
 pub(crate) fn read_slices(store: &mut Store, segments: &[&[u8]]) -> usize {
-    let piece = |segment: &&'_ [u8]| {
+    let parse = |segment: &&'_ [u8]| {
         let header = Header::read(&segment[..segment.len().min(HEADER)]).ok()?;
         let (bytes, length) = (segment[..HEADER].to_vec(), segment.len() as u64);
         Some((header, bytes, length))
     };
-    let pieces = segments.iter().filter_map(|segment| {
-        let (header, bytes, length) = piece(segment)?;
-        Some(Piece { header, bytes, length, rest: Box::new(&segment[HEADER..]) })
+    let readers = segments.iter().filter_map(|segment| {
+        let (header, bytes, length) = parse(segment)?;
+        Some(SegmentReader { header, bytes, length, rest: Box::new(&segment[HEADER..]) })
     });
-    let pieces: Vec<Piece<'_>> = pieces.collect();
-    let mut damaged = segments.len() - pieces.len();
-    read_pieces(store, pieces, &mut |_, _| {}, |_, _| damaged += 1);
+    let readers: Vec<SegmentReader<'_>> = readers.collect();
+    let mut damaged = segments.len() - readers.len();
+    load_segments(store, readers, &mut |_, _| {}, |_, _| damaged += 1);
     damaged
 }

@@ -1,19 +1,21 @@
-//! Puts the rows of a log into the store, as if their generations came again.
+//! Replays the rows of a log into the store.
 //!
-//! Coarse tiers come first, then finer ones, so that the store's bound holds all the time. Afterwards the store stands as if
-//! the process that wrote the log had just published its last generation: a coarser tier still waits for the end of its step,
-//! and all series begin anew with the next generation.
+//! Coarse tiers are replayed before finer ones, so that the store stays within its memory limit
+//! throughout. Afterwards the store is in the state that followed the writing process's last
+//! snapshot: a coarser tier still waits for the end of its step, and all series restart with the
+//! next snapshot.
 //!
-//! Behind missing rows (damaged, dropped, deleted) a series goes on if the log says that it began before the gap: the next
-//! row has what it counted in between. If it began within the gap, it begins anew.
+//! After missing rows (damaged, dropped or deleted), a series continues if its logged start time
+//! precedes the gap; the next row then includes its increase during the gap. A series that started
+//! within the gap is treated as reset.
 
 use super::codec::Input;
-use super::decode::{Came, Content, Names, Row};
+use super::decode::{Added, Content, Names, Row};
 use super::histogram::{Histogram, decode, difference};
 use crate::column::{Base, Origin};
 use crate::store::staged::State;
 use crate::store::tier::RowPlace;
-use crate::store::track::{Class, Grown};
+use crate::store::track::{Class, SizeChange};
 use crate::store::{BATCH, Store};
 use std::collections::HashSet;
 use std::hint::black_box;
@@ -23,17 +25,17 @@ use tachometer_engine::columns::Gain;
 
 /// The state of a series in the last row of a tier that was read.
 #[derive(Clone, Debug, Default)]
-struct Memory {
+struct SeriesState {
     histogram: Histogram,
     /// The number of the row after the last one that gave a histogram a value or a gain.
     given: u64,
     began: i64,
     unknown: bool,
-    /// Whether the last row has it.
-    is_there: bool,
+    /// Whether the last row contains the series.
+    is_present: bool,
     /// The last segment that had it.
     segment: u32,
-    /// The number of the row after its last one, once it is no longer there.
+    /// The number of the row after its last one, once the series has ended.
     end: u64,
 }
 
@@ -44,14 +46,14 @@ pub(super) struct Replay<'a> {
     /// The definitions that [`Store::definitions`] includes.
     definitions: HashSet<*const Definition, foldhash::fast::RandomState>,
     /// By tier and ID.
-    memories: Vec<Vec<Memory>>,
+    states: Vec<Vec<SeriesState>>,
     /// The time of each tier's last row.
     last: Vec<Option<i64>>,
-    /// How many fine rows each tier has shown.
+    /// For each tier, the number of rows of the finest tier that it covers.
     shown: Vec<u64>,
     /// The tier that is being read.
     tier: usize,
-    /// The number of segments that were begun.
+    /// The number of segments started so far.
     segment: u32,
     /// What the histogram that is being read gained in its row.
     gain: Gain,
@@ -65,7 +67,7 @@ impl<'a> Replay<'a> {
             store,
             names: Names::default(),
             definitions: HashSet::default(),
-            memories: vec![Vec::new(); tiers],
+            states: vec![Vec::new(); tiers],
             last: vec![None; tiers],
             shown: vec![0; tiers],
             tier: 0,
@@ -93,14 +95,14 @@ impl<'a> Replay<'a> {
         let begins_segment = ids.is_empty();
         self.segment += u32::from(begins_segment);
         self.admit(ids, row);
-        row.gone.iter().for_each(|&number| self.leave(ids[number]));
+        row.removed.iter().for_each(|&number| self.leave(ids[number]));
         let place = self.store.begin_row(tier, row.time);
-        for came in &row.came {
-            self.came(place, ids[came.number], came, payload);
+        for added in &row.added {
+            self.added(place, ids[added.number], added, payload);
         }
         if begins_segment {
-            for id in 0..self.memories[tier].len() {
-                if self.memories[tier][id].segment != self.segment {
+            for id in 0..self.states[tier].len() {
+                if self.states[tier][id].segment != self.segment {
                     self.leave(id as u32);
                 }
             }
@@ -109,9 +111,9 @@ impl<'a> Replay<'a> {
             self.scalar(place, ids[number], Origin::Continues, value);
         }
         for gains in row.gains.chunks(BATCH) {
-            let memories =
-                gains.iter().filter_map(|gain| self.memories[tier].get(ids[gain.0] as usize));
-            black_box(memories.fold(0, |bits, memory| bits ^ memory.histogram.touch()));
+            let states =
+                gains.iter().filter_map(|gain| self.states[tier].get(ids[gain.0] as usize));
+            black_box(states.fold(0, |bits, state| bits ^ state.histogram.touch()));
             for (number, bytes) in gains {
                 self.gained(place, ids[*number], &payload[bytes.clone()]);
             }
@@ -148,33 +150,33 @@ impl<'a> Replay<'a> {
             }
             ids.push(id);
         }
-        self.memories[self.tier].resize_with(store.series.len(), Memory::default);
+        self.states[self.tier].resize_with(store.series.len(), SeriesState::default);
     }
 
     /// Ends a series after the last complete row.
     fn leave(&mut self, id: u32) {
-        let Some(memory) = self.memories[self.tier].get_mut(id as usize) else { return };
-        if std::mem::take(&mut memory.is_there) {
-            memory.end = self.store.tiers[self.tier].staged.end;
+        let Some(state) = self.states[self.tier].get_mut(id as usize) else { return };
+        if std::mem::take(&mut state.is_present) {
+            state.end = self.store.tiers[self.tier].staged.end;
             self.flush(id);
             self.store.stop(self.tier, id);
         }
     }
 
-    /// Adds a series of which the row has the whole value.
-    fn came(&mut self, row: RowPlace, id: u32, came: &Came, payload: &[u8]) {
+    /// Adds a series whose full value is in the row.
+    fn added(&mut self, row: RowPlace, id: u32, added: &Added, payload: &[u8]) {
         let tier = self.tier;
-        let Some(memory) = self.memories[tier].get_mut(id as usize) else { return };
-        let there = memory.is_there || memory.end == row.number && row.number > 0;
-        let began = if came.unknown { Origin::Unknown } else { Origin::New };
-        let mut origin = match (came.origin, self.last[tier]) {
-            (Origin::Continues, Some(last)) if came.began > last => began,
-            (Origin::Continues, _) if !there => Origin::Unknown,
+        let Some(state) = self.states[tier].get_mut(id as usize) else { return };
+        let is_present = state.is_present || state.end == row.number && row.number > 0;
+        let began = if added.unknown { Origin::Unknown } else { Origin::New };
+        let mut origin = match (added.origin, self.last[tier]) {
+            (Origin::Continues, Some(last)) if added.began > last => began,
+            (Origin::Continues, _) if !is_present => Origin::Unknown,
             (origin, _) => origin,
         };
-        (memory.began, memory.unknown, memory.segment) = (came.began, came.unknown, self.segment);
+        (state.began, state.unknown, state.segment) = (added.began, added.unknown, self.segment);
         for coarser in tier + 1..self.store.tiers.len() {
-            if self.last[coarser].is_none_or(|last| came.began > last)
+            if self.last[coarser].is_none_or(|last| added.began > last)
                 && let Some(series) = &mut self.store.series[id as usize]
             {
                 series.tracks[coarser].breaks(began);
@@ -182,7 +184,7 @@ impl<'a> Replay<'a> {
         }
         let follows = self.store.tiers[tier].staged.state(id) != State::Stopped;
         let continues = follows && origin == Origin::Continues;
-        let bytes = match &came.content {
+        let bytes = match &added.content {
             Content::Scalar(value) if continues && *value == self.store.values[id as usize] => {
                 return;
             }
@@ -191,7 +193,7 @@ impl<'a> Replay<'a> {
         };
         self.flush(id);
         decode(&mut Input(bytes), &mut self.gain);
-        let counts = &mut self.memories[tier][id as usize].histogram.counts;
+        let counts = &mut self.states[tier][id as usize].histogram.counts;
         let before = std::mem::replace(counts, Base::pack(&self.gain));
         if origin == Origin::Continues {
             match difference(&self.gain, &before.gain().unwrap_or_default()) {
@@ -215,26 +217,26 @@ impl<'a> Replay<'a> {
     /// Adds the encoded gain of a histogram.
     #[inline]
     fn gained(&mut self, row: RowPlace, id: u32, bytes: &[u8]) {
-        let memory = self.memories[self.tier].get_mut(id as usize);
+        let state = self.states[self.tier].get_mut(id as usize);
         // Only a damaged row has a series twice.
-        let Some(memory) = memory.filter(|memory| memory.given <= row.number) else { return };
-        memory.given = row.number + 1;
-        if row.index == 0 || !memory.is_there {
+        let Some(state) = state.filter(|state| state.given <= row.number) else { return };
+        state.given = row.number + 1;
+        if row.index == 0 || !state.is_present {
             decode(&mut Input(bytes), &mut self.gain);
-            let before = memory.histogram.counts.clone();
-            memory.histogram.add(&self.gain);
+            let before = state.histogram.counts.clone();
+            state.histogram.add(&self.gain);
             return self.push(row, id, Origin::Continues, before);
         }
-        if memory.histogram.is_full() {
+        if state.histogram.is_full() {
             self.flush(id);
         }
-        let bytes = self.memories[self.tier][id as usize].histogram.defer(row.index, bytes);
-        self.store.appended(self.tier, Grown { bytes: bytes as isize, chunks: 0 });
+        let bytes = self.states[self.tier][id as usize].histogram.defer(row.index, bytes);
+        self.store.appended(self.tier, SizeChange { bytes: bytes as isize, chunks: 0 });
     }
 
     /// Adds the pending gains of a histogram to its column. That must happen before its block is closed or dropped.
     fn flush(&mut self, id: u32) {
-        let histogram = &mut self.memories[self.tier][id as usize].histogram;
+        let histogram = &mut self.states[self.tier][id as usize].histogram;
         if histogram.pending_bytes() == 0 {
             return;
         }
@@ -244,19 +246,19 @@ impl<'a> Replay<'a> {
         let before = head.heap() + histogram.pending_bytes();
         histogram.flush(|row, gain| head.set_gain(row, gain, id as usize));
         let bytes = head.heap() as isize - before as isize;
-        self.store.appended(self.tier, Grown { bytes, chunks: 0 });
+        self.store.appended(self.tier, SizeChange { bytes, chunks: 0 });
     }
 
     /// Adds the first row of a block to the histograms, whose columns need their totals, and to the numbers whose rows the
     /// memory limit has dropped.
     fn begin_block(&mut self, row: RowPlace) {
         self.gain.clear();
-        for id in 0..self.memories[self.tier].len() as u32 {
+        for id in 0..self.states[self.tier].len() as u32 {
             let is_stopped = self.store.tiers[self.tier].staged.state(id) == State::Stopped;
-            if self.memories[self.tier][id as usize].is_there
+            if self.states[self.tier][id as usize].is_present
                 && (is_stopped || self.store.classes[id as usize] == Class::Histogram)
             {
-                let before = self.memories[self.tier][id as usize].histogram.counts.clone();
+                let before = self.states[self.tier][id as usize].histogram.counts.clone();
                 self.push(row, id, Origin::Continues, before);
             }
         }
@@ -268,8 +270,8 @@ impl<'a> Replay<'a> {
         let Replay { store, tier, gain, .. } = self;
         store.stop(*tier, id);
         let Some(series) = &mut store.series[id as usize] else { return };
-        let (track, memory) = (&mut series.tracks[*tier], &mut self.memories[*tier][id as usize]);
-        (memory.is_there, memory.given) = (true, row.number + 1);
+        let (track, state) = (&mut series.tracks[*tier], &mut self.states[*tier][id as usize]);
+        (state.is_present, state.given) = (true, row.number + 1);
         store.tiers[*tier].staged.set_follows(id, true);
         if track.has_row(row.number + 1) {
             return;
@@ -279,7 +281,7 @@ impl<'a> Replay<'a> {
             let mut base = before;
             if origin == Origin::Unknown {
                 gain.clear();
-                base = memory.histogram.counts.clone();
+                base = state.histogram.counts.clone();
             }
             track.push_logged_histogram(place, origin, (gain, id as usize), base)
         } else {
@@ -313,12 +315,12 @@ impl<'a> Replay<'a> {
     }
 
     fn flush_all(&mut self) {
-        (0..self.memories[self.tier].len() as u32).for_each(|id| self.flush(id));
+        (0..self.states[self.tier].len() as u32).for_each(|id| self.flush(id));
     }
 
     /// Ends all series in the tier that was being read.
     fn finish_tier(&mut self) {
-        (0..self.memories[self.tier].len() as u32).for_each(|id| self.leave(id));
+        (0..self.states[self.tier].len() as u32).for_each(|id| self.leave(id));
         self.store.release_slots(self.tier);
     }
 
@@ -332,36 +334,36 @@ impl<'a> Replay<'a> {
             tier.changed.drain().for_each(drop);
         }
         for series in store.series.iter_mut().flatten() {
-            let memory = self.memories[0].get(series.place as usize);
-            (series.live, series.seen) = (false, memory.map_or(0, |memory| memory.end));
+            let state = self.states[0].get(series.place as usize);
+            (series.live, series.seen) = (false, state.map_or(0, |state| state.end));
         }
         store.forget();
     }
 
-    /// Leaves the store as after its last generation, so that further ones can follow. Calls `began` with each tier and series,
-    /// and when that began.
+    /// Restores the store to its state after the last snapshot, so that more can be appended. Calls
+    /// `began` with the tier, ID and start of each series.
     pub(super) fn resume(mut self, mut began: impl FnMut(usize, u32, i64, bool)) {
         self.finish();
-        let Replay { store, memories, shown, .. } = self;
+        let Replay { store, states, shown, .. } = self;
         let least = shown.iter().copied().min().unwrap_or_default();
         for series in store.series.iter_mut().flatten() {
             let (id, definition) = (series.place, &series.key.definition);
             let is_histogram = series.class == Class::Histogram;
             let histogram =
-                |memory: &Memory| Arc::new(memory.histogram.total().histogram(definition));
-            for (tier, memories) in memories.iter().enumerate() {
-                let Some(memory) = memories.get(id as usize).filter(|memory| memory.end > 0) else {
+                |state: &SeriesState| Arc::new(state.histogram.total().histogram(definition));
+            for (tier, states) in states.iter().enumerate() {
+                let Some(state) = states.get(id as usize).filter(|state| state.end > 0) else {
                     continue;
                 };
-                began(tier, id, memory.began, memory.unknown);
-                if tier > 0 && is_histogram && memory.end == store.tiers[tier].rows {
-                    let more = series.tracks[tier].set_mark(Some(histogram(memory)));
+                began(tier, id, state.began, state.unknown);
+                if tier > 0 && is_histogram && state.end == store.tiers[tier].rows {
+                    let more = series.tracks[tier].set_mark(Some(histogram(state)));
                     store.columns = store.columns.saturating_add_signed(more);
                 }
             }
             if series.seen > least {
-                // A coarser tier has yet to show its last value.
-                series.histogram = is_histogram.then(|| histogram(&memories[0][id as usize]));
+                // A coarser tier has yet to store its last value.
+                series.histogram = is_histogram.then(|| histogram(&states[0][id as usize]));
                 store.tiers.iter_mut().for_each(|tier| tier.changed.insert(id));
                 store.leaving.push(id);
             } else {

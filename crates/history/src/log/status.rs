@@ -1,4 +1,4 @@
-//! What a log reports: its state, and the damage that was found when it was opened.
+//! The status of a log, and the damage found when it was opened.
 
 use std::fmt;
 use std::ops::Range;
@@ -20,7 +20,7 @@ pub struct Damage {
 }
 
 impl Damage {
-    /// These bytes of a file are skipped.
+    /// Describes the skipped `bytes` of `file`.
     pub(super) fn new(file: PathBuf, bytes: Range<u64>, reason: &impl ToString) -> Damage {
         let reason = reason.to_string();
         Damage { file, offset: bytes.start, bytes: bytes.end - bytes.start, reason }

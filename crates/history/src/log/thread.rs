@@ -1,4 +1,5 @@
-//! The log's own thread: opens the directory once the disk allows it, reads what it has, and then writes.
+//! The log's thread: opens the directory as soon as the disk allows, loads it, and then writes
+//! rows.
 
 use super::directory::Directory;
 use super::queue::Queue;
@@ -10,7 +11,7 @@ use std::sync::Arc;
 use tachometer_engine::Error;
 use tachometer_engine::runtime::OwnThread;
 
-/// Where a log is, and whose counts it gets.
+/// The location and settings of a log. `run` is the ID of the registry.
 #[derive(Debug)]
 pub(crate) struct Place {
     pub(crate) path: PathBuf,
@@ -19,7 +20,7 @@ pub(crate) struct Place {
     pub(crate) queue: Arc<Queue>,
 }
 
-/// A history's log. When it is dropped, all that waits is written and synced.
+/// The handle of the log's thread. Dropping it writes and syncs all queued rows.
 #[derive(Debug)]
 pub(crate) struct OnDisk {
     pub(crate) queue: Arc<Queue>,
@@ -27,14 +28,15 @@ pub(crate) struct OnDisk {
 }
 
 impl OnDisk {
-    /// Reads the directory into `held`, and goes on writing there. If it could not be opened, tries again.
+    /// Starts the thread, which loads the directory into `held` and then writes to it. If
+    /// `directory` is an error, the thread retries opening it.
     pub(crate) fn start(
         held: Arc<Held>,
         place: Place,
         directory: Result<Directory, String>,
     ) -> Result<OnDisk, Error> {
-        if let Err(why) = &directory {
-            place.queue.lock().refused = Some(why.clone());
+        if let Err(reason) = &directory {
+            place.queue.lock().refused = Some(reason.clone());
         }
         let queue = place.queue.clone();
         let run = move || run(held, &place, directory);
@@ -56,8 +58,8 @@ fn run(held: Arc<Held>, place: &Place, mut directory: Result<Directory, String>)
     let directory = loop {
         match directory {
             Ok(directory) => break directory,
-            Err(why) => {
-                if !place.queue.put_off(why) {
+            Err(reason) => {
+                if !place.queue.wait_to_retry(reason) {
                     return;
                 }
                 let opened = Directory::open(&place.path);
@@ -65,14 +67,14 @@ fn run(held: Arc<Held>, place: &Place, mut directory: Result<Directory, String>)
             }
         }
     };
-    let mut past = {
+    let mut loaded = {
         let store = held.lock();
         let tiers: Vec<_> = store.tiers.iter().map(|tier| (tier.step, tier.span)).collect();
         Store::new(&tiers, store.max_bytes)
     };
     let ended = || place.queue.lock().stop && held.is_idle();
-    let Some((opened, writer)) = read_all(&mut past, directory, place, &ended) else { return };
-    held.adopt(past, opened);
+    let Some((opened, writer)) = read_all(&mut loaded, directory, place, &ended) else { return };
+    held.adopt(loaded, opened);
     drop(held);
     writer.run();
 }

@@ -10,16 +10,16 @@ use std::time::Instant;
 use tachometer_limits::{HISTORY_LOG_SYNC, HISTORY_SPAN_SEGMENTS};
 use tachometer_log::{Checksum, Locked, LogFile, seal};
 
-/// Buffers that are kept to be used again, and their size at most.
+/// The maximum number of buffers kept for reuse, and the maximum size of each.
 const SPARE: (usize, usize) = (4, 4 << 20);
 
 #[derive(Clone, Debug)]
 pub(super) struct Segment {
     pub(super) path: PathBuf,
     pub(super) bytes: u64,
-    /// The time of its last row, or the best that is known, by which it ages.
+    /// The time of its last row, or the best estimate. It determines when the segment expires.
     pub(super) last: i64,
-    /// How long its tier keeps rows.
+    /// The retention of its tier, in milliseconds.
     pub(super) span: i64,
 }
 
@@ -29,7 +29,8 @@ pub(super) struct TierFiles {
     pub(super) span: i64,
     /// Oldest first.
     pub(super) segments: VecDeque<Segment>,
-    /// The last of them, while rows go to it, and the checksum of its last row.
+    /// The file of the last segment while it is being appended to, and the checksum of its last
+    /// row.
     open: Option<(LogFile, Checksum)>,
 }
 
@@ -38,7 +39,7 @@ impl TierFiles {
         TierFiles { step, span, segments: VecDeque::new(), open: None }
     }
 
-    /// The oldest segment that no rows go to.
+    /// The oldest segment, unless it is being appended to.
     fn oldest(&self) -> Option<&Segment> {
         self.segments.front().filter(|_| self.open.is_none() || self.segments.len() > 1)
     }
@@ -48,7 +49,7 @@ impl TierFiles {
 pub(super) struct Writer {
     pub(super) queue: Arc<Queue>,
     pub(super) folder: PathBuf,
-    /// Finest first; behind them segments of tiers that this history has not.
+    /// Finest first. The last entry holds segments of tiers that this history does not have.
     pub(super) tiers: Vec<TierFiles>,
     pub(super) next_number: u64,
     pub(super) run: u64,
@@ -74,13 +75,13 @@ impl Writer {
                 if state.spare.len() < SPARE.0 && buffer.capacity() <= SPARE.1 {
                     state.spare.push(buffer);
                 }
-                queue.news.notify_all();
+                queue.progress.notify_all();
             }
-            let asked = state.asked;
+            let syncs_requested = state.syncs_requested;
             let due = synced.elapsed() >= HISTORY_LOG_SYNC && !self.is_synced();
             let idle = state.jobs.is_empty();
             let stop = state.stop && idle;
-            if due || stop || idle && asked > state.done {
+            if due || stop || idle && syncs_requested > state.syncs_completed {
                 drop(state);
                 let result = self.sync();
                 synced = Instant::now();
@@ -88,9 +89,9 @@ impl Writer {
                 state.counts.errors += u64::from(result.is_err());
                 state.refused = result.err().map(|error| format!("cannot sync: {error}"));
                 if idle {
-                    state.done = asked;
+                    state.syncs_completed = syncs_requested;
                 }
-                queue.news.notify_all();
+                queue.progress.notify_all();
                 if stop && state.jobs.is_empty() {
                     return;
                 }
@@ -121,27 +122,27 @@ impl Writer {
         self.tiers.iter().flat_map(|tier| &tier.segments).map(|segment| segment.bytes).sum()
     }
 
-    /// Writes a row, if it can be; its buffer, to be used again.
+    /// Writes a row if possible, and returns its buffer for reuse.
     fn take(&mut self, mut job: Job) -> Vec<u8> {
-        self.let_age(job.time);
+        self.delete_expired(job.time);
         if job.begins {
             self.close(job.tier);
         } else if self.tiers[job.tier].open.is_none() {
-            // It builds on rows that were not written.
+            // The row is a delta from rows that were not written.
             self.queue.lock().counts.dropped_failed += 1;
             job.record.clear();
             return job.record;
         }
         let needs = job.record.len() as u64 + if job.begins { HEADER as u64 } else { 0 };
-        if let Err(why) = self.make_room(needs) {
-            // The segment that is closed now is one that can go.
+        if let Err(reason) = self.make_room(needs) {
+            // Closing the segment makes it eligible for deletion.
             self.close(job.tier);
-            self.queue.fail(job.tier, why, job.begins);
+            self.queue.fail(job.tier, reason, job.begins);
         } else {
             match self.write(&mut job) {
                 Ok(bytes) => self.queue.written(job.tier, bytes),
                 Err(error) => {
-                    // What is whole of it stays.
+                    // The segment's complete rows are kept.
                     self.close(job.tier);
                     self.queue.lock().counts.errors += 1;
                     let folder = self.folder.display();
@@ -200,15 +201,15 @@ impl Writer {
         result
     }
 
-    /// Deletes segments whose rows are all older than their tier's span, and older than that by what a segment covers:
-    /// windows as long as the span begin with the row before them.
-    fn let_age(&mut self, now: i64) {
+    /// Deletes expired segments. Rows are kept for one segment's duration beyond their tier's span,
+    /// because a window as long as the span also needs the row before it.
+    fn delete_expired(&mut self, now: i64) {
         for at in 0..self.tiers.len() {
-            let past = |segment: &Segment| {
+            let is_expired = |segment: &Segment| {
                 let kept = segment.span.saturating_add(segment.span / HISTORY_SPAN_SEGMENTS);
                 segment.last < now.saturating_sub(kept)
             };
-            while self.tiers[at].oldest().is_some_and(past) {
+            while self.tiers[at].oldest().is_some_and(is_expired) {
                 self.delete_oldest(at);
                 self.queue.lock().counts.aged_segments += 1;
             }

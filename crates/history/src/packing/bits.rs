@@ -1,15 +1,15 @@
 //! A writer and a reader of single bits, varints and Rice codes.
 //!
-//! Behind the end a reader finds zeros, so no content can make it panic.
+//! A reader returns zeros past the end of its input, so no input can make it panic.
 
-/// The largest quotient that a Rice code writes in unary; what is larger follows in full.
-const UNARY_MOST: u64 = 24;
+/// The quotient from which a Rice code is replaced by an escape and the full 64-bit value.
+const UNARY_LIMIT: u64 = 24;
 
 /// Writes bits, lowest first.
 #[derive(Debug, Default)]
 pub(crate) struct BitWriter {
     out: Vec<u8>,
-    /// Bits that are not yet a whole word: the lowest `used`, fewer than 64.
+    /// Buffered bits. The lowest `used` are valid, and `used` is less than 64.
     held: u64,
     used: u32,
 }
@@ -20,7 +20,7 @@ impl BitWriter {
         BitWriter { out, held: 0, used: 0 }
     }
 
-    /// The lowest `width` bits of `value`, 64 at most.
+    /// Writes the lowest `width` bits of `value`. `width` is at most 64.
     pub(crate) fn put(&mut self, value: u64, width: u32) {
         debug_assert!(width <= 64 && (width == 64 || value >> width == 0));
         self.held |= value << self.used;
@@ -32,7 +32,7 @@ impl BitWriter {
         self.used = used % 64;
     }
 
-    /// A number that is small more often than not, by seven bits.
+    /// Writes a varint, in groups of seven bits.
     pub(crate) fn varint(&mut self, mut value: u64) {
         while value >= 0x80 {
             self.put(value & 0x7f | 0x80, 8);
@@ -41,11 +41,11 @@ impl BitWriter {
         self.put(value, 8);
     }
 
-    /// A number in the Rice code of parameter `k`.
+    /// Writes a Rice code with parameter `k`.
     pub(crate) fn rice(&mut self, value: u64, k: u32) {
         let quotient = value >> k;
-        if quotient >= UNARY_MOST {
-            self.put(mask(UNARY_MOST as u32), UNARY_MOST as u32);
+        if quotient >= UNARY_LIMIT {
+            self.put(mask(UNARY_LIMIT as u32), UNARY_LIMIT as u32);
             self.put(value, 64);
             return;
         }
@@ -65,18 +65,19 @@ impl BitWriter {
     }
 }
 
-/// Reads what a [`BitWriter`] wrote. Bits stand ready in a word, so that memory is looked at once for several codes.
+/// Reads what a [`BitWriter`] wrote. It buffers a word, so that one load serves several codes.
 #[derive(Clone, Debug)]
 pub(crate) struct BitReader<'a> {
-    /// The next bits, lowest first: as many as `ready` for certain. What stands above them is what `rest` begins with, or zero.
+    /// The next bits, lowest first, of which `ready` are valid. Higher bits are zero or match the
+    /// start of `rest`.
     word: u64,
     /// Fewer than 64.
     ready: u32,
-    /// Bytes of which not all bits are ready.
+    /// The bytes that are not yet fully buffered.
     rest: &'a [u8],
 }
 
-/// So many bits are ready once the word has been filled.
+/// The minimum number of valid bits after a refill.
 const FILLED: u32 = 56;
 
 impl<'a> BitReader<'a> {
@@ -84,18 +85,18 @@ impl<'a> BitReader<'a> {
         BitReader { word: 0, ready: 0, rest: bytes }
     }
 
-    /// Has [`FILLED`] bits ready, or more; zeros behind the end.
+    /// Refills the buffer to at least [`FILLED`] bits, with zeros past the end of the input.
     #[inline]
     fn fill(&mut self) {
-        let Some(eight) = self.rest.first_chunk::<8>() else { return self.fill_from_few() };
+        let Some(eight) = self.rest.first_chunk::<8>() else { return self.fill_from_tail() };
         self.word |= u64::from_le_bytes(*eight) << self.ready;
         self.rest = &self.rest[(63 - self.ready) as usize / 8..];
-        // As many bytes more as there is room for.
+        // This adds as many whole bytes as fit.
         self.ready |= FILLED;
     }
 
     #[cold]
-    fn fill_from_few(&mut self) {
+    fn fill_from_tail(&mut self) {
         while self.ready < FILLED {
             let (byte, rest) = self.rest.split_first().unwrap_or((&0, &[]));
             self.word |= u64::from(*byte) << self.ready;
@@ -103,9 +104,9 @@ impl<'a> BitReader<'a> {
         }
     }
 
-    /// Leaves the next bits behind, fewer than 64, all of which are ready.
+    /// Consumes `bits` buffered bits, which must be fewer than 64.
     #[inline]
-    fn pass(&mut self, bits: u32) {
+    fn consume(&mut self, bits: u32) {
         self.word >>= bits;
         self.ready -= bits;
     }
@@ -120,7 +121,7 @@ impl<'a> BitReader<'a> {
             self.fill();
         }
         let value = self.word & mask(width);
-        self.pass(width);
+        self.consume(width);
         value
     }
 
@@ -142,44 +143,44 @@ impl<'a> BitReader<'a> {
             self.fill();
         }
         let quotient = self.word.trailing_ones();
-        if quotient < UNARY_MOST as u32 && quotient + 1 + k <= self.ready {
+        if quotient < UNARY_LIMIT as u32 && quotient + 1 + k <= self.ready {
             let value = u64::from(quotient) << k | self.word >> (quotient + 1) & mask(k);
-            self.pass(quotient + 1 + k);
+            self.consume(quotient + 1 + k);
             return value;
         }
         self.long_rice(k)
     }
 
-    /// One that was not ready as a whole, or that follows in full.
+    /// Reads a Rice code that is escaped or not fully buffered.
     #[cold]
     fn long_rice(&mut self, k: u32) -> u64 {
         self.fill();
         let quotient = self.word.trailing_ones();
-        if quotient >= UNARY_MOST as u32 {
-            self.pass(UNARY_MOST as u32);
+        if quotient >= UNARY_LIMIT as u32 {
+            self.consume(UNARY_LIMIT as u32);
             return self.take(64);
         }
-        self.pass(quotient + 1);
+        self.consume(quotient + 1);
         u64::from(quotient) << k | self.take(k)
     }
 }
 
-/// How many bits a number takes in the Rice code of parameter `k`.
+/// The length of the Rice code of `value` with parameter `k`, in bits.
 pub(crate) fn rice_bits(value: u64, k: u32) -> usize {
     let quotient = value >> k;
-    if quotient >= UNARY_MOST {
-        UNARY_MOST as usize + 64
+    if quotient >= UNARY_LIMIT {
+        UNARY_LIMIT as usize + 64
     } else {
         quotient as usize + 1 + k as usize
     }
 }
 
-/// As many ones as `width`, 64 at most.
+/// A mask of the lowest `width` bits, up to 64.
 pub(crate) fn mask(width: u32) -> u64 {
     if width >= 64 { u64::MAX } else { (1 << width) - 1 }
 }
 
-/// Signed numbers as unsigned ones, small ones small.
+/// Maps signed integers to unsigned ones, so that small magnitudes stay small.
 pub(crate) fn zigzag(value: i64) -> u64 {
     (value << 1 ^ value >> 63) as u64
 }

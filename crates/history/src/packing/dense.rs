@@ -1,11 +1,13 @@
-//! Packs a histogram's block of rows to the fewest bytes, by an adaptive range coder.
+//! The smallest encoding of a histogram's block of rows, based on an adaptive range coder.
 //!
-//! The histogram before the block and the rows so far tell how many of the next values each bucket is likely to get. A block
-//! is divided into segments of rows. First comes what each segment adds up to: the number of values, for each stretch of
-//! sixteen buckets whether it has any, and the counts. Then come the segments' rows, each [`Segment`] by itself, so that a
-//! window reads only the segments that its edges cut.
+//! The histogram's value before the block and the preceding rows predict each bucket's share of the
+//! next values. A block is divided into segments of rows. The totals of all segments come first:
+//! the number of values, a flag for each non-empty stretch of sixteen buckets, and the counts. The
+//! rows follow, with each [`Segment`] coded independently, so that a window decodes only the
+//! segments at its edges.
 //!
-//! The same code writes and reads ([`Coder`]). It computes in whole numbers, with the same result on every machine.
+//! The same code encodes and decodes; see [`Coder`]. It uses only integer arithmetic, so the result
+//! is the same on every machine.
 
 mod counts;
 mod model;
@@ -16,7 +18,7 @@ mod segment;
 use crate::explicit::ordinal_limit;
 use crate::packing::bits::{unzigzag, zigzag};
 use crate::packing::dense::counts::Counts;
-use crate::packing::dense::range::{Chance, Coder, Numbers, RangeReader};
+use crate::packing::dense::range::{Coder, Numbers, Probability, RangeReader};
 use crate::packing::dense::segment::Segment;
 use crate::packing::plain;
 use model::Model;
@@ -26,17 +28,17 @@ use tachometer_engine::Precision;
 use tachometer_engine::columns::{Gain, ends, most_ordinals};
 use tachometer_limits::HISTORY_BLOCK_ROWS;
 
-/// Buckets of a stretch.
+/// The number of buckets in a stretch.
 pub(crate) const STRETCH: usize = 16;
-/// Segments of a block, by how many values it has at least, to a power of two: the more there are, the longer it takes to
-/// read a row, and the less a segment costs beside its rows.
+/// Pairs of the minimum log2 of a block's value count and its number of segments. With more values,
+/// a row takes longer to decode and the relative overhead of a segment is lower.
 const SEGMENTS: [(u64, usize); 4] = [(17, 8), (14, 4), (12, 2), (0, 1)];
-/// Above this many values, what a histogram had is packed the other way.
-const MOST_BASE: u64 = 1 << 44;
-/// As many values of a block.
-const MOST_VALUES: u64 = 1 << 40;
+/// A histogram whose base has more values than this keeps the plain encoding.
+const MAX_BASE_VALUES: u64 = 1 << 44;
+/// A block with more values than this keeps the plain encoding.
+const MAX_BLOCK_VALUES: u64 = 1 << 40;
 
-/// Which stretches have buckets, and where their buckets are.
+/// The indices of the non-empty stretches, in ascending order.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Stretches(Vec<u32>);
 
@@ -57,22 +59,23 @@ impl Stretches {
         let mut numbers = Numbers::NEW;
         let first = numbers.code(coder, first).min(most);
         let end = numbers.code(coder, end).min(most);
-        let mut chances = [Chance::EVEN; 4];
+        let mut probabilities = [Probability::EVEN; 4];
         let given = std::mem::take(&mut self.0);
         let (mut given, mut before) = (given.into_iter().peekable(), before.0.iter().peekable());
         let mut last = true;
         for at in first as u32..end as u32 {
             while before.next_if(|known| **known < at).is_some() {}
             let known = before.peek() == Some(&&at);
-            let there = given.next_if_eq(&at).is_some();
-            last = coder.bit(&mut chances[usize::from(known) * 2 + usize::from(last)], there);
+            let present = given.next_if_eq(&at).is_some();
+            last =
+                coder.bit(&mut probabilities[usize::from(known) * 2 + usize::from(last)], present);
             if last {
                 self.0.push(at);
             }
         }
     }
 
-    /// Those of the buckets, which ascend.
+    /// Adds the stretches of `buckets`, which must be in ascending order.
     fn add(&mut self, buckets: &[(u32, u64)]) {
         let mut last = None;
         for &(ordinal, _) in buckets {
@@ -86,7 +89,8 @@ impl Stretches {
         }
     }
 
-    /// Calls `each` with the place of each bucket among those of all stretches, if one has it, and its count.
+    /// Calls `each` with the index and count of each bucket that lies in one of the stretches. The
+    /// index counts only the buckets of these stretches.
     pub(crate) fn places(&self, buckets: &[(u32, u64)], mut each: impl FnMut(usize, u64)) {
         let mut at = 0;
         for &(ordinal, count) in buckets {
@@ -101,20 +105,22 @@ impl Stretches {
     }
 }
 
-/// Of a sum, how far it lies above what the buckets make certain: values lie about the middle of their buckets.
+/// Codes a sum as its offset from the minimum that the bucket counts imply. The model assumes that
+/// values lie near the middle of their buckets.
 #[derive(Clone, Debug)]
 pub(crate) struct Sums {
-    regular: Chance,
-    /// Whether a sum that the buckets do not explain needs more than 64 bits, and how many it needs up to there.
-    is_wide: Chance,
-    lengths: [Chance; 6],
+    regular: Probability,
+    /// For a sum outside the range that the buckets imply: whether it needs more than 64 bits, and
+    /// the length of its low word.
+    is_wide: Probability,
+    lengths: [Probability; 6],
     places: Numbers,
 }
 
 impl Sums {
     pub(crate) fn new() -> Sums {
-        let (is_wide, lengths) = (Chance::EVEN, [Chance::EVEN; 6]);
-        Sums { regular: Chance::of(0xff00, 8), is_wide, lengths, places: Numbers::NEW }
+        let (is_wide, lengths) = (Probability::EVEN, [Probability::EVEN; 6]);
+        Sums { regular: Probability::of(0xff00, 8), is_wide, lengths, places: Numbers::NEW }
     }
 
     pub(crate) fn code(
@@ -124,13 +130,14 @@ impl Sums {
         values: u64,
         gain: &mut Gain,
     ) {
-        let (least, room) = bounds(&gain.buckets, precision);
+        let (least, slack) = bounds(&gain.buckets, precision);
         let above = gain.sum.wrapping_sub(least);
-        if !coder.bit(&mut self.regular, above <= room) || room == u128::MAX {
+        if !coder.bit(&mut self.regular, above <= slack) || slack == u128::MAX {
             // This is the usual case for a float histogram, whose sums are mostly of about the same length.
             let (low, high) = (gain.sum as u64, (gain.sum >> 64) as u64);
             let zeros = low.leading_zeros().min(63);
-            let bit = |(at, chance)| u32::from(coder.bit(chance, zeros >> at & 1 == 1)) << at;
+            let bit =
+                |(at, probability)| u32::from(coder.bit(probability, zeros >> at & 1 == 1)) << at;
             let zeros: u32 = (0_u32..).zip(&mut self.lengths).map(bit).sum();
             let low = coder.bits(64 - zeros, low);
             let high =
@@ -138,10 +145,10 @@ impl Sums {
             gain.sum = u128::from(high) << 64 | u128::from(low);
             return;
         }
-        // The more values, the nearer to the middle in proportion.
-        let places = (16 * u128::from(values.max(1).isqrt())).clamp(1, room + 1);
-        let width = (room + 1).div_ceil(places);
-        let middle = (room / 2 / width) as i64;
+        // With more values, the sum is relatively closer to the middle of its range.
+        let places = (16 * u128::from(values.max(1).isqrt())).clamp(1, slack + 1);
+        let width = (slack + 1).div_ceil(places);
+        let middle = (slack / 2 / width) as i64;
         let off = zigzag(((above / width) as i64).wrapping_sub(middle));
         let off = unzigzag(self.places.code(coder, off));
         let within = coder.up_to(width - 1, above % width);
@@ -150,18 +157,19 @@ impl Sums {
     }
 }
 
-/// The least sum that buckets' counts allow, and how far the sum may lie above it. Buckets that there are none of add nothing.
+/// The minimum sum that the bucket counts allow, and the width of its range. Ordinals beyond the
+/// last HDR bucket are ignored.
 fn bounds(gained: &[(u32, u64)], precision: Precision) -> (u128, u128) {
     let most = most_ordinals(precision) as u32;
-    let there = gained.iter().filter(|bucket| bucket.0 < most);
-    there.fold((0, 0), |(least, room), &(ordinal, count)| {
+    let present = gained.iter().filter(|bucket| bucket.0 < most);
+    present.fold((0, 0), |(least, slack), &(ordinal, count)| {
         let (low, high) = ends(precision, ordinal as usize);
         let times = |each: u64| u128::from(each).wrapping_mul(count.into());
-        (u128::wrapping_add(least, times(low)), u128::wrapping_add(room, times(high - low)))
+        (u128::wrapping_add(least, times(low)), u128::wrapping_add(slack, times(high - low)))
     })
 }
 
-/// What a histogram had before the block: each bucket about what those before it have.
+/// Codes the histogram's value before the block, predicting each bucket from the three before it.
 fn code_base(coder: &mut impl Coder, precision: Precision, gain: &mut Gain) {
     let mut stretches = Stretches::default();
     stretches.add(&gain.buckets);
@@ -177,8 +185,8 @@ fn code_base(coder: &mut impl Coder, precision: Precision, gain: &mut Gain) {
         before = Some(stretch);
         for (cell, ordinal) in cells.iter_mut().zip(stretch * STRETCH as u32..) {
             let [a, b, c] = last;
-            let about = ((3 * a + 2 * b + c) << 15) / 3 + (1 << 13);
-            *cell = counts.code(coder, 0, about, (0, MOST_BASE), *cell);
+            let predicted = ((3 * a + 2 * b + c) << 15) / 3 + (1 << 13);
+            *cell = counts.code(coder, 0, predicted, (0, MAX_BASE_VALUES), *cell);
             total = total.saturating_add(*cell);
             last = [*cell, a, b];
             if *cell > 0 {
@@ -189,24 +197,25 @@ fn code_base(coder: &mut impl Coder, precision: Precision, gain: &mut Gain) {
     Sums::new().code(coder, precision, total, gain);
 }
 
-/// What of the values that are left buckets are expected to get.
+/// The expected fraction of the remaining values per unit of weight.
 #[derive(Clone, Copy)]
 pub(crate) struct Share(u64);
 
 impl Share {
     pub(crate) fn new(left: u64, rest: u64) -> Share {
-        // Both are far below 2⁶⁴, but not 32 bits below it.
+        // Both are far below 2⁶⁴, but shifting by 32 bits could still overflow.
         let shift = (64 - left.leading_zeros()).saturating_sub(31);
         Share(((left >> shift) << 32) / (rest >> shift).max(1))
     }
 
-    /// In 2⁻¹⁶.
+    /// The expected count for `weight`, in units of 2⁻¹⁶.
     pub(crate) fn of(self, weight: u64) -> u64 {
         ((u128::from(self.0) * u128::from(weight)) >> 16) as u64
     }
 }
 
-/// Precedes the segments: the number of values, to a power of two, and which stretches have any.
+/// Precedes the segments: the number of values, rounded down to a power of two, and the non-empty
+/// stretches.
 #[derive(Debug)]
 struct Head {
     values: u64,
@@ -215,23 +224,24 @@ struct Head {
 
 impl Head {
     fn code(&mut self, coder: &mut impl Coder, precision: Precision, base: Option<&Gain>) {
-        let octave = u64::from(self.values.max(1).ilog2());
+        let exponent = u64::from(self.values.max(1).ilog2());
         let mut numbers = Numbers::NEW;
-        self.values = 1 << numbers.code(coder, octave).min(44);
+        self.values = 1 << numbers.code(coder, exponent).min(44);
         let mut before = Stretches::default();
         before.add(base.map_or(&[], |base| &base.buckets));
         self.stretches.code(coder, precision, &before);
     }
 }
 
-/// How many rows a segment of a block with so many values has.
+/// The number of rows per segment in a block with `values` values.
 fn segment(values: u64) -> u32 {
-    let many = SEGMENTS.iter().find(|(octave, _)| values >> octave > 0).map_or(1, |found| found.1);
-    (HISTORY_BLOCK_ROWS / many) as u32
+    let count =
+        SEGMENTS.iter().find(|(exponent, _)| values >> exponent > 0).map_or(1, |found| found.1);
+    (HISTORY_BLOCK_ROWS / count) as u32
 }
 
-/// How many of a segment's rows have something: all, mostly.
-fn code_rows(coder: &mut impl Coder, all: &mut Chance, segment: u32, rows: u64) -> u64 {
+/// Codes the number of non-empty rows in a segment, which is usually all of them.
+fn code_rows(coder: &mut impl Coder, all: &mut Probability, segment: u32, rows: u64) -> u64 {
     if coder.bit(all, rows == u64::from(segment)) {
         return segment.into();
     }
@@ -241,7 +251,7 @@ fn code_rows(coder: &mut impl Coder, all: &mut Chance, segment: u32, rows: u64) 
 /// A packed block, opened for reading.
 #[derive(Debug)]
 pub(crate) struct Dense<'a> {
-    /// What the histogram had when the block began.
+    /// The histogram's value at the start of the block.
     pub(crate) base: Option<Gain>,
     precision: Precision,
     reader: RangeReader<'a>,
@@ -260,10 +270,11 @@ impl<'a> Dense<'a> {
         Dense { base, precision, reader, pieces: bytes }
     }
 
-    /// Calls `each` with rows, or if `joined` with segments that lie within `asked`: the first row, and what was added.
+    /// Calls `each` with the index and gain of each row in `range`. If `joined` is set, a segment
+    /// that lies entirely within the range is reported as one gain at its first row.
     pub(crate) fn rows(
         mut self,
-        asked: Range<u32>,
+        range: Range<u32>,
         joined: bool,
         mut each: impl FnMut(u32, &Gain),
     ) {
@@ -273,27 +284,27 @@ impl<'a> Dense<'a> {
         let (segment, stretches) = (segment(head.values), head.stretches.clone());
         let (mut model, mut all) = (Model::new(self.precision, head, base), ALL);
         let (mut whole, mut gain) = (Gain::default(), Gain::default());
-        for first in (0..(HISTORY_BLOCK_ROWS as u32).min(asked.end)).step_by(segment as usize) {
-            let many = code_rows(coder, &mut all, segment, 0);
-            if many == 0 {
+        for first in (0..(HISTORY_BLOCK_ROWS as u32).min(range.end)).step_by(segment as usize) {
+            let count = code_rows(coder, &mut all, segment, 0);
+            if count == 0 {
                 continue;
             }
             whole.clear();
             model.code(coder, &mut whole);
             let end = first + segment;
             let piece = take_piece(&mut self.pieces, end);
-            if end <= asked.start {
+            if end <= range.start {
                 continue;
             }
-            if joined && asked.start <= first && end <= asked.end {
+            if joined && range.start <= first && end <= range.end {
                 each(first, &whole);
                 continue;
             }
-            let mut rows = Segment::new(self.precision, &stretches, many, &whole);
+            let mut rows = Segment::new(self.precision, &stretches, count, &whole);
             let (mut coder, mut next, mut row) = (RangeReader::new(piece), first, 0);
             gain.clear();
-            while rows.code(&mut coder, next, &mut row, end.min(asked.end), &mut gain) {
-                if row >= asked.start {
+            while rows.code(&mut coder, next, &mut row, end.min(range.end), &mut gain) {
+                if row >= range.start {
                     each(row, &gain);
                 }
                 next = row.saturating_add(1);
@@ -303,10 +314,11 @@ impl<'a> Dense<'a> {
     }
 }
 
-/// How likely it is that all rows of a segment have something.
-const ALL: Chance = Chance::of(0xe000, 2);
+/// The initial probability that a segment has no empty rows.
+const ALL: Probability = Probability::of(0xe000, 2);
 
-/// The next piece, up to which row it tells. It begins with its length, unless it is of the block's last rows.
+/// Takes the next piece, which covers the rows before `end`. All pieces but the block's last have a
+/// length prefix.
 fn take_piece<'a>(bytes: &mut &'a [u8], end: u32) -> &'a [u8] {
     if end >= HISTORY_BLOCK_ROWS as u32 {
         return std::mem::take(bytes);

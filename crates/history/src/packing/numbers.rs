@@ -1,26 +1,28 @@
-//! Packs the numbers of one series: differences of whole numbers, in frames of few bits.
+//! Compresses the scalars of one series with delta encoding and bit packing.
 //!
-//! 1. Floats that are decimals of few digits become whole numbers; others stay the bits that they are.
-//! 2. Differences of the order (0, 1 or 2) that takes the fewest bits.
-//! 3. Frames: the smallest number, the greatest common divisor of the distances from it, and each distance in as many bits as
-//!    the largest one needs. One frame, or many short ones if a few numbers stand out.
-//! 4. Or, if that takes less: the distance of each number from the median, divided alike, in a Rice code.
+//! 1. Floats with few decimal digits are scaled to integers. Other floats keep their bits.
+//! 2. The integers are delta-encoded with the order (0, 1 or 2) that takes the fewest bits.
+//! 3. A frame stores the minimum, the greatest common divisor of the distances from it, and each
+//!    distance at the width of the largest. Outliers are confined by using many short frames
+//!    instead of one.
+//! 4. If it is smaller, a Rice code of each distance from the median, divided in the same way,
+//!    replaces the frames.
 //!
 //! `docs/decisions/history.md` compares this with `pco`.
 
 use crate::packing::bits::{BitReader, BitWriter, rice_bits, unzigzag, zigzag};
 
-/// Numbers in a short frame.
+/// The number of values in a short frame.
 const SHORT_FRAME: usize = 48;
-/// The powers of ten with which floats are tried as decimals.
+/// The scales that are tried for converting floats to integers.
 const SCALES: [f64; 7] = [1.0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6];
-/// How floats are said to be bits and no decimals.
+/// The mode for values that are stored as raw bits rather than scaled decimals.
 const AS_BITS: u64 = SCALES.len() as u64;
 
-/// Packs numbers, which are counts or the bits of floats, to the fewest bytes.
+/// Compresses integers, or the bits of floats, to the smallest available encoding.
 ///
-/// It tries all orders in frames, and the best of them in a Rice code as well. That takes several times as long to try, and
-/// where it is the best, frames of the same order are the best frames.
+/// All orders are tried with frames, but only the best one with a Rice code. That code is several
+/// times slower to evaluate, and its best order is also the best for frames.
 pub(crate) fn pack(values: &[u64], floats: bool) -> Vec<u8> {
     let mut numbers = vec![0; values.len()];
     let mode = to_integers(values, floats, &mut numbers);
@@ -30,38 +32,39 @@ pub(crate) fn pack(values: &[u64], floats: bool) -> Vec<u8> {
     let first = differences(&numbers);
     let second = differences(&first);
     let orders = [numbers, first, second];
-    let mut best = (usize::MAX, 0, Way::ShortFrames);
+    let mut best = (usize::MAX, 0, Encoding::ShortFrames);
     for (order, numbers) in orders.iter().enumerate() {
         if order > 0 && orders[order - 1].is_empty() {
             break;
         }
-        let (way, bits) = Way::frames(numbers);
+        let (encoding, bits) = Encoding::frames(numbers);
         if bits + 70 * order < best.0 {
-            best = (bits + 70 * order, order, way);
+            best = (bits + 70 * order, order, encoding);
         }
     }
-    let (way, bits) = Way::rice(&orders[best.1]);
+    let (encoding, bits) = Encoding::rice(&orders[best.1]);
     if bits + 70 * best.1 < best.0 {
-        best = (bits, best.1, way);
+        best = (bits, best.1, encoding);
     }
-    let (bits, order, way) = best;
+    let (bits, order, encoding) = best;
     let mut out = BitWriter::appending(Vec::with_capacity(24 + bits.div_ceil(8)));
     out.put(mode, 3);
     out.put(order as u64, 2);
-    out.put(way.number(), 2);
+    out.put(encoding.number(), 2);
     orders[..order].iter().for_each(|numbers| out.varint(zigzag(numbers[0])));
-    way.write(&orders[order], &mut out);
+    encoding.write(&orders[order], &mut out);
     out.finish()
 }
 
-/// The `count` numbers that were packed.
+/// Decodes all `count` values that [`pack`] wrote.
 pub(crate) fn unpack(bytes: &[u8], count: usize) -> Vec<u64> {
-    unpack_some(bytes, count, count)
+    unpack_prefix(bytes, count, count)
 }
 
 /// Like [`pack`], but appends a single frame to `out`, and allocates nothing else. `scratch` is as long as `values`.
 ///
-/// `out` grows by exactly the bytes that are needed. They begin with `header`, which is given their number without it.
+/// `out` grows by exactly the required size. The frame is preceded by the result of `header`, which
+/// receives the frame's length.
 pub(crate) fn pack_frame<const N: usize>(
     (values, floats): (&[u64], bool),
     scratch: &mut [i64],
@@ -93,7 +96,7 @@ pub(crate) fn pack_frame<const N: usize>(
     out.reserve_exact(N + bytes);
     out.extend_from_slice(&header(bytes));
     let mut writer = BitWriter::appending(std::mem::take(out));
-    writer.put(mode | (order as u64) << 3 | Way::Frame(frame).number() << 5, 7);
+    writer.put(mode | (order as u64) << 3 | Encoding::Frame(frame).number() << 5, 7);
     heads.iter().for_each(|head| writer.varint(*head));
     frame.write(numbers, &mut writer);
     *out = writer.finish();
@@ -106,7 +109,8 @@ pub(crate) fn unpack_from_frame(bytes: &[u8], index: usize) -> u64 {
     let mut heads = [0; 2];
     heads.iter_mut().take(order).for_each(|head| *head = unzigzag(reader.varint()));
     let (lowest, divisor, width) = (unzigzag(reader.varint()), reader.varint(), reader.take(7));
-    // The frame's numbers up to `index` count once, or for the second order once for each row from theirs on.
+    // Each delta up to `index` contributes once or, in the second order, once for every row from
+    // its own onward.
     let count = (index + 1).saturating_sub(order) as u64;
     let distances = (0..if width == 0 { 0 } else { count }).map(|_| reader.take(width as u32));
     let (last, once, by_rows) = distances.fold((0, 0u64, 0u64), |(_, once, by_rows), distance| {
@@ -146,26 +150,26 @@ pub(crate) fn unpack_frame(bytes: &[u8], values: &mut [u64]) {
     }
 }
 
-/// As [`unpack`], the first `some` of them.
-pub(crate) fn unpack_some(bytes: &[u8], count: usize, some: usize) -> Vec<u64> {
+/// Like [`unpack`], but decodes only the first `limit` values.
+pub(crate) fn unpack_prefix(bytes: &[u8], count: usize, limit: usize) -> Vec<u64> {
     let mut reader = BitReader::new(bytes);
     let mode = reader.take(3);
     let order = (reader.take(2) as usize).min(count);
-    let way = reader.take(2);
-    let size = if way == Way::ShortFrames.number() { SHORT_FRAME } else { count.max(1) };
+    let encoding = reader.take(2);
+    let size = if encoding == Encoding::ShortFrames.number() { SHORT_FRAME } else { count.max(1) };
     let heads: Vec<i64> = (0..order).map(|_| unzigzag(reader.varint())).collect();
-    let some = some.min(count);
-    let mut numbers = Vec::with_capacity(some.max(order));
+    let limit = limit.min(count);
+    let mut numbers = Vec::with_capacity(limit.max(order));
     numbers.resize(order, 0);
-    if way >= 2 {
-        let middle = unzigzag(reader.varint());
+    if encoding >= 2 {
+        let median = unzigzag(reader.varint());
         let divisor = reader.varint() as i64;
         let k = reader.take(6) as u32;
-        let distances = (order..some).map(|_| unzigzag(reader.rice(k)).wrapping_mul(divisor));
-        numbers.extend(distances.map(|distance| middle.wrapping_add(distance)));
+        let distances = (order..limit).map(|_| unzigzag(reader.rice(k)).wrapping_mul(divisor));
+        numbers.extend(distances.map(|distance| median.wrapping_add(distance)));
     }
-    while numbers.len() < some {
-        let length = size.min(some - numbers.len());
+    while numbers.len() < limit {
+        let length = size.min(limit - numbers.len());
         let lowest = unzigzag(reader.varint());
         let divisor = reader.varint();
         let width = reader.take(7) as u32;
@@ -182,11 +186,12 @@ pub(crate) fn unpack_some(bytes: &[u8], count: usize, some: usize) -> Vec<u64> {
         }
         numbers[depth] = head;
     }
-    numbers.truncate(some);
+    numbers.truncate(limit);
     numbers.into_iter().map(|number| from_integer(mode, number)).collect()
 }
 
-/// Converts `values` to `numbers`, and returns how: as decimals with so many digits, or [`AS_BITS`].
+/// Converts `values` to `numbers`, and returns the mode: the number of decimal digits, or
+/// [`AS_BITS`].
 fn to_integers(values: &[u64], floats: bool, numbers: &mut [i64]) -> u64 {
     floats.then(|| decimals(values, numbers)).flatten().map_or_else(
         || {
@@ -203,21 +208,22 @@ fn from_integer(mode: u64, number: i64) -> u64 {
 
 /// Converts floats to whole numbers of `10^-digits`, and returns the fewest digits with which that is exact.
 fn decimals(values: &[u64], numbers: &mut [i64]) -> Option<usize> {
-    /// Behind the point of a number there is no room once this was added, if it is below half of 2⁵²: that rounds it, and the
-    /// lowest bits are the number.
-    const ROUNDS: f64 = (3u64 << 51) as f64;
-    const MOST: f64 = (1u64 << 51) as f64;
-    /// So many are looked at together: a processor does two at once where none of them is to end it.
-    const TOGETHER: usize = 16;
+    /// Adding this to a float of magnitude below 2⁵¹ leaves no fractional bits. That rounds it, and
+    /// puts the integer in the lowest bits.
+    const ROUNDING_BIAS: f64 = (3u64 << 51) as f64;
+    const MAX_MAGNITUDE: f64 = (1u64 << 51) as f64;
+    /// The batch size. A loop without an early exit can be vectorized.
+    const BATCH: usize = 16;
     SCALES.into_iter().position(|scale| {
-        let mut parts = values.chunks(TOGETHER).zip(numbers.chunks_mut(TOGETHER));
+        let mut parts = values.chunks(BATCH).zip(numbers.chunks_mut(BATCH));
         parts.all(|(values, numbers)| {
             let mut same = true;
             for (&bits, number) in values.iter().zip(numbers) {
                 let scaled = f64::from_bits(bits) * scale;
-                let rounded = scaled + ROUNDS;
-                *number = rounded.to_bits().wrapping_sub(ROUNDS.to_bits()) as i64;
-                same &= (scaled.abs() < MOST) & (((rounded - ROUNDS) / scale).to_bits() == bits);
+                let rounded = scaled + ROUNDING_BIAS;
+                *number = rounded.to_bits().wrapping_sub(ROUNDING_BIAS.to_bits()) as i64;
+                same &= (scaled.abs() < MAX_MAGNITUDE)
+                    & (((rounded - ROUNDING_BIAS) / scale).to_bits() == bits);
             }
             same
         })
@@ -225,26 +231,26 @@ fn decimals(values: &[u64], numbers: &mut [i64]) -> Option<usize> {
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Way {
+enum Encoding {
     Frame(Frame),
     ShortFrames,
-    /// The middle number, what divides all distances from it, and the code's parameter.
+    /// The median, the common divisor of all distances from it, and the Rice parameter.
     Rice(i64, u64, u32),
 }
 
-impl Way {
+impl Encoding {
     fn number(self) -> u64 {
         match self {
-            Way::Frame(_) => 0,
-            Way::ShortFrames => 1,
-            Way::Rice(..) => 2,
+            Encoding::Frame(_) => 0,
+            Encoding::ShortFrames => 1,
+            Encoding::Rice(..) => 2,
         }
     }
 
-    /// One frame, or short ones if they take fewer bits; how many.
-    fn frames(numbers: &[i64]) -> (Way, usize) {
+    /// Chooses between one frame and short frames. Also returns the size in bits.
+    fn frames(numbers: &[i64]) -> (Encoding, usize) {
         if numbers.is_empty() {
-            return (Way::ShortFrames, 0);
+            return (Encoding::ShortFrames, 0);
         }
         let (mut all, mut bits): (Option<Frame>, usize) = (None, 0);
         for numbers in numbers.chunks(SHORT_FRAME) {
@@ -252,53 +258,54 @@ impl Way {
             bits += frame.bits(numbers.len());
             all = Some(all.map_or(frame, |all| all.with(frame)));
         }
-        let whole = all.map(|all| (Way::Frame(all), all.bits(numbers.len())));
-        whole.filter(|whole| whole.1 <= bits).unwrap_or((Way::ShortFrames, bits))
+        let whole = all.map(|all| (Encoding::Frame(all), all.bits(numbers.len())));
+        whole.filter(|whole| whole.1 <= bits).unwrap_or((Encoding::ShortFrames, bits))
     }
 
-    /// With the parameter that suits the numbers' mean distance from the middle; how many bits they take.
-    fn rice(numbers: &[i64]) -> (Way, usize) {
+    /// Chooses the Rice parameter from the mean distance to the median. Also returns the size in
+    /// bits.
+    fn rice(numbers: &[i64]) -> (Encoding, usize) {
         let mut sorted = numbers.to_vec();
         let half = sorted.len() / 2;
-        let middle = if sorted.is_empty() { 0 } else { *sorted.select_nth_unstable(half).1 };
-        let away = |number: &i64| number.wrapping_sub(middle).unsigned_abs();
+        let median = if sorted.is_empty() { 0 } else { *sorted.select_nth_unstable(half).1 };
+        let away = |number: &i64| number.wrapping_sub(median).unsigned_abs();
         let divisor = numbers.iter().map(away).fold(0, |divisor, distance| {
             if divisor == 1 { 1 } else { common_divisor(divisor, distance) }
         });
         let divisor = divisor.max(1);
-        let distances = numbers.iter().map(|&number| u128::from(steps(number, middle, divisor)));
+        let distances = numbers.iter().map(|&number| u128::from(steps(number, median, divisor)));
         let mean = distances.sum::<u128>() / numbers.len().max(1) as u128;
         let k = (63 - (mean as u64 | 1).leading_zeros()).min(56);
         let (mut less, mut more) = (0, 0);
         for &number in numbers {
-            let distance = steps(number, middle, divisor);
+            let distance = steps(number, median, divisor);
             less += rice_bits(distance, k.saturating_sub(1));
             more += rice_bits(distance, k);
         }
         let (k, bits) = if less < more { (k.saturating_sub(1), less) } else { (k, more) };
-        let head = varint_bits(zigzag(middle)) + varint_bits(divisor) + 6;
-        (Way::Rice(middle, divisor, k), head + bits)
+        let head = varint_bits(zigzag(median)) + varint_bits(divisor) + 6;
+        (Encoding::Rice(median, divisor, k), head + bits)
     }
 
     fn write(self, numbers: &[i64], out: &mut BitWriter) {
         match self {
-            Way::Frame(frame) => frame.write(numbers, out),
-            Way::ShortFrames => numbers
+            Encoding::Frame(frame) => frame.write(numbers, out),
+            Encoding::ShortFrames => numbers
                 .chunks(SHORT_FRAME)
                 .for_each(|numbers| Frame::of(numbers).write(numbers, out)),
-            Way::Rice(middle, divisor, k) => {
-                out.varint(zigzag(middle));
+            Encoding::Rice(median, divisor, k) => {
+                out.varint(zigzag(median));
                 out.varint(divisor);
                 out.put(k.into(), 6);
-                numbers.iter().for_each(|&number| out.rice(steps(number, middle, divisor), k));
+                numbers.iter().for_each(|&number| out.rice(steps(number, median, divisor), k));
             }
         }
     }
 }
 
-/// How many divisors a number lies off the middle one.
-fn steps(number: i64, middle: i64, divisor: u64) -> u64 {
-    let distance = number.wrapping_sub(middle);
+/// The distance of `number` from `median` in multiples of `divisor`, zigzag-encoded.
+fn steps(number: i64, median: i64, divisor: u64) -> u64 {
+    let distance = number.wrapping_sub(median);
     if divisor == 1 {
         return zigzag(distance);
     }
@@ -319,12 +326,12 @@ fn range_of(numbers: &[i64]) -> (i64, i64) {
     numbers.iter().copied().fold((i64::MAX, i64::MIN), widen)
 }
 
-/// What numbers have in common that are written in as many bits each.
+/// The parameters of a group of numbers that are stored at the same bit width.
 #[derive(Clone, Copy, Debug)]
 struct Frame {
     lowest: i64,
     highest: i64,
-    /// Of all distances from the lowest; 0 if there are none.
+    /// The greatest common divisor of the distances from `lowest`, or 0 if all numbers are equal.
     divisor: u64,
 }
 
@@ -333,9 +340,9 @@ impl Frame {
         Frame::within(numbers, range_of(numbers))
     }
 
-    /// Like [`Frame::of`], with the smallest and the largest number.
+    /// Like [`Frame::of`], for a known minimum and maximum.
     fn within(numbers: &[i64], (lowest, highest): (i64, i64)) -> Frame {
-        // Nearly always 1 after a few numbers.
+        // The divisor nearly always reaches 1 after a few numbers.
         let mut divisor = 0;
         for number in numbers {
             divisor = common_divisor(divisor, number.abs_diff(lowest));
@@ -346,7 +353,7 @@ impl Frame {
         Frame { lowest, highest, divisor }
     }
 
-    /// Of the numbers of both.
+    /// Returns a frame that covers the numbers of both frames.
     fn with(self, other: Frame) -> Frame {
         let apart = self.lowest.abs_diff(other.lowest);
         Frame {
@@ -374,13 +381,14 @@ impl Frame {
         out.put(width.into(), 7);
         for number in numbers.iter().filter(|_| width > 0) {
             let distance = number.abs_diff(self.lowest);
-            // Most often there is nothing to divide by, and that takes longer than all else.
+            // The divisor is usually 1, and a division would dominate the loop.
             out.put(if divisor == 1 { distance } else { distance / divisor }, width);
         }
     }
 }
 
-/// The greatest; 0 and a number have that number. By halves: to divide takes a processor ten times as long.
+/// The greatest common divisor, where that of 0 and `n` is `n`. It uses the binary algorithm,
+/// because division is ten times slower.
 fn common_divisor(a: u64, b: u64) -> u64 {
     if a == 0 || b == 0 {
         return a | b;

@@ -28,7 +28,7 @@ pub(crate) struct Pieces {
 }
 
 impl Pieces {
-    /// Adds `value` this many `times`, which must fit in a block.
+    /// Appends `times` copies of `value`, which must fit in a block.
     pub(crate) fn repeat(&mut self, value: u64, times: usize, floats: bool) {
         self.extend(&[value; HISTORY_BLOCK_ROWS][..times], floats);
     }
@@ -107,7 +107,7 @@ impl Pieces {
     }
 }
 
-/// The pieces in `packed`, each with how many numbers it has.
+/// Iterates over the pieces in `packed`, each with its number of values.
 fn pieces(mut packed: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
     std::iter::from_fn(move || {
         let (head, after) = packed.split_first_chunk::<HEAD>()?;
@@ -152,7 +152,7 @@ mod tests {
         #![proptest_config(ProptestConfig { cases: 96, failure_persistence: None, ..ProptestConfig::default() })]
 
         #[test]
-        fn what_was_pushed_is_read(
+        fn appended_values_round_trip(
             values in proptest::collection::vec((any::<u64>(), 0u32..64), 0..HISTORY_BLOCK_ROWS),
             (same, times) in (any::<u64>(), 0usize..HISTORY_BLOCK_ROWS),
             together in proptest::collection::vec(1..=HISTORY_STAGED_ROWS, 1..8),
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn a_noisy_column_takes_half_of_its_numbers_at_most() {
+    fn a_noisy_column_compresses_to_at_most_half_its_size() {
         for floats in [true, false] {
             let mut pieces = Pieces::default();
             for at in 0..HISTORY_BLOCK_ROWS as u64 {

@@ -1,5 +1,6 @@
-//! The names that Prometheus has for the parts of a classic histogram `x`: `x_bucket{le="…"}`, `x_sum` and `x_count`. Most rules and
-//! dashboards ask for them. A page shows them, and here they are made of the histogram, with the same bounds.
+//! Derives the series of a classic Prometheus histogram `x`: `x_bucket{le="…"}`, `x_sum` and
+//! `x_count`. Most rules and dashboards query these. They are computed from the stored histogram,
+//! with the same bounds as in a scrape response.
 
 use super::Queried;
 use crate::explicit;
@@ -15,24 +16,26 @@ use tachometer_query::{
 
 const BOUND: &str = "le";
 
-/// What a series shows of a histogram.
+/// The part of a histogram that a derived series exposes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Part {
     Sum,
     Count,
-    /// How many values are up to a bound, by its place among them; behind the last one stands `+Inf`.
+    /// The cumulative count up to the bound with this index. The index after the last bound is
+    /// `+Inf`.
     Bucket(usize),
 }
 
-/// The parts of a histogram that are asked for by one of their names.
+/// A selector for one of the derived series names.
 pub(super) struct Asked {
     part: Part,
-    /// Of the histogram. The last one is that of its name.
+    /// The matchers for the underlying histogram. The last one matches its name.
     pub(super) matchers: Vec<Matcher>,
 }
 
 impl Asked {
-    /// `None` if `matchers` name no part, or the query has the histogram itself.
+    /// Returns `None` if `matchers` do not name a part, or if the query also selects the histogram
+    /// itself.
     pub(super) fn of(matchers: &[Matcher]) -> Option<Asked> {
         let name = matchers.iter().find_map(Matcher::metric)?;
         let parts = [("_bucket", Part::Bucket(0)), ("_sum", Part::Sum), ("_count", Part::Count)];
@@ -47,12 +50,12 @@ impl Asked {
         Some(Asked { part, matchers: own.chain([name]).collect() })
     }
 
-    /// The matcher of the histogram's name.
+    /// The matcher for the histogram's name.
     pub(super) fn name(&self) -> &[Matcher] {
         &self.matchers[self.matchers.len() - 1..]
     }
 
-    /// The series of a histogram's parts that `matchers` take. `definition` has its bounds.
+    /// Returns the derived series that satisfy `matchers`. `definition` provides the bounds.
     pub(super) fn series(
         &self,
         (histogram, definition): (Queried, &Definition),
@@ -89,7 +92,7 @@ impl Asked {
             let labels = Labels::new(own.chain([(METRIC_NAME, &*name)]).chain(more));
             if matchers.iter().all(|matcher| matcher.matches(&labels)) {
                 take(labels.bytes())?;
-                found.push(Arc::new(Shown { labels, part, of: of.clone() }));
+                found.push(Arc::new(PartSeries { labels, part, of: of.clone() }));
             }
         }
         Ok(found)
@@ -109,51 +112,54 @@ pub(super) fn with_bounds(series: &Stored, successor: Option<&Arc<Definition>>) 
     }
 }
 
-/// What was read last, and of which time.
+/// The last time range that was read, and its rows.
 type Read = ((i64, i64), Arc<[Row]>);
 
 /// A histogram whose parts are read together.
 struct Histogram {
     histogram: Queried,
-    /// In the recorded unit; none, if no bucket is asked for.
+    /// The bounds in the recorded unit. Empty unless buckets are selected.
     bounds: Box<[u64]>,
     /// How many of them are below zero, and therefore below every HDR bucket.
     negative: usize,
     read: Mutex<Option<Read>>,
 }
 
-/// What a histogram had at a time; nothing where it ended.
+/// The value of a histogram at one time, or `None` where the series ended.
 struct Row {
     time: i64,
-    had: Option<Had>,
+    cumulative: Option<Cumulative>,
 }
 
 #[derive(Clone, Default)]
-struct Had {
-    /// How many values are up to each bound; behind them how many there are. Empty, if there are none.
+struct Cumulative {
+    /// The cumulative count up to each bound, followed by the total count. Empty if there are no
+    /// values.
     below: Vec<u64>,
     /// In the recorded unit, or the bits of a float histogram's sum.
     sum: u128,
 }
 
 impl Histogram {
-    fn add(&self, had: &mut Had, gain: &Gain) {
+    fn add(&self, cumulative: &mut Cumulative, gain: &Gain) {
         let of = &self.histogram.reading.key.definition;
         let explicit = explicit::buckets(of);
-        had.below.resize(self.bounds.len() + 1, 0);
+        cumulative.below.resize(self.bounds.len() + 1, 0);
         for &(ordinal, count) in &gain.buckets {
             let first = match explicit {
                 Some(buckets) if ordinal as usize >= buckets => break,
                 Some(_) => self.bounds.len().min(ordinal as usize),
                 None => {
                     let (low, _) = ends(of.precision, ordinal as usize);
-                    // A bound counts the whole bucket that it is in.
+                    // A bound includes the whole HDR bucket that contains it.
                     self.bounds.partition_point(|bound| *bound < low).max(self.negative)
                 }
             };
-            had.below[first..].iter_mut().for_each(|below| *below = below.wrapping_add(count));
+            cumulative.below[first..]
+                .iter_mut()
+                .for_each(|below| *below = below.wrapping_add(count));
         }
-        had.sum = had.sum.wrapping_add(gain.sum);
+        cumulative.sum = cumulative.sum.wrapping_add(gain.sum);
     }
 
     fn rows(&self, from_ms: i64, to_ms: i64) -> Arc<[Row]> {
@@ -162,17 +168,17 @@ impl Histogram {
             return rows.clone();
         }
         let (mut rows, mut has_room) = (Vec::new(), true);
-        let add = |had: &mut Had, gain: &Gain| self.add(had, gain);
-        self.histogram.each((from_ms, to_ms), add, |time, had| {
-            // Whoever asked for more than his request may take is told so when he counts what he got.
+        let add = |cumulative: &mut Cumulative, gain: &Gain| self.add(cumulative, gain);
+        self.histogram.each((from_ms, to_ms), add, |time, cumulative| {
+            // A query that exceeds its memory limit fails later, when it accounts for its result.
             if has_room {
-                has_room = take(size_of::<Row>() + size_of_val(&*had.below)).is_ok();
-                rows.push(Row { time, had: Some(had.clone()) });
+                has_room = take(size_of::<Row>() + size_of_val(&*cumulative.below)).is_ok();
+                rows.push(Row { time, cumulative: Some(cumulative.clone()) });
             }
         });
         let mut ends = Vec::new();
         self.histogram.floats(from_ms, to_ms, &mut ends);
-        rows.extend(ends.into_iter().map(|(time, _)| Row { time, had: None }));
+        rows.extend(ends.into_iter().map(|(time, _)| Row { time, cumulative: None }));
         rows.sort_by_key(|row| row.time);
         let rows: Arc<[Row]> = rows.into();
         *read = Some(((from_ms, to_ms), rows.clone()));
@@ -180,14 +186,14 @@ impl Histogram {
     }
 }
 
-/// One part of a histogram.
-struct Shown {
+/// A series derived from one part of a histogram.
+struct PartSeries {
     labels: Labels,
     part: Part,
     of: Arc<Histogram>,
 }
 
-impl Series for Shown {
+impl Series for PartSeries {
     fn labels(&self) -> &Labels {
         &self.labels
     }
@@ -199,14 +205,16 @@ impl Series for Shown {
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
         let of = &self.of.histogram.reading.key.definition;
         let divisor = of.unit.divisor() as f64;
-        let shown = |had: &Had| match self.part {
-            Part::Sum if of.kind == Kind::FloatHistogram => explicit::float(had.sum),
-            Part::Sum => had.sum as f64 / divisor,
-            Part::Count => had.below.last().map_or(0.0, |count| *count as f64),
-            Part::Bucket(at) => had.below.get(at).map_or(0.0, |count| *count as f64),
+        let value_of = |cumulative: &Cumulative| match self.part {
+            Part::Sum if of.kind == Kind::FloatHistogram => explicit::float(cumulative.sum),
+            Part::Sum => cumulative.sum as f64 / divisor,
+            Part::Count => cumulative.below.last().map_or(0.0, |count| *count as f64),
+            Part::Bucket(at) => cumulative.below.get(at).map_or(0.0, |count| *count as f64),
         };
         let rows = self.of.rows(from_ms, to_ms);
-        out.extend(rows.iter().map(|row| (row.time, row.had.as_ref().map_or(STALE, shown))));
+        out.extend(
+            rows.iter().map(|row| (row.time, row.cumulative.as_ref().map_or(STALE, value_of))),
+        );
     }
 
     fn histograms(&self, _: i64, _: i64, _: &mut Vec<(i64, Arc<Distribution>)>) {}

@@ -18,7 +18,7 @@ pub struct Interest {
 #[derive(Debug)]
 struct Selector {
     matchers: Vec<Matcher>,
-    /// How many milliseconds it reads, at least 1.
+    /// The lookback in milliseconds, at least 1.
     reach: u32,
     /// It selects a classic part of a histogram, such as `x_bucket`.
     is_part: bool,

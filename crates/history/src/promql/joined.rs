@@ -1,7 +1,9 @@
-//! One series that the history has as several: its type, unit or precision changed with an upgrade.
+//! Merges stored series that have the same labels because an upgrade changed their type, unit or
+//! precision.
 //!
-//! In Prometheus a series is its labels. So readers see the samples of one after those of the other; a counter or a histogram of
-//! which the next has less was reset.
+//! Prometheus identifies a series by its labels alone, so readers see the samples of each stored
+//! series in sequence. A counter or histogram that continues at a lower value appears to have been
+//! reset.
 
 use std::sync::Arc;
 use tachometer_query::{Distribution, Labels, Series, is_stale};
@@ -10,7 +12,7 @@ use tachometer_query::{Distribution, Labels, Series, is_stale};
 pub(super) struct Joined(pub(super) Vec<Arc<dyn Series>>);
 
 impl Joined {
-    /// Joins those of series, sorted by labels, that have the same.
+    /// Merges the series in `found` that have equal labels. `found` must be sorted by labels.
     pub(super) fn all(found: Vec<Arc<dyn Series>>) -> Vec<Arc<dyn Series>> {
         if found.is_sorted_by(|a, b| a.labels() < b.labels()) {
             return found;
@@ -33,7 +35,7 @@ impl Series for Joined {
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
         let mut all = Vec::new();
         self.0.iter().for_each(|one| one.floats(from_ms, to_ms, &mut all));
-        // Where one ends the next begins.
+        // If one series ends as the next starts, keep the sample and drop the staleness marker.
         all.sort_by_key(|(time, value)| (*time, is_stale(*value)));
         all.dedup_by_key(|(time, _)| *time);
         let begins = |time| self.0.iter().any(|one| one.latest_histogram(time, time).is_some());

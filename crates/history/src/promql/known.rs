@@ -55,7 +55,7 @@ struct Named {
     is_for_rules: bool,
 }
 
-/// See the module. Used with the store locked.
+/// The cache. It is only used while the store is locked.
 #[derive(Debug, Default)]
 pub(crate) struct Known {
     /// How many series the store had inserted and removed at the last update.
@@ -105,7 +105,7 @@ impl Known {
             self.cache(store, name);
         }
         if let Some(named) = name.and_then(|name| self.names.get(name)) {
-            // Mostly there are no other matchers, and no label has to be read.
+            // Usually there are no other matchers, so no label has to be read.
             let others: Vec<_> = matchers.iter().filter(|one| one.metric() != name).collect();
             let mut found = Vec::with_capacity(named.entries.len());
             for entry in &named.entries {
@@ -151,7 +151,7 @@ impl Known {
         self.names.insert(name.into(), Named { entries, bytes, is_for_rules });
     }
 
-    /// Follows the series that were added and removed since the last call.
+    /// Applies the additions and removals of series since the last call.
     fn update(&mut self, store: &Store) {
         let version = (store.admission.inserted, store.admission.removed);
         let (inserted, removed) = std::mem::replace(&mut self.version, version);
@@ -195,7 +195,7 @@ fn share(is_for_rules: bool) -> fn(Shares) -> usize {
     if is_for_rules { |shares| shares.rules } else { |shares| shares.others }
 }
 
-/// The series whose metric name `accepts` takes.
+/// The series whose metric name satisfies `accepts`.
 fn named(store: &Store, accepts: impl Fn(&str) -> bool) -> impl Iterator<Item = &Series> {
     // The series of one metric share its definition, and most of them are adjacent.
     let mut last: Option<(*const Definition, bool)> = None;

@@ -19,7 +19,7 @@ const REPEAT_MS: i64 = 4 * 60_000;
 /// How long after a scrape its row is looked for, in addition to the step of the coarsest tier.
 const DELAY_MS: i64 = 5 * 60_000;
 
-/// Which series has the scrape times of a series.
+/// The ID of the series that holds another series' scrape times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Clock(u32);
 
@@ -120,7 +120,8 @@ impl Scrapes {
         all
     }
 
-    /// Returns the time for what a row shows: that of its `new` scrape, unless a change of the clock has put that out of order.
+    /// Returns the timestamp for a row's sample: that of its `new` scrape, unless a clock change
+    /// has put that out of order.
     fn place(&mut self, new: Option<i64>, row: i64) -> i64 {
         let Some(time) = new.filter(|time| *time <= row) else { return row };
         let earlier = self.points.partition_point(|point| point.time < time);

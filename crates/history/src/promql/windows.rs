@@ -1,8 +1,8 @@
-//! What histograms gained in the windows that queries asked for last.
+//! A cache of the histogram gains in recently queried windows.
 //!
-//! A rule asks for the same span again and again, each time a second later, and a graph for one beside the other. Nearly all rows of
-//! such a window were added up the last time. So what they came to is remembered, and only those rows are read that the window has left, or
-//! come to.
+//! A rule queries the same span repeatedly, each time a second later, and a graph queries a series
+//! of overlapping windows. Nearly all rows of such a window were already summed for the previous
+//! one. The total is therefore cached, and only the rows that left or entered the window are read.
 
 use crate::column::ALLOCATION;
 use crate::column::chunk::Chunk;
@@ -18,45 +18,46 @@ use tachometer_engine::Kind;
 use tachometer_engine::columns::Gain;
 use tachometer_query::Distribution;
 
-/// See the module. Valid for one store.
+/// The cache. It is valid for a single store.
 #[derive(Debug, Default)]
-pub(crate) struct Windows(Mutex<Remembered>);
+pub(crate) struct Windows(Mutex<Cache>);
 
 #[derive(Debug, Default)]
-struct Remembered {
-    /// By the serial number of the series, and how long they are.
+struct Cache {
+    /// Keyed by the series' serial number and the window's span.
     windows: HashMap<(u64, i64), Window, foldhash::fast::RandomState>,
     bytes: usize,
-    /// The end of a window for which there was no room though old ones were dropped.
+    /// The end time of the last window that found the cache full and triggered an eviction.
     full_at: Option<i64>,
     /// The number of windows that were left when old ones were last dropped.
     left: usize,
 }
 
-/// The rows of a window, and what they came to.
+/// The rows of a window, and their total gain.
 #[derive(Debug)]
 struct Window {
-    rows: Vec<Counted>,
+    rows: Vec<RowRange>,
     /// Some buckets may be empty.
     gained: Gain,
     to: i64,
 }
 
-/// Rows of a block.
+/// A range of rows in one block.
 #[derive(Debug)]
-struct Counted {
+struct RowRange {
     tier: usize,
     block: u32,
     rows: Range<usize>,
-    /// Where reading continues when the window's start and its end move on.
+    /// The read positions for advancing the window's start and its end.
     cursors: [Cursor; 2],
 }
 
-/// Windows that end so much before another one are not asked for any more, in milliseconds.
-const OLD: i64 = 60_000;
+/// A window that ends this many milliseconds before the current one is considered unused.
+const MAX_IDLE_MS: i64 = 60_000;
 
 impl Windows {
-    /// What [`Reading::gained`] says, for a query that asked for a window of this `span`. At most so many `bytes` are kept.
+    /// Returns the result of [`Reading::gained`] for a query window of this `span`. `bytes` is the
+    /// size limit of the cache.
     pub(crate) fn gained(
         &self,
         of: &Reading,
@@ -94,12 +95,12 @@ impl Windows {
         self.with(|all| all.bytes)
     }
 
-    fn with<T>(&self, act: impl FnOnce(&mut Remembered) -> T) -> T {
+    fn with<T>(&self, act: impl FnOnce(&mut Cache) -> T) -> T {
         act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
-impl Remembered {
+impl Cache {
     fn keep(&mut self, id: (u64, i64), window: Window, most: usize) {
         let more = window.bytes();
         if self.bytes + more > most && self.full_at != Some(window.to) {
@@ -117,7 +118,7 @@ impl Remembered {
     }
 
     fn drop_old(&mut self, now: i64) {
-        self.windows.retain(|_, known| known.to >= now - OLD);
+        self.windows.retain(|_, known| known.to >= now - MAX_IDLE_MS);
         self.bytes = self.windows.values().map(Window::bytes).sum();
         self.left = self.windows.len();
         self.windows.shrink_to(2 * self.left);
@@ -126,71 +127,72 @@ impl Remembered {
 
 impl Window {
     fn bytes(&self) -> usize {
-        let rows = self.rows.capacity() * size_of::<Counted>();
+        let rows = self.rows.capacity() * size_of::<RowRange>();
         let gained = self.gained.buckets.capacity() * size_of::<(u32, u64)>();
         size_of::<Window>() + rows + gained + 3 * ALLOCATION
     }
 }
 
 impl Reading {
-    /// The rows of which [`Reading::gained`] has what was gained in them.
-    fn counted(&self, after: i64, to: i64) -> Vec<Counted> {
+    /// The rows that [`Reading::gained`] sums for this time range.
+    fn counted(&self, after: i64, to: i64) -> Vec<RowRange> {
         let rows = |(index, (part, chunk)): (usize, (&Part, Option<&Chunk>))| {
             chunk?;
             let hi = part.hi.min(part.times.partition_point(|&time| time <= to));
             let rows = self.first_counted(index, after)..hi;
             let (tier, block, cursors) = (part.tier, part.block, Default::default());
-            (!rows.is_empty()).then_some(Counted { tier, block, rows, cursors })
+            (!rows.is_empty()).then_some(RowRange { tier, block, rows, cursors })
         };
         self.parts().enumerate().filter_map(rows).collect()
     }
 
-    /// What was gained in the rows `now`, by a window that was there before them: of a block only those rows are read that one of the two
-    /// does not have. `None` if a block of the former is not read here any more, the window went back, or reading all of it is no more work.
-    fn moved(&self, before: Window, now: &mut [Counted]) -> Option<Gain> {
-        let is_same = |a: &Counted, b: &Counted| (a.tier, a.block) == (b.tier, b.block);
+    /// Computes the gain of the rows `now` from the cached window `before`, reading only the rows
+    /// in which they differ. Returns `None` if a block of `before` is no longer covered, the window
+    /// moved backwards, or reading the whole window is no more work.
+    fn moved(&self, before: Window, now: &mut [RowRange]) -> Option<Gain> {
+        let is_same = |a: &RowRange, b: &RowRange| (a.tier, a.block) == (b.tier, b.block);
         let mut kept = 0;
-        for had in &before.rows {
-            let has = &now.iter().find(|has| is_same(has, had))?.rows;
-            if has.start < had.rows.start || has.end < had.rows.end {
+        for old in &before.rows {
+            let new = &now.iter().find(|new| is_same(new, old))?.rows;
+            if new.start < old.rows.start || new.end < old.rows.end {
                 return None;
             }
-            kept += (has.start..had.rows.end).len();
+            kept += (new.start..old.rows.end).len();
         }
-        let [had, has] =
+        let [old, new] =
             [&before.rows, &*now].map(|all| all.iter().map(|one| one.rows.len()).sum::<usize>());
-        if 2 * (had + has - 2 * kept) > has {
+        if 2 * (old + new - 2 * kept) > new {
             return None;
         }
         let (mut gained, mut others) = (before.gained, Vec::new());
         let precision = self.key.definition.precision;
-        for has in now {
+        for new in now {
             let (_, chunk) =
-                self.parts().find(|(part, _)| (part.tier, part.block) == (has.tier, has.block))?;
-            let (mut gone, mut come) = (0..0, has.rows.clone());
-            if let Some(had) = before.rows.iter().find(|had| is_same(has, had)) {
-                gone = had.rows.start..has.rows.start.min(had.rows.end);
-                come.start = come.start.max(had.rows.end);
-                has.cursors = had.cursors;
+                self.parts().find(|(part, _)| (part.tier, part.block) == (new.tier, new.block))?;
+            let (mut removed, mut added) = (0..0, new.rows.clone());
+            if let Some(old) = before.rows.iter().find(|old| is_same(new, old)) {
+                removed = old.rows.start..new.rows.start.min(old.rows.end);
+                added.start = added.start.max(old.rows.end);
+                new.cursors = old.cursors;
             }
-            for ((rows, is_more), cursor) in
-                [(gone, false), (come, true)].into_iter().zip(&mut has.cursors)
+            for ((rows, is_added), cursor) in
+                [(removed, false), (added, true)].into_iter().zip(&mut new.cursors)
             {
                 if rows.is_empty() {
                     continue;
                 }
-                chunk?.gained_from(cursor, has.block, precision, (rows, true), |_, gain| {
+                chunk?.gained_from(cursor, new.block, precision, (rows, true), |_, gain| {
                     // A linear search is faster than a binary one here, because the list is not in the CPU's cache.
                     let mut known = gained.buckets.iter_mut().peekable();
                     for &(ordinal, count) in &gain.buckets {
-                        let count = if is_more { count } else { count.wrapping_neg() };
+                        let count = if is_added { count } else { count.wrapping_neg() };
                         while known.next_if(|bucket| bucket.0 < ordinal).is_some() {}
                         match known.next_if(|bucket| bucket.0 == ordinal) {
                             Some(bucket) => bucket.1 = bucket.1.wrapping_add(count),
                             None => others.push((ordinal, count)),
                         }
                     }
-                    let sum = if is_more { gain.sum } else { gain.sum.wrapping_neg() };
+                    let sum = if is_added { gain.sum } else { gain.sum.wrapping_neg() };
                     gained.sum = gained.sum.wrapping_add(sum);
                 });
             }
@@ -221,9 +223,9 @@ mod tests {
 
     #[test]
     fn the_windows_of_series_that_ended_are_dropped_before_the_cache_is_full() {
-        let mut all = Remembered::default();
+        let mut all = Cache::default();
         // In each second, one series is read for the last time.
-        let recent = OLD as usize / 1_000 + 1;
+        let recent = MAX_IDLE_MS as usize / 1_000 + 1;
         for serial in 0..10_000 {
             let window = Window { rows: Vec::new(), gained: Gain::default(), to: 1_000 * serial };
             all.keep((serial as u64, 60_000), window, usize::MAX);

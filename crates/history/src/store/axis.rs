@@ -1,39 +1,44 @@
-//! The times of generations: the engine's, but never backwards, and without the gaps in which nothing was recorded.
+//! The time axis: the engine's time, made monotonic, with a record of the gaps in which nothing was
+//! stored.
 //!
-//! The engine's time may be behind the last generation: a process begins with another clock than the one before it, or a
-//! clock that was hours ahead was mended. Generations then go on from the last one. So on this axis, in memory and on disk,
-//! all stands in the order in which it came. Readers see the engine's time: the last generation is now, and what came before
-//! it is shifted alike, up to a gap with room for the difference. Once the engine's time has passed the axis, both are one.
+//! The engine's time can be behind the last snapshot, if a process starts with a different clock
+//! than its predecessor or a fast clock is corrected. Axis time then continues from the last
+//! snapshot, so rows stay in arrival order in memory and on disk. Readers see the engine's time:
+//! the last snapshot is now, and earlier rows are shifted by the same amount, back to a gap that is
+//! large enough to absorb the difference. Once the engine's time passes the axis, the two agree
+//! again.
 //!
-//! A gap is a process that was stopped, a machine that slept, or a clock that had jumped: more than [`HISTORY_GAP`]. Rows age by
-//! a step of the coarsest tier in it, however long it was: after a weekend asleep Friday is still there.
+//! A gap is an interval longer than [`HISTORY_GAP`], caused by a stopped process, a suspended
+//! machine or a clock jump. However long it is, it ages rows by only one step of the coarsest tier,
+//! so Friday's rows survive a weekend of suspension.
 
 use std::time::Duration;
 use tachometer_engine::Moment;
 use tachometer_limits::HISTORY_GAP;
 
-/// Generations may be so far ahead of the engine's time, in milliseconds, and readers see them there.
+/// The number of milliseconds by which snapshots can be ahead of the engine's time before readers
+/// see them shifted.
 const TOLERANCE: i64 = 10_000;
 
 #[derive(Debug, Default)]
 pub(crate) struct Axis {
     last: Option<(Moment, i64)>,
-    /// How often the engine's time was behind the last generation.
+    /// The number of times that the engine's time fell behind the last snapshot.
     pub(crate) steps_back: u64,
-    /// What the last generation's time is more than the engine's.
+    /// How far the last snapshot's axis time is ahead of the engine's time.
     ahead: i64,
-    /// By time.
+    /// Sorted by time.
     gaps: Vec<Gap>,
-    /// How long the steps of the coarsest tier are.
+    /// The step of the coarsest tier, in milliseconds.
     step: i64,
 }
 
-/// Two generations without one between them for a long time.
+/// A long interval between two consecutive snapshots.
 #[derive(Debug)]
 struct Gap {
     from: i64,
     to: i64,
-    /// How much rows before the first gap did not age up to the end of this one.
+    /// The total time, in this and all earlier gaps, that does not count towards the age of rows.
     spared: i64,
 }
 
@@ -42,17 +47,17 @@ impl Axis {
         Axis { step, ..Axis::default() }
     }
 
-    /// The time of a generation that was made at `moment`, in milliseconds since 1970-01-01 UTC. Two are at least a millisecond
-    /// apart.
+    /// Assigns an axis time to a snapshot taken at `moment`, in milliseconds since the Unix epoch.
+    /// Snapshots are at least a millisecond apart.
     pub(crate) fn place(&mut self, moment: Moment) -> i64 {
         let now = millis(moment.unix);
         let time = match self.last {
             Some((last, time)) if now <= time => {
                 let passed = millis(moment.elapsed.saturating_sub(last.elapsed));
-                // Shifts stay as they are, to the millisecond, while both clocks go on.
-                let goes_on = time + 1..=time + passed + TOLERANCE;
+                // Keep the shift exactly constant while both clocks advance normally.
+                let expected = time + 1..=time + passed + TOLERANCE;
                 let next = now + self.ahead;
-                if goes_on.contains(&next) { next } else { time + passed.max(1) }
+                if expected.contains(&next) { next } else { time + passed.max(1) }
             }
             _ => now,
         };
@@ -66,14 +71,15 @@ impl Axis {
         time
     }
 
-    /// Goes on at `now` from the last generation of another process.
+    /// Continues at `now` from another process's last snapshot, which is at `time`.
     pub(crate) fn resume(&mut self, now: Moment, time: i64) {
         self.last = Some((now, time));
     }
 
-    /// Two rows of a tier follow each other. Finer tiers, which are read later, know a gap's ends better.
+    /// Records a gap if two consecutive rows of a tier are far apart. Finer tiers, which are loaded
+    /// later, narrow its bounds.
     pub(crate) fn note(&mut self, from: i64, to: i64) {
-        // The last row of a step and that of the next are two steps apart at most.
+        // The rows of consecutive steps are at most two steps apart.
         if to.saturating_sub(from) <= millis(HISTORY_GAP).max(2 * self.step) {
             return;
         }
@@ -91,12 +97,12 @@ impl Axis {
 
     /// Forgets gaps before the oldest row that is kept.
     pub(crate) fn forget(&mut self, oldest: i64) {
-        // The last of them knows what all of them spared.
+        // Keep the last of them, which holds their cumulative `spared` time.
         let past = self.gaps.partition_point(|gap| gap.to <= oldest);
         self.gaps.drain(..past.saturating_sub(1));
     }
 
-    /// How old rows are goes by this: a time less the gaps before it.
+    /// Returns `time` minus the gaps before it, which is the basis for the age of rows.
     pub(crate) fn recorded(&self, time: i64) -> i64 {
         let next = self.gaps.partition_point(|gap| gap.to <= time);
         let before = next.checked_sub(1).map_or(0, |last| self.gaps[last].spared);
@@ -104,17 +110,18 @@ impl Axis {
         time.min(within) - before
     }
 
-    /// As readers see a time of the axis.
+    /// Converts an axis time to the time that readers see.
     pub(crate) fn shown(&self, time: i64) -> i64 {
         time - self.shift(|_| time)
     }
 
-    /// Where what readers call by this time stands on the axis.
+    /// Converts a time that readers see to an axis time.
     pub(crate) fn placed(&self, shown: i64) -> i64 {
         shown.saturating_add(self.shift(|by| shown.saturating_add(by)))
     }
 
-    /// How much less readers see where `time`, which is told of each shift from the last one back, is first behind a gap.
+    /// Returns the amount by which readers see a time shifted back. Walks the gaps from newest to
+    /// oldest until `time`, called with the shift so far, returns an axis time after the gap.
     fn shift(&self, time: impl Fn(i64) -> i64) -> i64 {
         let mut by = self.ahead;
         for gap in self.gaps.iter().rev() {

@@ -1,13 +1,16 @@
-//! Keeps the store within its bytes: packs closed columns, some in each generation, and drops old blocks.
+//! Keeps the store within its memory limit: compresses closed columns incrementally, and drops old
+//! blocks.
 //!
-//! A block goes when its tier's span is over, a part of its columns in each generation. At the memory limit, these steps are
-//! taken in order until the store fits:
+//! A block expires after its tier's span, and its columns are freed over several snapshots. At the
+//! memory limit, these steps are taken in order until the store fits:
 //!
-//! 1. The oldest closed block of the coarsest tier goes, unless it is a block of the finest tier that rules read.
-//! 2. If there are rules: the open blocks of the coarser tiers go; then each series loses the blocks that no rule reads of it;
-//!    then series that no rule reads are evicted.
-//! 3. The remaining closed blocks go, and then all rows. The store begins again with the next generation.
-//! 4. Series are evicted.
+//! 1. Drop the oldest closed block of the coarsest tier, unless it is a block of the finest tier
+//!    that rules read.
+//! 2. If there are rules, drop the open blocks of the coarser tiers, then each series' blocks that
+//!    no rule reads, and then evict series that no rule reads.
+//! 3. Drop the remaining closed blocks, and then all rows. The store restarts with the next
+//!    snapshot.
+//! 4. Evict series.
 
 use crate::column::chunk::DensePacking;
 use crate::limits::{HISTORY_AGING_GENERATIONS, HISTORY_PACKING_GENERATIONS, HISTORY_PACKING_WORK};
@@ -15,7 +18,7 @@ use crate::log::Log;
 use crate::store::admission::Eviction;
 use crate::store::series::Key;
 use crate::store::tier::Tier;
-use crate::store::track::Grown;
+use crate::store::track::SizeChange;
 use crate::store::{SHORTEST_RETENTION, Store};
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -114,7 +117,7 @@ impl Store {
             if let Some(tier) = (0..self.tiers.len()).rfind(is_spare) {
                 self.drop_block(tier, now);
             } else if let Some(tier) = (1..self.tiers.len()).rfind(has_rows) {
-                self.log_unshown(tier, now);
+                self.log_pending(tier, now);
                 self.clear_tier(tier);
                 self.forget();
             } else if has_rules
@@ -124,7 +127,7 @@ impl Store {
             } else if self.tiers[0].first_closed().is_some() {
                 self.drop_block(0, now);
             } else {
-                (1..self.tiers.len()).for_each(|tier| self.log_unshown(tier, now));
+                (1..self.tiers.len()).for_each(|tier| self.log_pending(tier, now));
                 self.clear();
                 break;
             }
@@ -133,7 +136,8 @@ impl Store {
 
     /// Drops the oldest closed block of a tier.
     fn drop_block(&mut self, tier: usize, now: i64) {
-        // A series may have begun anew in what goes, and coarser tiers do not show that before their next row.
+        // The dropped block may contain a reset that coarser tiers would not store until their next
+        // row.
         for coarser in tier + 1..self.tiers.len() {
             if self.tiers[coarser].shown < self.counts.generations {
                 self.counts.early_rows += 1;
@@ -145,8 +149,9 @@ impl Store {
         self.counts.displaced += self.age(tier, usize::MAX);
     }
 
-    /// Gives the log what a tier has not shown yet: series that have ended would be in no later row.
-    fn log_unshown(&mut self, tier: usize, now: i64) {
+    /// Logs the values that a tier has not stored yet, because series that have ended would be in
+    /// no later row.
+    fn log_pending(&mut self, tier: usize, now: i64) {
         if self.log.is_some() && self.tiers[tier].shown < self.counts.generations {
             self.push_row(tier, now, &Gains::default());
         }
@@ -155,7 +160,7 @@ impl Store {
     /// Drops the chunks of each series in the finest tier that no rule reads. Returns `true` if there were any.
     fn trim(&mut self, now: i64) -> bool {
         let tier = &self.tiers[0];
-        let mut grown = Grown::default();
+        let mut grown = SizeChange::default();
         for series in self.series.iter_mut().flatten() {
             let (block, _) = tier.block_from(now - SHORTEST_RETENTION.max(series.reach.into()));
             grown.add(series.tracks[0].drop_before(block, None));
@@ -168,13 +173,14 @@ impl Store {
         grown.chunks < 0
     }
 
-    /// Lets so many series, at most, let go what lies before a tier's oldest block; how many chunks went.
+    /// Drops the chunks before a tier's oldest block from up to `most` series. Returns the number
+    /// of chunks dropped.
     fn age(&mut self, tier: usize, most: usize) -> u64 {
         let (mut next, left) = self.tiers[tier].aging;
         if left == 0 {
             return 0;
         }
-        let (mut grown, mut dropped) = (Grown::default(), 0);
+        let (mut grown, mut dropped) = (SizeChange::default(), 0);
         for _ in 0..most.min(left) {
             next %= self.series.len();
             // No row of a dropped block may be added later.
@@ -182,10 +188,10 @@ impl Store {
             if let Some(series) = &mut self.series[next] {
                 let (track, tier) = (&mut series.tracks[tier], &self.tiers[tier]);
                 grown.add(track.turn(tier.open_block(), tier));
-                let gone =
+                let freed =
                     track.drop_before(tier.first_block, Some(tier.rows_of(tier.first_block)));
-                dropped -= gone.chunks;
-                grown.add(gone);
+                dropped -= freed.chunks;
+                grown.add(freed);
             }
             next += 1;
         }
@@ -198,7 +204,7 @@ impl Store {
         dropped as u64
     }
 
-    /// Packs some of what waits for it.
+    /// Does one snapshot's share of the pending compression.
     pub(crate) fn pack(&mut self) {
         for at in 0..self.packing.len() {
             let mut left = self.packing[at].quota;
@@ -209,7 +215,8 @@ impl Store {
         self.packing.retain(|packing| packing.next < self.series.len());
     }
 
-    /// Packs something of what is next to be packed, of about so much work; how much it was.
+    /// Does about `most` units of work on the next column of `self.packing[at]`. Returns the work
+    /// done.
     fn pack_next(&mut self, at: usize, most: usize) -> usize {
         self.catch_up(self.packing[at].tier, self.packing[at].next as u32);
         let Store { tiers, series, packing, .. } = self;
@@ -226,7 +233,7 @@ impl Store {
         track.head.settle();
         grown.bytes += track.head.heap() as isize - before as isize;
         let mut work = Packing::VISIT;
-        match track.chunks.iter_mut().find(|chunk| chunk.is_loose()) {
+        match track.chunks.iter_mut().find(|chunk| chunk.needs_packing()) {
             None => (*next, *dense) = (*next + 1, None),
             Some(chunk) => {
                 let before = chunk.heap();
@@ -269,20 +276,20 @@ impl Store {
             self.counts.displaced += 1 + chunks as u64;
         }
         self.tiers[tier].clear();
-        // The last generation went, too: no row is made of it later.
+        // The last snapshot was dropped too, so it must not become a row later.
         self.tiers[tier].shown = self.counts.generations;
         self.packing.retain(|packing| packing.tier != tier);
     }
 
     fn clear(&mut self) {
         (0..self.tiers.len()).for_each(|tier| self.clear_tier(tier));
-        // No tier waits any more to show what has gone.
+        // No tier is waiting to store the final values of ended series any more.
         self.release_ended();
         (self.columns, self.chunks) = (0, 0);
         self.forget();
     }
 
-    /// Drops series that have nothing left, and nothing to come.
+    /// Removes series that have no rows and will get no more.
     pub(crate) fn forget(&mut self) {
         let shown = self.tiers.iter().map(|tier| tier.shown).min().unwrap_or_default();
         for id in 0..self.series.len() as u32 {
@@ -302,7 +309,7 @@ impl Store {
         self.definitions = distinct.map(Key::definition_bytes).sum();
     }
 
-    /// [`Store::bytes`] and the number of chunks, with all columns and series counted anew.
+    /// Recomputes [`Store::bytes`] and the number of chunks from all columns and series.
     #[cfg(test)]
     pub(crate) fn counted(&self) -> (usize, usize) {
         let series = || self.series.iter().flatten();
@@ -314,23 +321,24 @@ impl Store {
     }
 }
 
-/// What of a closed block waits to be packed: the columns of all series from one on.
+/// The pending compression of a closed block: the columns of all series from `next` onward.
 #[derive(Debug)]
 pub(crate) struct Packing {
     pub(crate) tier: usize,
     block: u32,
     next: usize,
-    /// A part of the next series' column that is packed already.
+    /// The partly compressed column of the next series.
     dense: Option<DensePacking>,
-    /// Work of each generation, in about as many bytes as are packed in the same time.
+    /// The work per snapshot. One unit is about the time to compress one byte.
     quota: usize,
 }
 
 impl Packing {
-    /// Looking after a series that has nothing to pack.
+    /// The work of visiting a series that has nothing to compress.
     pub(crate) const VISIT: usize = 64;
 
-    /// So much work, of a block that took so many generations: over before as many come again.
+    /// Schedules `work` for a block that took `generations` snapshots to fill, so that it finishes
+    /// before the next block does.
     pub(crate) fn new((tier, block): (usize, u32), work: usize, generations: u64) -> Self {
         let (least, most) = HISTORY_PACKING_GENERATIONS;
         let over = (generations * 5 / 6).clamp(least, most);
@@ -338,18 +346,19 @@ impl Packing {
         Packing { tier, block, next: 0, dense: None, quota }
     }
 
-    /// Whether a part of a column is packed.
+    /// Whether a column is partly compressed.
     #[cfg(test)]
-    pub(crate) fn is_amid(&self) -> bool {
+    pub(crate) fn is_in_progress(&self) -> bool {
         self.dense.is_some()
     }
 
-    /// Bytes of what is half packed.
+    /// The memory used for the partly compressed column, in bytes.
     fn heap(&self) -> usize {
         self.dense.as_ref().map_or(0, DensePacking::heap)
     }
 
-    /// The next block has closed already: generations come more slowly than before.
+    /// Raises the quota. Called if the next block has already closed, because snapshots have become
+    /// less frequent.
     pub(crate) fn hurry(&mut self) {
         let (least, most) = HISTORY_PACKING_GENERATIONS;
         self.quota = self.quota.saturating_mul(most.div_ceil(least) as usize);

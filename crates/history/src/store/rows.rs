@@ -8,26 +8,27 @@ use crate::store::bound::Packing;
 use crate::store::series::Series;
 use crate::store::staged::State;
 use crate::store::tier::RowPlace;
-use crate::store::track::{Class, Grown, touch};
+use crate::store::track::{Class, SizeChange, touch};
 use crate::store::{BATCH, Store};
 use std::hint::black_box;
 use tachometer_engine::columns::Gains;
 
 /// The histograms of a coarser row are held if its rows are at least this many generations apart. If they cannot be held,
 /// nothing is packed in a generation with such a row.
-pub(super) const PACE_OF_REST: u64 = 8;
+pub(super) const MIN_HOLD_INTERVAL: u64 = 8;
 
 /// Held histograms are added to their columns before the next row.
-const _: () = assert!(PACE_OF_REST >= HISTORY_HELD_GENERATIONS.0 as u64);
+const _: () = assert!(MIN_HOLD_INTERVAL >= HISTORY_HELD_GENERATIONS.0 as u64);
 
 /// Staged rows take at most the memory limit divided by this number, unless there are only [`MIN_STAGED_ROWS`].
 const STAGED_DIVISOR: usize = 16;
 const MIN_STAGED_ROWS: usize = 2;
 
 impl Store {
-    /// Adds a row with the current values of all series that the tier has not shown to their end. `told` is what the engine
-    /// computed of the histograms' gains. Returns `true` if the histograms are held.
-    pub(crate) fn push_row(&mut self, tier: usize, time: i64, told: &Gains) -> bool {
+    /// Adds a row with the current values of all series whose final value the tier has not stored
+    /// yet. `precomputed` has the histogram gains that the engine computed. Returns `true` if the
+    /// histograms are held.
+    pub(crate) fn push_row(&mut self, tier: usize, time: i64, precomputed: &Gains) -> bool {
         let shown = self.tiers[tier].shown;
         for at in 0..self.leaving.len() {
             let id = self.leaving[at];
@@ -39,7 +40,7 @@ impl Store {
         let pace = self.counts.generations.saturating_sub(shown).max(1);
         // The log needs whole rows, and so does a block that closes.
         let closes = self.tiers[tier].is_full(self.max_bytes);
-        let holds = pace >= PACE_OF_REST && self.log.is_none() && !closes;
+        let holds = pace >= MIN_HOLD_INTERVAL && self.log.is_none() && !closes;
         let begins_segment = self.log.as_mut().is_some_and(|log| log.begin(tier, time));
 
         let mut changed = std::mem::take(&mut self.tiers[tier].changed);
@@ -59,13 +60,13 @@ impl Store {
             others.retain(|&id| !self.hold(tier, id));
         }
         for ids in others.chunks(BATCH) {
-            let is_told = !told.is_empty();
+            let is_precomputed = !precomputed.is_empty();
             let touched = ids.iter().filter_map(|&id| self.get(id)).map(|series| {
-                let now = series.histogram.as_ref().map_or(0, |now| touch(now, is_told));
-                series.tracks[tier].touch(is_told) ^ now
+                let now = series.histogram.as_ref().map_or(0, |now| touch(now, is_precomputed));
+                series.tracks[tier].touch(is_precomputed) ^ now
             });
             black_box(touched.fold(0, |bits, some| bits ^ some));
-            ids.iter().for_each(|&id| self.push_series(tier, row, id, told));
+            ids.iter().for_each(|&id| self.push_series(tier, row, id, precomputed));
         }
         if begins_segment {
             self.log_unchanged(tier);
@@ -111,7 +112,7 @@ impl Store {
     }
 
     /// Adds the current value of a series directly to its column and to the log. It follows the tier from then on.
-    fn push_series(&mut self, at: usize, row: RowPlace, id: u32, told: &Gains) {
+    fn push_series(&mut self, at: usize, row: RowPlace, id: u32, precomputed: &Gains) {
         self.catch_up(at, id);
         let Store { series, tiers, gain, log, .. } = self;
         let Some(series) = &mut series[id as usize] else { return };
@@ -119,7 +120,8 @@ impl Store {
         let (mut origin, is_logged) = track.take_origin(row);
         let (grown, value) = match &series.histogram {
             Some(now) => {
-                origin = track.gained(origin, now, gain, Some((told, series.source as usize)));
+                origin =
+                    track.gained(origin, now, gain, Some((precomputed, series.source as usize)));
                 let grown = track.push_histogram(place, origin, (now.clone(), gain), id as usize);
                 (grown, Value::Histogram(now, gain))
             }
@@ -267,13 +269,13 @@ impl Store {
     }
 
     /// Accounts for new rows in the columns of a tier.
-    pub(crate) fn appended(&mut self, tier: usize, grown: Grown) {
+    pub(crate) fn appended(&mut self, tier: usize, grown: SizeChange) {
         self.tiers[tier].open_bytes += grown.bytes;
         self.grew(grown);
     }
 
     /// Accounts for a change in the size of columns.
-    pub(crate) fn grew(&mut self, grown: Grown) {
+    pub(crate) fn grew(&mut self, grown: SizeChange) {
         self.columns = self.columns.saturating_add_signed(grown.bytes);
         self.chunks = self.chunks.saturating_add_signed(grown.chunks);
     }

@@ -17,26 +17,26 @@ use tachometer_engine::{HistogramSnapshot, Kind};
 /// A change in the memory that columns take.
 #[derive(Clone, Copy, Debug, Default)]
 #[must_use]
-pub(crate) struct Grown {
+pub(crate) struct SizeChange {
     pub(crate) bytes: isize,
     pub(crate) chunks: isize,
 }
 
-impl Grown {
-    pub(crate) fn add(&mut self, more: Grown) {
+impl SizeChange {
+    pub(crate) fn add(&mut self, more: SizeChange) {
         self.bytes += more.bytes;
         self.chunks += more.chunks;
     }
 }
 
-/// What the columns of a series contain.
+/// The type of the values in a series' columns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Class {
     Counter,
     Integer,
     /// The bits of floats.
     Float,
-    /// The bits of floats, of which a lower one is a reset.
+    /// The bits of floats, where a decrease is a reset.
     FloatCounter,
     Histogram,
 }
@@ -115,7 +115,8 @@ impl Track {
         (self.broken, self.cleared) = (Some(origin), false);
     }
 
-    /// Returns what comes before `row`, which is its next one, and whether a log is to record that.
+    /// Returns the origin of `row`, which is its next one, and whether the log should record that
+    /// origin.
     pub(super) fn take_origin(&mut self, row: RowPlace) -> (Origin, bool) {
         let unbroken = if self.has_row(row.number) { Origin::Continues } else { Origin::New };
         (self.broken.take().unwrap_or(unbroken), !std::mem::take(&mut self.cleared))
@@ -128,7 +129,13 @@ impl Track {
     }
 
     /// Turns to `block`, and calls `add` to add rows to its column up to the row number `end`.
-    fn append(&mut self, tier: &Tier, block: u32, end: u64, add: impl FnOnce(&mut Self)) -> Grown {
+    fn append(
+        &mut self,
+        tier: &Tier,
+        block: u32,
+        end: u64,
+        add: impl FnOnce(&mut Self),
+    ) -> SizeChange {
         let mut grown = self.turn(block, tier);
         let before = self.heap();
         add(self);
@@ -138,8 +145,8 @@ impl Track {
     }
 
     /// Adds the rows that a series with this `state` lacks, apart from a held histogram.
-    pub(super) fn catch_up(&mut self, tier: &Tier, class: Class, state: State) -> Grown {
-        let (mut grown, end) = (Grown::default(), lacking_end(tier, class, state));
+    pub(super) fn catch_up(&mut self, tier: &Tier, class: Class, state: State) -> SizeChange {
+        let (mut grown, end) = (SizeChange::default(), lacking_end(tier, class, state));
         while let Some(span) = tier.first_span(self.end..end) {
             grown.add(self.append(tier, span.block, span.rows.end, |track| {
                 let mut head = std::mem::replace(&mut track.head, Head::EMPTY);
@@ -192,7 +199,7 @@ impl Track {
         origin: Origin,
         value: u64,
         class: Class,
-    ) -> Grown {
+    ) -> SizeChange {
         self.append(tier, row.block, row.number + 1, |track| {
             track.head.push_scalar((row.block, row.index), value, origin, class.is_float());
             track.value = value;
@@ -206,7 +213,7 @@ impl Track {
         origin: Origin,
         (now, gain): (Arc<HistogramSnapshot>, &Gain),
         stagger: usize,
-    ) -> Grown {
+    ) -> SizeChange {
         self.append(tier, row.block, row.number + 1, |track| {
             let before = track.mark.replace(now);
             let base =
@@ -226,7 +233,7 @@ impl Track {
         origin: Origin,
         (gain, stagger): (&Gain, usize),
         base: Base,
-    ) -> Grown {
+    ) -> SizeChange {
         self.append(tier, row.block, row.number + 1, |track| {
             track.head.push_histogram((row.block, row.index), (gain, stagger), origin, || base);
         })
@@ -234,19 +241,20 @@ impl Track {
 
     /// Sets `gain` to what a histogram gained in a row with this origin. Returns the origin, which is new if counts fell.
     ///
-    /// `told` is what the engine computed, with the histogram's index there.
+    /// `precomputed` has the gains that the engine computed, and the histogram's index in them.
     pub(super) fn gained(
         &self,
         origin: Origin,
         now: &Arc<HistogramSnapshot>,
         gain: &mut Gain,
-        told: Option<(&Gains, usize)>,
+        precomputed: Option<(&Gains, usize)>,
     ) -> Origin {
         match (origin, &self.mark) {
             (Origin::Continues, Some(mark)) if Arc::ptr_eq(mark, now) => gain.clear(),
             (Origin::Continues, Some(mark)) => {
-                let is_told = told.is_some_and(|(told, at)| told.tell(at, mark, gain));
-                let has_risen = is_told || gain.set(now, mark);
+                let is_precomputed =
+                    precomputed.is_some_and(|(precomputed, at)| precomputed.tell(at, mark, gain));
+                let has_risen = is_precomputed || gain.set(now, mark);
                 match now.explicit().zip(mark.explicit()) {
                     None if has_risen => {}
                     None => return Origin::New,
@@ -268,9 +276,10 @@ impl Track {
         origin
     }
 
-    /// Loads what a histogram's next row is appended to and, unless its gain is `told`, compared with. The result means nothing.
-    pub(crate) fn touch(&self, told: bool) -> u64 {
-        let mark = self.mark.as_ref().map_or(0, |mark| touch(mark, told));
+    /// Prefetches the memory for appending a histogram's next row and, unless its gain is `precomputed`,
+    /// for comparing it. The result is meaningless.
+    pub(crate) fn touch(&self, precomputed: bool) -> u64 {
+        let mark = self.mark.as_ref().map_or(0, |mark| touch(mark, precomputed));
         self.head.touch() ^ mark
     }
 
@@ -299,14 +308,14 @@ impl Track {
 
     /// Closes the growing column if it belongs to a block before `block`.
     #[inline]
-    pub(crate) fn turn(&mut self, block: u32, tier: &Tier) -> Grown {
+    pub(crate) fn turn(&mut self, block: u32, tier: &Tier) -> SizeChange {
         if self.head.is_empty() || self.head.block >= block {
-            return Grown::default();
+            return SizeChange::default();
         }
         self.close(tier.rows_of(self.head.block))
     }
 
-    fn close(&mut self, rows: usize) -> Grown {
+    fn close(&mut self, rows: usize) -> SizeChange {
         let before = self.head.heap() + self.places();
         let (mut chunks, mut closed) = (0, 0);
         if let Some(chunk) = std::mem::replace(&mut self.head, Head::EMPTY).finish()
@@ -318,13 +327,13 @@ impl Track {
             (chunks, closed) = (1, chunk.heap());
             self.chunks.push_back(chunk);
         }
-        Grown { bytes: (self.places() + closed) as isize - before as isize, chunks }
+        SizeChange { bytes: (self.places() + closed) as isize - before as isize, chunks }
     }
 
     /// Drops the columns before `block`.
     ///
     /// A chunk that reaches into `block` is shortened only if the number of `rows` of that block is given.
-    pub(crate) fn drop_before(&mut self, block: u32, rows: Option<usize>) -> Grown {
+    pub(crate) fn drop_before(&mut self, block: u32, rows: Option<usize>) -> SizeChange {
         let (mut dropped, mut bytes, places) = (0, 0, self.places());
         while self.chunks.front().is_some_and(|chunk| chunk.last < block) {
             bytes += self.chunks.pop_front().map_or(0, |chunk| chunk.heap());
@@ -338,7 +347,7 @@ impl Track {
         if self.chunks.capacity() > 2 * self.chunks.len() + 4 {
             self.chunks.shrink_to(self.chunks.len() + 1);
         }
-        Grown { bytes: self.places() as isize - (places + bytes) as isize, chunks: -dropped }
+        SizeChange { bytes: self.places() as isize - (places + bytes) as isize, chunks: -dropped }
     }
 
     /// Drops all rows, and returns the number of chunks. The next row has an unknown origin.
@@ -362,9 +371,10 @@ pub(super) fn lacking_end(tier: &Tier, class: Class, state: State) -> u64 {
     }
 }
 
-/// Loads a histogram's buckets, or only its reference count if its gain is `told`. The result means nothing.
-pub(super) fn touch(histogram: &Arc<HistogramSnapshot>, told: bool) -> u64 {
-    if !told {
+/// Prefetches a histogram's buckets, or only its reference count if its gain is `precomputed`. The result
+/// is meaningless.
+pub(super) fn touch(histogram: &Arc<HistogramSnapshot>, precomputed: bool) -> u64 {
+    if !precomputed {
         histogram.counts().prefetch();
         histogram.counts().prefetch_buckets();
     }

@@ -6,8 +6,9 @@ use tachometer::{History, ManualClock, Registry};
 use test_support::by_hand_with;
 use test_support::loopback::PATIENCE;
 
-/// Records 3 s as an integer in each of `integers` generations, then 250 ms in each of eight. Returns the count and the sum in
-/// seconds of a window over all of that, and the latest sum that PromQL sees.
+/// Records 3 s as an integer in each of `integers` snapshots, then 250 ms in each of eight. Returns
+/// the count and the sum in seconds of a window over all of that, and the latest sum that PromQL
+/// sees.
 fn after(integers: u64) -> (u64, f64, f64) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
     let engine = by_hand_with(&registry, &clock);
@@ -46,7 +47,7 @@ fn durations_are_stored_with_their_fractions() {
     assert_eq!(after(0), (8, 2.0, 2.0));
 }
 
-/// The generation that changes the unit is the base of the later ones: windows leave out what it added.
+/// The snapshot that changes the unit is the baseline for later ones, so windows omit its increase.
 #[test]
 fn earlier_integers_are_not_counted_twice() {
     assert_eq!(after(4), (4 + 7, 12.0 + 1.75, 12.0 + 2.0));

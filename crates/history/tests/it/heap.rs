@@ -1,4 +1,4 @@
-//! A query leaves the application's heap to the application's allocator.
+//! Checks that a query does not discard heap memory behind the back of the application's allocator.
 //!
 //! The functions below replace the C library's for this test binary. They count the calls that Rust code makes, not those inside
 //! the C library.
@@ -23,7 +23,7 @@ unsafe extern "C" fn madvise(at: *mut c_void, bytes: usize, advice: c_int) -> c_
     if [libc::MADV_DONTNEED, libc::MADV_FREE].contains(&advice) {
         DISCARDS.fetch_add(1, Relaxed);
     }
-    // SAFETY: the call that the caller asked for.
+    // SAFETY: this forwards the caller's arguments unchanged.
     unsafe { libc::syscall(libc::SYS_madvise, at, bytes, advice) as c_int }
 }
 

@@ -1,4 +1,4 @@
-//! The history on disk: restarts, kills, damage, disks that are full, and directories that it must not take.
+//! The history on disk: restarts, kills, damage, full disks, and directories that it must reject.
 
 #![cfg(target_os = "linux")]
 

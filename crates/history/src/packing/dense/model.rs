@@ -1,40 +1,41 @@
-//! Predicts how many of a segment's values each bucket gets, from what came before.
+//! Predicts the distribution of a segment's values over the buckets from earlier values.
 
 use crate::packing::dense::counts::{ANY, CROWDED, Counts, FIRSTS, NEVER, RATIOS, class};
-use crate::packing::dense::range::{Chance, Coder};
-use crate::packing::dense::{Head, MOST_VALUES, STRETCH, Share, Stretches, Sums, segment};
+use crate::packing::dense::range::{Coder, Probability};
+use crate::packing::dense::{Head, MAX_BLOCK_VALUES, STRETCH, Share, Stretches, Sums, segment};
 use tachometer_engine::Precision;
 use tachometer_engine::columns::Gain;
 use tachometer_limits::HISTORY_BLOCK_ROWS;
 
-/// A value weighs so much in what was seen.
-const SEEN: u64 = 16;
-/// How many values a bucket's neighbours count for when it is guessed what it gets.
-const NEIGHBOURS: u64 = 12;
-/// How far its neighbours reach.
-const REACH: usize = 8;
-/// What came before a block counts for at most so many blocks.
-const BEFORE: u64 = 2;
+/// The weight of one observed value.
+const VALUE_WEIGHT: u64 = 16;
+/// The weight of a bucket's neighbours in its prediction, as a number of values.
+const NEIGHBOUR_WEIGHT: u64 = 12;
+/// The number of neighbours on each side.
+const NEIGHBOUR_RADIUS: usize = 8;
+/// The values before a block weigh at most this many times the block's own.
+const MAX_BASE_WEIGHT: u64 = 2;
 
-/// What is known of a block's segments.
+/// The adaptive model for the segment totals of one block.
 #[derive(Debug)]
 pub(super) struct Model {
     precision: Precision,
     stretches: Stretches,
-    /// By bucket, what was seen, and how likely it is; the latter by stretch, too, and of all.
+    /// The observed weight of each bucket, followed by the predicted weights per bucket, per
+    /// stretch and in total.
     seen: Vec<u64>,
     weights: Vec<u32>,
     stretch_weights: Vec<u32>,
     weight: u64,
-    /// The segment's counts, by bucket, and which stretches have any. Zero between segments.
+    /// The segment's count per bucket, and its non-empty stretches. Cleared between segments.
     cells: Vec<u64>,
     filled: Vec<bool>,
     totals: Counts,
-    /// What the segment before had, in 2⁻¹⁶.
+    /// The number of values in the previous segment, in units of 2⁻¹⁶.
     mean: u64,
     counts: Counts,
-    any: [Chance; class(CROWDED) + 1],
-    firsts: [[Chance; RATIOS]; 4],
+    any: [Probability; class(CROWDED) + 1],
+    firsts: [[Probability; RATIOS]; 4],
     sums: Sums,
 }
 
@@ -45,9 +46,10 @@ impl Model {
         let mut seen = vec![0; stretches.0.len() * STRETCH];
         stretches.places(base.map_or(&[], |base| &base.buckets), |at, count| seen[at] = count);
         let before: u64 = seen.iter().sum();
-        let most = BEFORE.saturating_mul(values).clamp(1, 1 << 38);
+        let most = MAX_BASE_WEIGHT.saturating_mul(values).clamp(1, 1 << 38);
         let by = if before > most { (most << 20) / before } else { 1 << 20 };
-        let scaled = |count: u64| ((u128::from(count) * u128::from(by * SEEN)) >> 20) as u64;
+        let scaled =
+            |count: u64| ((u128::from(count) * u128::from(by * VALUE_WEIGHT)) >> 20) as u64;
         seen.iter_mut().for_each(|count| *count = scaled(*count));
         let mut model = Model {
             precision,
@@ -69,7 +71,7 @@ impl Model {
         model
     }
 
-    /// Bytes of memory beside its own.
+    /// The heap memory used, in bytes.
     pub(super) fn heap(&self) -> usize {
         let weights = self.weights.capacity() + self.stretch_weights.capacity();
         self.stretches.heap()
@@ -78,18 +80,18 @@ impl Model {
             + self.filled.capacity()
     }
 
-    /// How likely buckets are, from what was seen of them and of their neighbours.
+    /// Recomputes each bucket's predicted weight from its own and its neighbours' observations.
     fn weigh(&mut self) {
         let seen = &self.seen;
-        let mut near: u64 = seen.iter().take(REACH).sum();
+        let mut near: u64 = seen.iter().take(NEIGHBOUR_RADIUS).sum();
         let (mut total, many) = (0u64, seen.len());
         let guesses = (0..many).map(|at| {
-            near += seen.get(at + REACH).copied().unwrap_or(0);
-            near -= at.checked_sub(REACH + 1).map_or(0, |gone| seen[gone]);
-            let around = near / (2 * REACH as u64 + 1) + 1;
+            near += seen.get(at + NEIGHBOUR_RADIUS).copied().unwrap_or(0);
+            near -= at.checked_sub(NEIGHBOUR_RADIUS + 1).map_or(0, |gone| seen[gone]);
+            let around = near / (2 * NEIGHBOUR_RADIUS as u64 + 1) + 1;
             let own = seen[at];
-            let strength = NEIGHBOURS * SEEN;
-            // Where few values are known, they say less than those around them.
+            let strength = NEIGHBOUR_WEIGHT * VALUE_WEIGHT;
+            // A bucket with few observations is predicted mostly from its neighbours.
             if around.max(own) < 1 << 28 {
                 return around * (strength + own) * 64 / (strength + around) + 1;
             }
@@ -99,7 +101,7 @@ impl Model {
         });
         let guesses: Vec<u64> =
             guesses.inspect(|guess| total = total.saturating_add(*guess)).collect();
-        // All of them are about 2²⁴.
+        // Normalize the weights to a total of about 2²⁴.
         let by = (1u128 << 64) / u128::from(total.max(1));
         for (weight, guess) in self.weights.iter_mut().zip(guesses) {
             *weight = ((u128::from(guess) * by) >> 40).clamp(1, 1 << 24) as u32;
@@ -110,14 +112,14 @@ impl Model {
         self.weight = self.stretch_weights.iter().map(|&weight| u64::from(weight)).sum();
     }
 
-    /// What a segment gained: its counts, its sum.
+    /// Codes the counts and the sum of a segment's gain.
     pub(super) fn code(&mut self, coder: &mut impl Coder, gain: &mut Gain) {
         let mut total = 0;
         self.stretches.places(&gain.buckets, |at, count| {
             (self.cells[at], self.filled[at / STRETCH]) = (count, true);
             total += count;
         });
-        let most = if self.cells.is_empty() { 0 } else { MOST_VALUES };
+        let most = if self.cells.is_empty() { 0 } else { MAX_BLOCK_VALUES };
         let total = self.totals.code(coder, 0, self.mean, (0, most), total);
         self.mean = total << 16;
         self.code_cells(coder, total);
@@ -126,7 +128,7 @@ impl Model {
         self.weigh();
     }
 
-    /// The segment's buckets, which are learned from, and forgotten.
+    /// Moves the segment's counts to `buckets`, and adds them to the observations.
     fn gather(&mut self, buckets: &mut Vec<(u32, u64)>) {
         buckets.clear();
         for (at, filled) in self.filled.iter_mut().enumerate() {
@@ -138,7 +140,7 @@ impl Model {
             for (index, ordinal) in (0..STRETCH).zip(first..) {
                 let count = std::mem::take(&mut cells[index]);
                 if count > 0 {
-                    seen[index] = seen[index].saturating_add(count * SEEN);
+                    seen[index] = seen[index].saturating_add(count * VALUE_WEIGHT);
                     buckets.push((ordinal, count));
                 }
             }
@@ -157,8 +159,8 @@ impl Model {
             let mut share = Share::new(left, rest - own / 2);
             let all = share.of(own);
             let mut none_yet = all < CROWDED;
-            let asked = none_yet && at < last;
-            if asked && !coder.bit(&mut self.any[class(all)], self.filled[at]) {
+            let has_flag = none_yet && at < last;
+            if has_flag && !coder.bit(&mut self.any[class(all)], self.filled[at]) {
                 rest -= own;
                 continue;
             }
@@ -166,15 +168,15 @@ impl Model {
             let (mut within, crowd) = (own, class(all) / 12);
             let seen = &self.seen[at * STRETCH..][..STRETCH];
             for (index, (cell, &weight)) in cells.iter_mut().zip(weights).enumerate() {
-                let about = share.of(weight.into());
+                let predicted = share.of(weight.into());
                 let end = index + 1 == STRETCH;
                 let count = if end && at == last {
                     left
                 } else if none_yet {
-                    let ratio = class(share.of(within)).saturating_sub(class(about));
-                    let chance = &mut self.firsts[crowd.min(3)][ratio.min(RATIOS - 1)];
-                    if end || coder.bit(chance, *cell > 0) {
-                        let count = self.counts.code(coder, 0, about, (1, left), *cell);
+                    let ratio = class(share.of(within)).saturating_sub(class(predicted));
+                    let probability = &mut self.firsts[crowd.min(3)][ratio.min(RATIOS - 1)];
+                    if end || coder.bit(probability, *cell > 0) {
+                        let count = self.counts.code(coder, 0, predicted, (1, left), *cell);
                         none_yet = false;
                         share = Share::new(left - count.min(left), rest - own / 2);
                         count
@@ -183,7 +185,7 @@ impl Model {
                     }
                 } else {
                     let phase = if seen[index] == 0 { NEVER } else { 0 };
-                    self.counts.code(coder, phase, about, (0, left), *cell)
+                    self.counts.code(coder, phase, predicted, (0, left), *cell)
                 };
                 *cell = count.min(left);
                 left -= *cell;

@@ -1,16 +1,17 @@
-//! Packs a block, some segments at a time.
+//! Compresses a block incrementally, a few segments at a time.
 
-use crate::packing::dense::range::{Chance, Coder, RangeWriter};
+use crate::packing::dense::range::{Coder, Probability, RangeWriter};
 use crate::packing::dense::segment::Segment;
 use crate::packing::dense::{
-    ALL, Head, MOST_BASE, MOST_VALUES, Model, STRETCH, Stretches, code_base, code_rows, segment,
+    ALL, Head, MAX_BASE_VALUES, MAX_BLOCK_VALUES, Model, STRETCH, Stretches, code_base, code_rows,
+    segment,
 };
 use crate::packing::plain;
 use tachometer_engine::Precision;
 use tachometer_engine::columns::Gain;
 use tachometer_limits::HISTORY_BLOCK_ROWS;
 
-/// What rows gained in all.
+/// The total gain of `rows`.
 fn whole(stretches: &Stretches, rows: &[(u32, Gain)]) -> Gain {
     let (mut cells, mut gain) = (vec![0; stretches.0.len() * STRETCH], Gain::default());
     for (_, row) in rows {
@@ -25,36 +26,36 @@ fn whole(stretches: &Stretches, rows: &[(u32, Gain)]) -> Gain {
     gain
 }
 
-/// The work of packing a row beside its bytes, in bytes.
+/// The fixed work of compressing a row, as an equivalent number of bytes.
 pub(crate) const ROW_WORK: usize = 100;
 
-/// Packs what a histogram had when a block began, and the rows of the open block: some segments at a time.
+/// Incrementally compresses a histogram's base value and the plain-encoded rows of a block.
 #[derive(Debug)]
 pub(crate) struct Packer {
     precision: Precision,
-    /// What segments add up to.
+    /// Encodes the segment totals.
     coder: RangeWriter,
     model: Model,
-    all: Chance,
+    all: Probability,
     stretches: Stretches,
-    /// How many rows a segment has.
+    /// The number of rows per segment.
     segment: u32,
-    /// The first row of the next one.
+    /// The first row of the next segment.
     first: u32,
-    /// How many of the open block's bytes are packed, and the last row that they have.
+    /// The number of input bytes consumed, and the last row in them.
     done: usize,
     row: u32,
-    /// The segments' rows, each with the row behind its last.
+    /// The exclusive end row and the encoded rows of each segment.
     pieces: Vec<(u32, Vec<u8>)>,
 }
 
 impl Packer {
-    /// `None` if there are more values than this can tell.
+    /// Returns `None` if there are too many values for this encoding.
     pub(crate) fn new(precision: Precision, base: Option<&Gain>, open: &[u8]) -> Option<Packer> {
         let sum = |gain: &Gain| {
             gain.buckets.iter().try_fold(0u64, |sum, bucket| sum.checked_add(bucket.1))
         };
-        if base.is_some_and(|base| sum(base).is_none_or(|sum| sum > MOST_BASE)) {
+        if base.is_some_and(|base| sum(base).is_none_or(|sum| sum > MAX_BASE_VALUES)) {
             return None;
         }
         let (mut stretches, mut values) = (Stretches::default(), Some(0u64));
@@ -62,7 +63,8 @@ impl Packer {
             values = values.zip(sum(gain)).and_then(|(values, more)| values.checked_add(more));
             stretches.add(&gain.buckets);
         });
-        let mut head = Head { values: values.filter(|values| *values <= MOST_VALUES)?, stretches };
+        let mut head =
+            Head { values: values.filter(|values| *values <= MAX_BLOCK_VALUES)?, stretches };
         let mut coder = RangeWriter::new();
         coder.one_of(2, base.is_some().into());
         if let Some(base) = base {
@@ -85,8 +87,9 @@ impl Packer {
         })
     }
 
-    /// Packs segments of the same open block until their rows are about so many bytes more, each row with [`ROW_WORK`] beside
-    /// its own; how many they were, one at least: none when all is packed.
+    /// Compresses segments until about `bytes` of work is done, counting each row's size plus
+    /// [`ROW_WORK`]. `open` must be the same in every call. Returns the work done, which is 0 only
+    /// if it had already finished.
     pub(crate) fn advance(&mut self, open: &[u8], bytes: usize) -> usize {
         if self.first >= HISTORY_BLOCK_ROWS as u32 {
             return 0;
@@ -140,7 +143,7 @@ impl Packer {
         out
     }
 
-    /// Bytes that it takes until it has finished.
+    /// The memory held until it finishes, in bytes.
     pub(crate) fn heap(&self) -> usize {
         let pieces: usize = self.pieces.iter().map(|(_, piece)| piece.capacity()).sum();
         size_of::<Packer>()
@@ -152,7 +155,7 @@ impl Packer {
     }
 }
 
-/// As a [`Packer`] does, all at once. For tests and fuzzing.
+/// Runs a [`Packer`] to completion. For tests and fuzzing.
 pub(crate) fn pack(precision: Precision, base: Option<&Gain>, open: &[u8]) -> Option<Vec<u8>> {
     let mut packer = Packer::new(precision, base, open)?;
     packer.advance(open, usize::MAX);

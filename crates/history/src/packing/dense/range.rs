@@ -1,20 +1,22 @@
-//! A binary range coder with adaptive chances.
+//! A binary range coder with adaptive probabilities.
 //!
-//! Writer and reader are both a [`Coder`], and the same code walks a column with either, so reading follows writing step by
-//! step. It computes in whole numbers, with the same result on every machine. Behind the end a reader finds zeros, so no
-//! content can make it panic.
+//! The writer and the reader both implement [`Coder`], and the same code traverses a column with
+//! either, so decoding mirrors encoding step by step. Only integer arithmetic is used, so the
+//! result is the same on every machine. A reader returns zeros past the end of its input, so no
+//! input can make it panic.
 
 use crate::packing::bits::mask;
 
-/// The chance that a decision is yes, in 22 bits, and how many decisions it has learned from, in 10.
+/// The probability of a set bit in the upper 22 bits, and the number of observations in the lower
+/// 10.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Chance(u32);
+pub(crate) struct Probability(u32);
 
-/// Decisions after which a chance no longer settles, but follows.
-const MOST_LEARNED: u32 = 160;
-/// What is learned from a decision by how many there were before it, in 2⁻¹⁶.
-const LEARNED: [u32; MOST_LEARNED as usize + 1] = {
-    let mut all = [0; MOST_LEARNED as usize + 1];
+/// The number of observations after which the adaptation rate stops decreasing.
+const MAX_OBSERVATIONS: u32 = 160;
+/// The adaptation rate by number of earlier observations, in units of 2⁻¹⁶.
+const ADAPTATION_RATES: [u32; MAX_OBSERVATIONS as usize + 1] = {
+    let mut all = [0; MAX_OBSERVATIONS as usize + 1];
     let mut at = 0;
     while at < all.len() {
         all[at] = (2 << 16) / (2 * at as u32 + 3);
@@ -22,42 +24,44 @@ const LEARNED: [u32; MOST_LEARNED as usize + 1] = {
     }
     all
 };
-/// The least chance either way, in 2⁻¹⁶: no decision takes more than 11 bits or less than 0.0007.
-const LEAST: u32 = 32;
+/// The minimum probability of either outcome, in units of 2⁻¹⁶. A decision therefore costs between
+/// 0.0007 and 11 bits.
+const MIN_PROBABILITY: u32 = 32;
 
-impl Chance {
-    /// Nothing is known.
-    pub(crate) const EVEN: Chance = Chance(1 << 31);
+impl Probability {
+    /// A probability of one half, with no observations.
+    pub(crate) const EVEN: Probability = Probability(1 << 31);
 
-    /// A chance in 2⁻¹⁶, as sure as after `learned` decisions.
-    pub(crate) const fn of(chance: u32, learned: u32) -> Chance {
-        let chance = if chance > 0xffff { 0xffff } else { chance };
-        Chance(chance << 16 | learned)
+    /// A probability in units of 2⁻¹⁶, with the confidence of `observations` observations.
+    pub(crate) const fn of(probability: u32, observations: u32) -> Probability {
+        let probability = if probability > 0xffff { 0xffff } else { probability };
+        Probability(probability << 16 | observations)
     }
 
     fn yes(self) -> u32 {
-        (self.0 >> 16).clamp(LEAST, 0x1_0000 - LEAST)
+        (self.0 >> 16).clamp(MIN_PROBABILITY, 0x1_0000 - MIN_PROBABILITY)
     }
 
     fn learn(&mut self, yes: bool) {
-        // Without a branch, which would be guessed wrong as often as the decision is news: the chance of what did not
-        // happen falls.
+        // Lower the probability of the other outcome. This avoids a branch, which would be
+        // mispredicted whenever the bit is.
         let turn = 0x3f_ffff & 0u32.wrapping_sub(yes.into());
-        let (chance, learned) = (self.0 >> 10 ^ turn, self.0 & 0x3ff);
-        let by = u64::from(LEARNED[learned.min(MOST_LEARNED) as usize]);
-        let chance = chance - ((u64::from(chance) * by) >> 16) as u32;
-        self.0 = (chance ^ turn) << 10 | (learned + 1).min(MOST_LEARNED);
+        let (probability, observations) = (self.0 >> 10 ^ turn, self.0 & 0x3ff);
+        let by = u64::from(ADAPTATION_RATES[observations.min(MAX_OBSERVATIONS) as usize]);
+        let probability = probability - ((u64::from(probability) * by) >> 16) as u32;
+        self.0 = (probability ^ turn) << 10 | (observations + 1).min(MAX_OBSERVATIONS);
     }
 }
 
-/// Writes or reads decisions. What is given is written and returned; a reader returns what was written instead.
+/// Encodes or decodes symbols. A writer encodes the given value and returns it; a reader ignores it
+/// and returns the decoded value.
 pub(crate) trait Coder {
-    fn bit(&mut self, chance: &mut Chance, yes: bool) -> bool;
+    fn bit(&mut self, probability: &mut Probability, yes: bool) -> bool;
 
-    /// One of `choices` (1 to 65,536) that are equally likely.
+    /// Codes one of `choices` (1 to 65,536) equally likely values.
     fn one_of(&mut self, choices: u32, choice: u32) -> u32;
 
-    /// Bits of which nothing is known, 64 at most.
+    /// Codes up to 64 uniformly distributed bits.
     fn bits(&mut self, width: u32, value: u64) -> u64 {
         let mut read = 0;
         for shift in (0..width).step_by(16) {
@@ -68,7 +72,7 @@ pub(crate) trait Coder {
         read
     }
 
-    /// A number of up to `most`, inclusive, each equally likely. A reader may return more.
+    /// Codes a uniformly distributed number in `0..=most`. A reader may return a larger one.
     fn up_to(&mut self, most: u128, value: u128) -> u128 {
         let shift = (128 - most.leading_zeros()).saturating_sub(16);
         let high = self.one_of((most >> shift) as u32 + 1, (value >> shift) as u32);
@@ -81,28 +85,28 @@ pub(crate) trait Coder {
 }
 
 const TOP: u32 = 1 << 24;
-/// Bytes that wait at most.
-const WAITING: u32 = 3;
+/// The maximum number of pending bytes.
+const MAX_PENDING: u32 = 3;
 
 #[derive(Debug)]
 pub(crate) struct RangeWriter {
     out: Vec<u8>,
-    /// The lower end of the range in the lowest 32 bits, above them the bytes that wait to be written, and a carry.
+    /// From the lowest bit: the 32-bit lower end of the range, the pending bytes, and a carry.
     low: u64,
-    waiting: u32,
+    pending: u32,
     range: u32,
 }
 
 impl RangeWriter {
     pub(crate) fn new() -> Self {
-        RangeWriter { out: Vec::new(), low: 0, waiting: 0, range: u32::MAX }
+        RangeWriter { out: Vec::new(), low: 0, pending: 0, range: u32::MAX }
     }
 
     pub(crate) fn heap(&self) -> usize {
         self.out.capacity()
     }
 
-    fn settle(&mut self) {
+    fn normalize(&mut self) {
         if self.range < TOP {
             // One decision leaves at least 9 bits of the range.
             let bytes = self.range.leading_zeros() / 8;
@@ -111,20 +115,20 @@ impl RangeWriter {
         }
     }
 
-    /// The highest so many bytes, 2 at most, are certain but for a carry.
+    /// Makes the top `bytes` bytes (at most 2) pending. Only a carry can still change them.
     fn shift(&mut self, bytes: u32) {
-        if self.waiting + bytes > WAITING {
+        if self.pending + bytes > MAX_PENDING {
             self.write();
         }
         self.low <<= 8 * bytes;
-        self.waiting += bytes;
+        self.pending += bytes;
     }
 
-    /// Writes what waits.
+    /// Writes the pending bytes.
     fn write(&mut self) {
         let bytes = self.low >> 32;
-        if bytes >> (8 * self.waiting) != 0 {
-            // What was written is less than one: a carry ends somewhere.
+        if bytes >> (8 * self.pending) != 0 {
+            // The output represents a fraction below one, so the carry always stops.
             for byte in self.out.iter_mut().rev() {
                 *byte = byte.wrapping_add(1);
                 if *byte != 0 {
@@ -132,24 +136,24 @@ impl RangeWriter {
                 }
             }
         }
-        let bytes = ((bytes << (32 - 8 * self.waiting)) as u32).to_be_bytes();
-        match self.waiting {
-            // A copy whose length the compiler knows.
-            WAITING => self.out.extend_from_slice(&bytes[..WAITING as usize]),
-            waiting => self.out.extend_from_slice(&bytes[..waiting as usize]),
+        let bytes = ((bytes << (32 - 8 * self.pending)) as u32).to_be_bytes();
+        match self.pending {
+            // A copy of constant length is faster.
+            MAX_PENDING => self.out.extend_from_slice(&bytes[..MAX_PENDING as usize]),
+            pending => self.out.extend_from_slice(&bytes[..pending as usize]),
         }
-        (self.low, self.waiting) = (self.low & 0xffff_ffff, 0);
+        (self.low, self.pending) = (self.low & 0xffff_ffff, 0);
     }
 
-    /// What was written. Zeros at the end are left out, as a reader sees them there anyway.
+    /// Returns the output. Trailing zeros are omitted, because a reader supplies them.
     pub(crate) fn finish(mut self) -> Vec<u8> {
-        // Of all numbers that say the same, the one with the most zeros at its end.
+        // Choose the number in the final range that has the most trailing zeros.
         let most = self.low + u64::from(self.range) - 1;
         let zeros = (0..=32).rev().find(|bits| most >> bits << bits >= self.low).unwrap_or(0);
         self.low = most >> zeros << zeros;
         self.write();
         self.low <<= 32;
-        self.waiting = 4;
+        self.pending = 4;
         self.write();
         while self.out.last() == Some(&0) {
             self.out.pop();
@@ -159,20 +163,20 @@ impl RangeWriter {
 }
 
 impl Coder for RangeWriter {
-    fn bit(&mut self, chance: &mut Chance, yes: bool) -> bool {
-        let bound = (self.range >> 16) * chance.yes();
+    fn bit(&mut self, probability: &mut Probability, yes: bool) -> bool {
+        let bound = (self.range >> 16) * probability.yes();
         let no = 0u32.wrapping_sub((!yes).into());
         self.low += u64::from(bound & no);
         self.range = (bound & !no) | (self.range - bound) & no;
-        chance.learn(yes);
-        self.settle();
+        probability.learn(yes);
+        self.normalize();
         yes
     }
 
     fn one_of(&mut self, choices: u32, choice: u32) -> u32 {
         self.range /= choices;
         self.low += u64::from(choice) * u64::from(self.range);
-        self.settle();
+        self.normalize();
         choice
     }
 }
@@ -197,7 +201,7 @@ impl<'a> RangeReader<'a> {
         self.at += 1;
     }
 
-    fn settle(&mut self) {
+    fn normalize(&mut self) {
         while self.range < TOP {
             self.range <<= 8;
             self.next();
@@ -206,8 +210,8 @@ impl<'a> RangeReader<'a> {
 }
 
 impl Coder for RangeReader<'_> {
-    fn bit(&mut self, chance: &mut Chance, _: bool) -> bool {
-        let bound = (self.range >> 16) * chance.yes();
+    fn bit(&mut self, probability: &mut Probability, _: bool) -> bool {
+        let bound = (self.range >> 16) * probability.yes();
         let yes = self.code < bound;
         if yes {
             self.range = bound;
@@ -215,31 +219,32 @@ impl Coder for RangeReader<'_> {
             self.code -= bound;
             self.range -= bound;
         }
-        chance.learn(yes);
-        self.settle();
+        probability.learn(yes);
+        self.normalize();
         yes
     }
 
     fn one_of(&mut self, choices: u32, _: u32) -> u32 {
         self.range /= choices;
         let choice = (self.code / self.range).min(choices - 1);
-        // Damaged bytes may lie behind the last choice.
+        // Damaged input can lie beyond the last choice.
         self.code = self.code.wrapping_sub(choice * self.range);
-        self.settle();
+        self.normalize();
         choice
     }
 }
 
-/// Numbers that are small more often than not: their length in bits, and the first two behind the highest, learned.
+/// An adaptive code for mostly small numbers. It models their bit length and the two bits after the
+/// leading one.
 #[derive(Clone, Debug)]
 pub(crate) struct Numbers {
-    lengths: [Chance; 65],
-    heads: [[Chance; 3]; 65],
+    lengths: [Probability; 65],
+    heads: [[Probability; 3]; 65],
 }
 
 impl Numbers {
     pub(crate) const NEW: Numbers =
-        Numbers { lengths: [Chance::EVEN; 65], heads: [[Chance::EVEN; 3]; 65] };
+        Numbers { lengths: [Probability::EVEN; 65], heads: [[Probability::EVEN; 3]; 65] };
 
     pub(crate) fn code(&mut self, coder: &mut impl Coder, value: u64) -> u64 {
         let length = length(coder, &mut self.lengths, value);
@@ -247,20 +252,22 @@ impl Numbers {
     }
 }
 
-/// The length of a number in bits, one decision for each: a length of as many as there are chances is the longest.
-pub(crate) fn length(coder: &mut impl Coder, chances: &mut [Chance], value: u64) -> u32 {
+/// Codes the bit length of `value` in unary. Lengths beyond `probabilities` share its last entry.
+pub(crate) fn length(coder: &mut impl Coder, probabilities: &mut [Probability], value: u64) -> u32 {
     let length = 64 - value.leading_zeros();
     let mut at = 0;
-    while at < 64 && coder.bit(&mut chances[(at as usize).min(chances.len() - 1)], length > at) {
+    while at < 64
+        && coder.bit(&mut probabilities[(at as usize).min(probabilities.len() - 1)], length > at)
+    {
         at += 1;
     }
     at
 }
 
-/// A number of `length` bits.
+/// Codes a number that is known to have `length` bits.
 pub(crate) fn mantissa(
     coder: &mut impl Coder,
-    heads: &mut [Chance; 3],
+    heads: &mut [Probability; 3],
     length: u32,
     value: u64,
 ) -> u64 {

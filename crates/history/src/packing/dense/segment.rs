@@ -1,39 +1,41 @@
-//! The rows of one segment, coded once their sum is known.
+//! Codes the rows of one segment, given their total.
 //!
-//! The rows divide the sum among themselves, bucket by bucket: a row gets about its share of what is left, never more, and
-//! the last row gets the rest, which takes no bytes. So the sum costs next to nothing, and a reader who wants the whole
-//! segment skips its rows.
+//! The rows divide the total among themselves, bucket by bucket. A row is predicted to take its
+//! share of the remainder and cannot exceed that remainder; the last row takes the rest, which
+//! needs no bytes. Storing the total is therefore almost free, and a reader that needs the whole
+//! segment can skip its rows.
 
 use crate::packing::dense::counts::{ANY, CROWDED, Counts, FIRSTS, PHASES, RATIOS, class, phase};
-use crate::packing::dense::range::{Chance, Coder, Numbers};
+use crate::packing::dense::range::{Coder, Numbers, Probability};
 use crate::packing::dense::{STRETCH, Share, Stretches, Sums};
 use tachometer_engine::Precision;
 use tachometer_engine::columns::Gain;
 
-/// What is left of a segment for rows to come, and what was learned from those before.
+/// The counts that remain for a segment's later rows, and the model adapted to the earlier ones.
 #[derive(Debug)]
 pub(crate) struct Segment<'a> {
     precision: Precision,
     stretches: &'a Stretches,
     rows: u64,
     sum: u128,
-    /// By bucket, by stretch, and of all.
+    /// The remaining counts per bucket, per stretch and in total.
     left: Vec<u64>,
     stretch_left: Vec<u64>,
     all_left: u64,
-    /// The row's counts, and which stretches have any. Zero between rows.
+    /// The row's count per bucket, and its non-empty stretches. Cleared between rows.
     cells: Vec<u64>,
     filled: Vec<bool>,
     gaps: Numbers,
     totals: Counts,
     counts: Counts,
-    any: [[Chance; class(CROWDED) + 1]; PHASES],
-    firsts: [[Chance; RATIOS]; 4],
+    any: [[Probability; class(CROWDED) + 1]; PHASES],
+    firsts: [[Probability; RATIOS]; 4],
     sums: Sums,
 }
 
 impl<'a> Segment<'a> {
-    /// A segment of so many rows that add up to `whole`, whose buckets all lie in `stretches`.
+    /// Creates a segment of `rows` rows that add up to `whole`, whose buckets all lie in
+    /// `stretches`.
     pub(crate) fn new(
         precision: Precision,
         stretches: &'a Stretches,
@@ -64,7 +66,8 @@ impl<'a> Segment<'a> {
         }
     }
 
-    /// One row: its place behind `next`, its counts, its sum. `false` where it lies behind `until`, or there is none.
+    /// Codes one row: its offset from `next`, its counts and its sum. Returns `false` if no rows
+    /// remain or the row is not before `until`.
     pub(crate) fn code(
         &mut self,
         coder: &mut impl Coder,
@@ -90,8 +93,8 @@ impl<'a> Segment<'a> {
         if last {
             total = self.all_left;
         } else {
-            let about = (u128::from(self.all_left) << 16) / u128::from(self.rows);
-            total = self.totals.code(coder, 0, about as u64, (0, self.all_left), total);
+            let predicted = (u128::from(self.all_left) << 16) / u128::from(self.rows);
+            total = self.totals.code(coder, 0, predicted as u64, (0, self.all_left), total);
         }
         self.code_cells(coder, total);
         self.gather(&mut gain.buckets);
@@ -105,7 +108,7 @@ impl<'a> Segment<'a> {
         true
     }
 
-    /// The row's buckets, which are taken from what is left, and forgotten.
+    /// Moves the row's counts to `buckets`, and subtracts them from the remainder.
     fn gather(&mut self, buckets: &mut Vec<(u32, u64)>) {
         buckets.clear();
         for (at, filled) in self.filled.iter_mut().enumerate() {
@@ -127,8 +130,8 @@ impl<'a> Segment<'a> {
         }
     }
 
-    /// Divides a row's values among the stretches. No bucket gets more than is left of it, and all that are behind it
-    /// can take what it does not.
+    /// Codes the distribution of a row's values over the buckets. A bucket takes at most its
+    /// remainder, and at least what the later buckets cannot hold.
     fn code_cells(&mut self, coder: &mut impl Coder, total: u64) {
         let (mut wanted, mut rest) = (total, self.all_left);
         for at in 0..self.stretches.0.len() {
@@ -141,15 +144,15 @@ impl<'a> Segment<'a> {
             }
             let share = Share::new(wanted, rest);
             let (all, phase) = (share.of(own), phase(wanted, rest));
-            let asked = all < CROWDED && wanted <= rest - own;
-            if asked && !coder.bit(&mut self.any[phase][class(all)], self.filled[at]) {
+            let has_flag = all < CROWDED && wanted <= rest - own;
+            if has_flag && !coder.bit(&mut self.any[phase][class(all)], self.filled[at]) {
                 self.filled[at] = false;
                 rest -= own;
                 continue;
             }
             self.filled[at] = true;
             let crowd = (class(all) / 12).min(3);
-            let (mut within, mut none_yet, mut share) = (own, asked, share);
+            let (mut within, mut none_yet, mut share) = (own, has_flag, share);
             let cells = self.cells[at * STRETCH..][..STRETCH].iter_mut();
             for (cell, &left) in cells.zip(&self.left[at * STRETCH..][..STRETCH]) {
                 if left == 0 {
@@ -157,19 +160,19 @@ impl<'a> Segment<'a> {
                 }
                 let least = wanted.saturating_sub(rest - left);
                 let most = left.min(wanted);
-                let about = share.of(left);
+                let predicted = share.of(left);
                 let count = if least == most {
                     least
                 } else if none_yet && least == 0 {
-                    let ratio = class(share.of(within)).saturating_sub(class(about));
-                    let chance = &mut self.firsts[crowd][ratio.min(RATIOS - 1)];
-                    if within == left || coder.bit(chance, *cell > 0) {
-                        self.counts.code(coder, phase, about, (1, most), *cell)
+                    let ratio = class(share.of(within)).saturating_sub(class(predicted));
+                    let probability = &mut self.firsts[crowd][ratio.min(RATIOS - 1)];
+                    if within == left || coder.bit(probability, *cell > 0) {
+                        self.counts.code(coder, phase, predicted, (1, most), *cell)
                     } else {
                         0
                     }
                 } else {
-                    self.counts.code(coder, phase, about, (least, most), *cell)
+                    self.counts.code(coder, phase, predicted, (least, most), *cell)
                 };
                 *cell = count;
                 wanted -= count;

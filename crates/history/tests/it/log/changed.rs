@@ -1,11 +1,12 @@
-//! A program's next version registers its metrics with another type, unit or precision: queries and windows reach over that.
+//! Queries and windows across an upgrade that changes a metric's type, unit or precision.
 
 use crate::log::stand::{Folder, START, seconds};
 use tachometer::query::{Answer, Query, Sample, Settings};
 use tachometer::{Engine, History, ManualClock, Precision, Registry, Unit};
 use test_support::by_hand_with;
 
-/// Twenty generations from a second on, in each of which everything counts one more.
+/// Runs one version of a program for twenty snapshots from `second`, updating every metric once per
+/// snapshot.
 fn version(folder: &Folder, second: u64, is_next: bool) -> (History, Engine) {
     let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + second)));
     let engine = by_hand_with(&registry, &clock);
@@ -19,18 +20,18 @@ fn version(folder: &Folder, second: u64, is_next: bool) -> (History, Engine) {
     let text = if is_next { "Another text." } else { "A text." };
     let help = registry.counter("help_total", text).unwrap();
     let precise = registry.metric("precise", "P.").precision(precision).histogram().unwrap();
-    let united = registry.metric("united_seconds", "U.").unit(unit).histogram().unwrap();
+    let with_unit = registry.metric("united_seconds", "U.").unit(unit).histogram().unwrap();
     let same = registry.histogram("same", "S.").unwrap();
-    let turned = is_next.then(|| registry.histogram("turned", "T.").unwrap());
+    let retyped = is_next.then(|| registry.histogram("turned", "T.").unwrap());
     let number = (!is_next).then(|| registry.gauge("turned", "T.").unwrap());
     for at in 1..=20 {
         gauge.iter().chain(&number).for_each(|one| one.set(f64::from(at)));
         counter.iter().for_each(|one| one.inc());
-        turned.iter().for_each(|one| one.record(7));
+        retyped.iter().for_each(|one| one.record(7));
         help.inc();
         precise.record(1_000);
         same.record(1_000);
-        united.record(value);
+        with_unit.record(value);
         clock.advance(seconds(1));
         engine.refresh();
     }
@@ -38,14 +39,14 @@ fn version(folder: &Folder, second: u64, is_next: bool) -> (History, Engine) {
 }
 
 #[test]
-fn what_a_metric_was_before_does_not_hide_what_it_is() {
+fn queries_span_a_change_of_metric_definition() {
     let folder = Folder::new();
     drop(version(&folder, 0, false));
     let (history, _engine) = version(&folder, 60, true);
-    let ask = |query: &str, second: u64| {
+    let evaluate = |query: &str, second: u64| {
         let at = (START + second) as i64 * 1_000;
-        let answer = Query::parse(query).unwrap().instant(&history, at, &Settings::default());
-        match answer.unwrap_or_else(|error| panic!("{query}: {error}")) {
+        let result = Query::parse(query).unwrap().instant(&history, at, &Settings::default());
+        match result.unwrap_or_else(|error| panic!("{query}: {error}")) {
             Answer::Vector(found) if found.len() == 1 => match &found[0].value {
                 Sample::Float(value) => *value,
                 Sample::Histogram(_) => panic!("{query} is a histogram"),
@@ -67,22 +68,26 @@ fn what_a_metric_was_before_does_not_hide_what_it_is() {
         ("histogram_sum(united_seconds)", 30, 40.0),
         ("histogram_sum(united_seconds)", 80, 40.0),
     ] {
-        assert_eq!(ask(query, second), expected, "{query} at {second}");
+        assert_eq!(evaluate(query, second), expected, "{query} at {second}");
     }
-    // Of 39 more in 79 seconds, half a second is added at each end, as in Prometheus.
-    let all = ask("increase(help_total[2m])", 80);
+    // The increase is 39 in 79 seconds, extrapolated by half a second at each end as in Prometheus.
+    let all = evaluate("increase(help_total[2m])", 80);
     assert!((39.0..41.0).contains(&all), "{all}");
-    assert_eq!(ask("increase(kind[2m])", 80), all);
-    let all = ask("histogram_count(increase(same[2m]))", 80);
+    assert_eq!(evaluate("increase(kind[2m])", 80), all);
+    let all = evaluate("histogram_count(increase(same[2m]))", 80);
     assert!((39.0..41.0).contains(&all), "{all}");
     for changed in ["precise", "united_seconds"] {
-        assert_eq!(ask(&format!("histogram_count(increase({changed}[2m]))"), 80), all, "{changed}");
+        assert_eq!(
+            evaluate(&format!("histogram_count(increase({changed}[2m]))"), 80),
+            all,
+            "{changed}"
+        );
     }
-    let p90 = ask("histogram_quantile(0.9, rate(precise[2m]))", 80);
+    let p90 = evaluate("histogram_quantile(0.9, rate(precise[2m]))", 80);
     assert!((990.0..=1_010.0).contains(&p90), "{p90}");
 
     let window = |name: &str| history.window(name, &[], seconds(120)).unwrap();
-    assert_eq!(window("kind").increase(), Ok(20), "as long as it has been a counter");
+    assert_eq!(window("kind").increase(), Ok(20), "only since it became a counter");
     assert_eq!(window("help_total").increase(), Ok(40));
     assert_eq!(window("precise").count(), Ok(40));
     assert_eq!(window("precise").sum(), Ok(40_000));

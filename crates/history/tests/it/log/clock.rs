@@ -1,4 +1,5 @@
-//! Clocks that jump, machines that sleep, and processes that begin with another clock: what was kept stays, and now is now.
+//! Clock jumps, suspended machines, and restarts with a different clock: rows are retained, and the
+//! latest row is at the current time.
 
 use crate::log::stand::{Folder, Life, START, builder, points, seconds};
 use tachometer::History;
@@ -6,20 +7,20 @@ use test_support::loopback::PATIENCE;
 
 const DAYS: u64 = 2 * 86_400;
 
-/// What the last `span` seconds counted.
+/// The counter's increase over the last `span` seconds.
 fn counted(history: &History, span: u64) -> u64 {
     history.window("work_total", &[], seconds(span)).unwrap().increase().unwrap()
 }
 
 #[test]
-fn what_was_kept_is_there_after_a_long_gap() {
+fn rows_survive_a_long_gap() {
     let folder = Folder::new();
     let mut life = Life::begin(0);
     let history = builder(&folder.log()).start(&life.engine).unwrap();
     life.steps(3_300);
     let kept = history.kept().unwrap();
     assert_eq!(kept, (seconds(START + 4), seconds(START + 3_300)), "from the first step on");
-    // Both clocks go on: the machine sleeps.
+    // Both clocks advance, as when the machine is suspended.
     life.clock.advance(seconds(DAYS));
     life.steps(100);
     history.sync(PATIENCE).unwrap();
@@ -33,7 +34,7 @@ fn what_was_kept_is_there_after_a_long_gap() {
 }
 
 #[test]
-fn rows_age_by_what_was_recorded_since() {
+fn rows_age_by_recorded_time_only() {
     let folder = Folder::new();
     let mut life = Life::begin(0);
     let history = builder(&folder.log()).start(&life.engine).unwrap();
@@ -47,7 +48,7 @@ fn rows_age_by_what_was_recorded_since() {
 }
 
 #[test]
-fn rows_in_the_future_of_a_process_neither_hide_now_nor_vanish() {
+fn rows_with_future_timestamps_are_kept_and_do_not_hide_new_rows() {
     let folder = Folder::new();
     let life = |second: u64, steps: u64| {
         let mut life = Life::begin(second);
@@ -56,7 +57,7 @@ fn rows_in_the_future_of_a_process_neither_hide_now_nor_vanish() {
         (history, life)
     };
     drop(life(0, 50));
-    // With a clock that is ahead.
+    // This process's clock is ahead.
     drop(life(DAYS, 3));
     let at = |seconds: std::ops::RangeInclusive<u64>, first: u64| {
         seconds.map(move |second| (second, 10.0 * (second - first) as f64))
@@ -68,7 +69,7 @@ fn rows_in_the_future_of_a_process_neither_hide_now_nor_vanish() {
     assert_eq!(counted(&history, 20), 210);
     assert_eq!(counted(&history, 1_000), 50 * 51 / 2 + 6 + 210);
     drop((history, _life));
-    // The next one finds the same, and so does one whose clock has passed them all.
+    // The next process sees the same rows, and so does one whose clock has passed them all.
     let (history, _life) = life(130, 10);
     assert!(history.damage().is_empty());
     assert_eq!(counted(&history, 10), 55);
@@ -80,13 +81,14 @@ fn rows_in_the_future_of_a_process_neither_hide_now_nor_vanish() {
 }
 
 #[test]
-fn a_clock_that_is_mended_later_costs_nothing() {
+fn correcting_the_clock_loses_no_rows() {
     let folder = Folder::new();
     let mut before = Life::begin(4_000);
     let history = builder(&folder.log()).start(&before.engine).unwrap();
     before.steps(50);
     drop((history, before));
-    // Ten seconds later a process begins whose clock is an hour behind, and mended after ten seconds.
+    // Ten seconds later a process starts with a clock that is an hour behind, and is corrected
+    // after ten seconds.
     let mut life = Life::begin(460);
     let history = builder(&folder.log()).start(&life.engine).unwrap();
     life.steps(10);

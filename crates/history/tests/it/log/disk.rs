@@ -1,4 +1,4 @@
-//! Disks: their bound, and when they are full.
+//! The disk size limit, and full disks.
 
 use crate::log::stand::{Folder, Life, builder, flush, points, seconds, segments};
 use tachometer::limits::MIN_HISTORY_DISK_BYTES;
@@ -9,7 +9,7 @@ use test_support::process::{limit_files, own_process};
 use test_support::random::Random;
 
 #[test]
-fn the_bound_holds_and_the_coarsest_goes_first() {
+fn the_size_limit_holds_and_the_coarsest_tier_is_deleted_first() {
     let folder = Folder::new();
     let registry = Registry::new();
     let clock = ManualClock::at(seconds(crate::log::stand::START));
@@ -54,7 +54,7 @@ fn the_bound_holds_and_the_coarsest_goes_first() {
 }
 
 #[test]
-fn a_row_that_has_no_room_is_said_to_have_none() {
+fn a_row_larger_than_the_size_limit_is_reported() {
     let folder = Folder::new();
     let registry = Registry::new();
     let engine = test_support::by_hand(&registry);
@@ -69,11 +69,11 @@ fn a_row_that_has_no_room_is_said_to_have_none() {
     let error = history.flush(PATIENCE).unwrap_err().to_string();
     assert!(error.contains("disk_bytes") && error.contains("raise disk_bytes"), "{error}");
     assert_eq!(history.persistence().unwrap().dropped_rows, 1);
-    assert_eq!(history.series(), 3_000, "in memory it is there");
+    assert_eq!(history.series(), 3_000, "the series are still in memory");
 }
 
 #[test]
-fn a_disk_that_refuses_does_not_stop_it() {
+fn the_history_survives_write_errors() {
     own_process(|| {
         let folder = Folder::new();
         let mut life = Life::begin(0);
@@ -81,7 +81,7 @@ fn a_disk_that_refuses_does_not_stop_it() {
         life.steps(12);
         history.sync(PATIENCE).unwrap();
         let sound = segments(&folder.log());
-        // In the middle of a row.
+        // Make the write fail in the middle of a row.
         limit_files(sound.iter().map(|one| one.1.len()).max().unwrap() as libc::rlim_t + 7);
         life.steps(2);
         let error = history.flush(PATIENCE).unwrap_err().to_string();
@@ -91,7 +91,7 @@ fn a_disk_that_refuses_does_not_stop_it() {
         let _ = history.flush(PATIENCE);
         let full = history.persistence().unwrap();
         assert!(full.dropped_rows >= 5 && full.errors >= 1 && full.failing.is_some(), "{full:?}");
-        assert_eq!(points(&history, "work_total").len(), 19, "in memory it goes on");
+        assert_eq!(points(&history, "work_total").len(), 19, "rows are still stored in memory");
         let problems = life.engine.handle().degradations();
         assert!(problems.iter().any(|one| one.what.contains("cannot write to")), "{problems:?}");
         limit_files(libc::RLIM_INFINITY);
@@ -111,7 +111,11 @@ fn a_disk_that_refuses_does_not_stop_it() {
         drop(history);
         let again = Life::begin(100_000);
         let history = builder(&folder.log()).start(&again.engine).unwrap();
-        assert!(history.damage().is_empty(), "what was torn was cut off: {:?}", history.damage());
+        assert!(
+            history.damage().is_empty(),
+            "the partial row was truncated: {:?}",
+            history.damage()
+        );
         let kept = points(&history, "work_total");
         assert!(kept.len() < known.len() && kept.iter().all(|point| known.contains(point)));
         assert_eq!(kept.last(), known.last());
