@@ -1,13 +1,14 @@
-//! The state machine of an alert, as in Prometheus. There is one alert for each label set that an alerting rule's
-//! expression results in:
+//! The state machine of an alert, as in Prometheus. There is one alert for each label set that an
+//! alerting rule's expression returns:
 //!
-//! - inactive → pending: the expression results in it;
+//! - inactive → pending: the expression returns the label set;
 //! - pending → firing: it has done so for `for`;
-//! - pending → inactive: it no longer does;
-//! - firing → resolved: it no longer has for `keep_firing_for`.
+//! - pending → inactive: it no longer returns it;
+//! - firing → resolved: it has not returned it for `keep_firing_for`.
 //!
-//! Unlike there, an alert ends only where that was seen (`seen.rs`), and at a rule's limit those that are there stay: new ones are
-//! left out. A resolved alert is remembered for [`RESOLVED_RETENTION`], and may become pending again.
+//! Unlike in Prometheus, an alert ends only if its condition was observed to clear (`seen.rs`), and
+//! a rule at its limit keeps its existing alerts and omits new ones. A resolved alert is retained
+//! for [`RESOLVED_RETENTION`], and may become pending again.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -83,18 +84,18 @@ pub struct Transition {
 }
 
 impl Alert {
-    /// Whether it is pending or fires.
+    /// Whether the alert is pending or firing.
     pub(crate) fn is_active(&self) -> bool {
         matches!(self.state, AlertState::Pending | AlertState::Firing)
     }
 }
 
-/// Changes of alerts: the state before, and the alert after.
+/// State changes, each with the previous state and the updated alert.
 pub(crate) type Changes = Vec<(AlertState, Alert)>;
 
-/// Advances a rule's alerts to what its expression results in now, given its `for` and `keep_firing_for` in milliseconds, how many
-/// may be active, and of which it `is_seen` that they are over if the expression has them no more. Gives the changes, and how many
-/// alerts had no place.
+/// Updates a rule's alerts from the current result of its expression. `most` limits the number of
+/// active alerts. An alert that is missing from the result ends only if `is_seen` returns `true`
+/// for it. Returns the state changes, and the number of alerts omitted because of the limit.
 pub(crate) fn advance(
     active: &mut BTreeMap<Labels, Alert>,
     now: BTreeMap<Labels, (Labels, f64)>,
@@ -135,7 +136,7 @@ pub(crate) fn advance(
     let mut left_out = 0;
     for (labels, (annotations, value)) in now {
         if !active.get(&labels).is_some_and(Alert::is_active) {
-            // One that resolved begins anew.
+            // A resolved alert starts again as a new one.
             active.remove(&labels);
             if count >= most {
                 left_out += 1;
@@ -172,7 +173,7 @@ pub(crate) fn advance(
     (changes, left_out)
 }
 
-/// Forgets the oldest of the alerts that resolved, if they are too many.
+/// Drops the oldest resolved alerts if there are more than [`MAX_RULE_ALERTS`].
 fn forget_resolved(active: &mut BTreeMap<Labels, Alert>) {
     let mut ends: Vec<_> = active.values().filter_map(|alert| alert.resolved_at_ms).collect();
     if let Some(surplus) = ends.len().checked_sub(MAX_RULE_ALERTS + 1) {

@@ -53,19 +53,19 @@ impl Cause {
     }
 }
 
-/// Labels by which a node tells of another one.
+/// Labels that name the peer an alert accuses.
 const ACCUSED: [&str; 3] = ["peer", "follower", "validator"];
-/// Labels by which it says who it is.
-const SPEAKERS: [&str; 3] = ["replica", "node", "node_id"];
+/// Labels that name the node that raised an alert.
+const REPORTERS: [&str; 3] = ["replica", "node", "node_id"];
 /// The name of a node whose alerts identify neither it nor its process.
 const THIS_NODE: &str = "this node";
 /// Labels that identify a cluster. Nodes of different clusters are unrelated.
 const CLUSTERS: [&str; 4] = ["cluster", "job", "namespace", "region"];
 /// Labels that identify a consensus group within a cluster.
 const GROUPS: [&str; 3] = ["group", "shard", "partition"];
-/// Labels that name a process: its own, and those by which a fleet tells of what it reads.
+/// Labels that name a process: its own `instance`, and the `source` in a fleet's alerts about it.
 const PROCESSES: [&str; 2] = ["instance", "source"];
-/// Components in which one node's trouble is the others', too.
+/// Components in which one node's fault also affects the others.
 const SHARED: [&str; 2] = ["consensus", "network"];
 
 /// The values of [`CLUSTERS`], followed by the process if node names are not unique without it.
@@ -84,26 +84,26 @@ fn host_of<'a>(((cluster, _), id): Node<'a>) -> Host<'a> {
     (cluster, id)
 }
 
-/// An alert, as far as it says who is concerned.
-struct Said<'a> {
+/// An alert, with the nodes that it concerns.
+struct Report<'a> {
     labels: &'a Labels,
-    fires: bool,
+    is_firing: bool,
     group: Group<'a>,
-    speaker: Option<Node<'a>>,
-    /// The node that raised the alert: `speaker`, or its process if it has no node label.
+    reporter: Option<Node<'a>>,
+    /// The node that raised the alert: `reporter`, or its process if it has no node label.
     origin: Node<'a>,
     accused: Option<Node<'a>>,
 }
 
-impl<'a> Said<'a> {
-    fn new((labels, state): (&'a Labels, AlertState), by_instance: bool) -> Said<'a> {
+impl<'a> Report<'a> {
+    fn new((labels, state): (&'a Labels, AlertState), by_instance: bool) -> Report<'a> {
         let value = |name: &str| labels.get(name).unwrap_or_default();
         let process = if by_instance { value(PROCESSES[0]) } else { "" };
         let group = ((CLUSTERS.map(value), process), GROUPS.map(value));
         let node = |names: &[&str]| Some((group, names.iter().find_map(|name| labels.get(name))?));
-        let (speaker, accused) = (node(&SPEAKERS), node(&ACCUSED));
-        let origin = speaker.unwrap_or((group, process_of(labels).unwrap_or(THIS_NODE)));
-        Said { labels, fires: state == AlertState::Firing, group, speaker, origin, accused }
+        let (reporter, accused) = (node(&REPORTERS), node(&ACCUSED));
+        let origin = reporter.unwrap_or((group, process_of(labels).unwrap_or(THIS_NODE)));
+        Report { labels, is_firing: state == AlertState::Firing, group, reporter, origin, accused }
     }
 
     /// The alert's group and name.
@@ -111,7 +111,7 @@ impl<'a> Said<'a> {
         (self.group, self.labels.get("alertname"))
     }
 
-    /// Returns `true` if the alert says that its node cannot take part in consensus.
+    /// Returns `true` if the alert reports that its node cannot take part in consensus.
     fn has_lost_quorum(&self) -> bool {
         let is_leaderless =
             self.labels.get("alertname").is_some_and(|name| name.ends_with("NoLeader"));
@@ -120,15 +120,15 @@ impl<'a> Said<'a> {
         self.accused.is_none() && (is_leaderless || is_critical)
     }
 
-    /// Whether it tells what somebody suffers, and not whose fault that is.
+    /// Whether the alert reports a symptom without accusing a node.
     fn is_complaint(&self) -> bool {
         let component = self.labels.get("component");
         self.accused.is_none() && component.is_some_and(|component| SHARED.contains(&component))
     }
 
-    /// The process, if the alert is about all of it.
+    /// The process, if the alert concerns it as a whole.
     fn process(&self) -> Option<&'a str> {
-        let is_whole = self.speaker.is_none() && self.accused.is_none();
+        let is_whole = self.reporter.is_none() && self.accused.is_none();
         process_of(self.labels).filter(|_| is_whole && !self.is_complaint())
     }
 }
@@ -137,19 +137,21 @@ fn process_of(labels: &Labels) -> Option<&str> {
     PROCESSES.iter().find_map(|name| labels.get(name))
 }
 
-/// The processes that a fleet has critical trouble to reach.
-fn missed<'a>(said: &[Said<'a>]) -> BTreeSet<&'a str> {
-    let is_missed = |one: &&Said<'_>| {
-        one.fires && one.labels.get("component") == Some("fleet") && severity(one.labels) <= 1
+/// The processes that a firing, critical fleet alert reports as unreachable.
+fn unreachable<'a>(reports: &[Report<'a>]) -> BTreeSet<&'a str> {
+    let is_unreachable = |one: &&Report<'_>| {
+        one.is_firing && one.labels.get("component") == Some("fleet") && severity(one.labels) <= 1
     };
-    said.iter().filter(is_missed).filter_map(Said::process).collect()
+    reports.iter().filter(is_unreachable).filter_map(Report::process).collect()
 }
 
-/// Whether several processes have nodes of the same name, which are then others.
-fn are_told_by_instance(alerts: &[(&Labels, AlertState)]) -> bool {
+/// Whether several processes use the same node name, so that only the process distinguishes those
+/// nodes.
+fn has_ambiguous_node_names(alerts: &[(&Labels, AlertState)]) -> bool {
     let mut known = BTreeMap::new();
     alerts.iter().any(|alert| {
-        let (Some(node), Some(instance)) = (Said::new(*alert, false).speaker, process_of(alert.0))
+        let (Some(node), Some(instance)) =
+            (Report::new(*alert, false).reporter, process_of(alert.0))
         else {
             return false;
         };
@@ -160,11 +162,11 @@ fn are_told_by_instance(alerts: &[(&Labels, AlertState)]) -> bool {
 /// The distinct pairs of an accuser and the node that it accuses. Pending alerts count, because a
 /// node's alerts about its peers do not all fire in the same second.
 fn accusations<'a>(
-    said: &[Said<'a>],
-    accuser: impl Fn(&Said<'a>) -> Option<Node<'a>>,
+    reports: &[Report<'a>],
+    accuser: impl Fn(&Report<'a>) -> Option<Node<'a>>,
 ) -> BTreeSet<(Node<'a>, Node<'a>)> {
-    let pairs = said.iter().filter_map(|one| accuser(one).zip(one.accused));
-    pairs.filter(|(speaker, accused)| speaker != accused).collect()
+    let pairs = reports.iter().filter_map(|one| accuser(one).zip(one.accused));
+    pairs.filter(|(reporter, accused)| reporter != accused).collect()
 }
 
 /// The number of times that each item occurs.
@@ -179,25 +181,25 @@ fn tally<T: Ord>(items: impl Iterator<Item = T>) -> BTreeMap<T, usize> {
 /// Such a node has lost its quorum somewhere, and in most groups in which it accuses any peer, it
 /// accuses several that no other node accuses. A node that merely shares a few groups with two dead
 /// peers does not qualify.
-fn cut_off<'a>(said: &[Said<'a>], is_down: impl Fn(Node<'a>) -> bool) -> BTreeSet<Host<'a>> {
-    let pairs = accusations(said, |one| Some(one.origin));
+fn cut_off<'a>(reports: &[Report<'a>], is_down: impl Fn(Node<'a>) -> bool) -> BTreeSet<Host<'a>> {
+    let pairs = accusations(reports, |one| Some(one.origin));
     let accusers = tally(pairs.iter().map(|(_, accused)| *accused));
     let unconfirmed =
         pairs.iter().filter(|(_, accused)| accusers[accused] == 1 && !is_down(*accused));
-    let unconfirmed = tally(unconfirmed.map(|(speaker, _)| *speaker));
+    let unconfirmed = tally(unconfirmed.map(|(reporter, _)| *reporter));
     let isolated = unconfirmed.into_iter().filter(|(_, peers)| *peers > 1);
     let isolated = tally(isolated.map(|(node, _)| host_of(node)));
-    let accusing = tally(pairs.iter().map(|(speaker, _)| *speaker));
+    let accusing = tally(pairs.iter().map(|(reporter, _)| *reporter));
     let accusing = tally(accusing.into_keys().map(host_of));
     let is_isolated = |host: &Host<'a>| isolated.get(host).is_some_and(|n| 2 * n > accusing[host]);
-    let without_quorum = said.iter().filter(|one| one.has_lost_quorum());
+    let without_quorum = reports.iter().filter(|one| one.has_lost_quorum());
     without_quorum.map(|one| host_of(one.origin)).filter(is_isolated).collect()
 }
 
-/// Who is accused, and whose fault it is, by group.
+/// The accused nodes, and the nodes at fault in each group.
 struct Accusations<'a, 'b> {
     /// The number of accusations in which each node takes part.
-    parts: &'b BTreeMap<Node<'a>, usize>,
+    involvement: &'b BTreeMap<Node<'a>, usize>,
     cut_off: &'b BTreeSet<Host<'a>>,
     accused: BTreeSet<Node<'a>>,
     culprits: BTreeMap<Group<'a>, BTreeSet<Node<'a>>>,
@@ -205,14 +207,14 @@ struct Accusations<'a, 'b> {
 
 impl<'a, 'b> Accusations<'a, 'b> {
     fn of(
-        said: impl Iterator<Item = &'b Said<'a>> + Clone,
-        parts: &'b BTreeMap<Node<'a>, usize>,
+        reports: impl Iterator<Item = &'b Report<'a>> + Clone,
+        involvement: &'b BTreeMap<Node<'a>, usize>,
         cut_off: &'b BTreeSet<Host<'a>>,
     ) -> Self {
-        let by_others = said.clone().filter(|one| one.speaker != one.accused);
+        let by_others = reports.clone().filter(|one| one.reporter != one.accused);
         let accused = by_others.filter_map(|one| one.accused).collect();
-        let mut all = Accusations { parts, cut_off, accused, culprits: BTreeMap::new() };
-        for one in said {
+        let mut all = Accusations { involvement, cut_off, accused, culprits: BTreeMap::new() };
+        for one in reports {
             if let Some(node) = all.culprit(one) {
                 all.culprits.entry(node.0).or_default().insert(node);
             }
@@ -221,29 +223,30 @@ impl<'a, 'b> Accusations<'a, 'b> {
     }
 
     /// The node at fault for an alert that accuses a node or comes from one that is cut off.
-    fn culprit(&self, said: &Said<'a>) -> Option<Node<'a>> {
+    fn culprit(&self, report: &Report<'a>) -> Option<Node<'a>> {
         // Without a node label, an alert about something else may not come from that node at all.
-        let is_own = said.speaker.is_some() || said.accused.is_some() || said.is_complaint();
-        if is_own && self.cut_off.contains(&host_of(said.origin)) {
-            return Some(said.origin);
+        let is_own = report.reporter.is_some() || report.accused.is_some() || report.is_complaint();
+        if is_own && self.cut_off.contains(&host_of(report.origin)) {
+            return Some(report.origin);
         }
-        let accused = said.accused?;
-        let suspect = said.speaker.filter(|speaker| self.accused.contains(speaker));
-        let is_more = |node: &Node<'a>| self.parts.get(node) > self.parts.get(&accused);
-        suspect.filter(is_more).or(Some(accused))
+        let accused = report.accused?;
+        let suspect = report.reporter.filter(|reporter| self.accused.contains(reporter));
+        let is_more_involved =
+            |node: &Node<'a>| self.involvement.get(node) > self.involvement.get(&accused);
+        suspect.filter(is_more_involved).or(Some(accused))
     }
 
     fn has(&self, node: Node<'a>) -> bool {
         self.culprits.get(&node.0).is_some_and(|all| all.contains(&node))
     }
 
-    /// Whose fault an alert is.
-    fn blamed(&self, said: &Said<'a>) -> Option<Node<'a>> {
-        self.culprit(said).or_else(|| {
-            if !said.is_complaint() || said.speaker.is_some_and(|own| self.has(own)) {
-                return said.speaker;
+    /// The node to which an alert is attributed.
+    fn blamed(&self, report: &Report<'a>) -> Option<Node<'a>> {
+        self.culprit(report).or_else(|| {
+            if !report.is_complaint() || report.reporter.is_some_and(|own| self.has(own)) {
+                return report.reporter;
             }
-            let of_group = self.culprits.get(&said.group).filter(|all| all.len() == 1);
+            let of_group = self.culprits.get(&report.group).filter(|all| all.len() == 1);
             of_group.and_then(|all| all.first().copied())
         })
     }
@@ -285,51 +288,53 @@ pub fn causes(alerts: &[&Labels]) -> Vec<Cause> {
 /// assert_eq!(nodes, [None, Some("replica 1")]);
 /// ```
 pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
-    let by_instance = are_told_by_instance(alerts);
-    let mut said: Vec<Said<'_>> =
-        alerts.iter().map(|alert| Said::new(*alert, by_instance)).collect();
-    let missed = missed(&said);
-    for one in &mut said {
-        if process_of(one.labels).is_some_and(|process| missed.contains(process)) {
+    let by_instance = has_ambiguous_node_names(alerts);
+    let mut reports: Vec<Report<'_>> =
+        alerts.iter().map(|alert| Report::new(*alert, by_instance)).collect();
+    let unreachable = unreachable(&reports);
+    for one in &mut reports {
+        if process_of(one.labels).is_some_and(|process| unreachable.contains(process)) {
             one.accused = None;
         }
     }
-    let directory = Directory::of(&said);
-    let pairs = accusations(&said, |one| one.speaker);
-    let parts = tally(pairs.iter().flat_map(|(speaker, accused)| [*speaker, *accused]));
-    let is_down = |node| directory.process_of(node).is_some_and(|one| missed.contains(one));
-    let cut_off = cut_off(&said, is_down);
-    let all = Accusations::of(said.iter(), &parts, &cut_off);
-    let firing = Accusations::of(said.iter().filter(|one| one.fires), &parts, &cut_off);
-    let known = |one: &Said<'_>| if one.fires { &firing } else { &all };
-    let blamed: Vec<Option<Node<'_>>> = said.iter().map(|one| known(one).blamed(one)).collect();
+    let directory = Directory::of(&reports);
+    let pairs = accusations(&reports, |one| one.reporter);
+    let involvement = tally(pairs.iter().flat_map(|(reporter, accused)| [*reporter, *accused]));
+    let is_down = |node| directory.process_of(node).is_some_and(|one| unreachable.contains(one));
+    let cut_off = cut_off(&reports, is_down);
+    let all = Accusations::of(reports.iter(), &involvement, &cut_off);
+    let firing =
+        Accusations::of(reports.iter().filter(|one| one.is_firing), &involvement, &cut_off);
+    let known = |one: &Report<'_>| if one.is_firing { &firing } else { &all };
+    let blamed: Vec<Option<Node<'_>>> = reports.iter().map(|one| known(one).blamed(one)).collect();
     // The number of nodes in each group that raise an alert about themselves, without being accused.
-    let reports = said.iter().zip(&blamed).filter_map(|(one, node)| {
+    let own_reports = reports.iter().zip(&blamed).filter_map(|(one, node)| {
         node.filter(|node| !known(one).has(*node)).map(|node| (one.kind(), node))
     });
-    let reporters = tally(reports.collect::<BTreeSet<_>>().into_iter().map(|(kind, _)| kind));
+    let reporters = tally(own_reports.collect::<BTreeSet<_>>().into_iter().map(|(kind, _)| kind));
     let mut whole: BTreeMap<&str, bool> = BTreeMap::new();
-    for one in &said {
+    for one in &reports {
         if let Some(process) = one.process() {
-            *whole.entry(process).or_default() |= one.fires;
+            *whole.entry(process).or_default() |= one.is_firing;
         }
     }
     let key = |at: usize| {
-        let one = &said[at];
+        let one = &reports[at];
         let own = process_of(one.labels);
         let process = match blamed[at] {
-            _ if own.is_some_and(|own| missed.contains(own)) => own,
+            _ if own.is_some_and(|own| unreachable.contains(own)) => own,
             Some(node) => directory.process_of(node),
             None => own,
         };
-        let is_whole =
-            |process: &&str| whole.get(process).is_some_and(|fires| *fires || !one.fires);
+        let is_whole = |process: &&str| {
+            whole.get(process).is_some_and(|is_firing| *is_firing || !one.is_firing)
+        };
         match (process.filter(is_whole), blamed[at]) {
             (Some(process), _) => Key::Process(process),
             (None, Some(node)) if known(one).has(node) || reporters[&one.kind()] == 1 => {
                 directory.key_of(node)
             }
-            // Several that say the same of themselves, and nobody is accused: it is nobody's alone.
+            // No single node is at fault if several report the same problem and none is accused.
             (None, blamed) if blamed.is_some() || one.is_complaint() => {
                 Key::Complaint(one.group.0, one.labels.get("alertname"))
             }
@@ -340,7 +345,7 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
     };
     let mut causes: Vec<Cause> = Vec::new();
     let mut positions = HashMap::new();
-    for at in 0..said.len() {
+    for at in 0..reports.len() {
         let position = *positions.entry(key(at)).or_insert_with_key(|key| {
             causes.push(Cause { node: directory.name(key), alerts: Vec::new() });
             causes.len() - 1
@@ -348,22 +353,23 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
         causes[position].alerts.push(at);
     }
     for cause in &mut causes {
-        // Of the worst, first who speaks of the whole process, then who accuses the node, then what it says itself, then consequences.
+        // Within a severity, alerts about the whole process come first, then accusations of the
+        // node, then its own alerts, then consequences.
         cause.alerts.sort_by_cached_key(|at| {
-            let (one, node) = (&said[*at], blamed[*at]);
+            let (one, node) = (&reports[*at], blamed[*at]);
             let rank = match (one.process(), one.accused) {
                 (Some(_), ..) => 0,
                 (_, Some(accused)) if Some(accused) == node => 1,
                 (_, None) if Some(one.origin) == node => 2,
                 _ => 3,
             };
-            (!one.fires, severity(one.labels), rank)
+            (!one.is_firing, severity(one.labels), rank)
         });
     }
     causes
 }
 
-/// What the alerts of one cause have in common.
+/// The identity of a cause.
 #[derive(PartialEq, Eq, Hash)]
 enum Key<'a> {
     Process(&'a str),
@@ -375,7 +381,7 @@ enum Key<'a> {
     Other(Vec<(&'a str, &'a str)>),
 }
 
-/// What nodes reveal about themselves in their own alerts.
+/// The processes and label names of nodes, as found in their own alerts.
 #[derive(Default)]
 struct Directory<'a> {
     processes: HashMap<Node<'a>, &'a str>,
@@ -388,14 +394,14 @@ struct Directory<'a> {
 }
 
 impl<'a> Directory<'a> {
-    fn of(said: &[Said<'a>]) -> Self {
+    fn of(reports: &[Report<'a>]) -> Self {
         let mut all = Directory::default();
-        for one in said {
-            let Some(node) = one.speaker else {
+        for one in reports {
+            let Some(node) = one.reporter else {
                 all.unlabelled.insert(host_of(one.origin));
                 continue;
             };
-            if let Some(label) = SPEAKERS.into_iter().find(|name| one.labels.get(name).is_some()) {
+            if let Some(label) = REPORTERS.into_iter().find(|name| one.labels.get(name).is_some()) {
                 all.labels.entry(one.group.0).or_insert(label);
             }
             if let Some(process) = process_of(one.labels) {
@@ -428,7 +434,7 @@ impl<'a> Directory<'a> {
     }
 }
 
-/// The worst first.
+/// The rank of an alert's severity, where 0 is the most severe.
 fn severity(labels: &Labels) -> usize {
     let known = ["page", "critical", "warning", "info"];
     let severity = labels.get("severity").unwrap_or_default();

@@ -1,4 +1,4 @@
-//! What is wrong with a rule file, and where.
+//! Errors in rule files, with their locations.
 
 use std::fmt;
 

@@ -1,4 +1,5 @@
-//! A rule file, its groups and their rules. `read.rs` makes them of Prometheus's YAML, `write.rs` the YAML of them.
+//! A rule file, its groups and their rules. `read.rs` parses them from Prometheus's YAML, and
+//! `write.rs` serializes them.
 
 use super::error::RuleErrors;
 use super::stored::StoredAlert;
@@ -46,7 +47,7 @@ pub struct Group {
     pub(crate) interval: Option<Duration>,
     pub(crate) query_offset: Option<Duration>,
     pub(crate) limit: u64,
-    /// Its rules have them, too.
+    /// These are also merged into the labels of each rule.
     pub(crate) labels: Vec<(String, String)>,
     pub(crate) rules: Vec<Rule>,
 }
@@ -56,11 +57,11 @@ pub struct Group {
 pub struct Rule {
     pub(crate) name: String,
     pub(crate) query: Query,
-    /// The expression as Prometheus's API shows it.
+    /// The expression as the Prometheus API formats it.
     pub(crate) formatted: String,
     pub(crate) labels: Vec<(String, Template)>,
     pub(crate) is_alert: bool,
-    /// This and what follows is only of alerts.
+    /// This and the following fields apply only to alerting rules.
     pub(crate) wait: Duration,
     pub(crate) keep_firing: Duration,
     pub(crate) annotations: Vec<(String, Template)>,
@@ -89,7 +90,7 @@ impl RuleFile {
         &self.groups
     }
 
-    /// What parsing counted towards the limits on expanded text and regular expressions.
+    /// The bytes that parsing counted towards the limits on expanded text and regular expressions.
     pub(crate) fn expanded_bytes(&self) -> usize {
         self.expanded_bytes
     }
@@ -134,7 +135,7 @@ impl Group {
 }
 
 impl Rule {
-    /// A rule that records, without labels.
+    /// Creates a recording rule without labels.
     pub(crate) fn recording(name: String, query: Query) -> Rule {
         let formatted = query.root().to_string();
         let (is_alert, wait, keep_firing) = Default::default();
@@ -142,7 +143,7 @@ impl Rule {
         Rule { name, query, formatted, labels, is_alert, wait, keep_firing, annotations, stored }
     }
 
-    /// What is known of the labels of the series that it makes.
+    /// The labels that all series produced by the rule are known to have.
     pub(crate) fn makes(&self) -> Labels {
         match self.is_alert {
             true => Labels::new([(METRIC_NAME, "ALERTS"), ("alertname", &self.name)]),

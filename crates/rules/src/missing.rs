@@ -1,8 +1,9 @@
-//! Metrics that a rule reads and that are not there. In PromQL a misspelt name is no error: the rule results in nothing, and looks
-//! well for ever.
+//! Finds rules that read metrics that do not exist. A misspelt name is not an error in PromQL: the
+//! rule returns nothing, and appears healthy forever.
 //!
-//! A metric is there if it has series, if a rule records it, or if this process has registered it: its first event may be yet to
-//! come. What an expression can do without, thanks to `or`, `unless` or `absent`, is not missed.
+//! A metric exists if it has series, if a rule records it, or if this process has registered it,
+//! because its first update may still come. A metric that `or`, `unless` or `absent` makes optional
+//! is not reported.
 
 use super::engine::Rules;
 use super::evaluate::{ALERTS, ALERTS_FOR_STATE, millis};
@@ -16,39 +17,40 @@ use tachometer_query::syntax::Inspect;
 use tachometer_query::syntax::{Node, Op};
 use tachometer_query::{METRIC_NAME, MatchOp, Matcher, Source};
 
-/// What is known of the metrics of one rule.
+/// The result of checking that one rule's metrics exist.
 #[derive(Clone, Debug, Default)]
 pub struct Metrics {
-    /// Then they are not looked for again.
-    are_there: bool,
-    /// When they were looked for first, and last.
-    looked_ms: Option<(i64, i64)>,
-    /// Which are not there, and the nearest names that are.
+    /// Whether all of them exist, in which case they are not checked again.
+    all_exist: bool,
+    /// The times of the first and the last check.
+    checked_ms: Option<(i64, i64)>,
+    /// A message that names the missing metrics and the closest existing names.
     pub note: Option<Arc<str>>,
-    /// What the note is about, and how many names there were to choose from.
-    about: (String, usize),
+    /// The cache key of `note`: the missing names, and the number of candidate names.
+    note_key: (String, usize),
 }
 
 impl Metrics {
-    /// Often at first, as most come with a process's start.
-    fn are_due(&self, now_ms: i64) -> bool {
+    /// Whether a check is due. Checks are frequent at first, because most metrics appear at
+    /// startup.
+    fn is_check_due(&self, now_ms: i64) -> bool {
         let is_over = |(first, last): (i64, i64)| {
             let passed = now_ms.saturating_sub(last);
             passed < 0 || passed >= last.saturating_sub(first).min(millis(RULE_METRICS_PERIOD))
         };
-        !self.are_there && self.looked_ms.is_none_or(is_over)
+        !self.all_exist && self.checked_ms.is_none_or(is_over)
     }
 }
 
-/// The metrics that `is_there` denies, and without which an expression results in nothing.
-fn missed<'a>(node: &'a Node, is_there: &mut dyn FnMut(&str) -> bool) -> Vec<&'a str> {
+/// The metrics that an expression needs for a result, and for which `exists` returns `false`.
+fn missing_metrics<'a>(node: &'a Node, exists: &mut dyn FnMut(&str) -> bool) -> Vec<&'a str> {
     let mut all = |nodes: &[&'a Node]| -> Vec<&'a str> {
-        nodes.iter().flat_map(|node| missed(node, is_there)).collect()
+        nodes.iter().flat_map(|node| missing_metrics(node, exists)).collect()
     };
     match node {
         Node::Selector(one) | Node::Matrix(one, _) => {
             let name = one.matchers.iter().find_map(Matcher::metric);
-            name.filter(|name| !is_there(name)).into_iter().collect()
+            name.filter(|name| !exists(name)).into_iter().collect()
         }
         Node::Subquery(one) => all(&[&one.inner]),
         Node::Paren(inner) | Node::Negate(inner) => all(&[inner]),
@@ -65,19 +67,19 @@ fn missed<'a>(node: &'a Node, is_there: &mut dyn FnMut(&str) -> bool) -> Vec<&'a
     }
 }
 
-/// Whether a metric had series lately, if the source can be read.
+/// Whether a metric has series in the time range, or `None` if the source cannot be read.
 fn has_series(source: &dyn Source, name: &str, (from_ms, now_ms): (i64, i64)) -> Option<bool> {
     let name = Matcher::new(METRIC_NAME, MatchOp::Equal, name).ok()?;
     Some(!source.label_values(METRIC_NAME, &[name], from_ms, now_ms).ok()?.is_empty())
 }
 
-fn described(missing: &[&str], names: &BTreeSet<String>) -> Arc<str> {
-    let described =
+fn describe(missing: &[&str], names: &BTreeSet<String>) -> Arc<str> {
+    let describe =
         missing.iter().map(|missing| match nearest(missing, names.iter().map(String::as_str)) {
             Some(name) => format!("there is no metric {missing} so far, the nearest is {name}"),
             None => format!("there is no metric {missing} so far"),
         });
-    described.collect::<Vec<_>>().join("; ").into()
+    describe.collect::<Vec<_>>().join("; ").into()
 }
 
 impl Rules {
@@ -112,51 +114,55 @@ impl Rules {
         })
     }
 
-    /// Looks for the metrics of rules that had no result so far.
+    /// Checks the metrics of rules that have had no result yet.
     pub(crate) fn look_for_metrics(&mut self, now_ms: i64, source: &dyn Source) {
         let Rules { groups, registry, settings, .. } = self;
         let mut is_any_due = false;
         for state in groups.iter_mut().flat_map(|group| &mut group.rules) {
             if state.status.series > 0 {
-                state.metrics = Metrics { are_there: true, ..Metrics::default() };
+                state.metrics = Metrics { all_exist: true, ..Metrics::default() };
             }
-            is_any_due |= state.metrics.are_due(now_ms);
+            is_any_due |= state.metrics.is_check_due(now_ms);
         }
         if !is_any_due {
             return;
         }
         let rules = groups.iter().flat_map(|one| one.group.rules.iter().zip(&one.rules));
-        let made = rules.filter(|(rule, state)| !rule.is_alert && state.metrics.note.is_none());
-        let (there, made): (Vec<_>, Vec<_>) = made.partition(|(_, state)| state.status.series > 0);
-        let made: HashSet<String> = made.iter().map(|(rule, _)| rule.name.clone()).collect();
+        let not_yet_recorded =
+            rules.filter(|(rule, state)| !rule.is_alert && state.metrics.note.is_none());
+        let (recorded, not_yet_recorded): (Vec<_>, Vec<_>) =
+            not_yet_recorded.partition(|(_, state)| state.status.series > 0);
+        let not_yet_recorded: HashSet<String> =
+            not_yet_recorded.iter().map(|(rule, _)| rule.name.clone()).collect();
         let registry = registry.as_ref().and_then(WeakRegistry::upgrade);
         let mut names: BTreeSet<String> = registry.iter().flat_map(registered_names).collect();
-        names.extend(there.iter().map(|(rule, _)| rule.name.clone()));
+        names.extend(recorded.iter().map(|(rule, _)| rule.name.clone()));
         names.extend([ALERTS, ALERTS_FOR_STATE].map(str::to_owned));
         let time = (now_ms.saturating_sub(millis(settings.query.lookback)), now_ms);
         let mut known: HashMap<String, Option<bool>> = HashMap::new();
         let mut missing = Vec::new();
         for running in groups {
             for (rule, state) in running.group.rules.iter().zip(&mut running.rules) {
-                if !state.metrics.are_due(now_ms) {
+                if !state.metrics.is_check_due(now_ms) {
                     continue;
                 }
-                // What a rule is to record may come, or not, if that one misses something.
-                let mut are_there = true;
-                let found = missed(rule.query.root(), &mut |name| {
-                    let is_there = known.entry(name.to_owned()).or_insert_with(|| {
+                // A metric that a rule has yet to record is not reported, but is checked again:
+                // that rule may lack its own inputs.
+                let mut all_exist = true;
+                let found = missing_metrics(rule.query.root(), &mut |name| {
+                    let exists = known.entry(name.to_owned()).or_insert_with(|| {
                         if names.contains(name) {
                             Some(true)
                         } else {
                             has_series(source, name, time)
                         }
                     });
-                    are_there &= *is_there == Some(true);
-                    *is_there != Some(false) || made.contains(name)
+                    all_exist &= *exists == Some(true);
+                    *exists != Some(false) || not_yet_recorded.contains(name)
                 });
                 let metrics = &mut state.metrics;
-                let first = metrics.looked_ms.map_or(now_ms, |(first, _)| first);
-                (metrics.are_there, metrics.looked_ms) = (are_there, Some((first, now_ms)));
+                let first = metrics.checked_ms.map_or(now_ms, |(first, _)| first);
+                (metrics.all_exist, metrics.checked_ms) = (all_exist, Some((first, now_ms)));
                 match found.is_empty() {
                     true => metrics.note = None,
                     false => missing.push((found, metrics)),
@@ -167,10 +173,10 @@ impl Rules {
             names.extend(source.label_values(METRIC_NAME, &[], time.0, time.1).unwrap_or_default());
         }
         for (missing, metrics) in missing {
-            // Comparing with all names takes time.
-            let about = (missing.join(" "), names.len());
-            if metrics.note.is_none() || metrics.about != about {
-                (metrics.note, metrics.about) = (Some(described(&missing, &names)), about);
+            // Reuse the note if possible, because comparing with all names is slow.
+            let note_key = (missing.join(" "), names.len());
+            if metrics.note.is_none() || metrics.note_key != note_key {
+                (metrics.note, metrics.note_key) = (Some(describe(&missing, &names)), note_key);
             }
         }
     }

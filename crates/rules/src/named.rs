@@ -1,11 +1,13 @@
-//! What series a rule records. Mostly they are those of its last evaluation, and then no label set is made anew.
+//! Caches the label sets of the series that a rule records. They usually match its last evaluation,
+//! so none has to be rebuilt.
 
 use super::file::Rule;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_query::{InstantSample, Labels, METRIC_NAME, Sample, SharedLabel};
 
-/// The label sets that a recording rule's expression resulted in, and those of the series that it made of them.
+/// The label sets that a recording rule's expression returned, and those of the corresponding
+/// recorded series.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Named {
     results: Arc<[Labels]>,
@@ -13,7 +15,8 @@ pub(crate) struct Named {
 }
 
 impl Named {
-    /// The series of a result, one for each sample; `None` if two would be the same.
+    /// Returns the recorded labels for each sample, or `None` if two samples would get the same
+    /// labels.
     pub(crate) fn series(&mut self, rule: &Rule, of: &[InstantSample]) -> Option<&[Labels]> {
         let results = of.iter().map(|sample| &sample.labels);
         if !results.clone().eq(&*self.results) {
@@ -35,14 +38,16 @@ impl Named {
     }
 }
 
-/// Takes `samples` for what a rule records now; those of the series of `before` that ended.
+/// Replaces `before` with the label sets of `samples`, and returns those that are no longer
+/// present.
 pub(crate) fn ended(before: &mut Arc<[Labels]>, samples: &[(Labels, Sample)]) -> Vec<Labels> {
     let now = samples.iter().map(|(labels, _)| labels);
     if now.clone().eq(&**before) {
         return Vec::new();
     }
-    let (known, there): (HashSet<_>, HashSet<_>) = (before.iter().collect(), now.clone().collect());
-    let ended = known.difference(&there).copied().cloned().collect();
+    let (known, current): (HashSet<_>, HashSet<_>) =
+        (before.iter().collect(), now.clone().collect());
+    let ended = known.difference(&current).copied().cloned().collect();
     *before = now.cloned().collect();
     ended
 }
@@ -67,7 +72,7 @@ mod tests {
     }
 
     #[test]
-    fn remembered_series_are_those_that_a_first_evaluation_makes() {
+    fn cached_labels_match_a_fresh_evaluation() {
         let (rule, mut named) = (rule("labels: {team: a}"), Named::default());
         let rounds: [&[&str]; 7] = [
             &["1", "2"],

@@ -1,4 +1,5 @@
-//! Reads rule files as Prometheus 3 does: what `promtool check rules` refuses is refused, with what was expected.
+//! Parses rule files like Prometheus 3. A file that `promtool check rules` rejects is rejected with
+//! a description of what was expected.
 
 use super::error::{RuleError, RuleErrors};
 use super::file::{Group, Rule, RuleFile};
@@ -52,7 +53,7 @@ struct Reader<'a> {
     templates: HashMap<String, Result<Template, String>>,
 }
 
-/// A label or an annotation as it is written.
+/// An unparsed label or annotation.
 #[derive(Clone)]
 struct Text {
     at: Place,
@@ -106,7 +107,8 @@ impl Reader<'_> {
         });
     }
 
-    /// What was found in a value, or nothing if it is null; else it is said what was `wanted`.
+    /// Unwraps `found`. A null node yields the default; any other mismatch also reports that
+    /// `wanted` was expected.
     fn found<T: Default>(&mut self, node: &Node, found: Option<T>, what: &str, wanted: &str) -> T {
         if node.is_null() {
             return T::default();
@@ -133,7 +135,7 @@ impl Reader<'_> {
         self.found(node, text, what, "a text")
     }
 
-    /// `None` if it is null.
+    /// Returns `None` if the node is null or invalid.
     fn duration(&mut self, node: &Node, what: &str) -> Option<Duration> {
         let text = self.text(node, what);
         match duration::parse(&text) {
@@ -190,7 +192,7 @@ impl Reader<'_> {
                 }
                 "query_offset" => group.query_offset = self.duration(value, "query_offset"),
                 "limit" => match value.number() {
-                    // As in Prometheus, a negative limit is none.
+                    // As in Prometheus, a negative limit means no limit.
                     Some(limit) => group.limit = u64::try_from(limit).unwrap_or(0),
                     None if value.is_null() => {}
                     None => self.fail(value.at, "limit: expected a whole number"),
@@ -212,7 +214,7 @@ impl Reader<'_> {
         group
     }
 
-    fn rule(&mut self, node: &Node, number: usize, of_group: &[Text]) -> Option<Rule> {
+    fn rule(&mut self, node: &Node, number: usize, group_labels: &[Text]) -> Option<Rule> {
         let before = self.errors.len();
         self.rule = Some((number, String::new()));
         let pairs = self.map(node, "a rule");
@@ -254,7 +256,7 @@ impl Reader<'_> {
             Err(error) => self.fail(at("expr"), format!("expr: {error}")),
         }
         if !is_alert && !record.is_empty() {
-            // Any text is a name, and an expression here a common mistake.
+            // Any string is a valid name, but putting an expression here is a common mistake.
             if record.contains(['{', '}']) {
                 let reason = format!(
                     "record: {record:?} is not a valid metric name; remove the braces, and put selectors in expr"
@@ -276,20 +278,20 @@ impl Reader<'_> {
                 }
             }
         }
-        let texts = labels.iter().chain(&annotations).chain(of_group);
+        let texts = labels.iter().chain(&annotations).chain(group_labels);
         let bytes = |text: &Text| size_of::<Text>() + text.name.len() + text.value.len();
         self.take(node.at, texts.map(bytes).sum())?;
         let own: HashSet<&str> = labels.iter().map(|label| &*label.name).collect();
-        let of_group: Vec<_> =
-            of_group.iter().filter(|label| !own.contains(&*label.name)).cloned().collect();
-        labels.extend(of_group);
+        let group_labels: Vec<_> =
+            group_labels.iter().filter(|label| !own.contains(&*label.name)).cloned().collect();
+        labels.extend(group_labels);
         let labels = self.templates(labels, "label", is_alert);
         let annotations = self.templates(annotations, "annotation", is_alert);
         let rule = Rule::recording(name, query.ok().filter(|_| self.errors.len() == before)?);
         Some(Rule { labels, is_alert, wait, keep_firing, annotations, ..rule })
     }
 
-    /// Labels or annotations.
+    /// Reads a mapping of labels or annotations.
     fn texts(&mut self, node: &Node, what: &str) -> Vec<Text> {
         let mut out = Vec::new();
         for (key, value) in self.map(node, &format!("{what}s")) {
@@ -305,7 +307,7 @@ impl Reader<'_> {
         out
     }
 
-    /// Sorted by name. Recording rules take their labels as they are.
+    /// Parses templates and sorts them by name. The labels of recording rules are literal text.
     fn templates(
         &mut self,
         texts: Vec<Text>,

@@ -1,5 +1,6 @@
-//! Whether what a rule's expression no longer results in was *seen* to be over. A firing alert resolves only then: not because
-//! no data came, what the rule reads could not be recorded, or a process that began anew has not yet recorded enough.
+//! Determines whether an alert's condition was observed to clear. A firing alert resolves only
+//! then, and not because data is missing, an input could not be recorded, or a restarted process
+//! has too few samples.
 
 use super::alert::Alert;
 use super::evaluate::millis;
@@ -8,7 +9,7 @@ use tachometer_limits::RULE_OUTAGE_TOLERANCE;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{Labels, Matcher, Query, Series, Source, is_stale};
 
-/// Whether the query selects one of `all` series, as far as their labels are known.
+/// Whether the query may select one of the series in `all`, whose labels can be incomplete.
 pub(crate) fn reads_any(query: &Query, all: &HashSet<Labels>) -> bool {
     let selects = |matchers: &[Matcher], series: &Labels| {
         matchers.iter().all(|m| series.get(m.name()).is_none_or(|value| m.matches_value(value)))
@@ -17,7 +18,8 @@ pub(crate) fn reads_any(query: &Query, all: &HashSet<Labels>) -> bool {
         && query.any_selector(|matchers, _| all.iter().any(|series| selects(matchers, series)))
 }
 
-/// How long a rule's alerts are held after a restart: until its windows are full, but no longer than a saved state counts.
+/// How long a rule's alerts are held after a restart: until its windows are full, but at most as
+/// long as a saved state is valid.
 pub(crate) fn patience_ms(query: &Query, lookback_ms: i64) -> i64 {
     let mut longest = 0;
     query.any_selector(|_, back_ms| {
@@ -27,10 +29,11 @@ pub(crate) fn patience_ms(query: &Query, lookback_ms: i64) -> i64 {
     longest.saturating_add(lookback_ms).min(millis(RULE_OUTAGE_TOLERANCE))
 }
 
-/// The series of one selector by the names that alerts have of their labels, each series with these labels alone.
+/// The series of one selector, reduced to the labels that alerts also have, and grouped by those
+/// labels' names.
 type Known = HashMap<Vec<String>, HashSet<Labels>>;
 
-/// The series that each selector of a query has, if they are there now and were for most of the time that it looks back.
+/// For each selector of a query, the series that exist now and existed for most of its lookback.
 pub(crate) struct InReach(Vec<Known>);
 
 impl InReach {
@@ -47,7 +50,7 @@ impl InReach {
             let mut known = Known::new();
             let from_ms = now_ms.saturating_sub(back_ms).saturating_sub(lookback_ms);
             let half_ms = now_ms.saturating_sub(back_ms / 2);
-            // Of a source that cannot be read, nothing is known.
+            // If the source cannot be read, no series counts as present.
             for series in source.select(matchers, from_ms, now_ms).unwrap_or_default() {
                 if is_there(&*series, now_ms.saturating_sub(lookback_ms), now_ms)
                     && is_there(&*series, from_ms, half_ms)
@@ -64,7 +67,7 @@ impl InReach {
         InReach(all)
     }
 
-    /// Whether each selector has a series that an alert with these labels can be of.
+    /// Whether each selector has a series that could produce an alert with these labels.
     pub(crate) fn has(&self, alert: &Labels) -> bool {
         let fits = |(shape, series): (&Vec<String>, &HashSet<Labels>)| {
             let own = shape.iter().map(|name| (name, alert.get(name).unwrap_or_default()));
@@ -74,7 +77,7 @@ impl InReach {
     }
 }
 
-/// Whether the last sample in this time is one, and no mark of the series' end.
+/// Whether the time range has a sample, and the last one is not a staleness marker.
 pub(crate) fn is_there(series: &dyn Series, from_ms: i64, to_ms: i64) -> bool {
     let mut floats = Vec::new();
     series.floats(from_ms, to_ms, &mut floats);

@@ -1,4 +1,4 @@
-//! Silences: mark matching alerts so that nobody is notified for a time.
+//! Silences, which suppress notifications for matching alerts for a period of time.
 
 use super::alert::Alert;
 use tachometer_limits::MAX_SILENCES;
@@ -31,7 +31,7 @@ impl Silence {
     }
 }
 
-/// Silences by their number.
+/// The silences with their IDs.
 #[derive(Debug, Default)]
 pub(crate) struct Silences {
     pub(crate) all: Vec<(u64, Silence)>,

@@ -1,4 +1,4 @@
-//! Lengths of time as people write them: `500ms`, `1.5s`, `2m`.
+//! Human-readable durations such as `500ms`, `1.5s` and `2m`.
 
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -20,7 +20,8 @@ impl Span {
     }
 }
 
-/// Names of each unit, and how many nanoseconds it has. A length is written with the first name of one up to days.
+/// The names of each unit, and its length in nanoseconds. Formatting uses the first name, and no
+/// unit above days.
 const UNITS: [(&[&str], u64); 10] = [
     (&["ns", "nsec", "nanos"], 1),
     (&["us", "µs", "usec", "micros"], 1_000),
@@ -41,14 +42,14 @@ impl std::str::FromStr for Span {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let wrong = || format!("{text:?} is invalid; {EXPECTED}");
+        let invalid = || format!("{text:?} is invalid; {EXPECTED}");
         let (mut rest, mut total) = (text.trim(), 0u64);
         loop {
-            let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.').ok_or_else(wrong)?;
-            let (number, behind) = rest.split_at(end);
-            let behind = behind.trim_start();
-            let end = behind.find(|c: char| !c.is_alphabetic()).unwrap_or(behind.len());
-            let (unit, behind) = behind.split_at(end);
+            let end = rest.find(|c: char| !c.is_ascii_digit() && c != '.').ok_or_else(invalid)?;
+            let (number, after) = rest.split_at(end);
+            let after = after.trim_start();
+            let end = after.find(|c: char| !c.is_alphabetic()).unwrap_or(after.len());
+            let (unit, after) = after.split_at(end);
             if unit == "M" {
                 return Err(format!(
                     "{text:?} may mean minutes or months; write {number}m or {number}months"
@@ -56,10 +57,10 @@ impl std::str::FromStr for Span {
             }
             let unit = unit.to_lowercase();
             let known = UNITS.iter().find(|(names, _)| names.contains(&&*unit));
-            let &(_, ns) = known.ok_or_else(wrong)?;
+            let &(_, ns) = known.ok_or_else(invalid)?;
             let part = match number.parse::<u64>() {
                 Ok(whole) => whole.checked_mul(ns),
-                // Not an integer: 1.5s.
+                // A fractional number, as in `1.5s`.
                 Err(_) => number
                     .parse::<f64>()
                     .ok()
@@ -67,8 +68,8 @@ impl std::str::FromStr for Span {
                     .filter(|total| *total < u64::MAX as f64)
                     .map(|total| total as u64),
             };
-            total = part.and_then(|part| total.checked_add(part)).ok_or_else(wrong)?;
-            rest = behind.trim_start();
+            total = part.and_then(|part| total.checked_add(part)).ok_or_else(invalid)?;
+            rest = after.trim_start();
             if rest.is_empty() {
                 return Ok(Span(Duration::from_nanos(total)));
             }

@@ -1,4 +1,5 @@
-//! [`RulesState`]: alerts and silences as they survive a restart. The host stores it, in any format of serde.
+//! [`RulesState`]: the alerts and silences to preserve across a restart. The application stores it
+//! in any serde format.
 
 use super::alert::{Alert, AlertState};
 use super::engine::{GroupState, Rules};
@@ -24,7 +25,7 @@ pub struct RulesState {
 struct SavedAlert {
     file: String,
     group: String,
-    /// The rule's index in the group; name and expression tell whether it is still that rule.
+    /// The rule's index in the group. `rule` and `expr` verify that it is still the same rule.
     number: usize,
     rule: String,
     expr: String,
@@ -65,8 +66,9 @@ fn map(labels: &Labels) -> BTreeMap<String, String> {
     labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-/// Nobody looked for so long: a process was stopped, or a machine slept. That does not count towards `for`. If it is less than
-/// nothing, a clock was mended: then all that was is as long ago as before.
+/// Adjusts an alert for `passed` milliseconds without evaluations, such as a stopped process or a
+/// suspended machine, which do not count towards `for`. A negative value is a clock correction, and
+/// shifts all times so that their ages stay the same.
 fn shift(alert: &mut Alert, passed: i64) {
     if passed < 0 || alert.state == AlertState::Pending {
         alert.active_at_ms = alert.active_at_ms.saturating_add(passed);
@@ -124,9 +126,9 @@ impl Rules {
     /// [`RULE_OUTAGE_TOLERANCE`], only the silences are restored.
     pub fn restore(&mut self, state: RulesState, now_ms: i64) -> Restored {
         let mut restored = Restored::default();
-        let away = now_ms.saturating_sub(state.saved_at_ms);
+        let downtime_ms = now_ms.saturating_sub(state.saved_at_ms);
         for saved in state.alerts {
-            let is_recent = away <= millis(RULE_OUTAGE_TOLERANCE);
+            let is_recent = downtime_ms <= millis(RULE_OUTAGE_TOLERANCE);
             let Some((group, rule)) = self.place_of(&saved).filter(|_| is_recent) else {
                 restored.forgotten += 1;
                 continue;
@@ -141,7 +143,7 @@ impl Rules {
                 resolved_at_ms: saved.resolved_at_ms,
                 keep_firing_since_ms: saved.keep_firing_since_ms,
             };
-            shift(&mut alert, away);
+            shift(&mut alert, downtime_ms);
             let state = &mut self.groups[group].rules[rule];
             state.restored_ms = Some(now_ms);
             state.alerts.entry(alert.labels.clone()).or_insert(alert);
@@ -172,7 +174,7 @@ impl Rules {
         restored
     }
 
-    /// Time goes on to `now_ms`.
+    /// Advances the time to `now_ms`, and adjusts alerts if it has jumped.
     #[cfg_attr(
         not(feature = "history"),
         allow(dead_code, reason = "only a manager tells the time by itself")
@@ -186,8 +188,8 @@ impl Rules {
         }
     }
 
-    /// Indices of the group and the rule that an alert belongs to: best with the same expression, and else, as when files are
-    /// loaded again, of the same name.
+    /// The indices of the group and rule that an alert belongs to. It prefers a rule with the same
+    /// expression and otherwise, as on a reload, takes one with the same name.
     fn place_of(&self, saved: &SavedAlert) -> Option<(usize, usize)> {
         let mut groups = self.groups.iter();
         let group =

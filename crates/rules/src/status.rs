@@ -1,4 +1,4 @@
-//! The state of running rules, for the crates that show them or react to them.
+//! The state of running rules, for the crates that display it or react to it.
 
 pub use crate::engine::{GroupState, RuleState};
 pub use crate::evaluate::millis;

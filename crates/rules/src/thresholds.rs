@@ -1,6 +1,6 @@
-//! Thresholds of alerts, as an operator sets them: [`AlertConfig`]. What rules they make is in
-//! `rules::recipes::alerts`; this much is there without rules, so that a configuration file is the same for every
-//! build.
+//! [`AlertConfig`]: the alert thresholds that an operator sets. `recipes::alerts` turns them into
+//! rules. This module is available without the `rules` feature, so that every build accepts the
+//! same configuration files.
 
 use crate::span::Span;
 use serde::{Deserialize, Serialize};
@@ -83,13 +83,13 @@ impl ConsensusKind {
     }
 }
 
-/// What a threshold is, as far as its limits depend on that.
+/// The kind of a threshold, which determines its valid range.
 enum Threshold {
     Time(Span),
-    /// A second.
+    /// Events per second.
     Rate(f64),
-    /// Of a whole.
-    Part(f64),
+    /// A fraction from 0 to 1.
+    Ratio(f64),
     Count,
 }
 
@@ -127,19 +127,19 @@ impl AlertConfig {
         }
     }
 
-    /// The thresholds by their fields, in their order.
+    /// The keys and values of all thresholds, in field order.
     fn fields(&self) -> [(&'static str, Option<Threshold>); 13] {
-        use Threshold::{Count, Part, Rate, Time};
+        use Threshold::{Count, Rate, Ratio, Time};
         [
             ("max_block_time", self.max_block_time.map(Time)),
             ("view_change_rate", self.view_change_rate.map(Rate)),
             ("min_throughput", self.min_throughput.map(Rate)),
             ("peer_disconnect_rate", self.peer_disconnect_rate.map(Rate)),
-            ("message_loss_rate", self.message_loss_rate.map(Part)),
+            ("message_loss_rate", self.message_loss_rate.map(Ratio)),
             ("network_latency", self.network_latency.map(Time)),
-            ("cpu", self.cpu.map(Part)),
-            ("memory", self.memory.map(Part)),
-            ("disk", self.disk.map(Part)),
+            ("cpu", self.cpu.map(Ratio)),
+            ("memory", self.memory.map(Ratio)),
+            ("disk", self.disk.map(Ratio)),
             ("byzantine_rate", self.byzantine_rate.map(Rate)),
             ("safety_violations", self.safety_violations.map(|_| Count)),
             ("liveness_timeouts", self.liveness_timeouts.map(|_| Count)),
@@ -152,7 +152,7 @@ impl AlertConfig {
         self.fields().into_iter().filter_map(|(key, threshold)| threshold.and(Some(key)))
     }
 
-    /// What the names of the consensus's series begin with.
+    /// The name prefix of the consensus series.
     #[cfg(feature = "rules")]
     pub(crate) fn prefix(&self) -> &str {
         self.prefix.as_deref().unwrap_or(match self.consensus {
@@ -165,9 +165,9 @@ impl AlertConfig {
     pub fn check(&self) -> Result<(), (&'static str, String)> {
         self.check_prefix().map_err(|reason| ("prefix", reason))?;
         for (key, threshold) in self.fields() {
-            let is_of_hotstuff = matches!(key, "byzantine_rate" | "safety_violations");
+            let is_hotstuff_only = matches!(key, "byzantine_rate" | "safety_violations");
             let reason = match threshold {
-                Some(_) if is_of_hotstuff && self.consensus == ConsensusKind::Raft => {
+                Some(_) if is_hotstuff_only && self.consensus == ConsensusKind::Raft => {
                     "Raft has no metric for this threshold, so its alert would never fire: remove it"
                         .to_owned()
                 }
@@ -181,8 +181,8 @@ impl AlertConfig {
                 Some(Threshold::Rate(0.0)) if key == "min_throughput" => {
                     "the threshold must be greater than 0; omit it to disable the alert".to_owned()
                 }
-                Some(Threshold::Part(part)) if !(0.0..1.0).contains(&part) => format!(
-                    "{part} is no threshold for a ratio: use a value of at least 0 and less than \
+                Some(Threshold::Ratio(ratio)) if !(0.0..1.0).contains(&ratio) => format!(
+                    "{ratio} is no threshold for a ratio: use a value of at least 0 and less than \
                      1, such as 0.9 for 90 %"
                 ),
                 _ => continue,

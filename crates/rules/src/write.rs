@@ -1,7 +1,8 @@
-//! Rule files as Prometheus's YAML: what [`RuleFile::parse`] and `promtool check rules` read back.
+//! Serializes rule files as YAML that [`RuleFile::parse`] and `promtool check rules` accept.
 //!
-//! Texts are written plain if every YAML reader takes them for texts, in double quotes if something must be escaped,
-//! and in single quotes otherwise. So nothing in an expression or a template can be read as YAML.
+//! A string is unquoted if every YAML parser reads it as a string, double-quoted if it needs
+//! escapes, and single-quoted otherwise. Nothing in an expression or a template can therefore be
+//! misread as YAML syntax.
 
 use super::file::{Group, Rule, RuleFile};
 use std::fmt::Write as _;
@@ -53,8 +54,8 @@ fn write_rule(out: &mut String, rule: &Rule, group: &Group) {
     if !rule.keep_firing().is_zero() {
         line(out, "    ", "keep_firing_for", &span(rule.keep_firing()));
     }
-    let of_group = |label: &(&str, &str)| group.labels().any(|one| one == *label);
-    write_texts(out, "    ", "labels", rule.labels().filter(|label| !of_group(label)));
+    let is_group_label = |label: &(&str, &str)| group.labels().any(|one| one == *label);
+    write_texts(out, "    ", "labels", rule.labels().filter(|label| !is_group_label(label)));
     write_texts(out, "    ", "annotations", rule.annotations());
 }
 
@@ -79,12 +80,12 @@ fn line(out: &mut String, indent: &str, key: &str, value: &str) {
     let _ = writeln!(out, "{indent}{key}: {value}");
 }
 
-/// Never fails: the duration was parsed, or formatted before.
+/// Formats a duration. This cannot fail, because it has already been parsed or formatted once.
 fn span(duration: Duration) -> String {
     duration::format(duration).unwrap_or_default()
 }
 
-/// A text as a scalar of one line.
+/// Formats a string as a single-line scalar.
 fn scalar(text: &str) -> String {
     if is_plain(text) {
         return text.to_owned();
@@ -101,7 +102,7 @@ fn scalar(text: &str) -> String {
             '\t' => out += "\\t",
             c if must_be_escaped(c) => {
                 let code = u32::from(c);
-                // Both have as many digits as they say, in every version of YAML.
+                // Both escapes have a fixed number of digits in every version of YAML.
                 let _ = match code {
                     0..=0xFFFF => write!(out, "\\u{code:04X}"),
                     _ => write!(out, "\\U{code:08X}"),
@@ -114,19 +115,18 @@ fn scalar(text: &str) -> String {
     out
 }
 
-/// Names that no YAML reader takes for a number, a boolean or null.
+/// Whether no YAML parser would read the unquoted text as anything but a string.
 fn is_plain(text: &str) -> bool {
-    const TAKEN_OTHERWISE: [&str; 9] =
-        ["true", "false", "yes", "no", "on", "off", "null", "y", "n"];
+    const RESERVED_WORDS: [&str; 9] = ["true", "false", "yes", "no", "on", "off", "null", "y", "n"];
     text.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
         && text
             .bytes()
             .all(|byte| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b'.' | b':'))
         && !text.ends_with(':')
-        && !TAKEN_OTHERWISE.iter().any(|word| word.eq_ignore_ascii_case(text))
+        && !RESERVED_WORDS.iter().any(|word| word.eq_ignore_ascii_case(text))
 }
 
-/// Line ends of any YAML version, and characters that it calls not printable or a byte order mark.
+/// Whether `c` is a line break in any YAML version, non-printable, or a byte order mark.
 fn must_be_escaped(c: char) -> bool {
     c.is_control()
         || matches!(c, '\u{2028}' | '\u{2029}' | '\u{FEFF}' | '\u{FFFE}' | '\u{FFFF}')
@@ -138,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn any_text_is_read_back() {
+    fn any_string_round_trips() {
         let marks = "-?:,[]{}#&*!|>'\"%@`~=<. \\\n\t\r\0\u{7}\u{85}\u{2028}\u{FEFF}\u{FFFF}é漢🦀";
         let mut texts: Vec<String> = [
             "plain",
@@ -169,7 +169,7 @@ mod tests {
                 RuleFile::parse("f", file).unwrap_or_else(|errors| panic!("{text:?}: {errors}"))
             };
             let read = parse(&file);
-            // And as this writes them.
+            // Also check the output of `to_yaml`.
             for file in [parse(&read.to_yaml()), read] {
                 let found: Vec<_> = file.groups()[0].rules()[0].annotations().collect();
                 assert_eq!(found, [("a", &*text), ("b", &format!("{text}\n"))]);

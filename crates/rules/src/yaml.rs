@@ -1,5 +1,5 @@
-//! YAML documents as trees in which every value has its place, for errors in rule files. Built from the events of
-//! `saphyr-parser`, with merge keys (`<<`) as Go's `yaml.v3` has them.
+//! YAML documents as trees in which every value has its position, for errors in rule files. They
+//! are built from the events of `saphyr-parser`, and merge keys (`<<`) work as in Go's `yaml.v3`.
 //!
 //! An alias shares its anchor's value instead of copying it, but counts towards the limits as if it were a copy.
 
@@ -10,7 +10,7 @@ use tachometer_limits::{MAX_RULE_FILE_BYTES, MAX_RULE_FILE_DEPTH, MAX_RULE_FILE_
 
 use crate::limits::MAX_RULE_FILE_EXPANDED_BYTES;
 
-/// Where something begins; both from 1.
+/// A position in the text. Lines and columns start at 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Place {
     pub(crate) line: usize,
@@ -28,7 +28,7 @@ impl From<&Marker> for Place {
 pub(crate) struct Node {
     pub(crate) at: Place,
     pub(crate) kind: Kind,
-    /// How many values it has, itself included.
+    /// The number of values in this subtree, including the node itself.
     size: usize,
     /// The length of all its scalars.
     bytes: usize,
@@ -36,14 +36,14 @@ pub(crate) struct Node {
 
 #[derive(Clone, Debug)]
 pub(crate) enum Kind {
-    /// Its text, and whether it has no quotes, so that it may be a number or null.
+    /// The text, and whether it is unquoted and may therefore be a number or null.
     Scalar(Rc<str>, bool),
     List(Rc<[Node]>),
     Map(Rc<[(Node, Node)]>),
 }
 
 impl Node {
-    /// `~`, `null` or nothing at all.
+    /// Whether the node is `~`, `null` or empty.
     pub(crate) fn is_null(&self) -> bool {
         matches!(&self.kind, Kind::Scalar(text, true) if matches!(&**text, "" | "~" | "null" | "Null" | "NULL"))
     }
@@ -53,14 +53,14 @@ impl Node {
         if let Kind::Scalar(text, _) = &self.kind { text } else { "" }
     }
 
-    /// An integer; of another number, its whole part.
+    /// Parses the node as an integer, truncating any fraction.
     pub(crate) fn number(&self) -> Option<i64> {
         let Kind::Scalar(text, true) = &self.kind else { return None };
         let float = || text.parse::<f64>().ok().filter(|value| value.abs() < i64::MAX as f64);
         text.parse().ok().or_else(|| float().map(|value| value as i64))
     }
 
-    /// What it is, in YAML's words.
+    /// Describes the kind of node, for errors.
     pub(crate) fn what(&self) -> &'static str {
         match self.kind {
             Kind::Scalar(..) => "a scalar",
@@ -70,7 +70,7 @@ impl Node {
     }
 }
 
-/// A list or mapping whose end has not come.
+/// A list or mapping whose end has not been reached.
 struct Open {
     at: Place,
     anchor: usize,
@@ -78,7 +78,7 @@ struct Open {
     items: Vec<Node>,
 }
 
-/// The documents of a text. An error is the place and why it is no YAML.
+/// Parses all documents in `text`. An error has its position and reason.
 pub(crate) fn read(text: &str) -> Result<Vec<Node>, (Place, String)> {
     let fail = |at: Place, reason: String| Err((at, reason));
     if text.len() > MAX_RULE_FILE_BYTES {
@@ -122,7 +122,8 @@ pub(crate) fn read(text: &str) -> Result<Vec<Node>, (Place, String)> {
         if anchor > 0 {
             anchors.insert(anchor, node.clone());
         }
-        // Items of lists and mappings were counted already; what an alias repeats was not.
+        // The items of lists and mappings are already counted, but those that an alias repeats are
+        // not.
         nodes += if is_alias { node.size } else { 1 };
         if nodes > MAX_RULE_FILE_NODES {
             return fail(at, format!("more than {MAX_RULE_FILE_NODES} values"));
@@ -172,7 +173,7 @@ fn closed(open: Open) -> Result<Node, (Place, String)> {
             false => pairs.push((key, value)),
         }
     }
-    // A mapping's own keys count, then those of the first one that it merges.
+    // A mapping's own keys take precedence, followed by the merged mappings in order.
     let merged = merged.map(|value| match value.kind {
         Kind::List(all) => all.to_vec(),
         _ => vec![value],

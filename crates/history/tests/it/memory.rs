@@ -1,5 +1,4 @@
-//! What a history says of its bytes, against the allocator: what is freed when it is dropped was in its count, and its
-//! bound.
+//! Compares the history's reported size and memory limit with the allocator's counts.
 
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::sync::atomic::{AtomicIsize, Ordering};
@@ -8,21 +7,21 @@ use tachometer::query::{Answer, Query, Settings};
 use tachometer::{Counter, Engine, Gauge, Histogram, History, ManualClock, Registry, Unit};
 use test_support::own_process;
 
-/// Bytes that are allocated now.
+/// The number of bytes currently allocated.
 static LIVE: AtomicIsize = AtomicIsize::new(0);
 
-/// The most that were allocated at once.
+/// The highest value of [`LIVE`].
 static PEAK: AtomicIsize = AtomicIsize::new(0);
 
-/// The system's allocator, with the count.
-struct Weighing;
+/// Wraps the system allocator to count bytes.
+struct CountingAllocator;
 
-// SAFETY: hands everything to the system's allocator, as it came.
-unsafe impl GlobalAlloc for Weighing {
+// SAFETY: all calls are forwarded unchanged to the system allocator.
+unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let size = layout.size() as isize;
         PEAK.fetch_max(LIVE.fetch_add(size, Ordering::Relaxed) + size, Ordering::Relaxed);
-        // SAFETY: the caller's promises are passed on.
+        // SAFETY: the caller upholds the same contract.
         unsafe { System.alloc(layout) }
     }
 
@@ -34,10 +33,10 @@ unsafe impl GlobalAlloc for Weighing {
 }
 
 #[global_allocator]
-static ALLOCATOR: Weighing = Weighing;
+static ALLOCATOR: CountingAllocator = CountingAllocator;
 
-/// Runs a host with a history; what it says that it takes, and what was freed with it.
-fn weigh(max_bytes: usize, generations: u64) -> (usize, usize) {
+/// Fills a history. Returns its reported size, and the bytes that dropping it frees.
+fn measure(max_bytes: usize, generations: u64) -> (usize, usize) {
     let registry = Registry::new();
     let clock = ManualClock::at(Duration::from_secs(1_700_000_000));
     let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
@@ -64,15 +63,15 @@ fn weigh(max_bytes: usize, generations: u64) -> (usize, usize) {
         engine.refresh();
         assert!(history.bytes() <= max_bytes, "{} of {max_bytes}", history.bytes());
     }
-    let said = history.bytes();
+    let reported = history.bytes();
     let before = LIVE.load(Ordering::Relaxed);
     drop(history);
-    (said, (before - LIVE.load(Ordering::Relaxed)) as usize)
+    (reported, (before - LIVE.load(Ordering::Relaxed)) as usize)
 }
 
-/// Bytes for each of `many` series after a day of generations 15 s apart, all of them counted: both tiers, names, labels.
-/// The most that there are while the day's last two blocks grow and are packed.
-fn day<T>(
+/// The bytes per series after a day of snapshots 15 s apart, including both tiers, names and
+/// labels. This is the peak while the day's last two blocks grow and are compressed.
+fn bytes_per_series_after_a_day<T>(
     many: usize,
     make: impl Fn(tachometer::MetricBuilder<'_>) -> T,
     mut each: impl FnMut(&T, &mut Random),
@@ -96,7 +95,7 @@ fn day<T>(
     most / many
 }
 
-/// Numbers that are the same in every run.
+/// A deterministic random number generator.
 struct Random(u64);
 
 impl Random {
@@ -107,30 +106,30 @@ impl Random {
         (self.0 >> 11) as f64 / (1u64 << 53) as f64
     }
 
-    /// About normally distributed.
+    /// Returns an approximately standard normal value.
     fn normal(&mut self) -> f64 {
         (0..12).map(|_| self.next()).sum::<f64>() - 6.0
     }
 }
 
 #[test]
-fn a_day_takes_what_was_decided() {
+fn a_day_of_history_stays_within_the_size_per_series() {
     own_process(|| {
-        let counter = day(
+        let counter = bytes_per_series_after_a_day(
             20,
             |metric| metric.counter().unwrap(),
             |one: &Counter, random| one.add((1_000.0 + 32.0 * random.normal()) as u64),
         );
         assert!(counter <= 12 << 10, "{counter} bytes a counter");
         eprintln!("counter {counter}");
-        let gauge = day(
+        let gauge = bytes_per_series_after_a_day(
             20,
             |metric| metric.gauge().unwrap(),
             |one: &Gauge, random| one.set((4_000.0 + 500.0 * random.normal()).round() / 100.0),
         );
         eprintln!("gauge {gauge}");
         assert!(gauge <= 12 << 10, "{gauge} bytes a noisy gauge");
-        let histogram = day(
+        let histogram = bytes_per_series_after_a_day(
             10,
             |metric| metric.unit(Unit::Nanoseconds).histogram().unwrap(),
             |one: &Histogram, random| {
@@ -138,19 +137,21 @@ fn a_day_takes_what_was_decided() {
                     .for_each(|_| one.record((400_000.0 * (0.5 * random.normal()).exp()) as u64));
             },
         );
-        // The most there ever are: a block waits to be packed, and one of the ten is being packed, which takes memory of its own.
+        // At the peak, a block awaits compression and one of the ten columns is being compressed,
+        // which needs extra memory.
         assert!(histogram <= 106 << 10, "{histogram} bytes a histogram of ten latencies in 15 s");
     });
 }
 
 #[test]
-fn bytes_are_those_of_the_allocator() {
+fn the_reported_size_matches_the_allocator() {
     own_process(|| {
         for (max_bytes, generations) in [(256 << 20, 3_000), (400 << 10, 3_000)] {
-            let (said, freed) = weigh(max_bytes, generations);
-            // What the registry and the engine hold too is not freed; nor is what the allocator itself takes.
-            assert!(freed <= said, "{freed} bytes were freed, {said} counted");
-            assert!(freed >= said / 2, "{freed} bytes were freed, {said} counted");
+            let (reported, freed) = measure(max_bytes, generations);
+            // The freed bytes exclude the allocator's overhead and memory shared with the registry
+            // or the engine.
+            assert!(freed <= reported, "{freed} bytes were freed, {reported} counted");
+            assert!(freed >= reported / 2, "{freed} bytes were freed, {reported} counted");
         }
     });
 }
@@ -174,8 +175,8 @@ fn a_refused_query_allocates_little() {
         let peak = PEAK.load(Ordering::Relaxed) - before;
         assert!(peak < 8 << 20, "{peak} bytes");
         // A large result that fits is complete.
-        let answer = query.range(&history, (now, now + 2_099), 1, &settings);
-        let Ok(Answer::Matrix(ranges)) = answer else { panic!("it fits") };
+        let result = query.range(&history, (now, now + 2_099), 1, &settings);
+        let Ok(Answer::Matrix(ranges)) = result else { panic!("it fits") };
         assert_eq!(ranges.iter().map(|range| range.floats.len()).sum::<usize>(), 400 * 2_100);
     });
 }

@@ -1,4 +1,5 @@
-//! Columns as bytes: all is read as it was packed, what repeats takes next to nothing, and bytes that nobody packed are no harm.
+//! Column encodings: values round-trip, regular data compresses well, and arbitrary input is
+//! harmless.
 
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
@@ -8,7 +9,7 @@ use tachometer_history::formats::{
     Part, buckets, gained, pack, pack_numbers, unpack, unpack_numbers,
 };
 
-/// Buckets about a place, of small counts and of some that are as large as can be.
+/// Generates either nearby buckets with small counts, or scattered ones with counts of any size.
 fn part() -> impl Strategy<Value = Part> {
     let near = (0u32..400, 1u64..6);
     let far = (any::<u32>(), (any::<u64>(), 0u32..64).prop_map(|(n, by)| (n >> by).max(1)));
@@ -20,24 +21,25 @@ fn part() -> impl Strategy<Value = Part> {
         .prop_map(|(buckets, sum, by)| (buckets.into_iter().collect(), sum >> by))
 }
 
-/// With buckets that there are, of so many values at most.
+/// Maps the ordinals into the valid range, and caps each count at `most`.
 fn fit(figures: u8, (found, sum): Part, most: u64) -> Part {
     let place = |(ordinal, count): (u32, u64)| (ordinal % buckets(figures), count.min(most));
     let found: BTreeMap<_, _> = found.into_iter().map(place).collect();
     (found.into_iter().collect(), sum)
 }
 
-/// What the rows of a range add up to.
-fn added(rows: &[(u32, Part)], asked: &Range<u32>) -> Part {
+/// The total gain of the rows in a range.
+fn total_gain(rows: &[(u32, Part)], range: &Range<u32>) -> Part {
     let (mut counts, mut sum) = (BTreeMap::new(), 0u128);
-    for (_, part) in rows.iter().filter(|row| asked.contains(&row.0)) {
+    for (_, part) in rows.iter().filter(|row| range.contains(&row.0)) {
         part.0.iter().for_each(|(at, count)| *counts.entry(*at).or_insert(0) += count);
         sum = sum.wrapping_add(part.1);
     }
     (counts.into_iter().collect(), sum)
 }
 
-/// How many bytes it takes; `None` if it is more than this way tells.
+/// Asserts that the rows round-trip. Returns the encoded size, or `None` if the counts are too
+/// large for the encoding.
 fn round_trip(
     figures: u8,
     base: Option<&Part>,
@@ -46,16 +48,20 @@ fn round_trip(
 ) -> Option<usize> {
     let bytes = pack(figures, base, rows, dense)?;
     assert_eq!(unpack(figures, &bytes, dense), (base.filter(|_| dense).cloned(), rows.to_vec()));
-    for asked in [0..240, 0..30, 17..18, 59..61, 30..210, 100..240, 239..240, 30..30] {
+    for range in [0..240, 0..30, 17..18, 59..61, 30..210, 100..240, 239..240, 30..30] {
         if dense {
-            assert_eq!(gained(figures, &bytes, asked.clone()), added(rows, &asked), "{asked:?}");
+            assert_eq!(
+                gained(figures, &bytes, range.clone()),
+                total_gain(rows, &range),
+                "{range:?}"
+            );
         }
     }
     Some(bytes.len())
 }
 
 #[test]
-fn histograms_that_repeat_take_next_to_nothing() {
+fn repetitive_histograms_compress_well() {
     let all = |times: u64| (vec![(200, 3 * times), (201, 5 * times)], u128::from(times) * 1_605);
     let rows: Vec<_> = (0..240).map(|row| (row, all(1))).collect();
     let bytes = round_trip(1, None, &rows, true).expect("few values");
@@ -65,7 +71,7 @@ fn histograms_that_repeat_take_next_to_nothing() {
 }
 
 #[test]
-fn more_values_than_the_dense_way_tells_are_left_to_the_other() {
+fn the_dense_encoding_rejects_counts_above_its_limits() {
     let many = |count: u64| (vec![(3, count)], 3 * u128::from(count));
     let (rows, base) = (1 << 40, 1 << 44);
     for figures in 0..3 {
@@ -87,7 +93,7 @@ fn numbers(values: &[u64], floats: bool) -> usize {
 }
 
 #[test]
-fn regular_numbers_take_next_to_nothing() {
+fn regular_numbers_compress_well() {
     assert!(numbers(&[u64::MAX; 240], false) < 20);
     let all = |number: &dyn Fn(u64) -> u64| (0..240).map(number).collect::<Vec<_>>();
     assert!(numbers(&all(&|at| 7 + 15_000 * at), false) < 12);
@@ -101,7 +107,7 @@ fn regular_numbers_take_next_to_nothing() {
 }
 
 #[test]
-fn no_float_is_changed() {
+fn special_floats_round_trip_exactly() {
     let odd = [
         0.0,
         -0.0,
@@ -128,7 +134,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 96, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn histograms_are_read_as_packed(
+    fn histograms_round_trip(
         figures in 0u8..3,
         base in proptest::option::of(part()),
         apart in prop_oneof![0u32..3, 3u32..20],
@@ -147,7 +153,7 @@ proptest! {
     }
 
     #[test]
-    fn numbers_are_read_as_packed(
+    fn numbers_round_trip(
         values in vec((any::<u64>(), 0u32..64), 0..250),
         floats in any::<bool>(),
         scale in 0i32..8,
@@ -159,7 +165,7 @@ proptest! {
     }
 
     #[test]
-    fn bytes_that_nobody_packed_are_no_harm(
+    fn arbitrary_bytes_decode_without_panicking(
         bytes in vec(any::<u8>(), 0..80),
         figures in 0u8..3,
         count in 0usize..300,

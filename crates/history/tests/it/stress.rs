@@ -1,14 +1,14 @@
-//! A history of an engine with its own thread, while threads record and others read: nothing is lost, and what was
-//! recorded as one group is in one window.
+//! Concurrent recording and reading with a background engine: no update is lost, and a window never
+//! splits a group.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 use tachometer::{Counter, Engine, Gauge, History, Registry};
 
-/// Ends the threads, also when something is not as it should be.
-struct Over<'a>(&'a AtomicBool);
+/// Stops the threads on drop, even if an assertion fails.
+struct StopOnDrop<'a>(&'a AtomicBool);
 
-impl Drop for Over<'_> {
+impl Drop for StopOnDrop<'_> {
     fn drop(&mut self) {
         self.0.store(true, Ordering::Relaxed);
     }
@@ -22,25 +22,27 @@ fn windows_agree_while_threads_record() {
     let sizes = registry.histogram("size", "Size.").unwrap();
     let metric =
         registry.metric("coming_total", "Come and go.").expire_after(Duration::from_millis(5));
-    let coming = metric.family::<Counter, 1>(["key"]).unwrap();
+    let expiring = metric.family::<Counter, 1>(["key"]).unwrap();
     let levels: Vec<Gauge> = (0..50)
         .map(|at| registry.metric("level", "Level.").label("at", at.to_string()).gauge().unwrap())
         .collect();
     let builder = Engine::builder().registry(&registry).interval(Duration::from_millis(1));
-    // A thread that the system puts aside within a group is waited for: a cut without it would not be whole.
+    // Wait for a thread that is preempted within a group, because the cut would be incomplete
+    // without it.
     let builder = builder.cut_timeout(Duration::from_secs(20));
     let engine = builder.own_metrics(true).start().unwrap();
     let millis = Duration::from_millis;
     let builder =
         History::builder().tier(millis(1), millis(400)).tier(millis(20), Duration::from_secs(600));
     let history = builder.start(&engine).unwrap();
-    // What was recorded after this generation is in the windows.
+    // Windows include all updates after this snapshot.
     engine.refresh();
     let (stop, hour) = (AtomicBool::new(false), Duration::from_secs(3600));
     let recorded: u64 = std::thread::scope(|scope| {
-        let over = Over(&stop);
+        let stop_guard = StopOnDrop(&stop);
         let record = |thread: u64| {
-            let (stop, started, ended, sizes, coming) = (&stop, &started, &ended, &sizes, &coming);
+            let (stop, started, ended, sizes, expiring) =
+                (&stop, &started, &ended, &sizes, &expiring);
             scope.spawn(move || {
                 let mut many = 0u64;
                 while !stop.load(Ordering::Relaxed) {
@@ -51,7 +53,7 @@ fn windows_agree_while_threads_record() {
                     drop(group);
                     many += 1;
                     if many.is_multiple_of(5_000) {
-                        coming.at([&(many / 5_000 % 7 + 7 * thread).to_string()]).inc();
+                        expiring.at([&(many / 5_000 % 7 + 7 * thread).to_string()]).inc();
                         std::thread::sleep(Duration::from_millis(1));
                     }
                 }
@@ -69,7 +71,7 @@ fn windows_agree_while_threads_record() {
             let histogram = window.histogram().unwrap();
             let (low, high) = window.bounds();
             let between = |name| history.between(name, &[], low, high).unwrap().increase().unwrap();
-            // The finer rows may have left meanwhile; then the bounds differ.
+            // The finer rows may have expired meanwhile, in which case the bounds differ.
             let again = history.between("started_total", &[], low, high).unwrap();
             if again.bounds() == (low, high) && history.kept().is_some_and(|kept| low >= kept.0) {
                 let ended = between("ended_total");
@@ -81,13 +83,13 @@ fn windows_agree_while_threads_record() {
             }
             round += 1;
         }
-        drop(over);
+        drop(stop_guard);
         threads.into_iter().map(|thread| thread.join().unwrap()).sum()
     });
     let last = engine.stop();
     let complete = last.counter("tachometer_incomplete_cuts_total").unwrap() == 0;
     let total = |name| history.window(name, &[], hour).unwrap().increase().unwrap();
-    // The last snapshot has all, and history has that.
+    // The last snapshot has all updates, and so does the history.
     assert_eq!(last.counter("started_total"), Ok(recorded), "complete: {complete}");
     assert_eq!((total("started_total"), total("ended_total")), (recorded, recorded));
     assert_eq!(
@@ -99,7 +101,7 @@ fn windows_agree_while_threads_record() {
 }
 
 #[test]
-fn all_that_is_recorded_after_the_beginning_counts() {
+fn all_updates_after_the_history_starts_are_counted() {
     let millis = Duration::from_millis;
     for (rows, stall) in [0, 7, 19].into_iter().flat_map(|rows| [401, 1_000].map(|s| (rows, s))) {
         let registry = Registry::new();
@@ -107,7 +109,7 @@ fn all_that_is_recorded_after_the_beginning_counts() {
         let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
         let work = registry.counter("work_total", "Work.").unwrap();
         let sizes = registry.histogram("size", "Size.").unwrap();
-        // Of some the engine has a snapshot already.
+        // In some cases the engine already has a snapshot.
         if rows > 0 {
             engine.refresh();
             clock.advance(millis(rows));

@@ -1,4 +1,5 @@
-//! The history against a naive store that keeps every generation: windows, tiers, bounds, and what it says of itself.
+//! Tests of windows, tiers, limits and self-monitoring, partly against a naive store that keeps
+//! every snapshot.
 
 mod classic;
 mod coming;

@@ -1,4 +1,4 @@
-//! [`RuleManagerBuilder`]: settings of a manager, and its start.
+//! [`RuleManagerBuilder`]: configures and starts a manager.
 
 use super::RuleManager;
 use super::conditions::Conditions;
@@ -115,8 +115,8 @@ impl RuleManagerBuilder {
     /// - one of the manager's own metrics is already registered with a different definition;
     /// - the thread cannot be spawned.
     pub fn start(self, engine: &Engine, history: &History) -> Result<RuleManager, Error> {
-        // A history of this engine has subscribed before the manager, so that rules find the generation that they are
-        // evaluated for.
+        // A history of this engine has subscribed before the manager, so it already has each
+        // snapshot when the rules are evaluated.
         if engine.is_running() && !tachometer_history::rules::is_of(history, engine) {
             return Err(Error::InvalidSetting {
                 setting: "history",
@@ -167,7 +167,7 @@ impl RuleManagerBuilder {
                 let mut file = StateFile::new(path, &handle);
                 let (state, damaged) = file.take()?;
                 let restored = state.map(|state| rules.restore(state, now_ms)).unwrap_or_default();
-                // Now, so that it is known at once whether it can be.
+                // Write immediately, so that a problem with the file is detected at startup.
                 let is_written = file.write(&rules.state(now_ms), now_ms);
                 if let (Some(own), true) = (&own, damaged.is_some() || !is_written) {
                     own.unsaved.inc();

@@ -1,40 +1,39 @@
-//! A mailbox of one slot: the aggregator puts the newest generation, the rule thread takes it. Putting never waits
-//! for an evaluation.
+//! A single-slot mailbox that passes the newest snapshot from the aggregator to the rule thread.
+//! Posting never waits for an evaluation.
 
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tachometer_engine::resources::{Pace, Work};
 use tachometer_limits::RULE_OVERDUE_INTERVALS;
 
-/// See the module.
 #[derive(Debug)]
 pub(super) struct Mailbox {
     inner: Mutex<Inner>,
-    bell: Condvar,
+    changed: Condvar,
     interval: Duration,
-    /// Within a budget of processor time the newest generation may have to wait.
+    /// The CPU budget, which can delay the evaluation of the newest snapshot.
     pub(super) pace: Pace,
 }
 
 #[derive(Debug)]
 struct Inner {
-    /// Number and time of the latest generation that was not taken yet.
+    /// The number and time of the latest snapshot, until it is taken.
     due: Option<(u64, i64)>,
-    /// When rules are evaluated without one; `None`: further away than the clock can tell.
+    /// When to evaluate rules if no snapshot arrives. `None` if that time would overflow.
     overdue_at: Option<Instant>,
     /// The next evaluation may be the last, so the CPU budget does not delay it.
     closing: bool,
     stopping: bool,
-    /// Whether the thread is evaluating what it took last.
+    /// Whether the thread is evaluating the last message.
     is_busy: bool,
 }
 
-/// What the rule thread does next.
+/// The next task of the rule thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Word {
-    /// A generation, and its time.
+    /// The number and time of a snapshot to evaluate.
     Generation(u64, i64),
-    /// None came for too long.
+    /// No snapshot has arrived for too long.
     Overdue,
     Stop,
 }
@@ -44,40 +43,40 @@ impl Mailbox {
         let (due, closing, stopping, is_busy) = Default::default();
         let inner = Inner { due, overdue_at: overdue(interval), closing, stopping, is_busy };
         let pace = Pace::new(Work::Rules);
-        Mailbox { inner: Mutex::new(inner), bell: Condvar::new(), interval, pace }
+        Mailbox { inner: Mutex::new(inner), changed: Condvar::new(), interval, pace }
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Puts a generation; whether it replaced one that was not taken.
+    /// Posts a snapshot. Returns `true` if it replaced one that had not been taken.
     pub(super) fn leave(&self, generation: u64, time_ms: i64) -> bool {
         self.pace.want();
         let mut inner = self.lock();
         if inner.stopping {
-            // The thread may have ended, and nothing would take it.
+            // The thread may already have ended.
             return false;
         }
         inner.overdue_at = overdue(self.interval);
         let skipped = inner.due.replace((generation, time_ms)).is_some();
-        // The thread that wakes needs the lock.
+        // Unlock first, because the woken thread needs the lock.
         drop(inner);
-        self.bell.notify_all();
+        self.changed.notify_all();
         skipped
     }
 
-    /// Asks the thread to end; `false` if that was done before.
+    /// Requests that the thread stop. Returns `false` if that was already requested.
     pub(super) fn stop(&self) -> bool {
         let before = std::mem::replace(&mut self.lock().stopping, true);
-        self.bell.notify_all();
+        self.changed.notify_all();
         !before
     }
 
-    /// Announces that the engine is about to stop.
+    /// Signals that the engine is about to stop.
     pub(super) fn close_soon(&self) {
         self.lock().closing = true;
-        self.bell.notify_all();
+        self.changed.notify_all();
     }
 
     pub(super) fn is_closing(&self) -> bool {
@@ -87,21 +86,21 @@ impl Mailbox {
     /// Waits until the thread has evaluated the latest snapshot, or for `limit`.
     pub(super) fn wait_until_idle(&self, limit: Duration) {
         let has_work = |inner: &mut Inner| inner.is_busy || inner.due.is_some();
-        drop(self.bell.wait_timeout_while(self.lock(), limit, has_work));
+        drop(self.changed.wait_timeout_while(self.lock(), limit, has_work));
     }
 
     pub(super) fn is_stopping(&self) -> bool {
         self.lock().stopping
     }
 
-    /// Waits for the next generation, or for none to come for too long.
+    /// Waits until a snapshot arrives or is overdue, or the thread must stop.
     pub(super) fn take(&self) -> Word {
         const LONG: Duration = Duration::from_secs(86_400);
         let mut inner = self.lock();
         inner.is_busy = false;
-        self.bell.notify_all();
+        self.changed.notify_all();
         loop {
-            // The last generation, too, and at once.
+            // The final snapshot is evaluated without delay.
             let is_urgent = inner.closing || inner.stopping;
             let wait = if is_urgent { Duration::ZERO } else { self.pace.wait() };
             if let Some((generation, time_ms)) = inner.due.take_if(|_| wait.is_zero()) {
@@ -121,7 +120,8 @@ impl Mailbox {
                 inner.is_busy = true;
                 return Word::Overdue;
             }
-            inner = self.bell.wait_timeout(inner, left).unwrap_or_else(PoisonError::into_inner).0;
+            inner =
+                self.changed.wait_timeout(inner, left).unwrap_or_else(PoisonError::into_inner).0;
         }
     }
 }
@@ -135,7 +135,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_latest_word_counts_and_silence_is_noticed() {
+    fn the_latest_snapshot_wins_and_a_missing_one_becomes_overdue() {
         let mailbox = Mailbox::new(Duration::MAX);
         assert!(!mailbox.leave(1, 10) && mailbox.leave(2, 20));
         assert_eq!(mailbox.take(), Word::Generation(2, 20));

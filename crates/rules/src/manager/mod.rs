@@ -1,7 +1,9 @@
-//! [`RuleManager`]: evaluates rules with each generation of an engine, and keeps their state over a restart.
+//! [`RuleManager`]: evaluates rules after each snapshot of an engine, and preserves their state
+//! across restarts.
 //!
-//! The engine publishes a generation to its subscribers in order: the history, then the manager ([`evaluator`]). The
-//! aggregator only puts it into a mailbox ([`mailbox`]), from which the manager's thread takes it.
+//! The engine publishes a snapshot to its subscribers in order: the history, then the manager
+//! ([`evaluator`]). The aggregator only posts it to a [`mailbox`], from which the manager's thread
+//! takes it.
 
 mod builder;
 mod conditions;
@@ -90,7 +92,7 @@ use tachometer_query::{QueryError, Source};
 #[must_use = "rules are no longer evaluated when the manager is dropped"]
 pub struct RuleManager {
     evaluator: Arc<Evaluator>,
-    /// None where the engine is driven by hand.
+    /// There is no thread if the engine has a manual clock.
     thread: OwnThread,
 }
 
@@ -174,7 +176,7 @@ impl RuleManager {
     /// Further calls have no effect. In a forked child process this does nothing.
     pub fn stop(&self) {
         self.thread.stop(|| {
-            // A thread saves at its end.
+            // If there is a thread, it saves the state when it exits.
             if self.evaluator.mailbox.stop() && self.thread.is_none() {
                 self.evaluator.save();
             }

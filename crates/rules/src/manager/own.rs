@@ -1,5 +1,5 @@
-//! What a manager counts about itself: in the engine's registry, if the engine records its own metrics. The names are
-//! Prometheus's where it has them, with `tachometer` in front.
+//! The manager's self-monitoring metrics, which are registered if the engine has those enabled.
+//! Where Prometheus has an equivalent, they use its name with the prefix `tachometer`.
 
 use crate::{AlertState, Evaluation, Rules};
 use std::time::Duration;
@@ -7,7 +7,7 @@ use tachometer_engine::declare::Bundle;
 use tachometer_engine::{Counter, EnumFamily, Gauge, Histogram, Unit};
 
 tachometer_engine::labels! {
-    /// What an alert is, as in the series `ALERTS`.
+    /// The state of an active alert, as in the `ALERTS` series.
     enum Active("alertstate") {
         Pending = "pending",
         Firing = "firing",
@@ -49,7 +49,7 @@ pub fn declarations() -> Vec<Bundle> {
 }
 
 impl Manager {
-    /// After an evaluation of `evaluations` rules.
+    /// Updates the metrics after `evaluations` rules were evaluated.
     pub(super) fn evaluated(
         &self,
         evaluation: &Evaluation,

@@ -1,11 +1,12 @@
-//! The file in which alerts and silences survive a restart: JSON that begins with its format and version. It is
-//! written to another name and then renamed, so that there is a complete one at any moment.
+//! The file that preserves alerts and silences across restarts: JSON that begins with its format
+//! and version. It is written under a temporary name and then renamed, so it is always complete.
 //!
-//! Only one process writes it. Another one, and one whose disk is full, read-only or away, goes on in memory and tries again; when it
-//! gets hold of the file, it takes over what is there before it writes.
+//! Only one process writes it. A process that finds it locked, or whose disk is full, read-only or
+//! unavailable, continues in memory and retries. When it acquires the file, it restores the
+//! contents before writing.
 //!
-//! A damaged state file is renamed when it is read, so that it can be looked at. A file that is none of ours is an error, and is left
-//! alone.
+//! A damaged state file is renamed so that it can be inspected. An unrelated file is an error, and
+//! is left unchanged.
 
 use crate::evaluate::millis;
 use crate::{Restored, RulesState};
@@ -21,7 +22,7 @@ use tachometer_input::text::utf8;
 use tachometer_limits::{MAX_RULE_STATE_BYTES, RULE_STATE_PERIOD, RULE_STATE_REFRESH};
 use tachometer_log::{Keeping, Owner, StagedFile, beside};
 
-/// How each of these files begins.
+/// The prefix of every state file.
 const HEAD: &[u8] = br#"{"format":"tachometer-rules","version":"#;
 const VERSION: u32 = 1;
 
@@ -42,39 +43,39 @@ struct Content<S> {
     state: S,
 }
 
-/// A file's head alone: what a later version wrote can be told from damage.
+/// Only the version of a file, to distinguish a later format from damage.
 #[derive(Deserialize)]
 struct Version {
     version: u32,
 }
 
-/// See the module.
+/// A state file and its write schedule.
 #[derive(Debug)]
 pub(super) struct StateFile {
     path: PathBuf,
     pub(super) found: SavedState,
     pub(super) keeping: Arc<Keeping>,
-    hold: Mutex<Hold>,
+    ownership: Mutex<Ownership>,
     pace: Mutex<Pace>,
 }
 
 #[derive(Debug, Default)]
-struct Hold {
-    /// While this process may write it.
+struct Ownership {
+    /// Set while this process holds the file's lock.
     owner: Option<Owner>,
-    /// Whether what was in the file is in the rules.
+    /// Whether the file's contents have been restored into the rules.
     was_read: bool,
 }
 
 #[derive(Debug, Default)]
 struct Pace {
     changed: bool,
-    /// When it was written last, or was to be.
+    /// The time of the last write attempt.
     written_ms: Option<i64>,
 }
 
-/// What the system says, and what to do.
-fn advised(error: &io::Error) -> String {
+/// Formats an I/O error with advice on how to fix it.
+fn with_advice(error: &io::Error) -> String {
     let advice = match error.kind() {
         ErrorKind::NotFound => "the parent directory does not exist; create it first",
         ErrorKind::PermissionDenied => "choose a directory that this user can write to",
@@ -87,19 +88,19 @@ fn advised(error: &io::Error) -> String {
     format!("{error}; {advice}")
 }
 
-/// What was in the file, or what was wrong with that.
+/// The stored state, or a description of the file's damage.
 type Found = (Option<RulesState>, Option<String>);
 
-/// Why a file gives nothing.
-enum Unread {
+/// Why a file could not be loaded.
+enum LoadError {
     System(io::Error),
-    /// It is none of ours.
+    /// It is not a state file of a supported version.
     Foreign(&'static str),
 }
 
-impl From<io::Error> for Unread {
-    fn from(error: io::Error) -> Unread {
-        Unread::System(error)
+impl From<io::Error> for LoadError {
+    fn from(error: io::Error) -> LoadError {
+        LoadError::System(error)
     }
 }
 
@@ -107,7 +108,7 @@ fn too_long() -> String {
     format!("the file is larger than {MAX_RULE_STATE_BYTES} bytes")
 }
 
-/// A file's content.
+/// Serializes the contents of a state file.
 fn bytes(state: &RulesState) -> serde_json::Result<Vec<u8>> {
     serde_json::to_vec(&Content { format: "tachometer-rules".to_owned(), version: VERSION, state })
 }
@@ -115,38 +116,39 @@ fn bytes(state: &RulesState) -> serde_json::Result<Vec<u8>> {
 impl StateFile {
     pub(super) fn new(path: PathBuf, engine: &EngineHandle) -> StateFile {
         let keeping = Keeping::new("the rule state", &path, engine, Part::Rules);
-        let (found, hold, pace) = Default::default();
-        StateFile { path, found, keeping, hold, pace }
+        let (found, ownership, pace) = Default::default();
+        StateFile { path, found, keeping, ownership, pace }
     }
 
-    /// Takes the file, if this process has not yet, and gives what was in it, or what was wrong with that.
+    /// Locks the file unless this process already holds it, and returns its state or a description
+    /// of its damage.
     ///
-    /// # Errors
-    /// The file is none of ours. Whatever else there is, is for [`StateFile::keeping`].
+    /// Fails only if it is not a supported state file. Other problems are reported through
+    /// [`StateFile::keeping`].
     pub(super) fn take(&self) -> Result<Found, Error> {
-        let mut hold = self.hold.lock().unwrap_or_else(PoisonError::into_inner);
-        if hold.owner.is_some() {
+        let mut ownership = self.ownership.lock().unwrap_or_else(PoisonError::into_inner);
+        if ownership.owner.is_some() {
             return Ok((None, None));
         }
         let owner = Owner::of(&self.path);
         let is_busy = owner.as_ref().is_err_and(|error| error.kind() == ErrorKind::ResourceBusy);
-        // What cannot be written may still be read.
-        let found = match hold.was_read || is_busy {
+        // A file that cannot be written may still be readable.
+        let found = match ownership.was_read || is_busy {
             true => Ok((None, None)),
             false => StateFile::load(&self.path),
         };
         match (found, owner) {
             (Ok(found), owner) => {
-                self.keeping.set(owner.as_ref().err().map(advised));
-                hold.was_read |= owner.is_ok() || found.0.is_some();
-                hold.owner = owner.ok();
+                self.keeping.set(owner.as_ref().err().map(with_advice));
+                ownership.was_read |= owner.is_ok() || found.0.is_some();
+                ownership.owner = owner.ok();
                 Ok(found)
             }
-            (Err(Unread::System(error)), _) => {
-                self.keeping.set(Some(advised(&error)));
+            (Err(LoadError::System(error)), _) => {
+                self.keeping.set(Some(with_advice(&error)));
                 Ok((None, None))
             }
-            (Err(Unread::Foreign(what)), _) => {
+            (Err(LoadError::Foreign(what)), _) => {
                 let reason =
                     format!("{} {what}; choose another file, or move it away", self.path.display());
                 self.keeping.set(Some(reason.clone()));
@@ -155,34 +157,35 @@ impl StateFile {
         }
     }
 
-    /// Leaves the file to the next process.
+    /// Unlocks the file for the next process.
     pub(super) fn release(&self) {
-        self.hold.lock().unwrap_or_else(PoisonError::into_inner).owner = None;
+        self.ownership.lock().unwrap_or_else(PoisonError::into_inner).owner = None;
     }
 
-    /// Reads the state; or says what is wrong with it, and to where it was renamed.
-    fn load(path: &Path) -> Result<Found, Unread> {
-        // Before it is opened: a named pipe would wait for a writer.
+    /// Reads the state. A damaged file is renamed, and the result describes the damage and the new
+    /// name.
+    fn load(path: &Path) -> Result<Found, LoadError> {
+        // Check the type before opening, because opening a named pipe would block.
         let metadata = match fs::metadata(path) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok((None, None)),
             metadata => metadata?,
         };
         if !metadata.is_file() {
-            return Err(Unread::Foreign("is not a regular file"));
+            return Err(LoadError::Foreign("is not a regular file"));
         }
         let mut bytes = Vec::new();
         File::open(path)?.take(MAX_RULE_STATE_BYTES as u64 + 1).read_to_end(&mut bytes)?;
         let is_too_long = bytes.len() > MAX_RULE_STATE_BYTES;
         let bytes = utf8(&bytes);
-        let is_cut = HEAD.starts_with(&bytes) || bytes.iter().all(|byte| *byte == 0);
-        if !bytes.starts_with(HEAD) && !is_cut {
-            return Err(Unread::Foreign("is not a rule state file"));
+        let is_truncated = HEAD.starts_with(&bytes) || bytes.iter().all(|byte| *byte == 0);
+        if !bytes.starts_with(HEAD) && !is_truncated {
+            return Err(LoadError::Foreign("is not a rule state file"));
         }
         let version = serde_json::from_slice::<Version>(&bytes);
         if version.is_ok_and(|head| head.version != VERSION) {
-            return Err(Unread::Foreign("has an unsupported format version"));
+            return Err(LoadError::Foreign("has an unsupported format version"));
         }
-        let why =
+        let reason =
             match (!is_too_long).then(|| serde_json::from_slice::<Content<RulesState>>(&bytes)) {
                 None => too_long(),
                 Some(Ok(read)) => return Ok((Some(read.state), None)),
@@ -190,36 +193,36 @@ impl StateFile {
             };
         let aside = beside(path, ".damaged");
         fs::rename(path, &aside)?;
-        Ok((None, Some(format!("{why}; the file was renamed to {}", aside.display()))))
+        Ok((None, Some(format!("{reason}; the file was renamed to {}", aside.display()))))
     }
 
     fn pace(&self) -> MutexGuard<'_, Pace> {
         self.pace.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The state differs from the file.
+    /// Marks the file as out of date.
     pub(super) fn changed(&self) {
         self.pace().changed = true;
     }
 
-    /// Whether to write it now. While alerts are `active` it is refreshed, as its time tells how long the process was
-    /// away.
+    /// Whether a write is due. While alerts are `active`, the file is refreshed periodically,
+    /// because its timestamp determines the downtime after a restart.
     pub(super) fn is_due(&self, now_ms: i64, active: bool) -> bool {
         let pace = self.pace();
         let Some(written) = pace.written_ms else { return true };
         let passed = now_ms.saturating_sub(written);
-        // A clock that goes back must not stop it.
+        // A clock that steps back must not prevent writes.
         let is_over = |period| !(0..millis(period)).contains(&passed);
         (pace.changed && is_over(RULE_STATE_PERIOD)) || (active && is_over(RULE_STATE_REFRESH))
     }
 
-    /// Writes the state; whether it is in the file then. If not, what is there stays there.
+    /// Writes the state, and returns `true` on success. A failure leaves the previous file intact.
     pub(super) fn write(&self, state: &RulesState, now_ms: i64) -> bool {
         *self.pace() = Pace { changed: false, written_ms: Some(now_ms) };
-        let hold = self.hold.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_written = hold.owner.is_some() && {
+        let ownership = self.ownership.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_written = ownership.owner.is_some() && {
             let written = self.replace(state);
-            self.keeping.set(written.as_ref().err().map(advised));
+            self.keeping.set(written.as_ref().err().map(with_advice));
             written.is_ok()
         };
         if !is_written {
@@ -235,7 +238,7 @@ impl StateFile {
         }
         let mut file = StagedFile::create(&self.path, ".new")?;
         file.write_all(&bytes)?;
-        // Or after a loss of power there may be the name without the content.
+        // Without a sync, a power failure could leave the renamed file empty.
         file.sync()?;
         file.commit()
     }
@@ -247,14 +250,14 @@ mod tests {
     use crate::{RuleSettings, Rules};
 
     #[test]
-    fn it_is_written_once_a_second_while_it_changes() {
+    fn changes_are_written_at_most_once_per_second() {
         let file = StateFile::new(PathBuf::from("/nowhere/at/all"), &EngineHandle::default());
         let state = Rules::new([], RuleSettings::default()).state(0);
         assert!(file.is_due(0, false));
         assert!(!file.write(&state, 10_000));
         assert!(
             !file.is_due(10_999, true) && file.is_due(11_000, false),
-            "what failed is tried again"
+            "a failed write is retried"
         );
         file.pace().changed = false;
         assert!(!file.is_due(60_000, false) && !file.is_due(24_999, true));

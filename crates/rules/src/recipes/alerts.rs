@@ -1,4 +1,4 @@
-//! The alerts of an [`AlertConfig`]: which expression each threshold makes, over the catalogue's series.
+//! Translates the thresholds of an [`AlertConfig`] into expressions over the catalogue's series.
 
 use super::error::RecipeError;
 use super::{Bound, Recipe, Severity, Span};
@@ -7,7 +7,7 @@ use crate::thresholds::{AlertConfig, ConsensusKind};
 use std::time::Duration;
 use tachometer_query::duration;
 
-/// Over which rates and ratios of what happens all the time are taken.
+/// The window for rates and ratios of frequent events.
 const MINUTE: Duration = Duration::from_secs(60);
 
 const fn seconds(seconds: u64) -> Duration {
@@ -49,7 +49,7 @@ impl AlertConfig {
         let named =
             |(key, reason): (&str, String)| RecipeError::of("alerts", (key.to_owned(), reason));
         self.check().map_err(named)?;
-        // The expression for the kind of consensus, with the prefix in place of each `$`.
+        // Selects the expression for the consensus protocol, and replaces each `$` with the prefix.
         let either = |hotstuff2: &str, raft: &str| {
             let expression = match self.consensus {
                 ConsensusKind::Hotstuff2 => hotstuff2,
@@ -58,9 +58,9 @@ impl AlertConfig {
             expression.replace('$', self.prefix())
         };
         let recipes = [
-            self.max_block_time.map(|Span(most)| {
-                // Whole milliseconds within a day: checked.
-                let window = duration::format(MINUTE.max(most * 5)).unwrap_or_default();
+            self.max_block_time.map(|Span(max)| {
+                // `check` has ensured that this is whole milliseconds and at most a day.
+                let window = duration::format(MINUTE.max(max * 5)).unwrap_or_default();
                 let expression = either(
                     // Over a window that is not full, the rate is too low.
                     &format!("1 / rate($blocks_committed_total[{window}]) and $blocks_committed_total offset {window}"),
@@ -70,7 +70,7 @@ impl AlertConfig {
                     ConsensusKind::Hotstuff2 => "The mean time between blocks",
                     ConsensusKind::Raft => "The 99th percentile of commit latency",
                 };
-                Recipe::threshold("ConsensusBlockTimeHigh", expression, Above(most.as_secs_f64()))
+                Recipe::threshold("ConsensusBlockTimeHigh", expression, Above(max.as_secs_f64()))
                     .hold(seconds(10))
                     .severity(Severity::Critical)
                     .component("consensus")
@@ -78,13 +78,13 @@ impl AlertConfig {
                     .description(format!("{time} is {{{{ $value | humanizeDuration }}}}."))
                     .action("Check for view changes, slow peers and slow disks.")
             }),
-            self.view_change_rate.map(|most| {
+            self.view_change_rate.map(|max| {
                 let expression = either(
-                    // A replica that hears that others are further is not one whose view failed.
+                    // A view change to catch up with other replicas is not a failed view.
                     r#"sum without (reason) (rate($view_changes_total{reason!="sync"}[5m]))"#,
                     "rate($leader_changes_total[5m])",
                 );
-                Recipe::threshold("ConsensusViewChangesFrequent", expression, Above(most))
+                Recipe::threshold("ConsensusViewChangesFrequent", expression, Above(max))
                     .component("consensus")
                     .summary("Frequent view changes")
                     .description(
@@ -92,61 +92,61 @@ impl AlertConfig {
                     )
                     .action("Check for unresponsive leaders and for timeouts that are too short.")
             }),
-            self.min_throughput.map(|least| {
+            self.min_throughput.map(|min| {
                 let expression = either(
                     "avg_over_time($transaction_throughput[1m])",
                     "rate($entries_committed_total[1m])",
                 );
-                Recipe::threshold("ConsensusThroughputLow", expression, Below(least))
+                Recipe::threshold("ConsensusThroughputLow", expression, Below(min))
                     .hold(seconds(30))
                     .component("consensus")
                     .summary("Throughput is low")
                     .description("{{ $value | humanize }} commits per second over the last minute.")
                     .action("Check that clients are still sending requests, then check latencies and view changes.")
             }),
-            self.peer_disconnect_rate.map(|most| {
+            self.peer_disconnect_rate.map(|max| {
                 let expression = either(
                     "sum without (reason) (rate($peer_disconnections_total[5m]))",
                     r#"sum without (rpc, error) (rate($rpc_errors_total{error=~"connection_refused|network"}[5m]))"#,
                 );
-                Recipe::threshold("NetworkPeerDisconnects", expression, Above(most))
+                Recipe::threshold("NetworkPeerDisconnects", expression, Above(max))
                     .component("network")
                     .summary("Peers disconnect often")
                     .description("{{ $value | humanize }} connections per second were lost over the last 5 minutes.")
                     .action("Check the network between the nodes, and whether peers are restarting.")
             }),
-            self.message_loss_rate.map(|most| {
+            self.message_loss_rate.map(|max| {
                 let expression = either(
                     "1 - $message_delivery_ratio",
                     "sum without (rpc, result) (rate($rpc_requests_total{result=\"error\"}[1m])) \
                      / sum without (rpc, result) (rate($rpc_requests_total[1m]))",
                 );
-                Recipe::threshold("NetworkMessageLoss", expression, Above(most))
+                Recipe::threshold("NetworkMessageLoss", expression, Above(max))
                     .hold(seconds(15))
                     .component("network")
                     .summary("Messages are being lost")
                     .description("{{ $value | humanizePercentage }} of messages are not delivered.")
                     .action("Check the network between the nodes and the length of the message queues.")
             }),
-            self.network_latency.map(|Span(most)| {
+            self.network_latency.map(|Span(max)| {
                 let expression = either(
                     &p99("$peer_latency_seconds", ""),
                     &p99("$rpc_duration_seconds", r#"{rpc="append_entries"}"#),
                 );
-                Recipe::threshold("NetworkLatencyHigh", expression, Above(most.as_secs_f64()))
+                Recipe::threshold("NetworkLatencyHigh", expression, Above(max.as_secs_f64()))
                     .hold(seconds(30))
                     .component("network")
                     .summary("Peers respond slowly")
                     .description("The 99th percentile of peer latency is {{ $value | humanizeDuration }}.")
                     .action("Check the network between the nodes and the load of the peers.")
             }),
-            self.cpu.map(|most| host("NodeCpuHigh", "node_cpu_usage", most, "CPU")),
-            self.memory.map(|most| host("NodeMemoryHigh", "node_memory_usage", most, "memory")),
-            self.disk.map(|most| host("NodeDiskFull", "node_disk_usage", most, "disk")),
-            self.byzantine_rate.map(|most| {
+            self.cpu.map(|max| host("NodeCpuHigh", "node_cpu_usage", max, "CPU")),
+            self.memory.map(|max| host("NodeMemoryHigh", "node_memory_usage", max, "memory")),
+            self.disk.map(|max| host("NodeDiskFull", "node_disk_usage", max, "disk")),
+            self.byzantine_rate.map(|max| {
                 let events = new_events("$byzantine_behaviors_total");
                 let expression = either(&format!("sum without (kind) ({events}) / 300"), "");
-                Recipe::threshold("ConsensusByzantineBehavior", expression, Above(most))
+                Recipe::threshold("ConsensusByzantineBehavior", expression, Above(max))
                     .keep_firing(seconds(300))
                     .severity(Severity::Critical)
                     .component("consensus")
@@ -154,10 +154,10 @@ impl AlertConfig {
                     .description("{{ $value | humanize }} Byzantine behaviours per second over the last 5 minutes.")
                     .action("Inspect the validator's votes and proposals; it may have to be removed.")
             }),
-            self.safety_violations.map(|most| {
+            self.safety_violations.map(|max| {
                 let events = new_events("$safety_violations_total");
                 let expression = either(&format!("round({events})"), "");
-                Recipe::threshold("ConsensusSafetyViolation", expression, Above(most as f64))
+                Recipe::threshold("ConsensusSafetyViolation", expression, Above(max as f64))
                     .keep_firing(seconds(900))
                     .severity(Severity::Page)
                     .component("consensus")
@@ -165,13 +165,13 @@ impl AlertConfig {
                     .description("{{ $value }} safety violations in the last 5 minutes.")
                     .action("Stop the node and preserve its log: it may have committed blocks without agreement.")
             }),
-            self.liveness_timeouts.map(|most| {
+            self.liveness_timeouts.map(|max| {
                 let events = either(
                     &new_events("$liveness_timeouts_total"),
                     &new_events(r#"$elections_total{result="lost"}"#),
                 );
                 let expression = format!("round({events})");
-                Recipe::threshold("ConsensusLivenessTimeouts", expression, Above(most as f64))
+                Recipe::threshold("ConsensusLivenessTimeouts", expression, Above(max as f64))
                     .severity(Severity::Critical)
                     .component("consensus")
                     .summary("Repeated liveness timeouts")
@@ -189,8 +189,8 @@ impl AlertConfig {
     }
 }
 
-/// The 99th percentile of a minute. In the process, and as native histograms, the first half finds something; scraped
-/// as text, the second.
+/// The 99th percentile over a minute. The first operand matches in-process and native histograms,
+/// and the second matches classic ones.
 fn p99(histogram: &str, labels: &str) -> String {
     format!(
         "histogram_quantile(0.99, rate({histogram}{labels}[1m])) \
@@ -198,15 +198,15 @@ fn p99(histogram: &str, labels: &str) -> String {
     )
 }
 
-/// How many events a counter had in 5 minutes; all of them if it was not there before. A series with the labels of rare
-/// events comes with its first one, and `increase` alone would not see that.
+/// A counter's increase over 5 minutes, or its whole value if the series is newer than that. The
+/// series of a rare event appears with its first occurrence, which `increase` alone would miss.
 fn new_events(counter: &str) -> String {
     format!("({counter} unless {counter} offset 5m) or increase({counter}[5m])")
 }
 
-fn host(name: &str, series: &str, most: f64, what: &str) -> Recipe {
+fn host(name: &str, series: &str, max: f64, what: &str) -> Recipe {
     let component = if what == "disk" { "storage" } else { "host" };
-    Recipe::threshold(name, series, Bound::Above(most))
+    Recipe::threshold(name, series, Bound::Above(max))
         .hold(MINUTE)
         .component(component)
         .summary(format!("High {what} usage on the host"))

@@ -2,7 +2,7 @@
 
 use super::Severity;
 use super::draft::Draft;
-use super::error::{Wrong, wrong};
+use super::error::{SettingError, invalid};
 use super::parts::{self, Subject};
 use std::time::Duration;
 
@@ -92,11 +92,11 @@ impl Anomaly {
         floor(floor: f64) => floor;
     }
 
-    pub(super) fn draft(&self) -> Result<Draft, Wrong> {
+    pub(super) fn draft(&self) -> Result<Draft, SettingError> {
         let subject = Subject::new("expression", &self.expression)?;
         let window = parts::window("window", self.window)?;
         if !(self.z > 0.0 && self.z.is_finite()) {
-            return wrong(
+            return invalid(
                 "z",
                 format!("{}: the number of standard deviations must be greater than 0", self.z),
             );
@@ -118,7 +118,7 @@ impl Anomaly {
                 format!("clamp_min({deviation}, {floor})")
             }
             Some(floor) => {
-                return wrong("floor", format!("{floor}: the deviation must be greater than 0"));
+                return invalid("floor", format!("{floor}: the deviation must be greater than 0"));
             }
         };
         Ok(Draft::alert(

@@ -18,7 +18,7 @@ impl From<&Alert> for Recipe {
             "" => recipe,
             component => recipe.component(component),
         };
-        // Where the declaration has no text, the recipe's own stays.
+        // Keep the recipe's default where the declaration has no text.
         let texts = [
             ("summary", alert.summary),
             ("description", alert.description),
@@ -57,7 +57,7 @@ impl RuleFile {
             let mut rules = Vec::new();
             for series in bundle.series() {
                 if let Some(expression) = series.expression() {
-                    let of = |wrong| RecipeError::of(series.full_name(), wrong);
+                    let of = |error| RecipeError::of(series.full_name(), error);
                     let query = query(expression).map_err(of)?;
                     rules.push(Rule::recording(series.full_name().to_owned(), query));
                 }
@@ -79,7 +79,7 @@ impl RuleFile {
     }
 }
 
-/// The bundle's name, with its prefix where another group has that name already.
+/// A unique group name: the bundle's ID, followed by its prefix or a number if that is taken.
 fn free_name(bundle: &Bundle, groups: &[Group]) -> String {
     let is_free = |name: &str| groups.iter().all(|group| group.name != name);
     let candidates = [bundle.id(), format!("{}-{}", bundle.id(), bundle.prefix())];

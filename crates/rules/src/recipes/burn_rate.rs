@@ -1,9 +1,9 @@
-//! How fast an error budget is used up, over several pairs of windows: the "multiwindow, multi-burn-rate alerts" of the
-//! Site Reliability Workbook (chapter 5).
+//! Alerts on how fast an error budget is consumed, over several pairs of windows: the "multiwindow,
+//! multi-burn-rate alerts" of the Site Reliability Workbook (chapter 5).
 
 use super::Severity;
 use super::draft::{AlertDraft, Draft};
-use super::error::{Wrong, wrong};
+use super::error::{SettingError, invalid};
 use super::parts::{self, Subject};
 use std::time::Duration;
 use tachometer_limits::DEFAULT_HISTORY_TIERS;
@@ -53,7 +53,7 @@ pub struct BurnRate {
     objective: f64,
     by: Vec<String>,
     pairs: Vec<BurnWindows>,
-    is_own: bool,
+    is_custom: bool,
     kept: Duration,
 }
 
@@ -81,7 +81,7 @@ pub const BURN_WINDOWS: [BurnWindows; 4] = [
     windows(1.0, 72 * 60, 6 * 60, Severity::Warning),
 ];
 
-/// A pair, given in minutes.
+/// Creates a pair of windows from their lengths in minutes.
 const fn windows(factor: f64, long: u64, short: u64, severity: Severity) -> BurnWindows {
     let (long, short) = (Duration::from_secs(60 * long), Duration::from_secs(60 * short));
     BurnWindows { factor, long, short, severity }
@@ -100,7 +100,7 @@ impl BurnRate {
             objective,
             by: Vec::new(),
             pairs: BURN_WINDOWS.to_vec(),
-            is_own: false,
+            is_custom: false,
             kept: DEFAULT_HISTORY_TIERS[DEFAULT_HISTORY_TIERS.len() - 1].1,
         }
     }
@@ -114,7 +114,7 @@ impl BurnRate {
 
     /// Sets the window pairs to use instead of [`BURN_WINDOWS`].
     pub fn windows(mut self, pairs: impl IntoIterator<Item = BurnWindows>) -> Self {
-        (self.pairs, self.is_own) = (pairs.into_iter().collect(), true);
+        (self.pairs, self.is_custom) = (pairs.into_iter().collect(), true);
         self
     }
 
@@ -128,7 +128,7 @@ impl BurnRate {
         self
     }
 
-    pub(super) fn draft(&self, name: &str) -> Result<Draft, Wrong> {
+    pub(super) fn draft(&self, name: &str) -> Result<Draft, SettingError> {
         let errors = Subject::selector("errors", &self.errors)?;
         let total = Subject::selector("total", &self.total)?;
         if !(0.0..1.0).contains(&self.objective) || self.objective == 0.0 {
@@ -136,11 +136,11 @@ impl BurnRate {
                 "{}: the objective must be greater than 0 and less than 1, such as 0.999 for 99.9 %",
                 self.objective
             );
-            return wrong("objective", reason);
+            return invalid("objective", reason);
         }
         for label in &self.by {
             if !is_label_name(label) {
-                return wrong("by", format!("{label:?} is not a valid label name"));
+                return invalid("by", format!("{label:?} is not a valid label name"));
             }
         }
         let budget = 1.0 - self.objective;
@@ -150,7 +150,7 @@ impl BurnRate {
         };
         let prefix = snake(name);
         let mut draft = Draft::default();
-        let mut record = |window: Duration| -> Result<String, Wrong> {
+        let mut record = |window: Duration| -> Result<String, SettingError> {
             let text = parts::window("windows", window)?;
             let name = format!("{prefix}:error_ratio:rate{text}");
             if !draft.records.iter().any(|(known, _)| *known == name) {
@@ -182,8 +182,8 @@ impl BurnRate {
         Ok(draft)
     }
 
-    /// The pairs that can be. One that cannot is an error if it is the program's own.
-    fn pairs(&self) -> Result<Vec<BurnWindows>, Wrong> {
+    /// Returns the usable pairs. An unusable pair is an error if it is a custom one.
+    fn pairs(&self) -> Result<Vec<BurnWindows>, SettingError> {
         let budget = 1.0 - self.objective;
         let mut fitting = Vec::new();
         for pair in &self.pairs {
@@ -207,13 +207,13 @@ impl BurnRate {
                 fitting.push(*pair);
                 continue;
             };
-            if self.is_own {
-                return wrong("windows", reason);
+            if self.is_custom {
+                return invalid("windows", reason);
             }
         }
         let (objective, kept) = (self.objective, self.kept);
         match fitting.is_empty() {
-            true => wrong(
+            true => invalid(
                 "windows",
                 format!(
                     "no window for the objective {objective} fits within the retention of {kept:?}"
@@ -224,7 +224,8 @@ impl BurnRate {
     }
 }
 
-/// To twelve digits: what is left of `14.4 * (1 - 0.999)` without the errors of binary fractions.
+/// Rounds to twelve digits, which removes the floating-point error from products such as `14.4 * (1
+/// - 0.999)`.
 fn rounded(value: f64) -> f64 {
     format!("{value:.11e}").parse().unwrap_or(value)
 }
@@ -233,7 +234,7 @@ fn percent(ratio: f64) -> String {
     format!("{} %", rounded(ratio * 100.0))
 }
 
-/// `RequestErrors` as `request_errors`.
+/// Converts `RequestErrors` to `request_errors`.
 fn snake(name: &str) -> String {
     let mut out = String::with_capacity(name.len() + 4);
     let mut before = '_';

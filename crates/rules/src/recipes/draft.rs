@@ -1,28 +1,28 @@
-//! A recipe's rules as texts, before they are parsed.
+//! A recipe's rules as text, before they are parsed.
 
 use super::Severity;
 
-/// What a recipe makes.
+/// The unparsed rules of a recipe.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Draft {
-    /// What is recorded first: names and expressions.
+    /// The names and expressions of the recording rules, which are evaluated first.
     pub(super) records: Vec<(String, String)>,
     pub(super) alerts: Vec<AlertDraft>,
 }
 
-/// An alert, as its recipe has it unless told otherwise.
+/// An alerting rule with the recipe's defaults.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct AlertDraft {
     pub(super) expr: String,
     pub(super) severity: Severity,
     pub(super) labels: Vec<(&'static str, String)>,
-    /// Templates.
+    /// This and `description` are templates.
     pub(super) summary: String,
     pub(super) description: String,
 }
 
 impl Draft {
-    /// One alert, and nothing recorded.
+    /// Creates a draft with one alert and no recording rules.
     pub(super) fn alert(
         severity: Severity,
         expr: String,

@@ -1,4 +1,4 @@
-//! [`RecipeError`]: which setting of a recipe is wrong.
+//! [`RecipeError`]: an invalid setting in a recipe.
 
 use std::fmt;
 
@@ -13,15 +13,15 @@ pub struct RecipeError {
     pub reason: String,
 }
 
-/// A setting, and what is wrong with it: a [`RecipeError`] without its recipe.
-pub(super) type Wrong = (String, String);
+/// A setting's name and the reason why it is invalid: a [`RecipeError`] without its recipe.
+pub(super) type SettingError = (String, String);
 
-pub(super) fn wrong<T>(setting: &str, reason: impl Into<String>) -> Result<T, Wrong> {
+pub(super) fn invalid<T>(setting: &str, reason: impl Into<String>) -> Result<T, SettingError> {
     Err((setting.to_owned(), reason.into()))
 }
 
 impl RecipeError {
-    pub(super) fn of(recipe: &str, (setting, reason): Wrong) -> RecipeError {
+    pub(super) fn of(recipe: &str, (setting, reason): SettingError) -> RecipeError {
         RecipeError { recipe: recipe.to_owned(), setting, reason }
     }
 }

@@ -1,7 +1,7 @@
-//! From recipes to rules, and from rules to a file.
+//! Converts recipes to rules and rule files.
 
 use super::draft::AlertDraft;
-use super::error::{Wrong, wrong};
+use super::error::{SettingError, invalid};
 use super::{Recipe, RecipeError, Severity, parts};
 use crate::file::{Group, Rule, RuleFile};
 use crate::template::Template;
@@ -17,12 +17,12 @@ impl Recipe {
     ///
     /// Returns an error that names the first invalid setting and says what was expected.
     pub fn rules(&self) -> Result<Vec<Rule>, RecipeError> {
-        self.read().map_err(|wrong| RecipeError::of(&self.name, wrong))
+        self.read().map_err(|error| RecipeError::of(&self.name, error))
     }
 
-    fn read(&self) -> Result<Vec<Rule>, Wrong> {
+    fn read(&self) -> Result<Vec<Rule>, SettingError> {
         if !is_label_name(&self.name) {
-            return wrong("name", no_name(&self.name, "an alert"));
+            return invalid("name", invalid_name(&self.name, "an alert"));
         }
         for (setting, span) in [("hold", self.hold), ("keep_firing", self.keep_firing)] {
             duration::format(span).map_err(|reason| (setting.to_owned(), reason))?;
@@ -41,7 +41,7 @@ impl Recipe {
         Ok(rules)
     }
 
-    fn alert(&self, draft: AlertDraft) -> Result<Rule, Wrong> {
+    fn alert(&self, draft: AlertDraft) -> Result<Rule, SettingError> {
         let severity: Severity = self.severity.unwrap_or(draft.severity);
         let own = draft.labels.into_iter().map(|(name, value)| (name.to_owned(), value));
         let mut labels: BTreeMap<String, String> = own.collect();
@@ -50,7 +50,7 @@ impl Recipe {
         if let Some(name) =
             ["alertname", METRIC_NAME].iter().find(|name| labels.contains_key(**name))
         {
-            return wrong(
+            return invalid(
                 "label",
                 format!("{name:?} is reserved for the generated rules: choose another name"),
             );
@@ -70,29 +70,30 @@ impl Recipe {
     }
 }
 
-/// Why something cannot have this name, which is to be one in any version of Prometheus.
-fn no_name(name: &str, of: &str) -> String {
+/// The error message for a name that is not valid in all versions of Prometheus.
+fn invalid_name(name: &str, of: &str) -> String {
     format!(
         "{name:?} is not a valid name for {of}: use letters, digits and _, and do not start with a digit"
     )
 }
 
-/// The expression as a whole: its parts were read before, but they may be too much together.
-pub(super) fn query(expr: &str) -> Result<Query, Wrong> {
+/// Parses a complete expression. Its parts are already validated, but together they may exceed a
+/// limit.
+pub(super) fn query(expr: &str) -> Result<Query, SettingError> {
     Query::parse(expr).map_err(|error| ("expression".to_owned(), format!("{expr:?}: {error}")))
 }
 
 fn templates(
     what: &str,
     texts: BTreeMap<String, String>,
-) -> Result<Vec<(String, Template)>, Wrong> {
+) -> Result<Vec<(String, Template)>, SettingError> {
     let read = texts.into_iter().map(|(name, text)| {
         if !is_label_name(&name) {
-            return wrong(what, no_name(&name, &format!("{what}s")));
+            return invalid(what, invalid_name(&name, &format!("{what}s")));
         }
         match Template::parse(&text) {
             Ok(template) => Ok((name, template)),
-            Err(reason) => wrong(what, format!("{name:?}: {reason}")),
+            Err(reason) => invalid(what, format!("{name:?}: {reason}")),
         }
     });
     read.collect()

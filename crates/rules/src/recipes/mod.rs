@@ -61,7 +61,7 @@ pub use error::RecipeError;
 pub use tachometer_engine::declare::{Bound, Severity};
 
 use draft::Draft;
-use error::Wrong;
+use error::SettingError;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -74,8 +74,8 @@ pub const ENGINE_SERIES: &str = "tachometer_generations_total";
 #[must_use = "a recipe has no effect until it is turned into rules: see `Recipe::rules` and `RuleFile::of_recipes`"]
 pub struct Recipe {
     name: String,
-    /// Its rules, or which of its settings cannot be.
-    draft: Result<Draft, Wrong>,
+    /// The recipe's rules, or its first invalid setting.
+    draft: Result<Draft, SettingError>,
     severity: Option<Severity>,
     hold: Duration,
     keep_firing: Duration,
@@ -85,7 +85,7 @@ pub struct Recipe {
 }
 
 impl Recipe {
-    fn new(name: impl Into<String>, draft: Result<Draft, Wrong>) -> Recipe {
+    fn new(name: impl Into<String>, draft: Result<Draft, SettingError>) -> Recipe {
         Recipe {
             name: name.into(),
             draft,

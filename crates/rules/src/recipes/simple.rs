@@ -1,23 +1,23 @@
-//! Recipes of one comparison each.
+//! Recipes that consist of a single comparison.
 
 use super::draft::Draft;
-use super::error::Wrong;
+use super::error::SettingError;
 use super::parts::{self, Subject};
 use super::{Bound, Recipe, Severity};
 use std::time::Duration;
 
-/// How the text of a recipe's subject is read.
-type Read = for<'a> fn(&str, &'a str) -> Result<Subject<'a>, Wrong>;
+/// A function that validates a recipe's subject.
+type Read = for<'a> fn(&str, &'a str) -> Result<Subject<'a>, SettingError>;
 const EXPRESSION: (&str, Read) = ("expression", Subject::new);
 const SERIES: (&str, Read) = ("series", Subject::selector);
 
 impl Recipe {
-    /// A recipe about `subject`.
-    fn about(
+    /// Creates a recipe by validating `subject` and passing it to `draft`.
+    fn with_subject(
         name: impl Into<String>,
         (setting, read): (&str, Read),
         subject: impl Into<String>,
-        draft: impl FnOnce(Subject<'_>) -> Result<Draft, Wrong>,
+        draft: impl FnOnce(Subject<'_>) -> Result<Draft, SettingError>,
     ) -> Recipe {
         Recipe::new(name, read(setting, &subject.into()).and_then(draft))
     }
@@ -29,12 +29,12 @@ impl Recipe {
         expression: impl Into<String>,
         bound: Bound,
     ) -> Recipe {
-        Recipe::about(name, EXPRESSION, expression, |subject| {
+        Recipe::with_subject(name, EXPRESSION, expression, |subject| {
             Ok(Draft::alert(
                 Severity::Warning,
                 format!("{} {}", subject.now(), comparison(bound)?),
-                format!("{} is {}", subject.quoted(), words(bound)),
-                format!("{{{{ $value | humanize }}}} is {} {}.", words(bound), bound.value()),
+                format!("{} is {}", subject.quoted(), describe(bound)),
+                format!("{{{{ $value | humanize }}}} is {} {}.", describe(bound), bound.value()),
             ))
         })
     }
@@ -42,7 +42,7 @@ impl Recipe {
     /// Alerts on each series that `expression` returns, regardless of its value. The default
     /// severity is warning.
     pub fn condition(name: impl Into<String>, expression: impl Into<String>) -> Recipe {
-        Recipe::about(name, EXPRESSION, expression, |subject| {
+        Recipe::with_subject(name, EXPRESSION, expression, |subject| {
             Ok(Draft::alert(
                 Severity::Warning,
                 subject.text.to_owned(),
@@ -67,8 +67,8 @@ impl Recipe {
     ) -> Recipe {
         // A rate over a window that is not full is too low.
         let needs_full_window = matches!(bound, Bound::Below(_) | Bound::AtMost(_));
-        // A selector: a rate of rates would take each fall for a restart.
-        Recipe::about(name, SERIES, series, |subject| {
+        // Require a selector, because a rate of rates would treat every decrease as a reset.
+        Recipe::with_subject(name, SERIES, series, |subject| {
             change("rate", subject, window, bound, needs_full_window)
         })
     }
@@ -87,9 +87,9 @@ impl Recipe {
         window: Duration,
         bound: Bound,
     ) -> Recipe {
-        // The slope of the first few samples says nothing.
+        // The slope of the first few samples is meaningless.
         let draft = |subject: Subject<'_>| change("deriv", subject, window, bound, true);
-        Recipe::about(name, ("series", Subject::new), series, draft)
+        Recipe::with_subject(name, ("series", Subject::new), series, draft)
     }
 
     /// Alerts if no series that matches the selector `series` had a sample within `window`. The
@@ -97,7 +97,7 @@ impl Recipe {
     ///
     /// The alert carries the labels of the selector's `=` matchers.
     pub fn absence(name: impl Into<String>, series: impl Into<String>, window: Duration) -> Recipe {
-        Recipe::about(name, SERIES, series, |subject| {
+        Recipe::with_subject(name, SERIES, series, |subject| {
             let window_text = parts::window("window", window)?;
             Ok(Draft::alert(
                 Severity::Critical,
@@ -120,7 +120,7 @@ impl Recipe {
         series: impl Into<String>,
         window: Duration,
     ) -> Recipe {
-        Recipe::about(name, SERIES, series, |subject| {
+        Recipe::with_subject(name, SERIES, series, |subject| {
             let window_text = parts::window("window", window)?;
             let range = subject.range(window, Duration::ZERO)?;
             Ok(Draft::alert(
@@ -151,7 +151,7 @@ impl Recipe {
     /// This alert only works if rules are still evaluated while the engine is stuck; see
     /// [`Rules::evaluate`](crate::Rules::evaluate).
     pub fn stale_data(name: impl Into<String>, series: impl Into<String>, age: Duration) -> Recipe {
-        Recipe::about(name, SERIES, series, |subject| {
+        Recipe::with_subject(name, SERIES, series, |subject| {
             let age_text = parts::window("age", age)?;
             Ok(Draft::alert(
                 Severity::Critical,
@@ -172,7 +172,7 @@ fn change(
     window: Duration,
     bound: Bound,
     needs_full_window: bool,
-) -> Result<Draft, Wrong> {
+) -> Result<Draft, SettingError> {
     let window_text = parts::window("window", window)?;
     let range = subject.range(window, Duration::ZERO)?;
     let mut expr = format!("{function}({range}) {}", comparison(bound)?);
@@ -185,18 +185,18 @@ fn change(
         format!("{} changes too fast or too slowly", subject.quoted()),
         format!(
             "The value changed by {{{{ $value | humanize }}}} per second over {window_text}, which is {} {}.",
-            words(bound),
+            describe(bound),
             bound.value()
         ),
     ))
 }
 
-/// The right side of a comparison, with its operator.
-fn comparison(bound: Bound) -> Result<String, Wrong> {
+/// Formats the operator and the right operand of a comparison.
+fn comparison(bound: Bound) -> Result<String, SettingError> {
     Ok(format!("{} {}", bound.operator(), parts::number("bound", bound.value())?))
 }
 
-fn words(bound: Bound) -> &'static str {
+fn describe(bound: Bound) -> &'static str {
     match bound {
         Bound::Above(_) => "above",
         Bound::AtLeast(_) => "at or above",

@@ -16,11 +16,11 @@ const DUPLICATED_BYTES: usize = 2 << 20;
 /// The size of a series and its map entry, apart from labels and samples.
 const SERIES_BYTES: usize = 256;
 
-/// How many milliseconds rules look back.
+/// How far back rules read each metric, in milliseconds.
 #[derive(Debug, Default)]
 pub(crate) struct Reach {
     by_name: HashMap<String, i64>,
-    /// Of selectors without a metric name.
+    /// The reach of selectors without a metric name.
     unnamed: i64,
 }
 

@@ -1,12 +1,12 @@
-//! Numbers and `printf` as Go writes them.
+//! Go-compatible number formatting and `printf`.
 
 use super::value::Value;
 
 /// The largest width or precision. Go's limit is a million.
-const WIDEST: usize = 1_000;
+const MAX_WIDTH: usize = 1_000;
 
-/// `%g`: with an exponent where it is below -4, or not below the precision (6 for as many digits as needed, which is
-/// `%v`).
+/// Formats like `%g`, with an exponent if that is below -4 or at least the precision. Without a
+/// precision, as for `%v`, it uses the shortest exact digits and a threshold of 6.
 pub(crate) fn general(value: f64, precision: Option<usize>) -> String {
     match value {
         _ if value.is_nan() => return "NaN".to_owned(),
@@ -28,7 +28,8 @@ pub(crate) fn general(value: f64, precision: Option<usize>) -> String {
     }
 }
 
-/// Mantissa and exponent, with as many decimals as given or needed.
+/// Returns the mantissa and the exponent. The mantissa has `decimals` digits after the point, or as
+/// many as it needs.
 fn scientific(value: f64, decimals: Option<usize>) -> (String, i32) {
     let text = match decimals {
         Some(decimals) => format!("{value:.decimals$e}"),
@@ -38,7 +39,7 @@ fn scientific(value: f64, decimals: Option<usize>) -> (String, i32) {
     (mantissa.to_owned(), exponent.parse().unwrap_or(0))
 }
 
-/// Without zeros at the end of its decimals.
+/// Removes trailing zeros from the fractional part.
 fn trimmed(text: &str) -> &str {
     match text.contains('.') {
         true => text.trim_end_matches('0').trim_end_matches('.'),
@@ -46,21 +47,21 @@ fn trimmed(text: &str) -> &str {
     }
 }
 
-/// An exponent, of at least two digits.
+/// Formats an exponent with at least two digits.
 fn power(exponent: i32) -> String {
     let sign = if exponent < 0 { '-' } else { '+' };
     format!("e{sign}{:02}", exponent.abs())
 }
 
-/// A verb without its letter.
+/// The flags, width and precision of a formatting verb.
 struct Verb<'a> {
-    /// Of `-+0 #`.
+    /// Any of `-+0 #`.
     flags: &'a str,
     width: usize,
     precision: Option<usize>,
 }
 
-/// `printf`.
+/// Go's `fmt.Sprintf`.
 pub(crate) fn printf(format: &str, args: &[Value]) -> String {
     let mut out = String::new();
     let mut rest = format;
@@ -82,7 +83,7 @@ pub(crate) fn printf(format: &str, args: &[Value]) -> String {
         out += &match letter {
             '%' => "%".to_owned(),
             _ => match args.next() {
-                Some(arg) => one(letter, &verb, arg),
+                Some(arg) => format_arg(letter, &verb, arg),
                 None => format!("%!{letter}(MISSING)"),
             },
         };
@@ -99,10 +100,10 @@ fn number(rest: &mut &str) -> Option<usize> {
     let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
     let number = rest[..digits].parse::<usize>().ok();
     *rest = &rest[digits..];
-    number.map(|number| number.min(WIDEST))
+    number.map(|number| number.min(MAX_WIDTH))
 }
 
-fn one(letter: char, verb: &Verb<'_>, arg: &Value) -> String {
+fn format_arg(letter: char, verb: &Verb<'_>, arg: &Value) -> String {
     let text = match (letter, arg) {
         ('v' | 'g', Value::Float(value)) => signed(verb, general(*value, verb.precision)),
         ('f' | 'F' | 'e', Value::Float(value)) if !value.is_finite() => {
@@ -118,11 +119,11 @@ fn one(letter: char, verb: &Verb<'_>, arg: &Value) -> String {
         ('v' | 'd', Value::Int(value)) | ('d', Value::Named(value, _)) => {
             signed(verb, value.to_string())
         }
-        ('v' | 's', Value::Text(text)) => cut(text, verb.precision),
+        ('v' | 's', Value::Text(text)) => truncate(text, verb.precision),
         ('v', other) => other.plain(),
         ('s', Value::Map(_) | Value::List(_) | Value::Histogram(_)) => arg.plain(),
         ('s', Value::Time(_) | Value::Span(..) | Value::Named(..)) => arg.plain(),
-        ('q', Value::Text(text)) => format!("{:?}", cut(text, verb.precision)),
+        ('q', Value::Text(text)) => format!("{:?}", truncate(text, verb.precision)),
         ('t', Value::Bool(value)) => value.to_string(),
         ('T', other) => other.type_name().to_owned(),
         ('x', Value::Int(value)) => format!("{value:x}"),
@@ -140,7 +141,7 @@ fn one(letter: char, verb: &Verb<'_>, arg: &Value) -> String {
 }
 
 /// The first `precision` characters.
-fn cut(text: &str, precision: Option<usize>) -> String {
+fn truncate(text: &str, precision: Option<usize>) -> String {
     text.chars().take(precision.unwrap_or(usize::MAX)).collect()
 }
 

@@ -10,36 +10,35 @@ use tachometer_limits::MAX_TEMPLATE_BYTES;
 use tachometer_query::Labels;
 use tachometer_query::duration;
 
-/// A function: its name, and how many arguments it takes, at least and at most.
+/// A function's name, and its minimum and maximum number of arguments.
 #[derive(Clone, Debug)]
 pub(crate) struct Function {
     pub(crate) name: String,
     pub(crate) args: (usize, usize),
 }
 
-/// The function of a name.
+/// Looks up a function by name.
 pub(crate) fn find(name: &str) -> Result<Function, String> {
-    /// Any number.
-    const MANY: usize = usize::MAX;
+    const UNLIMITED: usize = usize::MAX;
     let args = match name {
         "externalURL" | "now" | "pathPrefix" => (0, 0),
-        "args" | "html" | "js" | "print" | "println" | "urlquery" => (0, MANY),
+        "args" | "html" | "js" | "print" | "println" | "urlquery" => (0, UNLIMITED),
         "first" | "graphLink" | "humanize" | "humanize1024" | "humanizeDuration"
         | "humanizePercentage" | "humanizeTimestamp" | "len" | "not" | "parseDuration"
         | "query" | "safeHtml" | "stripDomain" | "stripPort" | "strvalue" | "tableLink"
         | "title" | "toDuration" | "toLower" | "toTime" | "toUpper" | "urlQueryEscape"
         | "value" => (1, 1),
         "slice" => (1, 4),
-        "and" | "call" | "index" | "or" | "printf" => (1, MANY),
+        "and" | "call" | "index" | "or" | "printf" => (1, UNLIMITED),
         "ge" | "gt" | "label" | "le" | "lt" | "match" | "ne" | "sortByLabel" => (2, 2),
-        "eq" => (2, MANY),
+        "eq" => (2, UNLIMITED),
         "reReplaceAll" => (3, 3),
         _ => return Err(format!("function {name:?} not defined")),
     };
     Ok(Function { name: name.to_owned(), args })
 }
 
-/// Calls a function; the number of arguments is right.
+/// Calls a function. The caller has checked the number of arguments.
 pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value, String> {
     let text = |index: usize| -> Result<&str, String> {
         match &args[index] {
@@ -49,15 +48,15 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
     };
     let failed = |reason: String| format!("error calling {name}: {reason}");
     let result = match name {
-        // The argument that decided, or else the last.
+        // The caller short-circuits, so the result is the last argument.
         "and" | "or" => Ok(args[args.len() - 1].clone()),
         "print" => Ok(Value::Text(print(args))),
         "println" => Ok(Value::Text(joined(args) + "\n")),
         "printf" => Ok(Value::Text(printf(text(0)?, &args[1..]))),
         "html" => Ok(Value::Text(html(&print(args)))),
         "urlquery" => Ok(Value::Text(url_query(&print(args)))),
-        "js" => Ok(Value::Text(script(&print(args)))),
-        // No value is a function.
+        "js" => Ok(Value::Text(escape_js(&print(args)))),
+        // Templates have no function values, so this always fails.
         "call" => Err(match &args[0] {
             Value::Nil => "call of nil".to_owned(),
             other => format!("non-function of type {}", other.type_name()),
@@ -155,12 +154,12 @@ fn sample(value: &Value) -> Result<(&Labels, &Value), String> {
     }
 }
 
-/// A label's value, or the empty text.
+/// Returns a label's value, or the empty string.
 pub(super) fn label(labels: &Labels, name: &str) -> Value {
     Value::Text(labels.get(name).unwrap_or_default().to_owned())
 }
 
-/// Go's `fmt.Sprint`: a space only between arguments that are both no texts.
+/// Go's `fmt.Sprint`, which adds a space between two arguments if neither is a string.
 fn print(args: &[Value]) -> String {
     let mut out = String::new();
     let mut after_text = true;
@@ -203,7 +202,7 @@ fn compare(name: &str, args: &[Value]) -> Result<bool, String> {
         "ne" => first != Some(Ordering::Equal),
         "lt" => first == Some(Ordering::Less),
         "le" => first.is_some_and(Ordering::is_le),
-        // Go has these as the opposites of `le` and `lt`: of NaN they are true.
+        // Go defines these as the negations of `le` and `lt`, so they are true for NaN.
         "gt" => !first.is_some_and(Ordering::is_le),
         _ => first != Some(Ordering::Less),
     })
@@ -260,7 +259,8 @@ fn regex(pattern: &str) -> Result<regex::Regex, String> {
     regex.map_err(|error| format!("regular expression {pattern:?}: {error}"))
 }
 
-/// The first letter of each word in upper case. One mark between letters, as in `host.name` and `don't`, ends no word.
+/// Capitalizes each word. A single punctuation mark between letters, as in `host.name` and `don't`,
+/// does not end a word.
 fn title(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     let (mut is_within, mut was_mark) = (false, false);
@@ -279,13 +279,13 @@ fn title(text: &str) -> String {
     out
 }
 
-/// A host, and its port with the colon.
+/// Splits an address into its host and its port, including the colon.
 fn host_port(text: &str) -> (&str, &str) {
     match text.rsplit_once(':') {
         Some((host, _)) if host.starts_with('[') && host.ends_with(']') => {
             (&host[1..host.len() - 1], &text[host.len()..])
         }
-        // More than one colon is an address of IPv6 without a port.
+        // Several colons indicate an IPv6 address without a port.
         Some((host, _)) if !host.contains([':', '[', ']']) => (host, &text[host.len()..]),
         _ => (text, ""),
     }
@@ -304,8 +304,8 @@ fn html(text: &str) -> String {
     text.replace('<', "&lt;").replace('>', "&gt;").replace('\0', "\u{fffd}")
 }
 
-/// As a part of a text in JavaScript.
-fn script(text: &str) -> String {
+/// Escapes text for a JavaScript string.
+fn escape_js(text: &str) -> String {
     let escaped = text.chars().map(|c| match c {
         '\\' | '\'' | '"' => format!("\\{c}"),
         '<'

@@ -1,10 +1,10 @@
-//! Numbers as people read them: the functions that begin with `humanize`.
+//! The `humanize` family of template functions.
 
 use super::format::general;
 use super::time;
 use super::value::Value;
 
-/// A number, as it is or in a text.
+/// Converts a number, a duration or a numeric string to a float.
 pub(super) fn number(value: &Value) -> Result<f64, String> {
     match value {
         Value::Float(value) => Ok(*value),
@@ -18,7 +18,7 @@ pub(super) fn number(value: &Value) -> Result<f64, String> {
     }
 }
 
-/// The functions that begin with `humanize`.
+/// Calls the function `name` of the `humanize` family.
 pub(super) fn humanize(name: &str, value: f64) -> Result<String, String> {
     let plain = || general(value, Some(4));
     Ok(match name {
@@ -43,11 +43,11 @@ pub(super) fn humanize(name: &str, value: f64) -> Result<String, String> {
             }
         }
         // `humanizeTimestamp`
-        _ => time::shown(time::of_seconds(value)?),
+        _ => time::format_default(time::of_seconds(value)?),
     })
 }
 
-/// A value with the prefix of its magnitude.
+/// Formats a value with an SI prefix.
 fn scaled(mut value: f64) -> String {
     if value.abs() >= 1.0 {
         return large(value, 1000.0, ["k", "M", "G", "T", "P", "E", "Z", "Y"]);

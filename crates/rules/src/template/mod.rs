@@ -1,7 +1,9 @@
-//! Templates of labels and annotations: Go's `text/template` with the functions of Prometheus 3.14.
+//! Templates for labels and annotations: Go's `text/template` with the functions of Prometheus
+//! 3.14.
 //!
-//! `parse` makes a tree of the text, `run` goes through it with `functions`: Go's own, and those that Prometheus adds, of which
-//! `humanize` and `time` have the larger ones. `format` prints numbers as Go does.
+//! `parse` builds a syntax tree, and `run` evaluates it. `functions` has Go's built-in functions
+//! and Prometheus's additions; the larger ones are in `humanize` and `time`. `format` prints
+//! numbers as Go does.
 
 mod format;
 mod functions;
@@ -22,47 +24,46 @@ use tree::Item;
 pub(crate) struct Template {
     text: Arc<str>,
     items: Arc<[Item]>,
-    /// What `define` and `block` name.
+    /// The templates declared with `define` and `block`.
     defined: Arc<BTreeMap<String, Vec<Item>>>,
 }
 
-/// What a template is expanded with.
+/// The inputs for expanding a template.
 pub(crate) struct Data<'a> {
-    /// The name that errors have: `__alert_` and that of the rule.
+    /// The template's name in errors: `__alert_` followed by the rule's name.
     pub(crate) name: &'a str,
     /// `$labels`
     pub(crate) labels: &'a Labels,
     /// `$value`
     pub(crate) value: &'a Sample,
-    /// When the rule is evaluated, in milliseconds since 1970.
+    /// The evaluation time, in milliseconds since the Unix epoch.
     pub(crate) now_ms: i64,
     /// `$externalLabels`
     pub(crate) external_labels: &'a Labels,
     /// `$externalURL`
     pub(crate) external_url: &'a str,
-    /// Evaluates the function `query`.
+    /// Implements the `query` function.
     pub(crate) query: &'a dyn Fn(&str) -> Result<Vec<InstantSample>, String>,
 }
 
 impl Template {
-    /// Reads a template.
     pub(crate) fn parse(text: &str) -> Result<Template, String> {
         let (items, defined) = parse::parse(text)?;
         Ok(Template { text: text.into(), items: items.into(), defined: Arc::new(defined) })
     }
 
-    /// A text that expands to itself.
+    /// Creates a template that expands to `text` unchanged.
     pub(crate) fn plain(text: &str) -> Template {
         let items = Arc::from([Item::Text(text.to_owned())]);
         Template { text: text.into(), items, defined: Arc::default() }
     }
 
-    /// As it was written.
+    /// Returns the source text.
     pub(crate) fn text(&self) -> &str {
         &self.text
     }
 
-    /// Expands it. As in Prometheus, an error becomes part of the text.
+    /// Expands the template. As in Prometheus, an error becomes the expanded text.
     pub(crate) fn expand(&self, data: &Data<'_>) -> String {
         run::run(self, data).unwrap_or_else(|error| format!("<error expanding template: {error}>"))
     }

@@ -10,20 +10,20 @@ use tachometer_query::literal::quoted;
 
 const SPACES: [char; 4] = [' ', '\t', '\r', '\n'];
 
-/// A control word whose `end` has not come.
+/// A control structure whose `end` has not been reached.
 struct Frame<'a> {
     /// `if`, `with`, `range`, `define` or `block`.
     word: &'a str,
     pipe: Pipe,
-    /// Of a template that it defines: its name, and the variables around it.
+    /// If it defines a template: that template's name, and the variables of the enclosing scope.
     defines: Option<(String, Vec<String>)>,
-    /// What stands before it.
+    /// The items that precede it.
     before: Vec<Item>,
-    /// What stands between it and `else`, once that came.
+    /// The items of its first branch, once `else` has been reached.
     then: Option<Vec<Item>>,
-    /// How many variables there were before it, and how many there are before its body.
+    /// The number of variables in scope before it, and at the start of its body.
     variables: (usize, usize),
-    /// Written as `else if` or `else with`: shares the `end` of the one before.
+    /// Whether it is an `else if` or `else with`, which shares the enclosing frame's `end`.
     chained: bool,
 }
 
@@ -56,7 +56,7 @@ impl<'a> Parser<'a> {
         self.text.get(self.at..).unwrap_or_default()
     }
 
-    /// Goes past `text` if that is next; whether it is.
+    /// Consumes `text` if it is next, and returns `true` in that case.
     fn eat(&mut self, text: &str) -> bool {
         let is_next = self.rest().starts_with(text);
         self.at += if is_next { text.len() } else { 0 };
@@ -67,7 +67,7 @@ impl<'a> Parser<'a> {
         self.at = self.text.len() - self.rest().trim_start_matches(SPACES).len();
     }
 
-    /// Goes past the word that is next, which may be empty.
+    /// Consumes and returns the next word, which may be empty.
     fn word(&mut self) -> &'a str {
         let rest = self.rest();
         let end = rest.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(rest.len());
@@ -108,7 +108,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// The end of an action; whether it trims what follows.
+    /// Consumes the end of an action. Returns `true` if it trims the following whitespace.
     fn close(&mut self) -> Result<bool, String> {
         self.spaces();
         if self.text[..self.at].ends_with(SPACES) && self.eat("-}}") {
@@ -162,7 +162,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// A template's name in quotes, and its pipeline, if there is one.
+    /// Parses a quoted template name and an optional pipeline.
     fn named(&mut self) -> Result<(String, Pipe), String> {
         self.spaces();
         let at = self.at;
@@ -185,7 +185,7 @@ impl<'a> Parser<'a> {
         if (word == "block") == pipe.commands.is_empty() {
             return self.fail("define takes only a name, and block takes a name and a value");
         }
-        // It has no variables but `$`.
+        // Only `$` is in scope within a defined template.
         let defines = Some((name, mem::replace(&mut self.variables, vec![String::new()])));
         let before = mem::take(&mut self.items);
         let (then, variables, chained) = (None, (1, 1), false);
@@ -211,8 +211,8 @@ impl<'a> Parser<'a> {
     }
 
     fn otherwise(&mut self) -> Result<(), String> {
-        let takes_it = |frame: &&mut Frame<'_>| frame.then.is_none() && frame.defines.is_none();
-        let Some(frame) = self.frames.last_mut().filter(takes_it) else {
+        let accepts_else = |frame: &&mut Frame<'_>| frame.then.is_none() && frame.defines.is_none();
+        let Some(frame) = self.frames.last_mut().filter(accepts_else) else {
             return self.fail("unexpected {{else}}");
         };
         frame.then = Some(mem::take(&mut self.items));
@@ -284,7 +284,8 @@ impl<'a> Parser<'a> {
         Ok(Pipe { variables, declares, commands, at })
     }
 
-    /// `$x :=`, `$i, $x :=`, `$x =`
+    /// Parses `$x :=`, `$i, $x :=` or `$x =`. Returns the names, and whether they are newly
+    /// declared.
     fn declarations(&mut self) -> Result<(Vec<String>, bool), String> {
         let start = self.at;
         let mut names = Vec::new();
@@ -314,7 +315,7 @@ impl<'a> Parser<'a> {
         }
     }
 
-    /// At least one argument.
+    /// Parses a command, which has at least one argument.
     fn command(&mut self, depth: usize) -> Result<Command, String> {
         let (at, mut end, mut args) = (self.at, self.at, Vec::new());
         loop {
@@ -404,7 +405,7 @@ impl<'a> Parser<'a> {
         Ok(Arg { kind, fields, at, end: self.at, place })
     }
 
-    /// A number, as Go writes them.
+    /// Parses a Go number literal.
     fn number(&mut self) -> Result<Value, String> {
         let rest = self.rest();
         let (sign, digits) = rest.split_at(usize::from(rest.starts_with(['+', '-'])));

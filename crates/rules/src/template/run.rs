@@ -10,32 +10,33 @@ use tachometer_query::literal::quoted;
 /// Prometheus puts this before each template, and counts columns in errors from its start.
 const PREFIX: &str = "{{$labels := .Labels}}{{$externalLabels := .ExternalLabels}}{{$externalURL := .ExternalURL}}{{$value := .Value}}";
 
-/// Why the items of a loop end.
+/// The control flow after a list of items.
 enum Flow {
-    On,
+    Next,
     Break,
     Continue,
 }
 
-/// An error with its place.
+/// An error and its position.
 pub(crate) struct Failure {
     place: usize,
     at: usize,
     end: usize,
     reason: String,
-    /// The template, if it is one that the text defines.
+    /// The name of the defined template in which it occurred, if any.
     within: Option<String>,
-    /// It is about a call of another template, which begins there with its name.
+    /// Whether the error concerns a call of another template. The position is then that of its
+    /// name.
     is_call: bool,
 }
 
 impl Failure {
-    /// At its own beginning.
+    /// Creates an error that is reported at the start of its span.
     fn new(at: usize, end: usize, reason: String) -> Failure {
         Failure { place: at, at, end, reason, within: None, is_call: false }
     }
 
-    /// At an argument; of a pipeline in parentheses, at what was looked at last.
+    /// Creates an error at an argument or, for a parenthesized pipeline, at its last argument.
     fn of(arg: &Arg, reason: String) -> Failure {
         if let ArgKind::Pipe(pipe) = &arg.kind
             && let Some(last) = pipe.commands.last().and_then(|command| command.args.last())
@@ -49,14 +50,14 @@ impl Failure {
 struct Run<'a> {
     template: &'a Template,
     data: &'a Data<'a>,
-    /// Actions that are being expanded within others.
+    /// The current nesting depth of actions.
     depth: usize,
     variables: Vec<(String, Value)>,
     out: String,
     steps: usize,
 }
 
-/// Expands a template; an error is worded as Prometheus words it.
+/// Expands a template. Errors are worded as in Prometheus.
 pub(crate) fn run(template: &Template, data: &Data<'_>) -> Result<String, String> {
     let variables = [
         ("", Value::Root),
@@ -102,7 +103,7 @@ impl Run<'_> {
             return Err(Failure::new(at, at, reason));
         }
         self.out.push_str(text);
-        Ok(Flow::On)
+        Ok(Flow::Next)
     }
 
     fn items(&mut self, items: &[Item], dot: &Value) -> Result<Flow, Failure> {
@@ -123,7 +124,7 @@ impl Run<'_> {
                         let nothing = (value == Value::Nil).then(|| "<no value>".to_owned());
                         self.print(&nothing.unwrap_or_else(|| value.plain()), pipe.at)?;
                     }
-                    // What it declares stays.
+                    // Variables that it declares stay in scope.
                     continue;
                 }
                 Item::If(pipe, then, otherwise) | Item::With(pipe, then, otherwise) => {
@@ -143,14 +144,14 @@ impl Run<'_> {
                 Item::Continue => Flow::Continue,
             };
             self.variables.truncate(depth);
-            if !matches!(flow, Flow::On) {
+            if !matches!(flow, Flow::Next) {
                 return Ok(flow);
             }
         }
-        Ok(Flow::On)
+        Ok(Flow::Next)
     }
 
-    /// Expands another template, which sees nothing but its `.`.
+    /// Expands another template, whose only input is its `.`.
     fn call(&mut self, name: &str, pipe: &Pipe, dot: &Value) -> Result<(), Failure> {
         let template = self.template;
         let name_end = || {
@@ -194,7 +195,7 @@ impl Run<'_> {
                 args.into_iter().map(|(name, value)| (Value::Text(name), value)).collect()
             }
             Value::Int(count) if pipe.variables.len() < 2 => {
-                // One more than may be taken, which then says so.
+                // Allow one step beyond the limit, so that exceeding it is reported.
                 let count = count.clamp(0, MAX_TEMPLATE_STEPS as i64 + 1);
                 (0..count).map(|number| (Value::Nil, Value::Int(number))).collect()
             }
@@ -219,7 +220,7 @@ impl Run<'_> {
         let depth = self.variables.len();
         for (key, item) in pairs {
             self.step(pipe.at, pipe.at)?;
-            // The last variable is the item, one before it the key.
+            // The last variable gets the item, and a preceding one gets the key.
             for (name, value) in pipe.variables.iter().rev().zip([item.clone(), key]) {
                 self.set(name, value, pipe.declares);
             }
@@ -229,7 +230,7 @@ impl Run<'_> {
                 break;
             }
         }
-        Ok(Flow::On)
+        Ok(Flow::Next)
     }
 
     fn set(&mut self, name: &str, value: Value, declares: bool) {
@@ -290,7 +291,7 @@ impl Run<'_> {
             }
             return self.arg(first, dot);
         };
-        // The value that decides `and` or `or`: they evaluate no more arguments than they must.
+        // The truth value on which `and` or `or` short-circuits.
         let decisive = match function.name.as_str() {
             "and" => Some(false),
             "or" => Some(true),

@@ -1,4 +1,4 @@
-//! Times and spans of templates, as Go's package `time` shows and formats them; all times are UTC.
+//! Times and durations in templates, formatted as by Go's `time` package. All times are UTC.
 
 use super::value::Value;
 use jiff::SignedDuration;
@@ -24,10 +24,10 @@ const MONTHS: [&str; 12] = [
 const WEEKDAYS: [&str; 7] =
     ["Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"];
 
-/// How a time is printed.
+/// The default layout for times.
 const PLAIN: &str = "2006-01-02 15:04:05.999999999 -0700 MST";
 
-/// What a layout may have, longer ones before those that they begin with.
+/// The elements of a layout. Each precedes any element that is a prefix of it.
 const CHUNKS: [&str; 32] = [
     "January", "Jan", "Monday", "Mon", "MST", "2006", "_2006", "__2", "_2", "002", "01", "02",
     "03", "04", "05", "06", "15", "PM", "pm", "-07:00", "-0700", "-07", "Z07:00", "Z0700", "Z07",
@@ -91,7 +91,7 @@ fn format(ns: i64, layout: &str) -> String {
     while let Some(first) = rest.chars().next() {
         let chunk = CHUNKS.iter().find(|chunk| rest.starts_with(**chunk)).copied();
         let after = &rest[chunk.map_or(first.len_utf8(), str::len)..];
-        // Decimals of the second: as many as there are zeros, or as needed up to as many as there are nines.
+        // Fractional seconds: zeros give a fixed number of digits, and nines a maximum.
         let digit = after.chars().next().filter(|digit| matches!(digit, '0' | '9'));
         let count = after.chars().take_while(|c| Some(*c) == digit).count();
         let is_fraction = count > 0 && !after[count..].starts_with(|c: char| c.is_ascii_digit());
@@ -99,15 +99,15 @@ fn format(ns: i64, layout: &str) -> String {
         match chunk {
             Some("." | ",") if is_fraction => {
                 let decimals = format!("{:09}", time.subsec_nanosecond());
-                let shown = &decimals[..count.min(9)];
-                let shown = if digit == Some('9') { shown.trim_end_matches('0') } else { shown };
-                if !shown.is_empty() {
+                let digits = &decimals[..count.min(9)];
+                let digits = if digit == Some('9') { digits.trim_end_matches('0') } else { digits };
+                if !digits.is_empty() {
                     out.push(first);
-                    out += shown;
+                    out += digits;
                 }
                 rest = &after[count..];
             }
-            // `Mont` is no month, `Janet` neither.
+            // `Month` and `Janet` are literal text.
             Some("Jan" | "Mon") if after.starts_with(|c: char| c.is_ascii_lowercase()) => {
                 out += chunk.unwrap_or_default();
             }
@@ -118,13 +118,13 @@ fn format(ns: i64, layout: &str) -> String {
     out
 }
 
-/// As a time is printed.
-pub(crate) fn shown(ns: i64) -> String {
+/// Go's `Time.String`.
+pub(crate) fn format_default(ns: i64) -> String {
     format(ns, PLAIN)
 }
 
-/// As a span is printed: `1h0m3.5s`, `1.5ms`.
-pub(crate) fn shown_span(ns: i64) -> String {
+/// Go's `Duration.String`, such as `1h0m3.5s` or `1.5ms`.
+pub(crate) fn format_duration(ns: i64) -> String {
     let (sign, ns) = (if ns < 0 { "-" } else { "" }, ns.unsigned_abs());
     let in_unit = |unit: u64| ns as f64 / unit as f64;
     let (minutes, seconds) = (ns / 60_000_000_000, (ns % 60_000_000_000) as f64 / 1e9);
@@ -140,7 +140,8 @@ pub(crate) fn shown_span(ns: i64) -> String {
     sign.to_owned() + &text
 }
 
-/// Seconds since 1970 as a time, of whole milliseconds as Prometheus has them.
+/// Converts seconds since the Unix epoch to nanoseconds, truncated to milliseconds as in
+/// Prometheus.
 pub(crate) fn of_seconds(seconds: f64) -> Result<i64, String> {
     let ns = seconds * 1e9;
     match ns {
@@ -153,7 +154,7 @@ pub(crate) fn of_seconds(seconds: f64) -> Result<i64, String> {
     }
 }
 
-/// Calls a method of a time or a span. `None` if it has none of this name.
+/// Calls a method of a time or a duration. Returns `None` if there is no such method.
 pub(crate) fn call(value: &Value, name: &str, args: &[Value]) -> Option<Result<Value, String>> {
     let wants = match (value, name) {
         (Value::Time(_), "Add" | "After" | "Before" | "Equal" | "Format" | "Sub") => 1,
@@ -191,7 +192,7 @@ pub(crate) fn call(value: &Value, name: &str, args: &[Value]) -> Option<Result<V
     Some(Ok(result))
 }
 
-/// What a method without arguments gives; nothing that counts, of one that has some.
+/// Calls a method without arguments. For a method that takes arguments, it returns a placeholder.
 fn method(value: &Value, name: &str) -> Option<Value> {
     Some(match value {
         Value::Time(ns) => {
@@ -212,7 +213,7 @@ fn method(value: &Value, name: &str) -> Option<Value> {
                 "UnixMicro" => Value::Int(ns.div_euclid(1_000)),
                 "UnixNano" => Value::Int(*ns),
                 "UTC" => Value::Time(*ns),
-                "String" => Value::Text(shown(*ns)),
+                "String" => Value::Text(format_default(*ns)),
                 "Add" | "AddDate" | "After" | "Before" | "Equal" | "Format" | "Sub" => Value::Nil,
                 _ => return None,
             }
@@ -225,7 +226,7 @@ fn method(value: &Value, name: &str) -> Option<Value> {
             "Microseconds" => Value::Int(ns / 1_000),
             "Nanoseconds" => Value::Int(*ns),
             "Abs" => Value::Span(ns.saturating_abs(), false),
-            "String" => Value::Text(shown_span(*ns)),
+            "String" => Value::Text(format_duration(*ns)),
             _ => return None,
         },
         _ => return None,
@@ -244,7 +245,7 @@ mod tests {
             "February Feb Saturday Sat UTC 2001 _2001 01 034  34 02 2 03  3 3 04 04 4 05 5 06 6 AM am +00:00 Z .007"
         );
         assert_eq!(format(0, "03 3 4 5 PM"), "12 12 0 0 AM");
-        assert_eq!(shown(-1), "1969-12-31 23:59:59.999999999 +0000 UTC");
+        assert_eq!(format_default(-1), "1969-12-31 23:59:59.999999999 +0000 UTC");
         assert_eq!(format(i64::MIN, "2006-01-02 06"), "1677-09-21 77");
         assert_eq!(format(i64::MAX, "2006-01-02 3pm"), "2262-04-11 11pm");
     }

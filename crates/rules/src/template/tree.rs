@@ -12,18 +12,19 @@ pub(crate) enum Item {
     If(Pipe, Vec<Item>, Vec<Item>),
     With(Pipe, Vec<Item>, Vec<Item>),
     Range(Pipe, Vec<Item>, Vec<Item>),
-    /// Another template by its name, with its `.`, of which there may be none.
+    /// A call of a named template, with an optional pipeline for its `.`.
     Call(String, Pipe),
     Break,
     Continue,
 }
 
-/// A pipeline, which may be empty: each command takes the result of the one before; variables get the last result.
+/// A possibly empty pipeline. Each command receives the previous result, and the variables receive
+/// the last.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pipe {
     /// Names without `$`.
     pub(crate) variables: Vec<String>,
-    /// Whether they are new, and not only assigned.
+    /// Whether the variables are declared rather than assigned.
     pub(crate) declares: bool,
     pub(crate) commands: Vec<Command>,
     pub(crate) at: usize,
@@ -32,7 +33,7 @@ pub(crate) struct Pipe {
 #[derive(Clone, Debug)]
 pub(crate) struct Command {
     pub(crate) args: Vec<Arg>,
-    /// Where it is in the template, for errors.
+    /// The byte offset in the template, for errors.
     pub(crate) at: usize,
     pub(crate) end: usize,
 }
@@ -40,17 +41,17 @@ pub(crate) struct Command {
 #[derive(Clone, Debug)]
 pub(crate) struct Arg {
     pub(crate) kind: ArgKind,
-    /// Fields of it: `.x.y`
+    /// Field accesses, as in `.x.y`.
     pub(crate) fields: Vec<String>,
     pub(crate) at: usize,
     pub(crate) end: usize,
-    /// Its position in Go's errors: that of the field after the first word.
+    /// The position that Go reports in errors: that of the field after the first word.
     pub(crate) place: usize,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) enum ArgKind {
-    /// `.`, or fields of it.
+    /// `.`, possibly followed by fields.
     Dot,
     /// A literal, which takes no argument from a pipeline and has no fields.
     Constant(Value),

@@ -10,7 +10,7 @@ use tachometer_query::{Distribution, Labels, Sample};
 /// A value in a template.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Value {
-    /// Nothing: `nil`, or an argument that is missing.
+    /// `nil`, or a missing argument.
     Nil,
     Bool(bool),
     Int(i64),
@@ -18,15 +18,16 @@ pub(crate) enum Value {
     Text(String),
     /// Labels by name.
     Map(Labels),
-    /// What `args` makes of its arguments.
+    /// The result of the `args` function.
     Args(BTreeMap<String, Value>),
     List(Vec<Value>),
     Histogram(Arc<Distribution>),
     /// A series' labels and value.
     Sample(Labels, Box<Value>),
-    /// In nanoseconds since 1970.
+    /// Nanoseconds since the Unix epoch.
     Time(i64),
-    /// Nanoseconds, and whether it is one of `toDuration`, which Go has as a pointer.
+    /// A duration in nanoseconds. The flag marks a result of `toDuration`, which is a pointer in
+    /// Go.
     Span(i64, bool),
     /// The number of a month or a weekday, and its name.
     Named(i64, &'static str),
@@ -65,7 +66,7 @@ impl Value {
         }
     }
 
-    /// Whether `if` takes it.
+    /// Whether the value counts as true in a condition.
     pub(crate) fn is_true(&self) -> bool {
         match self {
             Value::Nil => false,
@@ -81,7 +82,7 @@ impl Value {
         }
     }
 
-    /// As `%v` prints it.
+    /// Formats the value like `%v`.
     pub(crate) fn plain(&self) -> String {
         match self {
             Value::Nil => "<nil>".to_owned(),
@@ -96,15 +97,15 @@ impl Value {
             Value::Sample(labels, value) => {
                 format!("&{{{} {}}}", map(labels.iter()), value.plain())
             }
-            Value::Time(ns) => time::shown(*ns),
-            Value::Span(ns, _) => time::shown_span(*ns),
+            Value::Time(ns) => time::format_default(*ns),
+            Value::Span(ns, _) => time::format_duration(*ns),
             Value::Named(_, name) => (*name).to_owned(),
             Value::Root => "{}".to_owned(),
         }
     }
 }
 
-/// With a space between each two.
+/// Formats values, separated by spaces.
 pub(crate) fn joined(values: &[Value]) -> String {
     values.iter().map(Value::plain).collect::<Vec<_>>().join(" ")
 }
@@ -114,7 +115,7 @@ fn map(pairs: impl Iterator<Item = (impl Display, impl Display)>) -> String {
     format!("map[{}]", pairs.join(" "))
 }
 
-/// As Prometheus prints a native histogram.
+/// Formats a native histogram as Prometheus does.
 fn distribution(of: &Distribution) -> String {
     let number = |value| general(value, None);
     let mut out = format!("{{count:{}, sum:{}", number(of.count()), number(of.sum()));

@@ -1,4 +1,5 @@
-//! The alerts of an `AlertConfig`: over the catalogue's series, each on its own fault; and the page that documents them.
+//! The alerts of an `AlertConfig`: they read the catalogue's series, fire on their faults, and
+//! match their documentation.
 
 use crate::lab::Lab;
 use crate::oracle;
@@ -31,7 +32,7 @@ fn promtool_accepts_the_generated_rules() {
 }
 
 #[test]
-fn the_generated_rules_are_read_again() {
+fn the_generated_rules_round_trip() {
     for config in [hotstuff2(), raft(), AlertConfig::default()] {
         let file = config.rules().unwrap();
         let yaml = file.to_yaml();
@@ -43,11 +44,11 @@ fn the_generated_rules_are_read_again() {
 }
 
 #[test]
-fn the_document_has_what_they_make() {
+fn the_documentation_has_the_generated_rules() {
     let document = document();
     let pages = [hotstuff2(), raft()].map(|config| config.rules().unwrap().to_yaml());
-    let is_there = |yaml: &&String| document.contains(&format!("```yaml\n{yaml}```\n"));
-    let missing: Vec<_> = pages.iter().filter(|yaml| !is_there(yaml)).cloned().collect();
+    let is_documented = |yaml: &&String| document.contains(&format!("```yaml\n{yaml}```\n"));
+    let missing: Vec<_> = pages.iter().filter(|yaml| !is_documented(yaml)).cloned().collect();
     assert!(missing.is_empty(), "docs/alerts.md needs:\n{}", missing.join("=====\n"));
     for key in ["max_block_time", "view_change_rate", "min_throughput", "peer_disconnect_rate"] {
         assert!(document.contains(&format!("| `{key}` |")), "{key}");
@@ -55,18 +56,18 @@ fn the_document_has_what_they_make() {
 }
 
 #[test]
-fn another_prefix_is_used_and_a_wrong_one_refused() {
+fn a_custom_prefix_is_used_and_an_invalid_one_is_rejected() {
     let prefixed = |prefix: &str| AlertConfig { prefix: Some(prefix.to_owned()), ..hotstuff2() };
     let yaml = prefixed("chain_").rules().unwrap().to_yaml();
     assert!(yaml.contains("rate(chain_blocks_committed_total[1m])") && !yaml.contains("hotstuff_"));
     let error = prefixed("my chain").rules().unwrap_err();
     assert!(error.to_string().contains("prefix: \"my chain\" is not a valid metric name prefix"));
-    // The host's own series keep their names.
+    // The machine's series keep their names.
     assert!(yaml.contains("node_cpu_usage"));
 }
 
 #[test]
-fn a_longer_block_time_is_looked_at_for_longer() {
+fn a_longer_block_time_gets_a_longer_window() {
     let most = Some(Span::from_secs(60));
     let config = AlertConfig { max_block_time: most, ..AlertConfig::default() };
     let rules = config.rules().unwrap();
@@ -78,7 +79,7 @@ fn a_longer_block_time_is_looked_at_for_longer() {
 }
 
 #[test]
-fn rafts_catalogue_has_their_series() {
+fn the_raft_catalogue_has_all_series_that_the_alerts_read() {
     let registry = Registry::new();
     let metrics = RaftMetrics::register(&registry).unwrap();
     let _peer = metrics.peer("2");
@@ -86,16 +87,16 @@ fn rafts_catalogue_has_their_series() {
     let known: BTreeSet<_> =
         snapshot.series().map(|series| series.definition.name.to_owned()).collect();
     let file = raft().rules().unwrap();
-    let mut asked = BTreeSet::new();
+    let mut selected = BTreeSet::new();
     for rule in file.groups()[0].rules() {
         let words = rule.query().text().split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
-        asked.extend(words.filter(|word| word.starts_with("raft_")).map(str::to_owned));
+        selected.extend(words.filter(|word| word.starts_with("raft_")).map(str::to_owned));
     }
-    for name in &asked {
+    for name in &selected {
         let name = name.strip_suffix("_bucket").unwrap_or(name);
         assert!(known.contains(name), "{name} is not in the catalogue");
     }
-    assert!(asked.len() >= 8, "{asked:?}");
+    assert!(selected.len() >= 8, "{selected:?}");
 }
 
 /// A HotStuff-2 node's series, as the catalogue names them.
@@ -141,7 +142,7 @@ impl Node {
     }
 
     fn work(&self, second: i64, is_faulty: bool) {
-        let either = |sound: f64, faulty: f64| if is_faulty { faulty } else { sound };
+        let either = |healthy: f64, faulty: f64| if is_faulty { faulty } else { healthy };
         if !is_faulty {
             self.blocks.add(2);
             self.height.set(2.0 * second as f64);
@@ -163,7 +164,7 @@ impl Node {
     }
 }
 
-/// When all faults are there, in seconds.
+/// The seconds during which all faults are injected.
 const FAULT: std::ops::Range<i64> = 300..420;
 
 #[test]
@@ -181,9 +182,10 @@ fn each_alert_fires_on_its_fault_and_resolves() {
     (0..30).for_each(|_| lab.step_without_snapshot());
     let (begin, end) = (FAULT.start + 1, FAULT.end + 1);
     let expected = [
-        // The mean time of a minute with 2 blocks a second is over 2 s when 15 s of them are left; then 10 s go by.
+        // At 2 blocks per second, the mean over a minute exceeds 2 s once only 15 s of blocks
+        // remain in the window. `for` adds 10 s.
         ("ConsensusBlockTimeHigh", "", begin + 50..=begin + 62, end..=end + 20),
-        // 0.1 a second over 5 minutes are 30.
+        // A rate of 0.1 per second over 5 minutes takes 30 events.
         ("ConsensusViewChangesFrequent", "", begin + 20..=begin + 32, end + 200..=end + 300),
         ("ConsensusThroughputLow", "", begin + 80..=begin + 90, end..=end + 10),
         ("NetworkPeerDisconnects", "", begin + 20..=begin + 32, end + 200..=end + 300),
@@ -192,7 +194,8 @@ fn each_alert_fires_on_its_fault_and_resolves() {
         ("NodeCpuHigh", "", begin + 60..=begin + 60, end..=end),
         ("NodeMemoryHigh", "", begin + 60..=begin + 60, end..=end),
         ("NodeDiskFull", "", begin + 60..=begin + 60, end..=end),
-        // With the first event; five minutes later it is no longer in the window, and they stay on for 5 and 15 minutes.
+        // These fire on the first event. It leaves the window after 5 minutes, and they keep firing
+        // for another 5 and 15 minutes.
         ("ConsensusByzantineBehavior", "validator=v3", begin..=begin, begin + 600..=begin + 602),
         ("ConsensusSafetyViolation", "kind=conflicting_commit", begin..=begin, i64::MAX..=i64::MAX),
         ("ConsensusLivenessTimeouts", "", begin + 10..=begin + 10, end + 285..=end + 300),
@@ -222,7 +225,7 @@ fn rafts_alerts_fire_on_their_faults() {
         let slow = if is_faulty { 100 } else { 1 };
         raft.commit_latency.record_n(5_000_000 * slow, 100);
         raft.rpc_duration.at(Rpc::AppendEntries).record_n(10_000_000 * slow, 100);
-        // Snapshots take long without harm.
+        // Slow snapshot transfers must not fire an alert.
         raft.rpc_duration.at(Rpc::InstallSnapshot).record_n(5_000_000_000, 1);
         let requests = peer.requests(Rpc::AppendEntries);
         requests.ok.add(100);
@@ -252,7 +255,7 @@ fn rafts_alerts_fire_on_their_faults() {
 }
 
 #[test]
-fn it_is_read_by_serde_without_a_configuration_file() {
+fn the_config_round_trips_through_serde() {
     let text = r#"{"consensus": "raft", "max_block_time": "250ms", "liveness_timeouts": 3}"#;
     let config: AlertConfig = serde_json::from_str(text).unwrap();
     assert_eq!(config.max_block_time.unwrap().0, Duration::from_millis(250));
@@ -264,7 +267,7 @@ fn it_is_read_by_serde_without_a_configuration_file() {
 }
 
 #[test]
-fn what_cannot_be_is_named() {
+fn an_invalid_threshold_is_named_in_the_error() {
     type Change = fn(&mut AlertConfig);
     let wrong: [(Change, &str, &str); 9] = [
         (|config| config.cpu = Some(90.0), "cpu", "as 0.9 for 90 %"),
@@ -281,13 +284,13 @@ fn what_cannot_be_is_named() {
         let mut config = AlertConfig::hotstuff2();
         assert_eq!(config.check(), Ok(()));
         change(&mut config);
-        let (found, why) = config.check().expect_err(key);
-        assert!(found == key && why.contains(reason), "{found}: {why}");
+        let (found, message) = config.check().expect_err(key);
+        assert!(found == key && message.contains(reason), "{found}: {message}");
     }
 }
 
 #[test]
-fn what_people_write_is_read_and_written_the_same() {
+fn spans_are_parsed_and_formatted() {
     let spans = [
         ("500ms", 500_000_000),
         ("1s", 1_000_000_000),
@@ -312,7 +315,7 @@ fn what_people_write_is_read_and_written_the_same() {
 }
 
 #[test]
-fn what_is_no_length_of_time_is_an_error_that_says_so() {
+fn an_invalid_span_is_rejected_with_an_example() {
     for text in ["", "5", "s", "-5s", "5 parsecs", "1e3s", "99999999999d", "5s5", "..s", "NaNs"] {
         let error = text.parse::<Span>().unwrap_err();
         assert!(error.contains("\"500ms\""), "{text}: {error}");

@@ -1,4 +1,4 @@
-//! Which alerts are one row, and whom it names: as real clusters gave them.
+//! Grouping alerts by cause and naming the faulty node, with alerts taken from real clusters.
 
 use tachometer_query::Labels;
 use tachometer_rules::{AlertState, Cause, causes, causes_by_state};
@@ -10,7 +10,8 @@ fn labels(text: &str) -> Labels {
     Labels::new(pairs.chain([("alertname", name)]))
 }
 
-/// Alerts as `name label=value …`, by cause: the node, and the names in order. Those with the label `alertstate=pending` do not fire.
+/// Groups alerts of the form `name label=value …`, and returns each cause's node and alert names.
+/// Alerts are firing unless they have `alertstate=pending`.
 fn found(alerts: &[&str]) -> Vec<(Option<String>, Vec<String>)> {
     let alerts: Vec<Labels> = alerts.iter().copied().map(labels).collect();
     let name = |at: usize| alerts[at].get("alertname").unwrap_or_default().to_owned();
@@ -45,7 +46,7 @@ fn a_follower_that_was_cut_off_is_the_culprit_though_it_accuses_all_others() {
 }
 
 #[test]
-fn who_was_cut_off_is_the_culprit_from_its_first_accusation_on() {
+fn a_node_that_is_cut_off_is_blamed_while_an_accusation_is_still_pending() {
     let alerts = [
         "RaftFollowerSilent replica=1 follower=2 component=consensus severity=critical",
         "RaftRpcErrors replica=2 peer=1 component=network severity=warning",
@@ -56,7 +57,7 @@ fn who_was_cut_off_is_the_culprit_from_its_first_accusation_on() {
 }
 
 #[test]
-fn a_dead_replica_is_named_and_not_those_that_live() {
+fn a_dead_replica_is_named_instead_of_the_live_ones() {
     let alerts = [
         "NoProgress replica=1 component=consensus",
         "NoProgress replica=2 component=consensus",
@@ -75,7 +76,7 @@ fn a_leader_that_misses_two_followers_is_not_the_culprit() {
 }
 
 #[test]
-fn a_process_that_is_gone_takes_in_all_that_names_it() {
+fn a_dead_process_absorbs_all_of_its_alerts() {
     // Two clusters whose replicas have the same names.
     let alerts = [
         "Stale instance=b replica=1 component=metrics",
@@ -89,8 +90,8 @@ fn a_process_that_is_gone_takes_in_all_that_names_it() {
 }
 
 #[test]
-fn what_a_dead_leader_said_last_accuses_nobody() {
-    // A fleet goes on with what it read last, in which the followers answer no more.
+fn stale_alerts_of_a_dead_leader_accuse_no_node() {
+    // A fleet keeps its last scrape, in which the followers no longer respond.
     let alerts = [
         "RaftFollowerSilent instance=n2 replica=2 follower=1 component=consensus severity=critical",
         "RaftFollowerSilent instance=n2 replica=2 follower=3 component=consensus severity=critical",
@@ -98,7 +99,7 @@ fn what_a_dead_leader_said_last_accuses_nobody() {
     ];
     let all = ["FleetTargetDown", "RaftFollowerSilent", "RaftFollowerSilent"];
     assert_eq!(found(&alerts), [one("n2", &all)]);
-    // While it is only slow to answer, its word counts.
+    // Its accusations count while it is only slow to respond.
     let slow =
         [alerts[0], alerts[1], "FleetTargetProblem source=n2 component=fleet severity=warning"];
     let silent = |node| one(node, &["RaftFollowerSilent"]);
@@ -107,28 +108,28 @@ fn what_a_dead_leader_said_last_accuses_nobody() {
 }
 
 #[test]
-fn who_complains_is_not_named_for_it() {
-    // The first of three whose views take too long; so far nobody knows whose fault it is.
+fn a_node_is_not_blamed_for_its_own_complaint() {
+    // The first of three replicas reports slow views, and the faulty node is still unknown.
     let alone = ["NoProgress replica=2 component=consensus severity=critical"];
     assert_eq!(found(&alone), [(None, vec!["NoProgress".to_owned()])]);
-    // The same of processes that have no other name.
+    // The same holds for processes without a node label.
     let alerts =
         ["NoProgress instance=a component=consensus", "NoProgress instance=b component=consensus"];
     assert_eq!(found(&alerts), [(None, vec!["NoProgress".to_owned(); 2])]);
-    // With another's word against one, it is that one's fault.
+    // Once a node is accused, the complaint is attributed to it.
     let alerts = [alone[0], "PeerSilent replica=1 peer=4 component=network severity=critical"];
     assert_eq!(found(&alerts), [one("replica 4", &["PeerSilent", "NoProgress"])]);
 }
 
 #[test]
-fn what_is_pending_names_nobody_for_what_fires() {
+fn a_pending_alert_does_not_assign_blame_for_a_firing_one() {
     let alerts = [
         "RaftLeaderFlapping replica=3 component=consensus severity=warning",
         "RaftRpcErrors replica=3 peer=1 component=network severity=warning alertstate=pending",
     ];
     let fires = (None, vec!["RaftLeaderFlapping".to_owned()]);
     assert_eq!(found(&alerts), [fires, one("replica 1", &["RaftRpcErrors"])]);
-    // It joins what fires, and stands behind it.
+    // A pending alert joins a firing one, and is listed after it.
     let alerts = [
         "RaftFollowerLag replica=1 follower=2 component=consensus severity=critical alertstate=pending",
         "RaftFollowerSilent replica=1 follower=2 component=consensus severity=warning",
@@ -137,7 +138,7 @@ fn what_is_pending_names_nobody_for_what_fires() {
 }
 
 #[test]
-fn what_all_say_of_themselves_names_nobody() {
+fn a_complaint_from_all_nodes_names_no_node() {
     let alerts =
         ["NoProgress replica=1 component=consensus", "NoProgress replica=2 component=consensus"];
     assert_eq!(found(&alerts), [(None, vec!["NoProgress".to_owned(); 2])]);

@@ -1,5 +1,5 @@
-//! How soon the page names who is to blame, and that it names nobody else: the shipped rules, second by second, on what clusters record
-//! while one of them is gone.
+//! Runs the shipped rules second by second on clusters with one dead node, and checks that it is
+//! named quickly and no other node is.
 
 use crate::lab::Lab;
 use std::ops::Range;
@@ -11,7 +11,7 @@ use tachometer::catalogue::hotstuff2::{
 use tachometer::catalogue::raft::{PeerMetrics as RaftPeer, RaftMetrics, Rpc, RpcError};
 use tachometer::rules::RuleFile;
 
-/// A HotStuff replica, and the others as it sees them.
+/// A HotStuff replica, and its metrics for each peer.
 struct Replica {
     metrics: HotStuffMetrics,
     peers: Vec<(usize, PeerMetrics)>,
@@ -38,16 +38,17 @@ impl HotStuff {
         HotStuff { replicas, lab: Lab::new(&registry, rules) }
     }
 
-    /// A second in which replicas hear from each other one as often as `said(second, peer)` says; `None` is one that is gone.
-    fn second(&mut self, said: impl Fn(i64, usize) -> Option<u64>) {
+    /// Simulates a second in which each replica sends `messages(second, id)` messages to every
+    /// peer. `None` means that the replica is down.
+    fn second(&mut self, messages: impl Fn(i64, usize) -> Option<u64>) {
         let second = self.lab.second;
-        let is_complete = (1..=self.replicas.len()).all(|id| said(second, id).is_some());
+        let is_complete = (1..=self.replicas.len()).all(|id| messages(second, id).is_some());
         for (Replica { metrics, peers }, id) in self.replicas.iter().zip(1..) {
-            let Some(own) = said(second, id) else { continue };
+            let Some(own) = messages(second, id) else { continue };
             let consensus = &metrics.consensus;
             for (peer, handles) in peers {
                 handles.sent(Message::Vote).add(own);
-                handles.received(Message::Vote).add(said(second, *peer).unwrap_or(0));
+                handles.received(Message::Vote).add(messages(second, *peer).unwrap_or(0));
             }
             consensus.committed_height.set(second as f64);
             consensus.blocks_committed.add(if is_complete { 100 } else { 2 });
@@ -59,15 +60,15 @@ impl HotStuff {
         self.lab.step();
     }
 
-    /// In which seconds which node was named, over so many seconds.
+    /// Runs for `seconds`, and returns the nodes that were named in each second.
     fn named(
         &mut self,
         seconds: i64,
-        said: impl Fn(i64, usize) -> Option<u64>,
+        messages: impl Fn(i64, usize) -> Option<u64>,
     ) -> Vec<(i64, String)> {
         let mut named = Vec::new();
         for _ in 0..seconds {
-            self.second(&said);
+            self.second(&messages);
             named.extend(self.lab.named().into_iter().map(|node| (self.lab.second, node)));
         }
         named
@@ -79,19 +80,19 @@ fn first_and_last(named: &[(i64, String)]) -> (i64, i64) {
 }
 
 #[test]
-fn a_stopped_replica_is_named_within_seconds_and_nobody_else_ever() {
+fn only_the_stopped_replica_is_named_and_within_seconds() {
     for (stop, last) in [(10..20, 21), (50..100, 101)] {
         let stop: Range<i64> = stop;
         let begin = stop.start;
         let mut cluster = HotStuff::new(4);
         let named = cluster.named(130, |second, id| {
-            // As few as on a machine with far too much to do.
+            // The low message rate of a heavily overloaded machine.
             (id != 4 || !stop.contains(&second)).then_some(12)
         });
         assert!(named.iter().all(|(_, node)| node == "replica 4"), "{named:?}");
         let (first, until) = first_and_last(&named);
         assert!(first <= begin + 7 && (last - 1..=last).contains(&until), "{first} to {until}");
-        // The complaints outlast it, without a name.
+        // The complaints outlast the outage, but name no node.
         assert!(cluster.lab.incidents.iter().any(|one| one.rule == "HotStuffLivenessTimeouts"));
     }
 }
@@ -99,11 +100,11 @@ fn a_stopped_replica_is_named_within_seconds_and_nobody_else_ever() {
 #[test]
 fn peers_that_are_slow_start_late_or_wake_up_are_not_silent() {
     let silent = |lab: &Lab| lab.incidents.iter().any(|one| one.rule == "HotStuffPeerSilent");
-    // One of the four is heard once in three seconds.
+    // One of four replicas sends a message only every three seconds.
     let mut slow = HotStuff::new(4);
     slow.named(60, |second, id| Some(if id == 4 { u64::from(second % 3 == 0) } else { 100 }));
     assert!(!silent(&slow.lab));
-    // Of many, each is heard once in twelve seconds.
+    // In a large cluster, each replica sends one every twelve seconds.
     let mut many = HotStuff::new(12);
     many.named(60, |second, id| Some(u64::from(second % 12 == id as i64 - 1)));
     assert!(!silent(&many.lab));
@@ -111,7 +112,8 @@ fn peers_that_are_slow_start_late_or_wake_up_are_not_silent() {
     let mut late = HotStuff::new(4);
     late.named(60, |second, id| (id != 4 || second >= 20).then_some(100));
     assert!(!silent(&late.lab));
-    // The machine sleeps for a minute; one needs three seconds more than the others to wake up.
+    // The machine is suspended for a minute, and one replica resumes three seconds after the
+    // others.
     let mut asleep = HotStuff::new(4);
     asleep.named(40, |_, _| Some(100));
     asleep.lab.sleep(60);
@@ -119,7 +121,7 @@ fn peers_that_are_slow_start_late_or_wake_up_are_not_silent() {
     assert!(!silent(&asleep.lab));
 }
 
-/// Three Raft nodes, and the others as each sees them.
+/// Three Raft nodes, each with its metrics for the other two.
 struct Raft {
     nodes: Vec<(RaftMetrics, Vec<(usize, RaftPeer)>)>,
     lab: Lab,
@@ -141,7 +143,8 @@ impl Raft {
         Raft { nodes, lab: Lab::new(&registry, rules) }
     }
 
-    /// A second in which `leader` calls the others, and all call `dead` in vain.
+    /// Simulates a second in which `leader` calls its followers and all calls to `dead` fail.
+    /// Returns the named nodes.
     fn second(&mut self, leader: usize, dead: Option<usize>) -> Vec<String> {
         let now = self.lab.unix_seconds() + 1.0;
         for ((raft, peers), id) in self.nodes.iter().zip(1..) {
@@ -168,7 +171,7 @@ impl Raft {
 }
 
 #[test]
-fn a_follower_that_is_gone_is_named_within_ten_seconds() {
+fn a_dead_follower_is_named_within_ten_seconds() {
     let mut raft = Raft::new();
     (0..60).for_each(|_| assert_eq!(raft.second(1, None), [""; 0]));
     let silence = (1..=30).find(|_| raft.second(1, Some(2)) == ["replica 2"]);
@@ -227,7 +230,7 @@ fn an_idle_leader_that_is_not_isolated_names_its_dead_followers() {
 fn leaders_that_die_one_after_the_other_are_not_blamed_once_they_are_back() {
     let mut raft = Raft::new();
     for second in 0..300 {
-        // Every 15 s one dies, in turns, for two seconds.
+        // Every 15 s, alternating nodes die for two seconds.
         let dying = 1 + usize::from(second / 15 % 2 == 0);
         let dead = (second >= 15 && second % 15 < 2).then_some(dying);
         let named = raft.second(3 - dying, dead);
@@ -236,14 +239,14 @@ fn leaders_that_die_one_after_the_other_are_not_blamed_once_they_are_back() {
 }
 
 #[test]
-fn a_target_that_is_gone_is_named_after_three_seconds() {
+fn a_dead_target_is_named_after_three_seconds() {
     let registry = Registry::new();
     let fleet = FleetMetrics::register(&registry).unwrap();
     let rules = RuleFile::of_bundles("fleet.yml", &[FleetMetrics::declaration()]).unwrap();
     let mut lab = Lab::new(&registry, rules);
     let up = ["n1", "n2"].map(|name| fleet.target_up.member([name]));
     for second in 0..30 {
-        // One poll that fails is not the end of a target.
+        // A few failed polls do not mean that a target is dead.
         up[0].set(f64::from(second % 10 > 2));
         up[1].set(f64::from(second < 20));
         lab.step();

@@ -1,5 +1,5 @@
-//! A firing alert resolves only when its condition was seen to be false: not at a limit, not where data are missing, not since
-//! the process began anew.
+//! A firing alert resolves only when its condition is observed to be false, and not because of a
+//! limit, missing data or a restart.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -16,50 +16,50 @@ fn rules(text: &str) -> Rules {
     Rules::new([RuleFile::parse("rules.yml", text).unwrap()], RuleSettings::default())
 }
 
-/// How many alerts came to each of these states.
-fn came(evaluation: &Evaluation) -> [usize; 3] {
+/// The numbers of transitions to pending, firing and resolved.
+fn transition_counts(evaluation: &Evaluation) -> [usize; 3] {
     [Pending, Firing, Resolved]
         .map(|state| evaluation.transitions.iter().filter(|change| change.to == state).count())
 }
 
-/// Gauges `down` of as many members, of which the first `well` are 0.
-fn members(count: usize, well: usize) -> Memory {
+/// `count` series of the gauge `down`, of which the first `healthy` are 0.
+fn members(count: usize, healthy: usize) -> Memory {
     (0..count).fold(Memory::default(), |memory, i| {
-        let value = f64::from(i >= well);
+        let value = f64::from(i >= healthy);
         memory.with(&[("__name__", "down"), ("i", &i.to_string())], &[(0, value)])
     })
 }
 
 #[test]
-fn one_alert_too_many_ends_no_other() {
+fn exceeding_the_alert_limit_resolves_no_existing_alert() {
     let mut rules = rules("groups: [{name: g, rules: [{alert: Down, expr: down == 1}]}]");
     let most = MAX_RULE_ALERTS;
-    assert_eq!(came(&rules.evaluate(0, &members(most, 0))), [most, most, 0]);
+    assert_eq!(transition_counts(&rules.evaluate(0, &members(most, 0))), [most, most, 0]);
     let more = rules.evaluate(1_000, &members(most + 2, 0));
-    assert_eq!((came(&more), more.failures), ([0; 3], 1));
+    assert_eq!((transition_counts(&more), more.failures), ([0; 3], 1));
     assert_eq!(rules.count(Firing), most);
     let status = |rules: &Rules| rules.status().next().unwrap().2[0].clone();
     let error = status(&rules).last_error.unwrap();
     assert!(error.contains("limit of 10000 with 10002 alerts"), "{error}");
-    // Who is well again makes room.
+    // A resolved alert frees a slot.
     let freed = rules.evaluate(2_000, &members(most + 2, 1));
-    assert_eq!((came(&freed), freed.failures), ([1, 1, 1], 1));
-    assert_eq!(came(&rules.evaluate(3_000, &members(most + 2, 2))), [1, 1, 1]);
+    assert_eq!((transition_counts(&freed), freed.failures), ([1, 1, 1], 1));
+    assert_eq!(transition_counts(&rules.evaluate(3_000, &members(most + 2, 2))), [1, 1, 1]);
     assert_eq!((status(&rules).last_error, status(&rules).failures), (None, 2));
 }
 
 #[test]
-fn alerts_that_change_all_the_time_are_not_all_remembered() {
+fn the_number_of_retained_resolved_alerts_is_bounded() {
     let churn = "groups: [{name: g, rules: [{alert: A, expr: down, labels: {at: '{{ query \"time()\" | first | value }}'}}]}]";
     let (mut rules, members) = (rules(churn), members(4_000, 0));
     (0..5).for_each(|second| drop(rules.evaluate(second * 1_000, &members)));
     assert_eq!(rules.count(Firing), 4_000);
-    // The last two rounds, whole.
+    // All alerts of the last two rounds.
     assert_eq!(rules.count(Resolved), 8_000);
 }
 
 #[test]
-fn what_a_limit_leaves_out_is_on_the_page() {
+fn omitted_alerts_are_counted_in_a_metric() {
     let registry = Registry::new();
     let levels = registry.metric("level", "Level.").family::<tachometer::Gauge, 1>(["i"]).unwrap();
     let engine = by_hand_with_own_metrics(&registry);
@@ -75,7 +75,7 @@ fn what_a_limit_leaves_out_is_on_the_page() {
 }
 
 #[test]
-fn while_what_it_reads_cannot_be_recorded_it_fires() {
+fn an_alert_keeps_firing_while_its_input_cannot_be_recorded() {
     let text = "
 groups:
 - name: slow
@@ -105,13 +105,13 @@ groups:
         firing(&rules)
     };
     assert_eq!(run(0..20, &source(6.0, false)), ["High", "Other"]);
-    // For longer than the last sample counts.
+    // This is longer than the lookback.
     assert_eq!(run(20..400, &source(1.0, true)), ["High"]);
     assert_eq!(run(400..411, &source(6.0, false)), ["High", "Other"]);
     assert!(run(411..421, &source(1.0, false)).is_empty());
 }
 
-/// `errors_total` of two members, which both rise by this much each second, from one second on.
+/// Two series of `errors_total` that start at second `from` and increase at `by` per second.
 fn errors(from: i64, by: f64) -> Memory {
     ["a", "b"].into_iter().fold(Memory::default(), |memory, i| {
         let samples = (from..2_000).map(|s| (s * 1_000, (s - from) as f64 * by));
@@ -120,7 +120,7 @@ fn errors(from: i64, by: f64) -> Memory {
 }
 
 #[test]
-fn after_a_restart_it_fires_until_there_is_enough_to_see() {
+fn after_a_restart_alerts_keep_firing_until_there_is_enough_data() {
     let text = "groups: [{name: g, rules: [{alert: Errors, expr: 'rate(errors_total[2m]) > 5'}, {alert: Some, expr: 'errors_total > 100'}]}]";
     let mut before = rules(text);
     (0..300).for_each(|second| drop(before.evaluate(second * 1_000, &errors(0, 9.0))));
@@ -144,18 +144,18 @@ fn after_a_restart_it_fires_until_there_is_enough_to_see() {
     };
     let mut calm = resolved(&errors(300, 0.0));
     calm.sort();
-    // What is there at once says so at once; a rate of two minutes after one.
+    // An instant selector resolves immediately, and a two-minute rate after one minute.
     assert_eq!(calm, ends(360, 300));
-    // What is never there again is over when it has been away for as long as the rule looks back.
+    // If a series never returns, its alert resolves after the rule's full lookback.
     let mut gone = resolved(&Memory::default());
     gone.sort();
     assert_eq!(gone, ends(300 + 120 + 300, 300 + 300));
 }
 
 #[derive(Default)]
-struct Ends(Mutex<Vec<(String, AlertState)>>);
+struct TransitionLog(Mutex<Vec<(String, AlertState)>>);
 
-impl RuleObserver for Ends {
+impl RuleObserver for TransitionLog {
     fn evaluated(&self, _: i64, evaluation: &Evaluation, _: &Rules) {
         let changes = evaluation.transitions.iter().map(|one| (one.rule.clone(), one.to));
         self.0.lock().unwrap().extend(changes);
@@ -163,7 +163,7 @@ impl RuleObserver for Ends {
 }
 
 #[test]
-fn when_the_engine_is_gone_nothing_resolves() {
+fn no_alert_resolves_after_the_engine_stops() {
     let registry = Registry::new();
     registry.gauge("level", "A level.").unwrap().set(9.0);
     let engine = Engine::builder().registry(&registry).interval(Duration::from_millis(20));
@@ -171,7 +171,7 @@ fn when_the_engine_is_gone_nothing_resolves() {
     let history = History::builder().start(&engine).unwrap();
     let text = "groups: [{name: g, interval: 20ms, rules: [{alert: High, expr: level > 5}, {alert: Gone, expr: absent(level)}]}]";
     let query = Settings { lookback: Duration::from_millis(200), ..Settings::default() };
-    let ends = Arc::new(Ends::default());
+    let ends = Arc::new(TransitionLog::default());
     let manager = RuleManager::builder()
         .file(RuleFile::parse("rules.yml", text).unwrap())
         .settings(RuleSettings { query, ..RuleSettings::default() })
@@ -188,7 +188,7 @@ fn when_the_engine_is_gone_nothing_resolves() {
     };
     // `Gone` may also have fired while the engine was late. The last snapshot resolves that.
     evaluate_more();
-    wait_until("the one that says that data are missing", || manager.read(both));
+    wait_until("the alert on missing data", || manager.read(both));
     evaluate_more();
     assert!(manager.read(both), "{:?}", ends.0.lock().unwrap());
 }

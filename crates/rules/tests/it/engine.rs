@@ -1,4 +1,5 @@
-//! What Prometheus does not show: rules that fail, limits, intervals, silences, restarts, the clock.
+//! Behaviour that cannot be compared with Prometheus: failing rules, limits, intervals, silences,
+//! restarts and clock changes.
 
 use std::time::Duration;
 use tachometer::query::{Answer, MatchOp, Matcher, Query, STALE_BITS, Sample, Settings};
@@ -9,7 +10,7 @@ fn rules(text: &str) -> Rules {
     Rules::new([RuleFile::parse("rules.yml", text).unwrap()], RuleSettings::default())
 }
 
-/// `up` of two instances, by the second: of the first it goes at second 10 and comes back at second 40.
+/// `up` for two instances, once per second. The first is down from second 10 to 40.
 fn history() -> Memory {
     let seconds =
         |value: fn(i64) -> f64| -> Vec<_> { (0..100).map(|t| (t * 1_000, value(t))).collect() };
@@ -25,17 +26,17 @@ const DOWN: &str = "groups: [{name: g, rules: [{alert: Down, expr: up == 0, for:
 
 fn run(rules: &mut Rules, seconds: std::ops::Range<i64>) -> Vec<(i64, AlertState, bool)> {
     let history = history();
-    let mut said = Vec::new();
+    let mut transitions = Vec::new();
     for second in seconds {
         for change in rules.evaluate(second * 1_000, &history).transitions {
-            said.push((second, change.to, change.is_silenced));
+            transitions.push((second, change.to, change.is_silenced));
         }
     }
-    said
+    transitions
 }
 
 #[test]
-fn a_rule_that_fails_stops_no_other() {
+fn a_failing_rule_does_not_stop_the_others() {
     let mut rules = rules(
         "groups:\n- name: g\n  rules:\n  - {record: r, expr: 'up * on() up'}\n  - {record: text, expr: '\"x\"'}\n  - {alert: A, expr: 'vector(1)'}\n",
     );
@@ -49,7 +50,7 @@ fn a_rule_that_fails_stops_no_other() {
 }
 
 #[test]
-fn beyond_its_groups_limit_a_rule_fails_and_new_alerts_are_left_out() {
+fn a_rule_over_its_group_limit_fails_and_omits_new_alerts() {
     let mut limited = rules(
         "groups:\n- name: g\n  limit: 1\n  rules:\n  - {record: r, expr: up}\n  - {alert: A, expr: up}\n  - {alert: B, expr: 'up{i=\"1\"}'}\n",
     );
@@ -67,7 +68,7 @@ fn beyond_its_groups_limit_a_rule_fails_and_new_alerts_are_left_out() {
         ]
     );
     assert_eq!(limited.alerts().map(|(_, rule, _)| rule).collect::<Vec<_>>(), ["A", "B"]);
-    // Labels that make two series one.
+    // The rule's labels make two series identical.
     let mut doubled = rules(
         "groups: [{name: g, rules: [{record: r, expr: up, labels: {i: x}}, {alert: A, expr: up, labels: {i: x}}]}]",
     );
@@ -85,18 +86,18 @@ fn groups_are_due_once_in_an_interval() {
     assert_eq!(due(&mut rules, 11_000), 1);
     assert_eq!(due(&mut rules, 20_001), 2);
     assert_eq!(due(&mut rules, 95_000), 2, "intervals that were missed are not made up for");
-    // The clock goes back: samples that would be before the last one are dropped and counted.
+    // After the clock steps back, out-of-order samples are dropped and counted.
     assert_eq!(due(&mut rules, 30_000), 2);
     assert_eq!(rules.dropped(), 1);
 }
 
 #[test]
-fn a_group_with_an_offset_sees_and_records_what_was_then() {
+fn a_group_with_an_offset_evaluates_and_records_at_the_earlier_time() {
     let mut rules = rules(
         "groups: [{name: g, query_offset: 30s, labels: {team: t}, rules: [{record: r, expr: time()}, {alert: Down, expr: up == 0, for: 5s}]}]",
     );
     let history = history();
-    let mut said = Vec::new();
+    let mut transitions = Vec::new();
     for second in 0..80 {
         let evaluation = rules.evaluate(second * 1_000, &history);
         let recorded =
@@ -106,19 +107,20 @@ fn a_group_with_an_offset_sees_and_records_what_was_then() {
         assert_eq!(labels.get("team"), Some("t"));
         assert_eq!((*time, value), ((second - 30) * 1_000, &Sample::Float((second - 30) as f64)));
         assert!(evaluation.recorded.iter().all(|(_, time, _)| *time == (second - 30) * 1_000));
-        said.extend(evaluation.transitions.into_iter().map(|change| (change.time_ms, change.to)));
+        transitions
+            .extend(evaluation.transitions.into_iter().map(|change| (change.time_ms, change.to)));
     }
-    // It goes at second 10 and comes back at 40.
+    // The instance is down from second 10 to 40.
     let expected = [
         (40_000, AlertState::Pending),
         (45_000, AlertState::Firing),
         (70_000, AlertState::Resolved),
     ];
-    assert_eq!(said, expected);
+    assert_eq!(transitions, expected);
 }
 
 #[test]
-fn what_is_recorded_ends_when_it_is_no_longer() {
+fn a_recorded_series_ends_when_its_rule_stops_returning_it() {
     let mut rules = rules(
         "groups: [{name: g, rules: [{record: down, expr: up == 0}, {record: twice, expr: 2 + down}]}]",
     );
@@ -144,7 +146,7 @@ fn what_is_recorded_ends_when_it_is_no_longer() {
 }
 
 #[test]
-fn what_is_recorded_is_kept_for_a_while() {
+fn recorded_samples_are_kept_for_the_retention_period() {
     let settings =
         RuleSettings { recorded_retention: Duration::from_secs(30), ..RuleSettings::default() };
     let file = RuleFile::parse(
@@ -185,13 +187,13 @@ fn silences_cover_alerts_for_a_time() {
     assert!(rules.silence(silence("i", MatchOp::Equal, "1", 9, 9), 0).is_err(), "never holds");
     let other = rules.silence(silence("i", MatchOp::Equal, "2", 0, 90_000), 0).unwrap();
     let number = rules.silence(silence("i", MatchOp::Regex, "1|3", 15_000, 30_000), 0).unwrap();
-    let said = run(&mut rules, 0..50);
+    let transitions = run(&mut rules, 0..50);
     let expected = [
         (10, AlertState::Pending, false),
         (20, AlertState::Firing, true),
         (40, AlertState::Resolved, false),
     ];
-    assert_eq!(said, expected);
+    assert_eq!(transitions, expected);
     assert!(rules.unsilence(number) && !rules.unsilence(number));
     assert_eq!(rules.silences().map(|(number, _)| number).collect::<Vec<_>>(), [other]);
 }
@@ -201,20 +203,20 @@ fn a_restart_changes_no_transition() {
     let through = run(&mut rules(DOWN), 0..60);
     for at in [5, 12, 15, 20, 25, 39, 40, 45] {
         let mut before = rules(DOWN);
-        let mut said = run(&mut before, 0..at);
+        let mut transitions = run(&mut before, 0..at);
         let _ = before.silence(silence("i", MatchOp::NotEqual, "1", 0, 90_000), 0);
-        // By way of JSON, as a host would.
+        // Round-trip through JSON, as an application would.
         let text = serde_json::to_string(&before.state(at * 1_000)).unwrap();
         let mut after = rules(DOWN);
         let restored = after.restore(serde_json::from_str(&text).unwrap(), at * 1_000);
         assert_eq!(restored.forgotten, 0);
-        said.extend(run(&mut after, at..60));
-        assert_eq!(said, through, "restarted at {at}");
+        transitions.extend(run(&mut after, at..60));
+        assert_eq!(transitions, through, "restarted at {at}");
     }
 }
 
 #[test]
-fn a_restored_state_is_of_these_rules_and_not_too_old() {
+fn only_recent_alerts_of_existing_rules_are_restored() {
     let mut before = rules(DOWN);
     run(&mut before, 0..15);
     let state = before.state(15_000);
@@ -225,17 +227,17 @@ fn a_restored_state_is_of_these_rules_and_not_too_old() {
         (restored.alerts, restored.forgotten, since)
     };
     assert_eq!(restored(DOWN, 15_000), (1, 0, Some(10_000)));
-    assert_eq!(restored(DOWN, 75_000), (1, 0, Some(70_000)), "a minute away does not count");
+    assert_eq!(restored(DOWN, 75_000), (1, 0, Some(70_000)), "a minute of downtime does not count");
     assert_eq!(restored(DOWN, 4_000_000), (0, 1, None), "too old");
     let changed = DOWN.replace("== 0", "< 1");
-    assert_eq!(restored(&changed, 15_000), (1, 0, Some(10_000)), "as when files are loaded again");
+    assert_eq!(restored(&changed, 15_000), (1, 0, Some(10_000)), "matched by name, as on a reload");
     assert_eq!(restored(&DOWN.replace("Down", "Up"), 15_000), (0, 1, None), "another rule");
     let moved = DOWN.replace("rules: [", "rules: [{record: r, expr: up}, ");
     assert_eq!(restored(&moved, 15_000), (1, 0, Some(10_000)), "moved within its group");
 }
 
 #[test]
-fn what_resolved_is_remembered_for_a_quarter_of_an_hour() {
+fn a_resolved_alert_is_retained_for_fifteen_minutes() {
     let mut rules = rules(DOWN);
     run(&mut rules, 0..60);
     assert_eq!(rules.count(AlertState::Resolved), 1);

@@ -1,4 +1,4 @@
-//! Rule files that are short, but expand.
+//! Limits on short rule files that expand to a large size.
 
 use tachometer::limits::{MAX_RULE_FILE_EXPANDED_BYTES, MAX_RULE_FILE_REGEX_BYTES};
 use tachometer::rules::RuleFile;

@@ -1,5 +1,5 @@
-//! Recipes on injected faults: real metrics go through an engine into its history, the rules run over it each second. With
-//! the fault they fire and resolve when they should, and without it, in half an hour of noise, never.
+//! Runs recipes each second over a real engine and history. Injected faults must fire and resolve
+//! on time, and half an hour of noise must fire nothing.
 
 use crate::lab::{Incident, Lab};
 use std::time::Duration;
@@ -8,9 +8,9 @@ use tachometer::rules::recipes::{Anomaly, Bound, BurnRate, Recipe};
 use tachometer::{Counter, Family, Gauge, Histogram, Registry, Unit};
 use test_support::random::Random;
 
-/// How long a run is, in seconds.
+/// The length of a run, in seconds.
 const SECONDS: i64 = 1_800;
-/// When the faults are there.
+/// The seconds during which the faults are injected.
 const FAULT: std::ops::Range<i64> = 900..1_500;
 
 const fn minutes(minutes: u64) -> Duration {
@@ -38,7 +38,7 @@ fn recipes() -> Vec<Recipe> {
     ]
 }
 
-/// What the program records.
+/// The metrics of the simulated program.
 struct Program {
     latency: Histogram,
     requests: Counter,
@@ -73,7 +73,7 @@ impl Program {
         }
     }
 
-    /// One second of work, with each fault or without.
+    /// Simulates one second of work, with all faults or none.
     fn work(&mut self, second: i64, is_faulty: bool) {
         let slow = if is_faulty { 50 } else { 1 };
         for _ in 0..20 {
@@ -131,20 +131,22 @@ fn noise_alone_fires_nothing() {
 #[test]
 fn faults_fire_and_resolve() {
     let lab = run(true);
-    // A second's work is seen at its end.
+    // A second's updates become visible at its end.
     let (begin, end) = (FAULT.start + 1, FAULT.end + 1);
     let expected = [
-        // One in a hundred of a minute is soon there, then 30 s go by; it is slow until the last ones are a minute old.
+        // Slow requests quickly exceed 1% of the window, and `for` adds 30 s. It resolves when the
+        // last ones are a minute old.
         ("LatencyHigh", "", begin + 30..=begin + 33, end + 57..=end + 61),
-        // The minute must be empty, then 10 s; with the first new ones all is well.
+        // The one-minute window must empty, and `for` adds 10 s. The first new requests resolve it.
         ("RequestsStopped", "", begin + 67..=begin + 71, end..=end + 1),
         // A third of the window.
         ("MemoryLeak", "", begin + 190..=begin + 205, end..=end + 120),
-        // At once; over two minutes after the fault has become a part of the window.
+        // It fires immediately, and resolves two minutes after the fault has become part of the
+        // baseline.
         ("QueueUnusual", "", begin..=begin, begin + 150..=begin + 330),
         ("TrafficUnusual", "", begin + 3..=begin + 20, begin + 60..=begin + 240),
         ("NoHeartbeat", "", begin + 30..=begin + 40, end..=end),
-        // Until it comes back, or 3 minutes after its end.
+        // It resolves when the series returns, or 3 minutes after it ended.
         ("PeerGone", "peer=2", begin + 3..=begin + 8, begin + 183..=begin + 188),
         (
             "CallErrors",
@@ -154,7 +156,7 @@ fn faults_fire_and_resolve() {
         ),
     ];
     lab.check(&expected);
-    // The slower pairs fire too, and look back longer than the run goes on.
+    // The slower pairs also fire, and their windows outlast the run.
     for pair in ["burn_rate=6,shard=1,window=6h", "burn_rate=3,shard=1,window=1d"] {
         let (fired, resolved) = lab.incident("CallErrors", pair);
         assert!(FAULT.contains(&fired) && resolved.is_none(), "{pair}: {fired}, {resolved:?}");
@@ -163,7 +165,7 @@ fn faults_fire_and_resolve() {
 }
 
 #[test]
-fn an_engine_that_makes_no_more_snapshots_is_noticed() {
+fn an_engine_that_stops_taking_snapshots_is_detected() {
     let registry = Registry::new();
     let height = registry.gauge("height", "Height.").unwrap();
     let stale = Recipe::stale_data("Stale", "height", Duration::from_secs(10));
@@ -174,7 +176,7 @@ fn an_engine_that_makes_no_more_snapshots_is_noticed() {
         lab.step();
     });
     assert_eq!(lab.incidents, []);
-    // For longer than the look-back, too.
+    // The alert keeps firing beyond the lookback period.
     (0..600).for_each(|_| lab.step_without_snapshot());
     assert_eq!(lab.incident("Stale", ""), (110, None));
     (0..10).for_each(|_| lab.step());

@@ -1,4 +1,5 @@
-//! Rule files that are taken, and such that are refused: `promtool check rules` thinks so, too, but for what only Prometheus 3 takes.
+//! Valid and invalid rule files. `promtool check rules` agrees, except on files that only
+//! Prometheus 3 accepts.
 
 use crate::oracle;
 use tachometer::rules::{Rule, RuleFile};
@@ -23,7 +24,7 @@ const GOOD: &[&str] = &[
     "{\"groups\": [{\"name\": \"g\", \"rules\": [{\"record\": \"a\", \"expr\": \"up\"}]}]}",
     "groups: [{name: g, limit: -1, interval: 0s, rules: [{record: a, expr: 1}]}]",
     "groups: [{name: a, limit: 3.0}, {name: b, limit: 1e2}, {name: c, limit: +3}]",
-    // A byte-order mark, another way to end lines, and what stands around the document.
+    // A byte order mark, CRLF line endings, and document markers.
     "\u{feff}groups:\r\n- name: g\r\n  rules:\r\n  - {record: a, expr: up}\r\n",
     "%YAML 1.1\n---\ngroups: [{name: g, rules: [{record: a, expr: up}]}]\n...\n",
     "groups:\n- name: g\n  rules:\n  - {record: \"a:b\", expr: up}\n---\n",
@@ -39,7 +40,7 @@ const GOOD: &[&str] = &[
     "groups: [{name: g, rules: [{alert: &a A, expr: up, labels: {*a : b}, annotations: {x: *a}}]}]",
 ];
 
-/// Taken by Prometheus 3, refused by the versions before.
+/// Accepted by Prometheus 3, but rejected by earlier versions.
 const NEWER: &[&str] = &[
     "groups: [{name: g, labels: {team: storage}, query_offset: 30s, rules: [{record: a, expr: up}]}]",
     "groups: [{name: g, labels: {service.name: '{{ $labels.job }}'}, query_offset: 0, rules: [{alert: A, expr: up}]}]",
@@ -47,7 +48,7 @@ const NEWER: &[&str] = &[
     "groups: [{name: g, rules: [{alert: A, expr: up, labels: {k8s.pod-name: x, 'a b': c, é: d}, annotations: {a b: c}}]}]",
 ];
 
-/// Each with a part of the error that says where or what.
+/// Invalid files, each with a substring of the expected error.
 const BAD: &[(&str, &str)] = &[
     (
         "groups: [{name: g, rules: [{record: a, expr: up, keep_firing_for: 5m}]}]",
@@ -177,9 +178,9 @@ fn good_files_are_accepted_and_bad_ones_refused() {
     for text in GOOD.iter().chain(NEWER.iter()) {
         RuleFile::parse("rules.yml", text).unwrap_or_else(|error| panic!("{text}: {error}"));
     }
-    for (text, said) in BAD {
+    for (text, expected) in BAD {
         let error = RuleFile::parse("rules.yml", text).expect_err(text).to_string();
-        assert!(error.contains(said), "{text}: {error}");
+        assert!(error.contains(expected), "{text}: {error}");
         assert!(error.starts_with("rules.yml:"), "{error}");
     }
 }
@@ -202,7 +203,7 @@ fn labels(rule: &Rule) -> Vec<(&str, &str)> {
 }
 
 #[test]
-fn merged_and_common_labels_are_those_of_the_rule_unless_it_has_its_own() {
+fn a_rules_own_labels_override_merged_and_group_labels() {
     let text = "
 groups:
 - name: g
@@ -231,7 +232,7 @@ groups: [{name: h, rules: [{record: c, expr: up}]}]
 }
 
 #[test]
-fn a_mistake_is_told_with_its_place() {
+fn an_error_has_its_position() {
     let text = "groups:\n- name: g\n  rules:\n  - alert: A\n    expr: up\n    for: soon\n";
     let error = RuleFile::parse("rules.yml", text).unwrap_err();
     assert_eq!(error.0[0].line, 6);
@@ -242,7 +243,7 @@ fn a_mistake_is_told_with_its_place() {
 }
 
 #[test]
-fn all_mistakes_are_said_at_once() {
+fn all_errors_are_reported_together() {
     let text =
         "groups:\n- name: g\n  rules:\n  - alert: A\n    expr: sum(\n    for: x\n  - record: b\n";
     let errors = RuleFile::parse("rules.yml", text).unwrap_err();
@@ -253,13 +254,13 @@ fn all_mistakes_are_said_at_once() {
 #[test]
 fn files_are_bounded() {
     use tachometer::limits::{MAX_RULE_FILE_BYTES, MAX_RULE_FILE_DEPTH, MAX_RULE_FILE_NODES};
-    let refused = |text: &str, said: &str| {
+    let refused = |text: &str, expected: &str| {
         let error = RuleFile::parse("rules.yml", text).unwrap_err().to_string();
-        assert!(error.contains(said), "{error:.300}");
+        assert!(error.contains(expected), "{error:.300}");
     };
     refused(&" ".repeat(MAX_RULE_FILE_BYTES + 1), "the file is larger than");
     refused(&"[".repeat(MAX_RULE_FILE_DEPTH + 1), "nested deeper than");
-    // Nine levels of ten aliases each: a thousand million values.
+    // Nine levels of ten aliases each expand to billions of values.
     let mut text = "a0: &a0 [x, x, x, x, x, x, x, x, x, x]\n".to_owned();
     for level in 1..=9 {
         let aliases = vec![format!("*a{}", level - 1); 10].join(", ");
@@ -269,7 +270,7 @@ fn files_are_bounded() {
 }
 
 #[test]
-fn a_key_of_any_length_is_read_back() {
+fn a_key_of_any_length_round_trips() {
     let name = "a".repeat(2_000);
     let text = format!(
         "groups:\n- name: g\n  rules:\n  - alert: A\n    expr: up\n    labels:\n      ? {name}\n      : x\n"
@@ -280,7 +281,7 @@ fn a_key_of_any_length_is_read_back() {
 }
 
 #[test]
-fn everything_of_a_file_is_written() {
+fn all_fields_of_a_file_are_serialized() {
     let text = "groups:
 - name: 'a group'
   interval: 15s

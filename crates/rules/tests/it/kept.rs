@@ -1,4 +1,5 @@
-//! What rules record stays as long as the history does: through the night, over a restart, for whoever opens its directory.
+//! The history retains recorded series like any others: overnight, across restarts, and for readers
+//! of its directory.
 
 use crate::manager::state::place;
 use std::path::Path;
@@ -21,8 +22,8 @@ groups:
   - {alert: Higher, expr: level > 8, for: 1m}
 ";
 
-/// A process with a generation each five seconds, by seconds since the start of all.
-struct Life {
+/// A process that takes a snapshot every five seconds. Times are in seconds since [`START`].
+struct Process {
     level: Gauge,
     clock: ManualClock,
     engine: Engine,
@@ -31,8 +32,8 @@ struct Life {
     now: i64,
 }
 
-impl Life {
-    fn begin(directory: &Path, now: i64) -> Life {
+impl Process {
+    fn begin(directory: &Path, now: i64) -> Process {
         let registry = Registry::new();
         let clock = ManualClock::at(Duration::from_secs((START + now) as u64));
         let engine = by_hand_with(&registry, &clock);
@@ -40,10 +41,10 @@ impl Life {
         let file = RuleFile::parse("rules.yml", RULES).unwrap();
         let manager = RuleManager::builder().file(file).start(&engine, &history).unwrap();
         let level = registry.gauge("level", "A level.").unwrap();
-        Life { level, clock, engine, history, manager, now }
+        Process { level, clock, engine, history, manager, now }
     }
 
-    fn go_on(&mut self, level: f64, until: i64) {
+    fn run_until(&mut self, level: f64, until: i64) {
         self.level.set(level);
         while self.now < until {
             self.now += 5;
@@ -53,7 +54,7 @@ impl Life {
     }
 }
 
-/// Of each alert when it fired in the last day, from and to, in seconds since the start of all.
+/// The intervals in which each alert fired during the last day, in seconds since [`START`].
 fn fired(source: &dyn Source, now: i64) -> Vec<(String, i64, i64)> {
     let query = Query::parse("max by (alertname) (ALERTS{alertstate='firing'})").unwrap();
     let (step, end) = (15, (START + now) / 15 * 15);
@@ -75,7 +76,7 @@ fn fired(source: &dyn Source, now: i64) -> Vec<(String, i64, i64)> {
     out
 }
 
-/// Whether alerts fired at these times, to the history's step and a generation.
+/// Asserts that alerts fired at these times, within one step of the history plus one snapshot.
 fn assert_fired(found: &[(String, i64, i64)], expected: &[(&str, i64, i64)]) {
     let is_near = |(one, other): (&(String, i64, i64), &(&str, i64, i64))| {
         one.0 == other.0 && (one.1 - other.1).abs() <= 20 && (one.2 - other.2).abs() <= 20
@@ -85,16 +86,16 @@ fn assert_fired(found: &[(String, i64, i64)], expected: &[(&str, i64, i64)]) {
 }
 
 #[test]
-fn alerts_of_the_night_are_there_in_the_morning() {
+fn past_alerts_are_retained_for_hours_and_across_a_restart() {
     let folder = place("night");
-    let mut night = Life::begin(&folder, 0);
-    night.go_on(1.0, HOUR);
-    night.go_on(9.0, HOUR + 20 * MINUTE);
-    night.go_on(1.0, 3 * HOUR);
-    // Shorter than a step of what is kept that long.
-    night.go_on(6.0, 3 * HOUR + 5);
-    night.go_on(1.0, 6 * HOUR);
-    night.go_on(6.0, 6 * HOUR + 10 * MINUTE);
+    let mut night = Process::begin(&folder, 0);
+    night.run_until(1.0, HOUR);
+    night.run_until(9.0, HOUR + 20 * MINUTE);
+    night.run_until(1.0, 3 * HOUR);
+    // This is shorter than a step of the coarse tier.
+    night.run_until(6.0, 3 * HOUR + 5);
+    night.run_until(1.0, 6 * HOUR);
+    night.run_until(6.0, 6 * HOUR + 10 * MINUTE);
     let known = [
         ("High", HOUR, HOUR + 20 * MINUTE),
         ("High", 3 * HOUR, 3 * HOUR),
@@ -108,16 +109,16 @@ fn alerts_of_the_night_are_there_in_the_morning() {
     let restarted = night.now + 2 * MINUTE;
     drop((opened, night));
 
-    // It fires when the process ends, and later again.
-    let mut morning = Life::begin(&folder, restarted);
-    morning.go_on(1.0, 8 * HOUR);
-    morning.go_on(7.0, 8 * HOUR + 30);
-    morning.go_on(1.0, 9 * HOUR);
+    // The alert is firing when the process ends, and fires again later.
+    let mut morning = Process::begin(&folder, restarted);
+    morning.run_until(1.0, 8 * HOUR);
+    morning.run_until(7.0, 8 * HOUR + 30);
+    morning.run_until(1.0, 9 * HOUR);
     let mut expected = known.to_vec();
     expected[2].2 = restarted;
     expected.insert(3, ("High", 8 * HOUR, 8 * HOUR + 30));
     assert_fired(&fired(&*morning.manager.source(), morning.now), &expected);
-    // What a recording rule records as well.
+    // The output of recording rules is retained too.
     let query = Query::parse("max_over_time(level:twice[9h])").unwrap();
     let at = (START + morning.now) * 1_000;
     let answer = query.instant(&*morning.manager.source(), at, &Settings::default()).unwrap();
@@ -128,51 +129,51 @@ fn alerts_of_the_night_are_there_in_the_morning() {
 #[test]
 fn rules_without_alerts_add_nothing_to_the_history() {
     let folder = place("none");
-    let mut life = Life::begin(&folder, 0);
+    let mut process = Process::begin(&folder, 0);
     let rules = (0..100).map(|at| format!("{{alert: A{at}, expr: level > 5}}"));
     let text = format!("groups: [{{name: g, rules: [{}]}}]", rules.collect::<Vec<_>>().join(", "));
-    life.manager.replace([RuleFile::parse("rules.yml", &text).unwrap()]);
-    life.go_on(1.0, HOUR);
-    assert_eq!(life.history.series(), 1, "the level");
-    life.go_on(6.0, HOUR + 10);
-    assert_eq!(life.history.series(), 201);
+    process.manager.replace([RuleFile::parse("rules.yml", &text).unwrap()]);
+    process.run_until(1.0, HOUR);
+    assert_eq!(process.history.series(), 1, "the level");
+    process.run_until(6.0, HOUR + 10);
+    assert_eq!(process.history.series(), 201);
 }
 
-/// What the history has of a series now.
-fn now(life: &Life, series: &str) -> Option<f64> {
-    let at = (START + life.now) * 1_000;
-    let answer = Query::parse(series).unwrap().instant(&life.history, at, &Settings::default());
+/// The current value of a series in the history.
+fn now(process: &Process, series: &str) -> Option<f64> {
+    let at = (START + process.now) * 1_000;
+    let answer = Query::parse(series).unwrap().instant(&process.history, at, &Settings::default());
     let Answer::Vector(samples) = answer.unwrap() else { panic!("{series} is no vector") };
     assert!(samples.len() < 2, "{samples:?}");
     samples.first()?.value.as_float()
 }
 
 #[test]
-fn what_the_program_has_itself_stays_as_it_is() {
-    let mut life = Life::begin(&place("own"), 0);
-    life.go_on(3.0, 10);
+fn a_rule_does_not_overwrite_a_series_of_the_application() {
+    let mut process = Process::begin(&place("own"), 0);
+    process.run_until(3.0, 10);
     let rules = "groups: [{name: g, rules: [{record: level, expr: vector(7)}, {record: other, expr: vector(6)}]}]";
-    life.manager.replace([RuleFile::parse("rules.yml", rules).unwrap()]);
-    life.go_on(3.0, MINUTE);
-    assert_eq!((now(&life, "level"), now(&life, "other")), (Some(3.0), Some(6.0)));
-    // The program begins to record what a rule recorded until then.
-    let registry = life.engine.registry().clone();
+    process.manager.replace([RuleFile::parse("rules.yml", rules).unwrap()]);
+    process.run_until(3.0, MINUTE);
+    assert_eq!((now(&process, "level"), now(&process, "other")), (Some(3.0), Some(6.0)));
+    // The application registers a series that a rule has recorded until now.
+    let registry = process.engine.registry().clone();
     let other = registry.gauge("other", "Another level.").unwrap();
     other.set(1.0);
-    life.go_on(3.0, 2 * MINUTE);
-    assert_eq!(now(&life, "other"), Some(1.0));
-    assert_eq!(life.history.series(), 3, "with that of the rules before");
+    process.run_until(3.0, 2 * MINUTE);
+    assert_eq!(now(&process, "other"), Some(1.0));
+    assert_eq!(process.history.series(), 3, "including the earlier rule's series");
 }
 
 #[test]
-fn what_is_no_longer_recorded_ends_as_a_query_would_have_it() {
-    let mut life = Life::begin(&place("ends"), 0);
-    life.go_on(6.0, MINUTE);
+fn a_series_that_is_no_longer_recorded_ends_after_the_lookback() {
+    let mut process = Process::begin(&place("ends"), 0);
+    process.run_until(6.0, MINUTE);
     let alert = "ALERTS{alertname='High'}";
-    assert_eq!(now(&life, alert), Some(1.0));
-    life.manager.stop();
-    life.go_on(6.0, 5 * MINUTE);
-    assert_eq!(now(&life, alert), Some(1.0));
-    life.go_on(6.0, 7 * MINUTE);
-    assert_eq!(now(&life, alert), None);
+    assert_eq!(now(&process, alert), Some(1.0));
+    process.manager.stop();
+    process.run_until(6.0, 5 * MINUTE);
+    assert_eq!(now(&process, alert), Some(1.0));
+    process.run_until(6.0, 7 * MINUTE);
+    assert_eq!(now(&process, alert), None);
 }

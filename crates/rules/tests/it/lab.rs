@@ -1,4 +1,4 @@
-//! A process in small: handles, an engine on a clock that the test moves, its history, and rules over that, second by
+//! A test fixture: an engine with a manual clock, its history, and rules that are evaluated each
 //! second.
 
 use std::ops::RangeInclusive;
@@ -9,7 +9,8 @@ use test_support::by_hand_with;
 
 const START: Duration = Duration::from_secs(1_700_000_000);
 
-/// An alert that fired: its rule, the labels that tell it from the rule's others, when it fired, and when it resolved.
+/// An alert that fired: its rule, its distinguishing labels, and the seconds at which it fired and
+/// resolved.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Incident {
     pub rule: String,
@@ -29,7 +30,7 @@ pub struct Lab {
 }
 
 impl Lab {
-    /// What is registered may come later.
+    /// Metrics can still be added to `registry` afterwards.
     pub fn new(registry: &Registry, file: RuleFile) -> Lab {
         let clock = ManualClock::at(START);
         let engine = by_hand_with(registry, &clock);
@@ -38,7 +39,7 @@ impl Lab {
         Lab { clock, engine, history, rules, second: 0, incidents: Vec::new() }
     }
 
-    /// A second goes by: what was recorded in it is cut and kept, then the rules are evaluated.
+    /// Advances by a second, takes a snapshot, and evaluates the rules.
     pub fn step(&mut self) {
         self.clock.advance(Duration::from_secs(1));
         self.engine.refresh();
@@ -46,25 +47,25 @@ impl Lab {
         self.evaluate();
     }
 
-    /// A second goes by in which the engine makes no snapshot; only the rules are evaluated.
+    /// Advances by a second and evaluates the rules, without a snapshot.
     pub fn step_without_snapshot(&mut self) {
         self.clock.advance(Duration::from_secs(1));
         self.second += 1;
         self.evaluate();
     }
 
-    /// The machine sleeps: time goes by, and nothing else does.
+    /// Advances the clock without snapshots or evaluations, as if the machine were suspended.
     pub fn sleep(&mut self, seconds: i64) {
         self.clock.advance(Duration::from_secs(seconds as u64));
         self.second += seconds;
     }
 
-    /// The engine's time, in seconds since 1970.
+    /// The engine's time, in seconds since the Unix epoch.
     pub fn unix_seconds(&self) -> f64 {
         START.as_secs_f64() + self.second as f64
     }
 
-    /// Whom the alerts that fire name.
+    /// The nodes that the firing alerts blame.
     pub fn named(&self) -> Vec<String> {
         let alerts = self.rules.alerts().map(|(_, _, alert)| (&alert.labels, alert.state));
         let firing: Vec<_> = alerts.filter(|(_, state)| *state == AlertState::Firing).collect();
@@ -78,7 +79,7 @@ impl Lab {
         for change in evaluation.transitions {
             let mut texts = change.alert.annotations.iter();
             if let Some((name, text)) = texts.find(|(_, text)| text.contains("<error")) {
-                panic!("{} says in {name}: {text}", change.rule);
+                panic!("{} has a template error in {name}: {text}", change.rule);
             }
             let own = ["alertname", "severity", "component"];
             let labels = change.alert.labels.iter().filter(|(name, _)| !own.contains(name));
@@ -101,8 +102,8 @@ impl Lab {
         }
     }
 
-    /// That each of these rules, with these labels, had one incident, which began and ended within these seconds;
-    /// `i64::MAX` for one that goes on.
+    /// Asserts that each rule and label set had one incident, which fired and resolved within the
+    /// given seconds. `i64::MAX` means unresolved.
     #[track_caller]
     pub fn check(&self, expected: &[(&str, &str, RangeInclusive<i64>, RangeInclusive<i64>)]) {
         let mut wrong = Vec::new();
@@ -116,7 +117,7 @@ impl Lab {
         assert!(wrong.is_empty(), "{wrong:#?}");
     }
 
-    /// The one incident of a rule with these labels: when it fired, and when it resolved.
+    /// The seconds at which the only incident of a rule with these labels fired and resolved.
     #[track_caller]
     pub fn incident(&self, rule: &str, labels: &str) -> (i64, Option<i64>) {
         let found = self.incidents.iter().filter(|i| i.rule == rule && i.labels == labels);

@@ -1,4 +1,4 @@
-//! The life of alerts: the same transitions at the same times as in Prometheus.
+//! The life cycle of alerts has the same transitions at the same times as in Prometheus.
 
 use crate::oracle::{Input, STEP_MS, input, judge};
 use tachometer::rules::AlertState;
@@ -54,11 +54,11 @@ fn written_rules_have_the_transitions_of_prometheus() {
         input(&[("__name__", "up"), ("job", "raft"), ("instance", instance)], values)
     };
     let inputs = [
-        // Down for long, and once more, within and beyond the time of `for`.
+        // Down three times, for both longer and shorter than `for`.
         up("a:1", "1 1 0 0 0 0 0 0 1 1 0 0 1 0 0 0 0 1 1 1 1 1 1 1 1 1 1 1 1 1"),
-        // Gone without a word: the look-back keeps it for five minutes.
+        // Disappears without a staleness marker, so the lookback keeps it for five minutes.
         up("b:1", "1 1 1 0 0 0 _ _ _ _ _ _ _ _ _ _ _ 0 0 0 0 0 1 1 1 1 1 1 1 1"),
-        // Gone with one.
+        // Disappears with a staleness marker.
         up("c:1", "1 0 0 0 0 stale _ _ _ _ _ _ _ _ 1 0 0 0 0 0 0 stale 0 0 0 0 0 0"),
     ];
     let expressions = [
@@ -88,13 +88,13 @@ fn written_rules_have_the_transitions_of_prometheus() {
         (17, Resolved),
     ];
     assert_eq!(of("Down", "a:1"), expected);
-    // It comes back each time before the three minutes are over.
+    // The condition returns each time before `keep_firing_for` has elapsed.
     let kept = [(2, Pending), (3, Firing), (20, Resolved)];
     assert_eq!(of("Kept", "a:1"), kept);
     assert_eq!(of("Late", ""), [(12, Pending), (17, Firing)]);
 }
 
-/// Series that go up, down, away and come back, at random.
+/// Series that randomly rise, fall, disappear and return.
 fn random_inputs(random: &mut Random, minutes: usize) -> Vec<Input> {
     let mut inputs = Vec::new();
     for metric in ["a", "b"] {

@@ -1,8 +1,9 @@
-//! A real Prometheus that scrapes a page and evaluates a rule file while it does; then the same file here, over the samples that
-//! it has, at the times at which it evaluated: the same alerts in the same states at the same times.
+//! Runs a real Prometheus that scrapes an endpoint and evaluates a rule file. The same file is then
+//! evaluated here, over its samples and at its evaluation times, and must produce the same alert
+//! states.
 //!
-//! Expressions look back by two seconds: what was scraped by then is in its store when it evaluates, whatever the machine
-//! is at.
+//! Expressions have an offset of two seconds, so that Prometheus has stored the samples by the time
+//! it evaluates, even on a loaded machine.
 
 use serde_json::Value;
 use std::collections::{BTreeMap, BTreeSet};
@@ -45,11 +46,11 @@ groups:
     for: 400ms
 "#;
 
-/// What each scrape in turn has of peers `a` and `b`; `_` is nothing.
+/// The values of peers `a` and `b` in successive scrapes. `_` omits the series.
 const A: &str = "1 1 1 6 6 6 6 6 6 6 6 1 6 1 1 6 9 6 9 9 9 9 9 9 6 6 6 6 6 6 1 1 1 1 1 1 1 1 7 7";
 const B: &str = "1 1 1 1 _ 1 _ _ _ _ _ _ 8 8 8 8 8 8 8 _ _ 8 8 8 8 8 8 8 8 _ _ _ _ _ _ _ 1 1 1 1";
 
-/// A page that is another one each time.
+/// An encoder that returns the next scripted values on each scrape.
 #[derive(Debug)]
 struct Script(usize);
 
@@ -72,7 +73,7 @@ impl Encoder for Script {
     }
 }
 
-/// All samples of a selector: labels, and values by milliseconds.
+/// All samples of a selector by label set, with times in milliseconds.
 fn samples(prometheus: &Prometheus, selector: &str) -> BTreeMap<Labels, Vec<(i64, f64)>> {
     let path = format!("/api/v1/query?query={}", encoded(&format!("{selector}[5m]")));
     let (status, body) =
@@ -91,7 +92,8 @@ fn samples(prometheus: &Prometheus, selector: &str) -> BTreeMap<Labels, Vec<(i64
     series.collect()
 }
 
-/// The scraped series, with the marks of their ends: the API leaves them out, but each scrape has its `up`.
+/// The scraped series with their staleness markers. The API omits those, so they are reconstructed
+/// from the times of `up`.
 fn scraped(prometheus: &Prometheus) -> Memory {
     let up = samples(prometheus, "up");
     let scrapes: Vec<i64> = up.values().flatten().map(|(time, _)| *time).collect();
@@ -112,7 +114,7 @@ fn scraped(prometheus: &Prometheus) -> Memory {
     memory
 }
 
-/// Series at times, with their values.
+/// Samples as their time, labels and value bits.
 type Recorded = BTreeSet<(i64, Labels, u64)>;
 
 #[test]
@@ -121,21 +123,22 @@ fn a_running_prometheus_sees_the_same_transitions_at_the_same_times() {
     let engine = by_hand(&Registry::new());
     let page = Page::of(Script(0), move || engine.refresh());
     let prometheus = Prometheus::with_rules(page.address, "", RULES);
-    // The script's end has been seen, and the last alerts had time to fire.
+    // Wait until the script has ended and the last alerts have had time to fire.
     let last = "count_over_time(level{peer=\"a\"}[5m] offset 2s)";
     wait(|| match prometheus.query(last) {
         Some(count) if count >= 50.0 => Ok(()),
         seen => Err(format!("{last} is {seen:?}")),
     });
-    // What was evaluated first, so that all that it was evaluated on is there.
+    // Fetch the evaluation times first, so that the later requests include all of their inputs.
     let names = ["ALERTS", "ALERTS_FOR_STATE", "level:max"];
     let evaluations = samples(&prometheus, "evaluation");
     let mut times: Vec<i64> = evaluations.into_values().flatten().map(|(time, _)| time).collect();
-    // The last one may not be over yet.
+    // The last evaluation may still be in progress.
     times.pop();
     let theirs: Vec<_> = names.iter().map(|name| samples(&prometheus, name)).collect();
     let memory = scraped(&prometheus);
-    // At its first two evaluations a Prometheus looks for what it said before it was started, and says nothing.
+    // During its first two evaluations, Prometheus restores earlier alert state and records no
+    // alerts.
     let (first, end) = (times[2], times[times.len() - 1]);
     let theirs: Recorded = theirs
         .into_iter()
@@ -172,7 +175,7 @@ fn a_running_prometheus_sees_the_same_transitions_at_the_same_times() {
         own == theirs,
         "at milliseconds since the first evaluation, only here: {only_own:#?}\nonly there: {only_theirs:#?}"
     );
-    // Each of the alerts has fired, or there was nothing to compare.
+    // Every alert must have fired, or the comparison would prove nothing.
     let fired: BTreeSet<_> = own
         .iter()
         .filter(|(_, labels, _)| labels.get("alertstate") == Some("firing"))

@@ -1,4 +1,4 @@
-//! Rules that run by themselves: with each generation, at its time, whoever is told, over restarts and reloads.
+//! The rule manager: evaluation after each snapshot, observers, restarts and reloads.
 
 pub(crate) mod state;
 
@@ -22,10 +22,10 @@ fn file(text: &str) -> RuleFile {
     RuleFile::parse("rules.yml", text).unwrap()
 }
 
-/// What one evaluation changed: second, rule, state.
+/// A transition: its second, rule and new state.
 type Change = (i64, String, AlertState);
 
-/// Remembers all changes.
+/// An observer that collects all transitions.
 #[derive(Default)]
 struct Memory(Mutex<Vec<Change>>);
 
@@ -44,7 +44,7 @@ impl RuleObserver for Memory {
     }
 }
 
-/// An engine that the test drives, with a gauge.
+/// An engine with a manual clock and one gauge.
 struct Host {
     gauge: Gauge,
     clock: ManualClock,
@@ -87,7 +87,7 @@ use AlertState::{Firing, Inactive, Pending, Resolved};
 const HIGH: &str = "groups: [{name: g, rules: [{alert: AtOnce, expr: level > 5}, {alert: Held, expr: level > 5, for: 3s}]}]";
 
 #[test]
-fn each_generation_is_evaluated_at_its_time_before_refresh_returns() {
+fn each_snapshot_is_evaluated_at_its_time_before_refresh_returns() {
     let host = Host::new();
     let _manager = host.start(RuleManager::builder().file(file(HIGH)));
     let levels = [1.0, 6.0, 6.0, 6.0, 6.0, 1.0];
@@ -108,7 +108,7 @@ fn each_generation_is_evaluated_at_its_time_before_refresh_returns() {
 }
 
 #[test]
-fn time_goes_on_where_the_wall_steps_back() {
+fn evaluation_time_advances_when_the_wall_clock_steps_back() {
     let host = Host::new();
     let _manager = host.start(RuleManager::builder().file(file(HIGH)));
     host.step(6.0);
@@ -119,7 +119,7 @@ fn time_goes_on_where_the_wall_steps_back() {
 }
 
 #[test]
-fn time_asleep_does_not_count_and_a_mended_clock_changes_nothing() {
+fn suspension_and_clock_corrections_do_not_count_towards_for() {
     const DAY: Duration = Duration::from_secs(86_400);
     let host = Host::at(START + 10 * DAY.as_secs());
     let manager = host.start(RuleManager::builder().file(file(HIGH)));
@@ -133,8 +133,8 @@ fn time_asleep_does_not_count_and_a_mended_clock_changes_nothing() {
     host.clock.advance(DAY);
     host.step(6.0);
     let now = |host: &Host| host.history.kept().unwrap().1.as_millis() as i64;
-    assert_eq!(held(), Some((Pending, now(&host))), "nobody knows how long it held");
-    // The clock was days ahead, and is followed once that lasts.
+    assert_eq!(held(), Some((Pending, now(&host))), "suspension does not count towards `for`");
+    // The clock was days ahead. The engine follows the correction once it persists.
     host.clock.set_wall(Duration::from_secs(START));
     host.step(6.0);
     assert_eq!(held(), Some((Pending, now(&host) - 1_000)));
@@ -150,7 +150,7 @@ fn time_asleep_does_not_count_and_a_mended_clock_changes_nothing() {
 }
 
 #[test]
-fn generations_that_straddle_a_second_are_all_evaluated() {
+fn snapshots_at_irregular_intervals_are_all_evaluated() {
     let host = Host::new();
     let manager = host.start(RuleManager::builder().file(file(HIGH)));
     for millis in [999, 2, 998, 1_001, 1_999, 3] {
@@ -161,14 +161,14 @@ fn generations_that_straddle_a_second_are_all_evaluated() {
 }
 
 #[test]
-fn what_rules_record_is_in_the_source_and_in_the_history() {
+fn recorded_series_are_in_the_source_and_in_the_history() {
     let host = Host::new();
     let rules = "groups: [{name: g, rules: [{record: level:twice, expr: 2 * level}, {alert: High, expr: level:twice > 5}]}]";
     let manager = host.start(RuleManager::builder().file(file(rules)));
     let source = manager.source();
     host.step(3.0);
     let now = (START as i64 + 1) * 1_000;
-    let ask = |text: &str, source: &dyn tachometer::query::Source| {
+    let evaluate = |text: &str, source: &dyn tachometer::query::Source| {
         let answer = Query::parse(text).unwrap().instant(source, now, &Settings::default());
         let Answer::Vector(samples) = answer.unwrap() else { panic!("{text} is no vector") };
         samples.iter().map(|one| one.value.as_float().unwrap()).sum::<f64>()
@@ -180,14 +180,14 @@ fn what_rules_record_is_in_the_source_and_in_the_history() {
         ("ALERTS_FOR_STATE", START as f64 + 1.0),
         ("label_values_are_here or vector(9)", 9.0),
     ] {
-        assert_eq!(ask(text, &*source), wanted, "{text}");
+        assert_eq!(evaluate(text, &*source), wanted, "{text}");
     }
-    assert_eq!(ask("level:twice", &host.history), 6.0);
-    let known = ask("count_over_time(level:twice[1m]) or vector(0)", &host.history);
-    assert_eq!(known, 0.0, "its first row is the next");
-    // It outlives the manager.
+    assert_eq!(evaluate("level:twice", &host.history), 6.0);
+    let known = evaluate("count_over_time(level:twice[1m]) or vector(0)", &host.history);
+    assert_eq!(known, 0.0, "the sample is stored with the next snapshot");
+    // The source outlives the manager.
     drop(manager);
-    assert_eq!(ask("level:twice", &*source), 6.0);
+    assert_eq!(evaluate("level:twice", &*source), 6.0);
 }
 
 struct Panics;
@@ -199,7 +199,7 @@ impl RuleObserver for Panics {
 }
 
 #[test]
-fn a_panic_of_an_observer_is_counted_and_the_others_are_told() {
+fn an_observer_panic_is_counted_and_the_other_observers_are_called() {
     let registry = Registry::new();
     let engine = by_hand_with_own_metrics(&registry);
     let history = History::builder().start(&engine).unwrap();
@@ -215,7 +215,7 @@ fn a_panic_of_an_observer_is_counted_and_the_others_are_told() {
     assert_eq!(seen.take().len(), 2);
     let now = engine.refresh();
     let counter = |name: &str| now.counter(name).unwrap();
-    // What is recorded during a generation is in the next one.
+    // Updates made during a snapshot appear in the next one.
     assert_eq!(counter("tachometer_rule_panics_total"), 3);
     assert_eq!(counter("tachometer_rule_evaluations_total"), 9);
     assert_eq!(counter("tachometer_rule_evaluation_failures_total"), 3);
@@ -231,13 +231,13 @@ fn a_panic_of_an_observer_is_counted_and_the_others_are_told() {
 }
 
 #[test]
-fn rules_that_are_loaded_again_keep_their_alerts_and_others_end() {
+fn reloading_keeps_the_alerts_of_retained_rules_and_ends_the_others() {
     let host = Host::new();
     let both = "groups:\n- name: g\n  rules:\n  - {alert: Kept, expr: level > 5, for: 2s, labels: {s: a}}\n  - {alert: Gone, expr: level > 5}\n  - {alert: Waits, expr: level > 5, for: 1h}\n  - {record: gone, expr: level}\n  - {record: kept, expr: level}\n";
     let manager = host.start(RuleManager::builder().file(file(both)));
     (0..3).for_each(|_| host.step(6.0));
     host.seen.take();
-    // Another threshold and another place, but the same rule.
+    // `Kept` has a new threshold and position, but is still the same rule.
     manager.replace([file(
         "groups: [{name: g, rules: [{record: kept, expr: level}, {alert: New, expr: level > 5, for: 1s}, {alert: Kept, expr: level > 4, for: 2s, labels: {s: a}}]}]",
     )]);
@@ -246,20 +246,20 @@ fn rules_that_are_loaded_again_keep_their_alerts_and_others_end() {
         host.seen.take(),
         changes(&[(4, "Gone", Resolved), (4, "Waits", Inactive), (4, "New", Pending)])
     );
-    assert_eq!(manager.read(|rules| rules.count(Firing)), 1, "it fires as it did");
+    assert_eq!(manager.read(|rules| rules.count(Firing)), 1, "the retained alert keeps firing");
     let statuses = manager.read(|rules| {
         let status = rules.status().next().unwrap().2;
         status.iter().map(|one| one.evaluations).collect::<Vec<_>>()
     });
     assert_eq!(statuses, [4, 1, 4]);
     let now = (START as i64 + 4) * 1_000;
-    let is_there = |text: &str| {
+    let has_series = |text: &str| {
         let answer =
             Query::parse(text).unwrap().instant(&*manager.source(), now, &Settings::default());
         matches!(answer.unwrap(), Answer::Vector(all) if !all.is_empty())
     };
-    assert!(is_there("kept") && !is_there("gone") && !is_there("ALERTS{alertname=\"Gone\"}"));
-    assert!(is_there("ALERTS{alertname=\"Kept\"}"));
+    assert!(has_series("kept") && !has_series("gone") && !has_series("ALERTS{alertname=\"Gone\"}"));
+    assert!(has_series("ALERTS{alertname=\"Kept\"}"));
 }
 
 #[test]
@@ -272,54 +272,55 @@ fn a_history_of_another_engine_is_refused() {
     assert!(matches!(error, Error::NotRunning(_)), "{error}");
 }
 
-/// Sends what it sees, and waits for leave to go on where it is given a gate.
+/// An observer that sends each evaluation's transitions and then, if it has a receiver, blocks
+/// until released.
 struct Gate {
     seen: Mutex<Sender<Vec<Change>>>,
-    leave: Option<Mutex<Receiver<()>>>,
+    release: Option<Mutex<Receiver<()>>>,
 }
 
 impl RuleObserver for Gate {
     fn evaluated(&self, now_ms: i64, evaluation: &Evaluation, _: &Rules) {
         let changes = evaluation.transitions.iter().map(|one| (now_ms, one.rule.clone(), one.to));
         let _ = self.seen.lock().unwrap().send(changes.collect());
-        // The test's end opens it for ever.
-        if let Some(leave) = &self.leave {
-            let _ = leave.lock().unwrap().recv();
+        // Dropping the sender releases all further evaluations.
+        if let Some(release) = &self.release {
+            let _ = release.lock().unwrap().recv();
         }
     }
 }
 
 #[test]
-fn a_slow_evaluation_holds_up_nobody_and_skipped_generations_are_counted() {
+fn a_slow_evaluation_does_not_block_snapshots_and_skips_are_counted() {
     let registry = Registry::new();
     let engine = Engine::builder().registry(&registry).interval(Duration::from_secs(3_600));
     let engine = engine.start().unwrap();
     let history = History::builder().start(&engine).unwrap();
-    let ((seen, changes), (go, leave)) = (channel(), channel());
-    let gate = Gate { seen: Mutex::new(seen), leave: Some(Mutex::new(leave)) };
+    let ((seen, changes), (go, release)) = (channel(), channel());
+    let gate = Gate { seen: Mutex::new(seen), release: Some(Mutex::new(release)) };
     let rules = "groups: [{name: g, rules: [{alert: A, expr: vector(1)}]}]";
     let manager = RuleManager::builder().file(file(rules)).observer(Arc::new(gate));
     let manager = manager.start(&engine, &history).unwrap();
     engine.refresh();
-    // It is told, although it asked for nothing, and does not come back.
+    // The observer is called on the rule thread, and blocks there.
     assert_eq!(changes.recv_timeout(Duration::from_secs(60)).unwrap().len(), 2);
     for _ in 0..10 {
         engine.refresh();
     }
     let skipped =
         |now: &tachometer::Snapshot| now.counter("tachometer_rule_skipped_generations_total");
-    // The first of the ten was taken by nobody yet; nine took its place.
+    // The first of the ten was never taken, and each of the other nine replaced its predecessor.
     assert_eq!(skipped(&engine.refresh()).unwrap(), 9);
     drop(go);
     assert!(changes.recv_timeout(Duration::from_secs(60)).unwrap().is_empty());
     let evaluated = || manager.read(|rules| rules.status().next().unwrap().2[0].evaluations);
-    wait_until("the last generation", || evaluated() == 2);
+    wait_until("the last snapshot", || evaluated() == 2);
     manager.stop();
     manager.stop();
 }
 
 #[test]
-fn stale_data_fire_when_the_engine_is_gone() {
+fn a_stale_data_alert_fires_after_the_engine_stops() {
     let registry = Registry::new();
     registry.gauge("level", "A level.").unwrap().set(1.0);
     let engine = Engine::builder().registry(&registry).interval(Duration::from_millis(20));
@@ -327,17 +328,17 @@ fn stale_data_fire_when_the_engine_is_gone() {
     let history = History::builder().start(&engine).unwrap();
     let (seen, changes) = channel();
     let rules = "groups: [{name: g, interval: 20ms, rules: [{alert: Stale, expr: time() - timestamp(level) > 0.5, for: 100ms}]}]";
-    let gate = Gate { seen: Mutex::new(seen), leave: None };
+    let gate = Gate { seen: Mutex::new(seen), release: None };
     let manager = RuleManager::builder().file(file(rules)).observer(Arc::new(gate));
     let manager = manager.start(&engine, &history).unwrap();
-    wait_until("a generation", || changes.try_recv().is_ok());
+    wait_until("a snapshot", || changes.try_recv().is_ok());
     engine.stop();
-    let mut told = Vec::new();
+    let mut received = Vec::new();
     wait_until("the alert", || {
-        told.extend(changes.try_iter().flatten());
-        told.iter().any(|(_, rule, state)| rule == "Stale" && *state == Firing)
+        received.extend(changes.try_iter().flatten());
+        received.iter().any(|(_, rule, state)| rule == "Stale" && *state == Firing)
     });
-    let at = |state| told.iter().find(|(_, _, to)| *to == state).unwrap().0;
+    let at = |state| received.iter().find(|(_, _, to)| *to == state).unwrap().0;
     assert!(at(Firing) - at(Pending) >= 100);
     drop(manager);
 }
@@ -365,7 +366,7 @@ fn a_rule_that_reads_beyond_the_history_is_reported_until_it_is_replaced() {
 }
 
 #[test]
-fn rates_stay_true_after_the_wall_clock_steps_back() {
+fn rates_stay_correct_after_the_wall_clock_steps_back() {
     let rule = "groups: [{name: g, rules: [{record: speed, expr: 'deriv(level[30s])'}]}]";
     for step in [2, 20, 45, 3_600, 86_400] {
         let host = Host::new();
@@ -383,8 +384,8 @@ fn rates_stay_true_after_the_wall_clock_steps_back() {
             );
             let Ok(Answer::Vector(speed)) = speed else { panic!("{speed:?}") };
             let speed = speed.first().and_then(|sample| sample.value.as_float());
-            let is_true = speed.is_some_and(|speed| (speed - 50.0).abs() < 0.1);
-            assert!(is_true || second == 1, "{speed:?} at {second} s, after a step of {step} s");
+            let is_correct = speed.is_some_and(|speed| (speed - 50.0).abs() < 0.1);
+            assert!(is_correct || second == 1, "{speed:?} at {second} s, after a step of {step} s");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Rules that read metrics which are not there.
+//! Rules that read metrics that do not exist.
 
 use std::time::Duration;
 use tachometer::rules::{RuleFile, RuleManager, RuleSettings, Rules};
@@ -20,14 +20,14 @@ fn notes(rules: &Rules) -> Vec<(&str, &str)> {
     rules.notes().map(|(_, rule, note)| (rule, note)).collect()
 }
 
-/// Series of these names, each always 1.
+/// Series with these names and a constant value of 1.
 fn memory(names: &[&str]) -> Memory {
     let ones: Vec<_> = (0..600).map(|second| (second * 1_000, 1.0)).collect();
     names.iter().fold(Memory::default(), |memory, name| memory.with(&[("__name__", name)], &ones))
 }
 
 #[test]
-fn a_misspelt_metric_is_told_with_the_nearest_one() {
+fn a_misspelt_metric_is_reported_with_the_closest_name() {
     let mut rules = Rules::new(
         [file(&[
             ("Misspelt", "rate(comits_total[1m]) > 1"),
@@ -37,14 +37,15 @@ fn a_misspelt_metric_is_told_with_the_nearest_one() {
             ),
             ("Late", "late_total > 5"),
             ("There", "commits_total > 5"),
-            // Nothing of these is missed.
+            // None of these is reported.
             ("Absent", "absent(nope) and absent_over_time(nope[5m]) and commits_total > 5"),
             ("Or", "(nope or commits_total) > 5"),
             ("OrNot", "(commits_total or nope) > 5"),
             ("Unless", "commits_total > 5 unless nope"),
             ("Alerts", "ALERTS{alertname=\"X\"} > 5"),
             ("Any", "{job=\"x\"} > 5"),
-            // Of a rule that has nothing to record, and of one that may have.
+            // Alerts on a recording rule whose input is missing, and on one that may still record
+            // something.
             ("a:b", "rate(nope[1m])"),
             ("c:d", "commits_total > 5"),
             ("OfNothing", "a:b > 1"),
@@ -64,18 +65,18 @@ fn a_misspelt_metric_is_told_with_the_nearest_one() {
     assert_eq!(found[0].1, misspelt);
     assert_eq!(found[1].1, two);
     assert!(found[2].1.starts_with(late), "{found:?}");
-    // It is no failure, and ends when the metric comes.
+    // A note is not a failure, and is cleared when the metric appears.
     assert!(rules.status().all(|(_, _, all)| all.iter().all(|status| status.failures == 0)));
     (10..26).for_each(|second| drop(rules.evaluate(second * 1_000, &memory)));
     assert!(!notes(&rules).iter().any(|(rule, _)| *rule == "Late"));
-    // Of another expression under the same name nothing is known yet.
+    // A rule is checked again if its expression changes.
     rules.replace([file(&[("There", "comits_total > 5"), ("Misspelt", "commits_total > 5")])]);
     rules.evaluate(200_000, &memory);
     assert_eq!(notes(&rules), [("There", misspelt)]);
 }
 
 #[test]
-fn what_is_registered_may_have_its_first_event_yet_to_come() {
+fn a_registered_metric_without_series_is_not_reported() {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
     let errors = registry.metric("errors_total", "Errors.").family::<Counter, 1>(["kind"]).unwrap();
     registry.histogram("wait_seconds", "Waiting.").unwrap();

@@ -1,4 +1,5 @@
-//! `promtool` as the judge: it is given a rule file, and as a test what the evaluator here made of it at each moment.
+//! Uses `promtool` as an oracle: it gets a rule file, and this evaluator's results at each step as
+//! the expected values.
 
 use serde_json::{Value, json};
 use std::path::PathBuf;
@@ -10,10 +11,10 @@ use tachometer::query::{Answer, Labels, Query, STALE, Sample, Settings};
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules, Transition};
 use test_support::promql::memory::{Memory, Stored};
 
-/// Between two samples, and between two evaluations.
+/// The interval between samples, and between evaluations.
 pub const STEP_MS: i64 = 60_000;
 
-/// A folder of its own; it goes with the value.
+/// A temporary directory that is deleted on drop.
 struct Folder(PathBuf);
 
 impl Folder {
@@ -32,30 +33,31 @@ impl Drop for Folder {
     }
 }
 
-/// Runs `promtool` over files; whether it is content, and what it said.
+/// Runs `promtool` on `files`, and returns whether it succeeded and its output.
 fn promtool(arguments: &[&str], files: &[(&str, &str)]) -> (bool, String) {
     let folder = Folder::new();
     for (name, text) in files {
         std::fs::write(folder.0.join(name), text).unwrap();
     }
     let run = Command::new("promtool").args(arguments).current_dir(&folder.0).output().unwrap();
-    let said = [run.stdout, run.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
-    (run.status.success(), said.concat())
+    let output = [run.stdout, run.stderr].map(|text| String::from_utf8_lossy(&text).into_owned());
+    (run.status.success(), output.concat())
 }
 
-/// What `promtool check rules` says of a file.
+/// Runs `promtool check rules` on a file. The error is its output.
 pub fn check(text: &str) -> Result<(), String> {
-    let (is_fine, said) = promtool(&["check", "rules", "rules.yml"], &[("rules.yml", text)]);
-    if is_fine { Ok(()) } else { Err(said) }
+    let (succeeded, output) = promtool(&["check", "rules", "rules.yml"], &[("rules.yml", text)]);
+    if succeeded { Ok(()) } else { Err(output) }
 }
 
-/// A series: its selector, and its values by minutes: numbers, `_` for none, `stale` for its end.
+/// A series with one value per minute: a number, `_` for no sample, or `stale` for a staleness
+/// marker.
 pub struct Input {
     pub labels: Labels,
     pub values: Vec<String>,
 }
 
-/// A series of a metric with labels; the values are in `promtool`'s form, without its abbreviations.
+/// Creates a series from values in `promtool`'s notation, without its abbreviations.
 pub fn input(labels: &[(&str, &str)], values: &str) -> Input {
     let values = values.split_whitespace().map(str::to_owned).collect();
     Input { labels: Labels::new(labels.iter().copied()), values }
@@ -74,7 +76,7 @@ fn memory(inputs: &[Input]) -> Memory {
     Memory(stored.collect())
 }
 
-/// In the syntax of a selector.
+/// Formats labels as a selector.
 fn selector(labels: &Labels) -> String {
     let pairs = labels.iter().filter(|(name, _)| *name != "__name__");
     let pairs: Vec<_> = pairs.map(|(name, value)| format!("{name}={value:?}")).collect();
@@ -89,8 +91,9 @@ fn map(labels: &Labels, without: &str) -> Value {
         .into()
 }
 
-/// Evaluates a rule file over `inputs` for this many minutes, once in each, and has `promtool` confirm at each of them
-/// which alerts fire, with which labels and annotations, and what `expressions` are, which see what the rules recorded.
+/// Evaluates a rule file over `inputs` once per minute. For each minute, `promtool` must confirm
+/// the firing alerts with their labels and annotations, and the results of `expressions`, which can
+/// read recorded series.
 pub fn judge(
     rules_text: &str,
     inputs: &[Input],
@@ -107,7 +110,7 @@ pub fn judge(
     let groups: Vec<_> = file.groups().iter().map(|group| group.name().to_owned()).collect();
     let settings = RuleSettings {
         interval: Duration::from_millis(STEP_MS as u64),
-        // The version of promtool is 2.
+        // This is promtool 2, whose ranges include their start.
         query: Settings { left_open: false, ..Settings::default() },
         ..RuleSettings::default()
     };
@@ -159,7 +162,7 @@ pub fn judge(
     let test = json!({
         "rule_files": ["rules.yml"],
         "evaluation_interval": "1m",
-        // Without it the order is another each time.
+        // Without this, the order varies between runs.
         "group_eval_order": groups,
         "tests": [{
             "interval": "1m",
@@ -170,7 +173,7 @@ pub fn judge(
     });
     // JSON is YAML, too.
     let files = [("rules.yml", rules_text), ("test.yml", &test.to_string())];
-    let (is_fine, said) = promtool(&["test", "rules", "test.yml"], &files);
-    assert!(is_fine, "promtool sees it otherwise:\n{said:.6000}");
+    let (succeeded, output) = promtool(&["test", "rules", "test.yml"], &files);
+    assert!(succeeded, "promtool disagrees:\n{output:.6000}");
     transitions
 }

@@ -1,4 +1,4 @@
-//! The shipped rules for Raft, on faults.
+//! The shipped Raft rules, on synthetic series with faults.
 
 use crate::oracle;
 use tachometer::Registry;
@@ -8,12 +8,12 @@ use tachometer::rules::{AlertState, RAFT_RULES, RuleFile, RuleSettings, Rules};
 use test_support::by_hand;
 use test_support::promql::memory::Memory;
 
-/// How long a run is, in seconds; the faults are in its middle.
+/// The length of a run, in seconds.
 const SECONDS: i64 = 600;
-/// When the fault is there.
+/// The seconds during which the fault is injected.
 const FAULT: std::ops::Range<i64> = 200..300;
 
-/// What a node shows over time, if nothing is wrong.
+/// A node's values as functions of the second.
 #[derive(Clone, Copy)]
 struct Node {
     leader: fn(i64) -> f64,
@@ -27,7 +27,7 @@ struct Node {
     is_sampled: fn(i64) -> bool,
 }
 
-const SOUND: Node = Node {
+const HEALTHY: Node = Node {
     leader: |_| 1.0,
     leader_changes: |_| 1.0,
     lag_seconds: |_| 0.01,
@@ -70,12 +70,12 @@ fn series(node: &Node) -> Memory {
         .with_histograms(&name("raft_commit_latency_seconds"), &histograms)
 }
 
-/// When which alert fired and resolved, by the second.
+/// The rule, second and new state of each alert that fired or resolved.
 fn incidents(node: &Node) -> Vec<(String, i64, AlertState)> {
     let memory = series(node);
     let mut rules =
         Rules::new([RuleFile::parse("raft.yml", RAFT_RULES).unwrap()], RuleSettings::default());
-    let mut said = Vec::new();
+    let mut transitions = Vec::new();
     // The first seconds have no rates yet.
     for second in 2..SECONDS {
         let evaluation = rules.evaluate(second * 1_000, &memory);
@@ -83,16 +83,16 @@ fn incidents(node: &Node) -> Vec<(String, i64, AlertState)> {
         for change in evaluation.transitions {
             if let AlertState::Firing | AlertState::Resolved = change.to {
                 assert!(!change.alert.annotations.iter().any(|(_, text)| text.contains("<error")));
-                said.push((change.rule, second, change.to));
+                transitions.push((change.rule, second, change.to));
             }
         }
     }
-    said
+    transitions
 }
 
 #[test]
-fn a_sound_node_has_no_alerts() {
-    assert_eq!(incidents(&SOUND), []);
+fn a_healthy_node_has_no_alerts() {
+    assert_eq!(incidents(&HEALTHY), []);
 }
 
 #[test]
@@ -100,32 +100,33 @@ fn faults_fire_and_resolve() {
     let faults: [(&str, Node, i64, i64); 8] = [
         (
             "RaftNoLeader",
-            Node { leader: |t| if FAULT.contains(&t) { -1.0 } else { 1.0 }, ..SOUND },
+            Node { leader: |t| if FAULT.contains(&t) { -1.0 } else { 1.0 }, ..HEALTHY },
             205,
             300,
         ),
         (
             "RaftLeaderFlapping",
-            Node { leader_changes: |t| (t.clamp(FAULT.start, FAULT.end) / 10) as f64, ..SOUND },
-            // The fourth of a change each ten seconds; the last ones leave the five minutes.
+            Node { leader_changes: |t| (t.clamp(FAULT.start, FAULT.end) / 10) as f64, ..HEALTHY },
+            // With a change every ten seconds, it fires on the fourth and resolves as the last ones
+            // leave the five-minute window.
             0,
             0,
         ),
         (
             "RaftFollowerLag",
-            Node { lag_seconds: |t| if FAULT.contains(&t) { 4.0 } else { 0.1 }, ..SOUND },
+            Node { lag_seconds: |t| if FAULT.contains(&t) { 4.0 } else { 0.1 }, ..HEALTHY },
             210,
             300,
         ),
         (
             "RaftFollowerLagEntries",
-            Node { lag_entries: |t| if FAULT.contains(&t) { 20_000.0 } else { 5.0 }, ..SOUND },
+            Node { lag_entries: |t| if FAULT.contains(&t) { 20_000.0 } else { 5.0 }, ..HEALTHY },
             210,
             300,
         ),
         (
             "RaftCommitLatencyHigh",
-            Node { latency: |t| if FAULT.contains(&t) { 0.5 } else { 0.004 }, ..SOUND },
+            Node { latency: |t| if FAULT.contains(&t) { 0.5 } else { 0.004 }, ..HEALTHY },
             0,
             0,
         ),
@@ -135,37 +136,37 @@ fn faults_fire_and_resolve() {
                 commit_index: |t| {
                     1_000.0 * (if FAULT.contains(&t) { FAULT.start } else { t }) as f64
                 },
-                ..SOUND
+                ..HEALTHY
             },
             224,
             300,
         ),
         (
             "RaftRpcErrors",
-            Node { errors: |t| 30.0 * t.clamp(FAULT.start, FAULT.end) as f64, ..SOUND },
+            Node { errors: |t| 30.0 * t.clamp(FAULT.start, FAULT.end) as f64, ..HEALTHY },
             0,
             0,
         ),
-        ("RaftDataStale", Node { is_sampled: |t| !FAULT.contains(&t), ..SOUND }, 210, 300),
+        ("RaftDataStale", Node { is_sampled: |t| !FAULT.contains(&t), ..HEALTHY }, 210, 300),
     ];
     for (name, node, fires, resolves) in faults {
-        let said = incidents(&node);
-        let of: Vec<_> = said.iter().filter(|(rule, ..)| rule == name).collect();
+        let transitions = incidents(&node);
+        let of: Vec<_> = transitions.iter().filter(|(rule, ..)| rule == name).collect();
         let [(_, fired, AlertState::Firing), (_, resolved, AlertState::Resolved)] = of.as_slice()
         else {
-            panic!("{name}: {said:?}");
+            panic!("{name}: {transitions:?}");
         };
         if fires > 0 {
             assert_eq!((*fired, *resolved), (fires, resolves), "{name}");
         }
-        assert!(FAULT.contains(fired) && *resolved >= FAULT.end, "{name}: {said:?}");
-        let others: Vec<_> = said.iter().filter(|(rule, ..)| rule != name).collect();
+        assert!(FAULT.contains(fired) && *resolved >= FAULT.end, "{name}: {transitions:?}");
+        let others: Vec<_> = transitions.iter().filter(|(rule, ..)| rule != name).collect();
         assert!(others.is_empty(), "{name} comes with {others:?}");
     }
 }
 
 #[test]
-fn a_node_that_shows_nothing_is_noticed() {
+fn a_node_without_series_is_detected() {
     let mut rules =
         Rules::new([RuleFile::parse("raft.yml", RAFT_RULES).unwrap()], RuleSettings::default());
     (0..=10).for_each(|second| drop(rules.evaluate(second * 1_000, &Memory::default())));
@@ -197,7 +198,7 @@ fn the_catalogue_has_the_series_of_the_rules() {
             let name = name.strip_suffix("_bucket").unwrap_or(name);
             assert!(
                 known.iter().any(|known| known == name),
-                "{name} of {} is not there",
+                "{name} of {} is not in the catalogue",
                 rule.name()
             );
             count += 1;

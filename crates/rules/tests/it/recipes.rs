@@ -1,4 +1,4 @@
-//! Recipes: what they refuse, what they write, and that Prometheus takes it and sees it as the evaluator here does.
+//! Recipes: their validation, their output, and agreement with Prometheus on the resulting alerts.
 
 use crate::oracle::{self, Input, input};
 use std::time::Duration;
@@ -52,7 +52,7 @@ fn all() -> Vec<Recipe> {
 }
 
 #[test]
-fn what_is_written_is_read_again() {
+fn generated_yaml_round_trips() {
     let file = RuleFile::of_recipes("all.yml", "it's a group", &all()).unwrap();
     let yaml = file.to_yaml();
     let read = RuleFile::parse("all.yml", &yaml).unwrap_or_else(|error| panic!("{error}\n{yaml}"));
@@ -62,12 +62,13 @@ fn what_is_written_is_read_again() {
 
 #[test]
 #[ignore = "needs promtool"]
-fn promtool_accepts_what_is_written() {
+fn promtool_accepts_the_generated_yaml() {
     let yaml = RuleFile::of_recipes("all.yml", "it's a group", &all()).unwrap().to_yaml();
     assert_eq!(oracle::check(&yaml), Ok(()), "{yaml}");
 }
 
-/// Series by the minute: sound for an hour, then each with its fault for half an hour, then sound again.
+/// Series with one sample per minute: healthy for an hour, faulty for half an hour, then healthy
+/// again.
 fn inputs() -> Vec<Input> {
     let values = |value: fn(u32) -> Option<f64>| {
         let text = |minute| value(minute).map_or("_".to_owned(), |value| value.to_string());
@@ -76,7 +77,7 @@ fn inputs() -> Vec<Input> {
     fn is_bad(minute: u32) -> bool {
         (60..90).contains(&minute)
     }
-    // Noise that repeats itself, with a deviation of its own.
+    // Periodic noise with a non-zero deviation.
     fn noise(minute: u32) -> f64 {
         f64::from(minute * 7 % 5) - 2.0
     }
@@ -114,11 +115,12 @@ fn inputs() -> Vec<Input> {
 #[ignore = "needs promtool"]
 fn promtool_sees_the_same_alerts_minute_by_minute() {
     let file = RuleFile::of_recipes("all.yml", "all", &all()).unwrap();
-    let said = oracle::judge(&file.to_yaml(), &inputs(), 150, &["ALERTS"]);
-    // What `promtool` confirmed is what the recipes are for.
+    let transitions = oracle::judge(&file.to_yaml(), &inputs(), 150, &["ALERTS"]);
+    // The alerts that `promtool` confirmed must also be the intended ones.
     let fired = |rule: &str| {
-        let firing =
-            said.iter().filter(|change| change.rule == rule && change.to == AlertState::Firing);
+        let firing = transitions
+            .iter()
+            .filter(|change| change.rule == rule && change.to == AlertState::Firing);
         firing.map(|change| change.time_ms / 60_000).collect::<Vec<_>>()
     };
     assert_eq!(fired("AlertsArrive"), [0]);
@@ -132,17 +134,17 @@ fn promtool_sees_the_same_alerts_minute_by_minute() {
         assert!(matches!(fired[..], [at] if (61..75).contains(&at)), "{rule}: {fired:?}");
     }
     assert!(fired("RequestErrors").first().is_some_and(|at| (61..80).contains(at)));
-    let said_once = |rule: &str| {
+    let resolutions = |rule: &str| {
         let resolved = |change: &&_| {
             let change: &tachometer::rules::Transition = change;
             change.rule == rule && change.to == AlertState::Resolved
         };
-        said.iter().filter(resolved).count()
+        transitions.iter().filter(resolved).count()
     };
     for rule in ["QueueLong", "Unusual", "NoLevel", "Gone", "Stale", "Requests", "Leak", "Slow"] {
-        assert_eq!(said_once(rule), 1, "{rule} resolves");
+        assert_eq!(resolutions(rule), 1, "{rule} resolves");
     }
-    assert_eq!(said_once("AlertsArrive"), 0);
+    assert_eq!(resolutions("AlertsArrive"), 0);
 }
 
 #[track_caller]
@@ -155,7 +157,7 @@ fn refused(recipe: Recipe, setting: &str, reason: &str) {
 }
 
 #[test]
-fn wrong_settings_are_named() {
+fn an_invalid_setting_is_named_in_the_error() {
     let above = Bound::Above(1.0);
     let minute = minutes(1);
     let rate = |series: &str, window| Recipe::rate_of_change("R", series, window, above);
@@ -229,7 +231,7 @@ fn wrong_settings_are_named() {
 }
 
 #[test]
-fn expressions_are_looked_at_by_subqueries() {
+fn ranges_over_expressions_use_subqueries() {
     let drift = Recipe::drift("Leak", " rate(x[5m]) ", minutes(2), Bound::Above(0.1));
     let text =
         "deriv((rate(x[5m]))[2m:2s]) > 0.1 and last_over_time((rate(x[5m]))[1s:1s] offset 2m)";
@@ -239,7 +241,7 @@ fn expressions_are_looked_at_by_subqueries() {
 }
 
 #[test]
-fn burn_rates_have_the_windows_that_there_is_room_for() {
+fn burn_rates_use_only_the_windows_that_fit() {
     let windows = |burn_rate: BurnRate| {
         let rules = Recipe::burn_rate("B", burn_rate).rules().unwrap();
         let alerts = rules.iter().filter(|rule| rule.is_alert());
@@ -250,6 +252,6 @@ fn burn_rates_have_the_windows_that_there_is_room_for() {
     assert_eq!(windows(budget(0.999)), ["1h", "6h", "1d"]);
     assert_eq!(windows(budget(0.999).kept(minutes(6 * 60))), ["1h", "6h"]);
     assert_eq!(windows(budget(0.999).kept(minutes(30 * 24 * 60))), ["1h", "6h", "1d", "3d"]);
-    // Of an objective of 90 %, 14.4 times the budget is more than there can be.
+    // For an objective of 90%, 14.4 times the budget exceeds 100%.
     assert_eq!(windows(budget(0.9)), ["6h", "1d"]);
 }

@@ -1,4 +1,4 @@
-//! What templates say, and how they fail, as Prometheus has it.
+//! Template output and errors match Prometheus.
 
 use crate::oracle::{input, judge};
 use tachometer::rules::{RuleFile, RuleSettings, Rules};
@@ -79,7 +79,7 @@ const TEMPLATES: &[&str] = &[
     "{{ 1.5 | toTime | humanize }}",
 ];
 
-/// What Prometheus 3 says, over the same series; worked out by hand from its sources.
+/// The expected output of Prometheus 3 over the same series, derived from its source code.
 const NEWER: &[(&str, &str)] = &[
     (
         r#"{{ title "don't host.name a:b foo-bar a_b 1st x1y é-ö 3.5a a.5b a..b CC" }}"#,
@@ -100,7 +100,7 @@ const NEWER: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn templates_say_what_prometheus_3_says() {
+fn templates_expand_as_in_prometheus_3() {
     let memory = Memory::default().with(&[("__name__", "v"), ("job", "x y")], &[(60_000, 1.0)]);
     for (text, expected) in NEWER {
         let rule = serde_json::json!({"alert": "A", "expr": "v", "annotations": {"a": text}});
@@ -111,21 +111,21 @@ fn templates_say_what_prometheus_3_says() {
     }
 }
 
-/// Of these the texts of errors are other parsers', and so in other words.
-const OTHER_WORDS: &[&str] =
+/// These templates fail with errors from other parsers, whose wording differs.
+const DIFFERENT_ERRORS: &[&str] =
     &["{{ query $labels.i }}", r#"{{ label "i" 5 }}"#, r#"parseDuration "1x""#, "{{ .Nope }}"];
 
 #[test]
 #[ignore = "needs promtool"]
-fn templates_say_what_prometheus_says() {
+fn templates_expand_as_in_promtool() {
     let inputs = [
         input(&[("__name__", "v"), ("i", "a.b.c:80"), ("job", "x y")], "1234567 1234567"),
         input(&[("__name__", "w"), ("n", "2")], "0.00125 0.00125"),
         input(&[("__name__", "w"), ("n", "1")], "-4000 -4000"),
     ];
-    // One rule for each, so that a failure names few.
+    // Use one rule per template, so that a failure identifies it.
     let templates =
-        TEMPLATES.iter().filter(|text| !OTHER_WORDS.iter().any(|other| text.contains(other)));
+        TEMPLATES.iter().filter(|text| !DIFFERENT_ERRORS.iter().any(|other| text.contains(other)));
     let rules: Vec<_> = templates
         .enumerate()
         .map(|(index, text)| {

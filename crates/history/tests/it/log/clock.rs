@@ -1,7 +1,7 @@
 //! Clock jumps, suspended machines, and restarts with a different clock: rows are retained, and the
 //! latest row is at the current time.
 
-use crate::log::stand::{Folder, Life, START, builder, points, seconds};
+use crate::log::stand::{Folder, Run, START, builder, points, seconds};
 use tachometer::History;
 use test_support::loopback::PATIENCE;
 
@@ -15,20 +15,20 @@ fn counted(history: &History, span: u64) -> u64 {
 #[test]
 fn rows_survive_a_long_gap() {
     let folder = Folder::new();
-    let mut life = Life::begin(0);
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
-    life.steps(3_300);
+    let mut run = Run::begin(0);
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    run.steps(3_300);
     let kept = history.kept().unwrap();
     assert_eq!(kept, (seconds(START + 4), seconds(START + 3_300)), "from the first step on");
     // Both clocks advance, as when the machine is suspended.
-    life.clock.advance(seconds(DAYS));
-    life.steps(100);
+    run.clock.advance(seconds(DAYS));
+    run.steps(100);
     history.sync(PATIENCE).unwrap();
     assert_eq!(history.kept().unwrap(), (kept.0, kept.1 + seconds(DAYS + 100)));
     assert_eq!(counted(&history, 2 * DAYS), 3_400 * 3_401 / 2);
-    drop((history, life));
-    let life = Life::begin(2 * DAYS);
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
+    drop((history, run));
+    let run = Run::begin(2 * DAYS);
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
     assert_eq!(history.kept().unwrap().0, kept.0);
     assert_eq!(counted(&history, 3 * DAYS), 3_400 * 3_401 / 2);
 }
@@ -36,11 +36,11 @@ fn rows_survive_a_long_gap() {
 #[test]
 fn rows_age_by_recorded_time_only() {
     let folder = Folder::new();
-    let mut life = Life::begin(0);
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
-    life.steps(1_300);
-    life.clock.advance(seconds(DAYS));
-    life.steps(5_000);
+    let mut run = Run::begin(0);
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    run.steps(1_300);
+    run.clock.advance(seconds(DAYS));
+    run.steps(5_000);
     history.sync(PATIENCE).unwrap();
     let oldest = history.kept().unwrap().0.as_secs();
     assert!(oldest > START + DAYS, "an hour, and a block of twenty minutes");
@@ -50,19 +50,19 @@ fn rows_age_by_recorded_time_only() {
 #[test]
 fn rows_with_future_timestamps_are_kept_and_do_not_hide_new_rows() {
     let folder = Folder::new();
-    let life = |second: u64, steps: u64| {
-        let mut life = Life::begin(second);
-        let history = builder(&folder.log()).start(&life.engine).unwrap();
-        life.steps(steps);
-        (history, life)
+    let run = |second: u64, steps: u64| {
+        let mut run = Run::begin(second);
+        let history = builder(&folder.log()).start(&run.engine).unwrap();
+        run.steps(steps);
+        (history, run)
     };
-    drop(life(0, 50));
+    drop(run(0, 50));
     // This process's clock is ahead.
-    drop(life(DAYS, 3));
+    drop(run(DAYS, 3));
     let at = |seconds: std::ops::RangeInclusive<u64>, first: u64| {
         seconds.map(move |second| (second, 10.0 * (second - first) as f64))
     };
-    let (history, _life) = life(100, 20);
+    let (history, _life) = run(100, 20);
     let known: Vec<_> = at(1..=50, 0).chain(at(98..=100, 97)).chain(at(101..=120, 100)).collect();
     assert_eq!(points(&history, "level"), known);
     assert_eq!(history.kept(), Some((seconds(START + 1), seconds(START + 120))));
@@ -70,12 +70,12 @@ fn rows_with_future_timestamps_are_kept_and_do_not_hide_new_rows() {
     assert_eq!(counted(&history, 1_000), 50 * 51 / 2 + 6 + 210);
     drop((history, _life));
     // The next process sees the same rows, and so does one whose clock has passed them all.
-    let (history, _life) = life(130, 10);
+    let (history, _life) = run(130, 10);
     assert!(history.damage().is_empty());
     assert_eq!(counted(&history, 10), 55);
     assert_eq!(counted(&history, 1_000), 50 * 51 / 2 + 6 + 210 + 55);
     drop((history, _life));
-    let (history, _life) = life(2 * DAYS, 10);
+    let (history, _life) = run(2 * DAYS, 10);
     assert_eq!(history.kept().unwrap().1, seconds(START + 2 * DAYS + 10));
     assert_eq!(counted(&history, 3 * DAYS), 50 * 51 / 2 + 6 + 210 + 55 + 55);
 }
@@ -83,17 +83,17 @@ fn rows_with_future_timestamps_are_kept_and_do_not_hide_new_rows() {
 #[test]
 fn correcting_the_clock_loses_no_rows() {
     let folder = Folder::new();
-    let mut before = Life::begin(4_000);
+    let mut before = Run::begin(4_000);
     let history = builder(&folder.log()).start(&before.engine).unwrap();
     before.steps(50);
     drop((history, before));
     // Ten seconds later a process starts with a clock that is an hour behind, and is corrected
     // after ten seconds.
-    let mut life = Life::begin(460);
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
-    life.steps(10);
+    let mut run = Run::begin(460);
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    run.steps(10);
     assert_eq!(history.kept(), Some((seconds(START + 411), seconds(START + 470))));
-    life.clock.set_wall(seconds(START + 4_070));
-    life.steps(400);
+    run.clock.set_wall(seconds(START + 4_070));
+    run.steps(400);
     assert_eq!(history.kept(), Some((seconds(START + 4_004), seconds(START + 4_470))));
 }

@@ -1,7 +1,7 @@
 //! Truncated, corrupted, renamed and partly lost logs: all returned data is correct, and the damage
 //! is reported.
 
-use crate::log::stand::{Folder, Life, START, TIERS, builder, flush, points, seconds, segments};
+use crate::log::stand::{Folder, Run, START, TIERS, builder, flush, points, seconds, segments};
 use std::path::PathBuf;
 use tachometer::History;
 use test_support::random::Random;
@@ -13,10 +13,10 @@ const FRAME: usize = 8;
 /// A small log of two runs that start a minute apart, with eleven snapshots each.
 fn small_log() -> Vec<(PathBuf, Vec<u8>)> {
     let folder = Folder::new();
-    for life in 0..2 {
-        let mut life = Life::begin(60 * life);
-        let history = builder(&folder.log()).start(&life.engine).unwrap();
-        life.steps(11);
+    for run in 0..2 {
+        let mut run = Run::begin(60 * run);
+        let history = builder(&folder.log()).start(&run.engine).unwrap();
+        run.steps(11);
         flush(&history);
     }
     segments(&folder.log())
@@ -84,7 +84,7 @@ fn an_undamaged_log_has_all_rows() {
 fn truncation_at_any_byte_keeps_the_earlier_rows() {
     let pieces: Vec<_> = small_log().into_iter().map(|segment| segment.1).collect();
     for (at, piece) in pieces.iter().enumerate().filter(|piece| is_finest(piece.1)) {
-        let life = 60 * (piece != pieces.iter().find(|piece| is_finest(piece)).unwrap()) as u64;
+        let run = 60 * (piece != pieces.iter().find(|piece| is_finest(piece)).unwrap()) as u64;
         let ends = ends(piece);
         for cut in 0..piece.len() {
             let mut pieces = pieces.clone();
@@ -94,8 +94,8 @@ fn truncation_at_any_byte_keeps_the_earlier_rows() {
             let (history, damaged) = read(&pieces);
             let seen = check(&history, &format!("segment {at} cut at {cut}"));
             let whole = ends.iter().skip(1).filter(|end| **end <= cut).count() as u64;
-            let kept: Vec<u64> = seen.into_iter().filter(|time| time / 60 * 60 == life).collect();
-            assert_eq!(kept, (life + 1..=life + whole).collect::<Vec<_>>(), "cut at {cut}");
+            let kept: Vec<u64> = seen.into_iter().filter(|time| time / 60 * 60 == run).collect();
+            assert_eq!(kept, (run + 1..=run + whole).collect::<Vec<_>>(), "cut at {cut}");
             assert_eq!(damaged, usize::from(!ends.contains(&cut)), "cut at {cut}");
         }
     }
@@ -148,10 +148,10 @@ fn truncated_rows_are_rejected_and_malformed_rows_are_harmless() {
 #[test]
 fn increases_across_a_damaged_segment_are_correct() {
     let folder = Folder::new();
-    let mut life = Life::begin(0);
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
+    let mut run = Run::begin(0);
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
     for _ in 0..11 {
-        life.steps(10);
+        run.steps(10);
         flush(&history);
     }
     drop(history);
@@ -187,18 +187,18 @@ fn increases_across_a_damaged_segment_are_correct() {
 #[test]
 fn damage_is_reported_with_its_offset_and_torn_files_are_repaired() {
     let folder = Folder::new();
-    let mut life = Life::begin(0);
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
-    life.steps(11);
-    drop((history, life));
+    let mut run = Run::begin(0);
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    run.steps(11);
+    drop((history, run));
     let all = segments(&folder.log());
     let (path, bytes) = all.iter().find(|segment| is_finest(&segment.1)).unwrap();
     let ends = ends(bytes);
     // Truncated within the eighth row.
     std::fs::write(path, &bytes[..ends[7] + 3]).unwrap();
     let open = || {
-        let life = Life::begin(1_000);
-        let history = builder(&folder.log()).start(&life.engine).unwrap();
+        let run = Run::begin(1_000);
+        let history = builder(&folder.log()).start(&run.engine).unwrap();
         (check(&history, "torn"), history.damage().to_vec())
     };
     let (seen, damage) = open();

@@ -1,6 +1,6 @@
 //! The disk size limit, and full disks.
 
-use crate::log::stand::{Folder, Life, builder, flush, points, seconds, segments};
+use crate::log::stand::{Folder, Run, builder, flush, points, seconds, segments};
 use tachometer::limits::MIN_HISTORY_DISK_BYTES;
 use tachometer::{Gauge, History, ManualClock, Registry};
 use tachometer_engine::runtime::EngineExt as _;
@@ -76,40 +76,40 @@ fn a_row_larger_than_the_size_limit_is_reported() {
 fn the_history_survives_write_errors() {
     own_process(|| {
         let folder = Folder::new();
-        let mut life = Life::begin(0);
-        let history = builder(&folder.log()).start(&life.engine).unwrap();
-        life.steps(12);
+        let mut run = Run::begin(0);
+        let history = builder(&folder.log()).start(&run.engine).unwrap();
+        run.steps(12);
         history.sync(PATIENCE).unwrap();
         let sound = segments(&folder.log());
         // Make the write fail in the middle of a row.
         limit_files(sound.iter().map(|one| one.1.len()).max().unwrap() as libc::rlim_t + 7);
-        life.steps(2);
+        run.steps(2);
         let error = history.flush(PATIENCE).unwrap_err().to_string();
         assert!(error.contains("cannot write to"), "{error}");
         limit_files(0);
-        life.steps(5);
+        run.steps(5);
         let _ = history.flush(PATIENCE);
         let full = history.persistence().unwrap();
         assert!(full.dropped_rows >= 5 && full.errors >= 1 && full.failing.is_some(), "{full:?}");
         assert_eq!(points(&history, "work_total").len(), 19, "rows are still stored in memory");
-        let problems = life.engine.handle().degradations();
+        let problems = run.engine.handle().degradations();
         assert!(problems.iter().any(|one| one.what.contains("cannot write to")), "{problems:?}");
         limit_files(libc::RLIM_INFINITY);
         wait_until("a row that is written again", || {
-            life.step();
+            run.step();
             let _ = history.flush(PATIENCE);
             history.persistence().unwrap().failing.is_none()
         });
-        life.steps(10);
+        run.steps(10);
         flush(&history);
         wait_until("the problem has ended", || {
-            life.step();
+            run.step();
             flush(&history);
-            life.engine.handle().degradations().is_empty()
+            run.engine.handle().degradations().is_empty()
         });
         let known = points(&history, "work_total");
         drop(history);
-        let again = Life::begin(100_000);
+        let again = Run::begin(100_000);
         let history = builder(&folder.log()).start(&again.engine).unwrap();
         assert!(
             history.damage().is_empty(),

@@ -70,7 +70,7 @@ fn run(seed: u64, first: u64, folder: &Folder, model: &mut Model) -> History {
             row.counter = snapshot.float_counter("work_total").unwrap();
             model.insert(second, row.clone());
         }
-        // That snapshot was the last to show a removed series.
+        // A removed series appears in one last snapshot.
         row.take_if(|_| is_removed);
     }
     history
@@ -191,21 +191,21 @@ fn check_rates(history: &History, model: &Model, bounds: &[f64], to: u64) {
         // The series starts in this row, so its zero is in the range.
         return;
     }
-    let ask = |text: &str| {
+    let evaluate = |text: &str| {
         let time = (START + to) as i64 * 1_000;
-        let answer = Query::parse(text).unwrap().instant(history, time, &Settings::default());
-        let Ok(Answer::Vector(found)) = answer else { panic!("{text}: {answer:?}") };
+        let result = Query::parse(text).unwrap().instant(history, time, &Settings::default());
+        let Ok(Answer::Vector(found)) = result else { panic!("{text}: {result:?}") };
         assert_eq!(found.len(), 1, "{text} at {to}");
         found[0].value.as_float().unwrap()
     };
     let what = format!("at {to}");
     if has_sums(model, to - 19, to) {
         let mean = values.iter().sum::<f64>() / values.len() as f64;
-        assert_near(ask("histogram_avg(rate(size[20s]))"), mean, &what);
+        assert_near(evaluate("histogram_avg(rate(size[20s]))"), mean, &what);
     }
     // No rank is a whole number, where the result could be on either side of empty buckets.
     for q in [0.101, 0.503, 0.997] {
-        let found = ask(&format!("histogram_quantile({q}, sum(rate(size[20s])))"));
+        let found = evaluate(&format!("histogram_quantile({q}, sum(rate(size[20s])))"));
         if values.iter().all(|value| *value >= 0.0) {
             let expected = values[(q * values.len() as f64) as usize];
             assert!((found / expected - 1.0).abs() < 0.01, "{what}: {found}, not {expected}");
@@ -216,19 +216,19 @@ fn check_rates(history: &History, model: &Model, bounds: &[f64], to: u64) {
     for &bound in bounds {
         let expected = up_to(&values, bound) as f64 / values.len() as f64;
         assert_near(
-            ask(&format!("histogram_fraction(-Inf, {bound}, rate(size[20s]))")),
+            evaluate(&format!("histogram_fraction(-Inf, {bound}, rate(size[20s]))")),
             expected,
             &what,
         );
     }
     if (to - 19..=to).all(|second| model.get(&second).is_some_and(|row| row.counter > 20.0)) {
         let rise = model[&to].counter - model[&(to - 19)].counter;
-        assert_near(ask("rate(work_total[20s])"), rise / 19.0, &what);
+        assert_near(evaluate("rate(work_total[20s])"), rise / 19.0, &what);
     }
 }
 
 #[test]
-fn samples_windows_and_rates_are_those_of_the_model() {
+fn samples_windows_and_rates_match_the_model() {
     let mut windows = [0, 0];
     // These cover each set of bounds and each set of tiers.
     for seed in [0, 4, 8] {

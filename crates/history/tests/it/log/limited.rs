@@ -1,6 +1,6 @@
 //! A history with little memory may drop data, but stays within its limit and returns only values that were recorded.
 
-use crate::log::stand::{Folder, Life, START, builder, flush, seconds};
+use crate::log::stand::{Folder, Run, START, builder, flush, seconds};
 use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 use std::time::Duration;
@@ -19,8 +19,8 @@ fn samples(history: &History, name: &str) -> Vec<(Labels, Vec<(u64, f64)>)> {
     // A query reads only the finest tier that covers its range.
     for span in [seconds(30), to - from + seconds(1)] {
         let query = Query::parse(&format!("{name}[{}s]", span.as_secs())).unwrap();
-        let answer = query.instant(history, to.as_millis() as i64, &Settings::default());
-        let Ok(Answer::Matrix(matrix)) = answer else { panic!("{answer:?}") };
+        let result = query.instant(history, to.as_millis() as i64, &Settings::default());
+        let Ok(Answer::Matrix(matrix)) = result else { panic!("{result:?}") };
         for series in matrix.iter() {
             let counts = series.histograms.iter().map(|(time, value)| (*time, value.count()));
             let points = series.floats.iter().copied().chain(counts);
@@ -34,13 +34,13 @@ fn samples(history: &History, name: &str) -> Vec<(Labels, Vec<(u64, f64)>)> {
 #[test]
 fn a_histogram_has_its_own_counts_after_snapshots_that_the_history_missed() {
     let folder = Folder::new();
-    let mut life = Life::begin(0);
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
-    life.steps(3);
+    let mut run = Run::begin(0);
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    run.steps(3);
     drop(history);
-    life.steps(3);
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
-    life.steps(2);
+    run.steps(3);
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    run.steps(2);
     flush(&history);
 
     let counts = [(1, 1.0), (2, 3.0), (3, 6.0), (6, 21.0), (7, 28.0), (8, 36.0)];
@@ -49,7 +49,7 @@ fn a_histogram_has_its_own_counts_after_snapshots_that_the_history_missed() {
         for (name, expected) in [("size", counts), ("size_count", counts), ("size_sum", sums)] {
             assert_eq!(samples(&history, name)[0].1, expected, "{name}");
         }
-        // What was observed while the history was not running is in no window.
+        // No window includes the values recorded while the history was not running.
         let window = history.window("size", &[], seconds(60)).unwrap();
         assert_eq!(window.count().unwrap(), (1 + 2 + 3) + (7 + 8));
     }
@@ -74,10 +74,10 @@ fn the_definitions_in_a_directory_stay_within_the_limit() {
     assert!(opened.bytes() <= LIMIT, "{} bytes", opened.bytes());
     assert_eq!(samples(&opened, "level_007")[0].1, [(0, 7.0)]);
 
-    let mut life = Life::begin(10);
-    let history = builder(&folder.log()).max_bytes(LIMIT).start(&life.engine).unwrap();
+    let mut run = Run::begin(10);
+    let history = builder(&folder.log()).max_bytes(LIMIT).start(&run.engine).unwrap();
     history.loaded(PATIENCE).unwrap();
-    life.steps(3);
+    run.steps(3);
     assert!(history.bytes() <= LIMIT, "{} bytes", history.bytes());
     assert_eq!(samples(&history, "work_total")[0].1, [(11, 1.0), (12, 3.0), (13, 6.0)]);
 }
@@ -85,11 +85,11 @@ fn the_definitions_in_a_directory_stay_within_the_limit() {
 #[test]
 fn series_that_rules_record_stay_within_the_limit() {
     const LIMIT: usize = 64 << 10;
-    let mut life = Life::begin(0);
-    let history = History::builder().max_bytes(LIMIT).start(&life.engine).unwrap();
+    let mut run = Run::begin(0);
+    let history = History::builder().max_bytes(LIMIT).start(&run.engine).unwrap();
     while history.bytes() < LIMIT / 8 * 7 {
-        (0..50).for_each(|at| life.size.record(history.bytes() as u64 * at));
-        life.step();
+        (0..50).for_each(|at| run.size.record(history.bytes() as u64 * at));
+        run.step();
     }
     let record = |at: usize| {
         let labels = Labels::new([("__name__", "recorded"), ("at", &*at.to_string())]);
@@ -99,12 +99,12 @@ fn series_that_rules_record_stay_within_the_limit() {
     for _ in 0..3 {
         tachometer_history::rules::record(&history, &records);
         assert!(history.bytes() <= LIMIT, "{} bytes", history.bytes());
-        life.step();
+        run.step();
     }
     assert_eq!(history.window("level", &[], seconds(2)).unwrap().delta().unwrap(), 20.0);
 }
 
-/// A generator of numbers that are the same in every run.
+/// A deterministic random number generator.
 struct Random(u64);
 
 impl Random {
@@ -194,7 +194,8 @@ impl Model {
     }
 }
 
-/// Runs a process from second `start` on, and returns its last second. Its series come and go in bursts that exceed `limit`.
+/// Runs a process from second `start`, and returns its last second. It adds and removes series in
+/// bursts that exceed `limit`.
 fn run(directory: &Path, limit: usize, start: u64, random: &mut Random, model: &mut Model) -> u64 {
     let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + start)));
     let engine = by_hand_with(&registry, &clock);
@@ -233,7 +234,7 @@ fn run(directory: &Path, limit: usize, start: u64, random: &mut Random, model: &
 }
 
 #[test]
-fn samples_are_right_while_series_are_refused_and_rows_are_dropped() {
+fn samples_are_correct_while_series_are_refused_and_rows_are_dropped() {
     for (seed, kib) in [(0, 64), (1, 100), (2, 160)] {
         let (folder, limit) = (Folder::new(), kib << 10);
         let (mut random, mut model, mut second) = (Random(seed), Model::default(), 0);

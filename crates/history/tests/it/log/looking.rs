@@ -1,6 +1,7 @@
-//! A directory that is looked at: the process that writes there lives, is dead, or panics, and notices nothing.
+//! Opening a directory read-only does not affect its writer, whether that is running, dead or
+//! panicking.
 
-use crate::log::stand::{Folder, Life, builder, flush, points, seconds, segments};
+use crate::log::stand::{Folder, Run, builder, flush, points, seconds, segments};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tachometer::query::{Query, Settings};
@@ -16,10 +17,10 @@ fn work(history: &History) -> u64 {
 }
 
 #[test]
-fn what_a_living_process_has_is_seen_and_left_alone() {
-    let (folder, mut life) = (Folder::new(), Life::begin(0));
-    let history = History::builder().directory(folder.log()).start(&life.engine).unwrap();
-    (0..300).for_each(|_| life.step());
+fn a_running_process_can_be_read_without_changing_its_files() {
+    let (folder, mut run) = (Folder::new(), Run::begin(0));
+    let history = History::builder().directory(folder.log()).start(&run.engine).unwrap();
+    (0..300).for_each(|_| run.step());
     flush(&history);
     let before = segments(&folder.log());
     let seen = open(&folder.log());
@@ -27,33 +28,33 @@ fn what_a_living_process_has_is_seen_and_left_alone() {
     let end = |of: &History| of.kept().map(|kept| kept.1);
     assert_eq!((work(&seen), end(&seen)), (work(&history), end(&history)));
     assert_eq!((seen.series(), seen.damage().len()), (history.series(), 0));
-    // The same as the process itself answers, at its last generation.
+    // Queries at the last snapshot return the same results as in the writing process.
     let now = history.kept().unwrap().1.as_millis() as i64;
     for text in ["level", "rate(work_total[1m])", "histogram_quantile(0.5, increase(size[200s]))"] {
         let query = Query::parse(text).unwrap();
-        let ask = |of: &History| query.instant(of, now, &Settings::default()).unwrap();
-        assert_eq!(format!("{:?}", ask(&seen)), format!("{:?}", ask(&history)), "{text}");
+        let evaluate = |of: &History| query.instant(of, now, &Settings::default()).unwrap();
+        assert_eq!(format!("{:?}", evaluate(&seen)), format!("{:?}", evaluate(&history)), "{text}");
     }
-    // It goes on, and what was opened stands still.
-    life.step();
+    // The writer continues, but the opened history does not change.
+    run.step();
     flush(&history);
     assert_eq!(work(&seen) + 301, work(&history));
     assert_eq!(work(&open(&folder.log())), work(&history));
 }
 
 #[test]
-fn a_record_that_was_cut_off_by_a_kill_is_no_damage() {
-    let (folder, mut life) = (Folder::new(), Life::begin(0));
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
-    (0..18).for_each(|_| life.step());
+fn a_record_truncated_by_a_kill_is_not_reported_as_damage() {
+    let (folder, mut run) = (Folder::new(), Run::begin(0));
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    (0..18).for_each(|_| run.step());
     drop(history);
-    // Of each tier the last row.
+    // Truncate the last row of each tier.
     let cut = |(path, bytes): (PathBuf, Vec<u8>)| (path, bytes[..bytes.len() - 3].to_vec());
     let torn: Vec<_> = segments(&folder.log()).into_iter().map(cut).collect();
     torn.iter().for_each(|(path, bytes)| std::fs::write(path, bytes).unwrap());
     let seen = open(&folder.log());
     assert_eq!((work(&seen), seen.damage().len()), ((1..18).sum(), 0));
-    assert_eq!(segments(&folder.log()), torn, "they are left as they are");
+    assert_eq!(segments(&folder.log()), torn, "the files are unchanged");
 }
 
 #[test]
@@ -70,10 +71,10 @@ fn a_directory_without_a_history_is_refused() {
 }
 
 #[test]
-fn a_panic_writes_what_was_recorded_since_the_last_generation() {
+fn a_panic_writes_the_updates_since_the_last_snapshot() {
     let (folder, registry) = (Folder::new(), Registry::new());
     let jobs = registry.counter("work_total", "Work.").unwrap();
-    // Its next generation would come in an hour.
+    // The next regular snapshot is an hour away.
     let engine = Engine::builder().registry(&registry).interval(Duration::from_secs(3600));
     let engine = engine.start().unwrap();
     let history = History::builder().directory(folder.log()).start(&engine).unwrap();
@@ -85,20 +86,20 @@ fn a_panic_writes_what_was_recorded_since_the_last_generation() {
     });
     assert!(worker.join().is_err());
     // The panic hook waits only briefly for the write.
-    wait_until("the last generation on disk", || work(&open(&folder.log())) == 7);
+    wait_until("the last snapshot on disk", || work(&open(&folder.log())) == 7);
 }
 
 #[test]
 fn an_opened_history_keeps_its_memory_limit() {
     let folder = Folder::new();
-    let mut life = Life::begin(0);
+    let mut run = Run::begin(0);
     for at in 0..40 {
-        let wide = life.engine.registry().metric("wide", "W.").label("at", at.to_string());
+        let wide = run.engine.registry().metric("wide", "W.").label("at", at.to_string());
         let wide = wide.histogram().unwrap();
         (0..40).for_each(|power| wide.record(1 << power));
     }
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
-    life.steps(20);
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    run.steps(20);
     drop(history);
     let opened = History::builder().directory(folder.log()).max_bytes(128 << 10).open().unwrap();
     assert!(opened.bytes() <= 128 << 10, "{} bytes", opened.bytes());

@@ -1,6 +1,6 @@
-//! What a host sees while the past of its history is still being read, or cannot be.
+//! The history's behaviour while its directory is loading or cannot be opened.
 
-use crate::log::stand::{Folder, Life, START, builder, points, seconds, segments};
+use crate::log::stand::{Folder, Run, START, builder, points, seconds, segments};
 use std::time::Duration;
 use tachometer::limits::MAX_HISTORY_QUEUE_ROWS;
 use tachometer::query::{Labels, METRIC_NAME, Matcher, Sample, Source as _};
@@ -8,39 +8,39 @@ use tachometer::{Counter, History};
 use test_support::disks::with_disks;
 use test_support::loopback::{PATIENCE, wait_until};
 
-/// Long enough to read for the first generations to come meanwhile.
-fn large(folder: &Folder) -> usize {
-    let life = Life::begin(0);
+/// Writes a log that is large enough for the first snapshots to arrive while it loads.
+fn write_large_log(folder: &Folder) -> usize {
+    let run = Run::begin(0);
     let metric =
-        |at: usize| life.engine.registry().metric("many_total", "M.").label("at", at.to_string());
+        |at: usize| run.engine.registry().metric("many_total", "M.").label("at", at.to_string());
     let many: Vec<Counter> = (0..500).map(|at| metric(at).counter().unwrap()).collect();
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
     for _ in 0..3_000 {
         many.iter().zip(1..).for_each(|(one, by)| one.add(by));
-        life.clock.advance(seconds(1));
-        life.engine.refresh();
+        run.clock.advance(seconds(1));
+        run.engine.refresh();
     }
     history.sync(PATIENCE).unwrap();
     segments(&folder.log()).len()
 }
 
-/// A host whose history begins to read what is there.
-fn reading(folder: &Folder) -> (Life, History) {
-    large(folder);
-    let life = Life::begin(4_000);
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
-    (life, history)
+/// Starts a process whose history is loading a large log.
+fn start_loading(folder: &Folder) -> (Run, History) {
+    write_large_log(folder);
+    let run = Run::begin(4_000);
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    (run, history)
 }
 
 #[test]
-fn the_host_goes_on_at_once_and_the_past_appears_behind_it() {
+fn startup_does_not_wait_for_loading_and_loaded_rows_come_first() {
     let folder = Folder::new();
-    large(&folder);
-    let mut life = Life::begin(4_000);
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
-    life.step();
+    write_large_log(&folder);
+    let mut run = Run::begin(4_000);
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    run.step();
     history.loaded(PATIENCE).unwrap();
-    life.steps(9);
+    run.steps(9);
     assert_eq!(history.kept(), Some((seconds(START + 4), seconds(START + 4_010))));
     let work = history.window("work_total", &[], seconds(5_000)).unwrap();
     assert_eq!(work.increase(), Ok(55));
@@ -52,33 +52,33 @@ fn the_host_goes_on_at_once_and_the_past_appears_behind_it() {
     };
     assert_eq!(seen(&history), (4_001..=4_010).collect::<Vec<_>>());
     history.sync(PATIENCE).unwrap();
-    // On the disk, too, and in this order.
-    drop((history, life));
-    let life = Life::begin(5_000);
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
+    // The new rows are also on disk, in the same order.
+    drop((history, run));
+    let run = Run::begin(5_000);
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
     assert!(history.damage().is_empty(), "{:?}", history.damage());
     assert_eq!(seen(&history), (4_001..=4_010).collect::<Vec<_>>());
-    drop((history, life));
+    drop((history, run));
 
     // Neither the start nor a snapshot waits for the load. The load may win that race, but not every time.
     let mut began = 5_000;
     test_support::loopback::wait_until("a snapshot while the history is loading", || {
         began += 10;
-        let mut life = Life::begin(began);
-        let history = builder(&folder.log()).start(&life.engine).unwrap();
-        life.step();
+        let mut run = Run::begin(began);
+        let history = builder(&folder.log()).start(&run.engine).unwrap();
+        run.step();
         history.loaded(std::time::Duration::ZERO).is_err()
     });
 }
 
 #[test]
-fn what_came_while_it_was_read_is_written_though_the_history_ends() {
+fn snapshots_taken_during_loading_are_written_at_shutdown() {
     let folder = Folder::new();
-    let (mut life, history) = reading(&folder);
-    life.steps(5);
-    drop((history, life));
-    let life = Life::begin(5_000);
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
+    let (mut run, history) = start_loading(&folder);
+    run.steps(5);
+    drop((history, run));
+    let run = Run::begin(5_000);
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
     let known = points(&history, "level").into_iter().filter(|point| point.0 > 3_000);
     assert_eq!(known.count(), 5);
 }
@@ -86,9 +86,9 @@ fn what_came_while_it_was_read_is_written_though_the_history_ends() {
 #[test]
 fn a_manual_clock_does_not_outrun_the_disk() {
     let folder = Folder::new();
-    let (mut life, history) = reading(&folder);
+    let (mut run, history) = start_loading(&folder);
     let steps = 20 * MAX_HISTORY_QUEUE_ROWS as u64;
-    life.steps(steps);
+    run.steps(steps);
     history.flush(PATIENCE).unwrap();
     let persistence = history.persistence().unwrap();
     assert_eq!(persistence.dropped_rows, 0);
@@ -96,25 +96,25 @@ fn a_manual_clock_does_not_outrun_the_disk() {
 }
 
 #[test]
-fn what_rules_recorded_while_it_was_read_is_kept() {
+fn rule_results_recorded_during_loading_are_kept() {
     let folder = Folder::new();
-    let (mut life, history) = reading(&folder);
-    life.step();
+    let (mut run, history) = start_loading(&folder);
+    run.step();
     let labels = Labels::new([(METRIC_NAME, "kept")]);
     tachometer_history::rules::record(&history, &[(labels, 0, Sample::Float(7.0))]);
-    life.steps(2);
+    run.steps(2);
     history.loaded(PATIENCE).unwrap();
-    life.step();
-    // From the generation after that of which it was recorded.
+    run.step();
+    // A rule's result first appears in the row after the snapshot that it was computed from.
     let kept = points(&history, "kept");
     assert_eq!(kept, [(4_002, 7.0), (4_003, 7.0), (4_004, 7.0)]);
 }
 
 #[test]
-fn who_does_not_wait_has_what_is_there_and_knows() {
+fn a_query_that_does_not_wait_for_loading_reports_incomplete_data() {
     let folder = Folder::new();
-    let (mut life, history) = reading(&folder);
-    life.step();
+    let (mut run, history) = start_loading(&folder);
+    run.step();
     let all = || {
         let named = [Matcher::new("at", tachometer::query::MatchOp::Equal, "7").unwrap()];
         history.select(&named, 0, i64::MAX).unwrap().len()
@@ -122,7 +122,7 @@ fn who_does_not_wait_has_what_is_there_and_knows() {
     let request = tachometer_query::Request::new(Default::default(), usize::MAX, None);
     let _entered = tachometer_query::current::enter(&request.clone().context());
     let (early, left_out) = request.without_waiting(all);
-    // The machine may have been quicker.
+    // Loading may already have finished.
     assert_eq!(early, usize::from(!left_out));
     assert_eq!(all(), 1);
     assert_eq!(request.without_waiting(all), (1, false));
@@ -131,84 +131,84 @@ fn who_does_not_wait_has_what_is_there_and_knows() {
 #[test]
 fn a_copy_without_its_lock_opens_and_has_one_owner() {
     let folder = Folder::new();
-    let mut life = Life::begin(0);
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
-    life.steps(20);
+    let mut run = Run::begin(0);
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    run.steps(20);
     history.sync(PATIENCE).unwrap();
     let copy = folder.0.join("copy");
     std::fs::create_dir(&copy).unwrap();
     for (path, bytes) in segments(&folder.log()) {
         std::fs::write(copy.join(path.file_name().unwrap()), bytes).unwrap();
     }
-    let other = Life::begin(100);
+    let other = Run::begin(100);
     let opened = builder(&copy).start(&other.engine).unwrap();
     assert_eq!(points(&opened, "level"), points(&history, "level"));
-    let third = Life::begin(100);
+    let third = Run::begin(100);
     let refused = builder(&copy).start(&third.engine).unwrap_err().to_string();
     assert!(refused.contains("keeps its history there"), "{refused}");
 }
 
-/// What an operator is told, once.
-const SAID: &str = "the history continues in memory, and is written to disk again";
+/// The warning that must be logged exactly once.
+const WARNING: &str = "the history continues in memory, and is written to disk again";
 
 #[test]
 #[ignore = "needs permission to create user namespaces"]
-fn a_full_disk_at_the_start_is_written_to_once_it_has_room() {
-    let said = with_disks(|mount| {
+fn a_disk_that_is_full_at_startup_is_used_once_it_has_space() {
+    let output = with_disks(|mount| {
         let folder = Folder::new();
         mount(&["-t", "tmpfs", "-o", "size=1m,nr_inodes=32", "none", folder.0.to_str().unwrap()]);
         let filler = |at: usize| folder.0.join(at.to_string());
         let fillers = (0..).find(|at| std::fs::write(filler(*at), "").is_err()).unwrap();
-        let mut life = Life::begin(0);
-        let history = builder(&folder.log()).start(&life.engine).unwrap();
-        life.steps(10);
+        let mut run = Run::begin(0);
+        let history = builder(&folder.log()).start(&run.engine).unwrap();
+        run.steps(10);
         assert_eq!(points(&history, "work_total").len(), 10);
         let error = history.sync(PATIENCE).unwrap_err().to_string();
         assert!(error.contains("free some space"), "{error}");
         assert!(history.persistence().unwrap().dropped_rows >= 10);
         (0..fillers).for_each(|at| std::fs::remove_file(filler(at)).unwrap());
         history.sync(PATIENCE).unwrap();
-        life.steps(10);
+        run.steps(10);
         history.sync(PATIENCE).unwrap();
         assert_eq!(history.persistence().unwrap().failing, None);
-        drop((history, life));
-        let life = Life::begin(100);
-        let history = builder(&folder.log()).start(&life.engine).unwrap();
+        drop((history, run));
+        let run = Run::begin(100);
+        let history = builder(&folder.log()).start(&run.engine).unwrap();
         let known: Vec<_> = points(&history, "level").into_iter().map(|point| point.0).collect();
         assert_eq!(known, (11..=20).collect::<Vec<_>>());
     });
-    assert!(said.is_none_or(|said| said.matches(SAID).count() == 1));
+    assert!(output.is_none_or(|output| output.matches(WARNING).count() == 1));
 }
 
 #[test]
 #[ignore = "needs permission to create user namespaces"]
-fn a_disk_that_can_only_be_read_is_read_and_written_to_later() {
-    let said = with_disks(|mount| {
+fn a_read_only_disk_is_loaded_and_written_to_once_writable() {
+    let output = with_disks(|mount| {
         let folder = Folder::new();
         let disk = folder.0.to_str().unwrap();
         mount(&["-t", "tmpfs", "-o", "size=1m", "none", disk]);
-        let mut life = Life::begin(0);
-        let history = builder(&folder.log()).start(&life.engine).unwrap();
-        life.steps(10);
-        drop((history, life));
+        let mut run = Run::begin(0);
+        let history = builder(&folder.log()).start(&run.engine).unwrap();
+        run.steps(10);
+        drop((history, run));
         mount(&["-o", "remount,ro", disk]);
-        let mut life = Life::begin(100);
-        let history = builder(&folder.log()).start(&life.engine).unwrap();
-        life.steps(10);
+        let mut run = Run::begin(100);
+        let history = builder(&folder.log()).start(&run.engine).unwrap();
+        run.steps(10);
         assert_eq!(points(&history, "work_total").len(), 20);
         let _ = history.sync(PATIENCE);
         assert!(history.persistence().unwrap().failing.is_some());
-        // Where there is no directory yet, none can be made.
-        let mut second = Life::begin(100);
+        // A new directory cannot be created.
+        let mut second = Run::begin(100);
         let elsewhere = builder(&folder.0.join("other")).start(&second.engine).unwrap();
         second.step();
         assert_eq!(points(&elsewhere, "work_total").len(), 1);
         mount(&["-o", "remount,rw", disk]);
         wait_until("the disk is written to", || {
-            life.step();
+            run.step();
             second.step();
             [&history, &elsewhere].iter().all(|one| one.sync(Duration::from_secs(1)).is_ok())
         });
     });
-    assert!(said.is_none_or(|said| said.matches(SAID).count() == 1));
+    assert!(output.is_none_or(|output| output.matches(WARNING).count() == 1));
 }

@@ -1,21 +1,21 @@
-//! Directories that a history must not take, and what it says then.
+//! Directories that a history must reject, and the resulting errors.
 
-use crate::log::stand::{Folder, Life, builder, flush, segments};
+use crate::log::stand::{Folder, Run, builder, flush, segments};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use tachometer::History;
 
 fn refusal(directory: &Path) -> String {
-    let life = Life::begin(0);
-    builder(directory).start(&life.engine).unwrap_err().to_string()
+    let run = Run::begin(0);
+    builder(directory).start(&run.engine).unwrap_err().to_string()
 }
 
 #[test]
 fn a_directory_has_one_history() {
     let folder = Folder::new();
-    let mut life = Life::begin(0);
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
-    life.step();
+    let mut run = Run::begin(0);
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    run.step();
     let error = refusal(&folder.log());
     let holder = format!("process {}", std::process::id());
     assert!(error.contains(&holder) && error.contains("its own directory"), "{error}");
@@ -23,13 +23,13 @@ fn a_directory_has_one_history() {
     drop(history);
     assert!(refusal(&folder.log()).contains("keeps its history there"));
     drop(clone);
-    let other = Life::begin(10);
+    let other = Run::begin(10);
     let history = builder(&folder.log()).start(&other.engine).unwrap();
     assert_eq!(history.persistence().unwrap().replayed_rows, 1);
 }
 
 #[test]
-fn what_is_no_history_is_left_alone() {
+fn unrelated_files_are_rejected_and_left_unchanged() {
     let folder = Folder::new();
     let file = folder.0.join("notes.txt");
     std::fs::write(&file, "mine").unwrap();
@@ -40,17 +40,17 @@ fn what_is_no_history_is_left_alone() {
     let error = refusal(&folder.0.join("no/such/folder"));
     assert!(error.contains("create the parent directory first"), "{error}");
     assert_eq!(std::fs::read_dir(&folder.0).unwrap().count(), 1);
-    let life = Life::begin(0);
-    let error = History::builder().disk_bytes(1).start(&life.engine).unwrap_err().to_string();
+    let run = Run::begin(0);
+    let error = History::builder().disk_bytes(1).start(&run.engine).unwrap_err().to_string();
     assert!(error.contains("disk_bytes"), "{error}");
 }
 
 #[test]
-fn a_later_version_is_refused_and_left_as_it_is() {
+fn a_later_format_version_is_rejected_and_left_unchanged() {
     let folder = Folder::new();
-    let mut life = Life::begin(0);
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
-    life.steps(3);
+    let mut run = Run::begin(0);
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    run.steps(3);
     flush(&history);
     drop(history);
     let (path, mut bytes) = segments(&folder.log()).remove(0);
@@ -65,11 +65,11 @@ fn a_later_version_is_refused_and_left_as_it_is() {
 }
 
 #[test]
-fn files_are_for_their_owner_and_those_of_others_are_an_error() {
+fn files_are_private_and_unreadable_ones_are_an_error() {
     let folder = Folder::new();
-    let mut life = Life::begin(0);
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
-    life.step();
+    let mut run = Run::begin(0);
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    run.step();
     flush(&history);
     drop(history);
     let mode = |path: &Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o777;

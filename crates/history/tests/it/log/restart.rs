@@ -1,26 +1,26 @@
-//! A process that ends and begins again: its history is as if it had not, but for the gap.
+//! The history continues across a restart of the process, apart from the gap.
 
-use crate::log::stand::{Folder, Life, START, builder, flush, points, seconds, segments};
+use crate::log::stand::{Folder, Run, START, builder, flush, points, seconds, segments};
 use std::time::Duration;
 use tachometer::{History, Registry};
 use test_support::loopback::PATIENCE;
 
-/// What all lives of so many generations have counted.
+/// The counter's total increase over runs with these numbers of snapshots.
 fn total(generations: impl IntoIterator<Item = u64>) -> u64 {
     generations.into_iter().map(|many| many * (many + 1) / 2).sum()
 }
 
 #[test]
-fn what_was_counted_before_and_after_adds_up() {
+fn counts_before_and_after_a_restart_add_up() {
     let folder = Folder::new();
-    let mut before = Life::begin(0);
+    let mut before = Run::begin(0);
     let history = builder(&folder.log()).start(&before.engine).unwrap();
     assert_eq!(history.persistence().unwrap().replayed_rows, 0);
     before.steps(47);
     let known = (points(&history, "work_total"), points(&history, "level"));
     drop((history, before));
     // A minute later.
-    let mut after = Life::begin(107);
+    let mut after = Run::begin(107);
     let history = builder(&folder.log()).start(&after.engine).unwrap();
     assert!(history.damage().is_empty(), "{:?}", history.damage());
     assert_eq!(history.persistence().unwrap().replayed_rows, 47 + 9);
@@ -34,7 +34,7 @@ fn what_was_counted_before_and_after_adds_up() {
     assert_eq!(sizes.count().unwrap(), total([47, 33]));
     let squares = |many: u64| (1..=many).map(|at| u128::from(at * at)).sum::<u128>();
     assert_eq!(sizes.sum().unwrap(), squares(47) + squares(33));
-    // Windows that begin in the one life and end in the other, exactly.
+    // Windows that span the restart are exact.
     let within = |from: u64, to: u64| {
         let window = history.between("work_total", &[], seconds(START + from), seconds(START + to));
         let sizes = history.between("size", &[], seconds(START + from), seconds(START + to));
@@ -52,32 +52,32 @@ fn what_was_counted_before_and_after_adds_up() {
 }
 
 #[test]
-fn the_coarse_tier_has_what_the_last_step_began() {
+fn the_coarse_tier_includes_the_last_partial_step_of_each_run() {
     let folder = Folder::new();
-    let (mut lives, mut counted) = (Vec::new(), 0);
-    for life in 0..40 {
-        let mut one = Life::begin(1000 * life);
+    let (mut runs, mut counted) = (Vec::new(), 0);
+    for run in 0..40 {
+        let mut one = Run::begin(1000 * run);
         let history = builder(&folder.log()).start(&one.engine).unwrap();
         one.steps(13);
-        lives.push(13);
+        runs.push(13);
         let window = history.window("work_total", &[], seconds(60_000)).unwrap();
-        let recent = lives.iter().rev().take(3).copied();
+        let recent = runs.iter().rev().take(3).copied();
         let recent = history.window("work_total", &[], seconds(2_900)).map(|w| (w, total(recent)));
         let (near, expected) = recent.unwrap();
-        assert_eq!(near.increase().unwrap(), expected, "life {life}");
+        assert_eq!(near.increase().unwrap(), expected, "run {run}");
         counted = window.increase().unwrap();
     }
-    assert_eq!(counted, total(lives), "what nobody recorded in between does not make them older");
+    assert_eq!(counted, total(runs), "downtime does not age rows");
 }
 
 #[test]
-fn the_wall_was_set_back_meanwhile() {
+fn rows_stay_ordered_if_the_clock_is_set_back_between_runs() {
     let folder = Folder::new();
-    let mut before = Life::begin(1_000);
+    let mut before = Run::begin(1_000);
     let history = builder(&folder.log()).start(&before.engine).unwrap();
     before.steps(10);
     drop((history, before));
-    let mut after = Life::begin(500);
+    let mut after = Run::begin(500);
     let history = builder(&folder.log()).start(&after.engine).unwrap();
     after.steps(10);
     let times = history.window("level", &[], seconds(3600)).unwrap();
@@ -92,13 +92,13 @@ fn the_wall_was_set_back_meanwhile() {
 #[test]
 fn one_registry_is_not_counted_twice() {
     let folder = Folder::new();
-    let mut life = Life::begin(0);
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
-    life.steps(10);
+    let mut run = Run::begin(0);
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    run.steps(10);
     drop(history);
-    life.steps(5); // of which no history knows
-    let history = builder(&folder.log()).start(&life.engine).unwrap();
-    life.steps(5);
+    run.steps(5); // No history stores these.
+    let history = builder(&folder.log()).start(&run.engine).unwrap();
+    run.steps(5);
     let window = history.window("work_total", &[], seconds(3600)).unwrap();
     assert_eq!(window.increase().unwrap(), (1..=10).sum::<u64>() + (16..=20).sum::<u64>());
     let sizes = history.window("size", &[], seconds(3600)).unwrap();
@@ -106,9 +106,9 @@ fn one_registry_is_not_counted_twice() {
 }
 
 #[test]
-fn series_end_with_their_process_and_others_begin() {
+fn series_end_with_their_process() {
     let folder = Folder::new();
-    let life = |name: &str, second: u64, directory| {
+    let run = |name: &str, second: u64, directory| {
         let registry = Registry::new();
         let counter = registry.metric(name, "Work.").label("node", "größe \"1\"\n").counter();
         let clock = tachometer::ManualClock::at(seconds(START + second));
@@ -123,9 +123,9 @@ fn series_end_with_their_process_and_others_begin() {
         (history, engine, counter)
     };
     let directory = folder.log();
-    drop(life("a_total", 0, &directory));
-    drop(life("b_total", 100, &directory));
-    let (history, _engine, _counter) = life("a_total", 200, &directory);
+    drop(run("a_total", 0, &directory));
+    drop(run("b_total", 100, &directory));
+    let (history, _engine, _counter) = run("a_total", 200, &directory);
     let labels = [("node", "größe \"1\"\n")];
     let points = |name: &str| {
         let window = history.window(name, &labels, seconds(3600)).unwrap();
@@ -149,40 +149,41 @@ fn series_end_with_their_process_and_others_begin() {
 }
 
 #[test]
-fn other_tiers_find_what_is_theirs() {
+fn changed_tiers_load_only_their_matching_segments() {
     let folder = Folder::new();
-    let mut before = Life::begin(0);
+    let mut before = Run::begin(0);
     let history = builder(&folder.log()).start(&before.engine).unwrap();
     before.steps(60);
     drop((history, before));
-    // The finest tier is the finest, whatever its step; 5 s are not there any more, 7 s are new.
+    // The finest tier matches regardless of its step. The 5 s tier is gone, and the 7 s tier is
+    // new.
     let tiers = || {
         let builder = History::builder().directory(folder.log());
         builder.tier(Duration::from_millis(500), seconds(140)).tier(seconds(7), seconds(3600))
     };
-    let mut after = Life::begin(100);
+    let mut after = Run::begin(100);
     let history = tiers().start(&after.engine).unwrap();
     assert_eq!(history.persistence().unwrap().replayed_rows, 60);
     after.steps(10);
     let window = history.window("work_total", &[], seconds(3600)).unwrap();
     assert_eq!(window.increase().unwrap(), total([60, 10]));
     drop((history, after));
-    let after = Life::begin(200);
+    let after = Run::begin(200);
     let history = builder(&folder.log()).start(&after.engine).unwrap();
-    // 60 and 10 generations, and the steps of five seconds of the first process.
+    // The 60 and 10 snapshots of both runs, and the first run's 5 s steps.
     assert_eq!(history.persistence().unwrap().replayed_rows, 70 + 12);
     assert!(history.damage().is_empty(), "{:?}", history.damage());
 }
 
 #[test]
-fn it_counts_what_it_does() {
+fn the_log_records_its_own_metrics() {
     let folder = Folder::new();
     let registry = Registry::new();
     let engine = test_support::by_hand_with_own_metrics(&registry);
     let history = builder(&folder.log()).start(&engine).unwrap();
     engine.refresh();
     history.sync(PATIENCE).unwrap();
-    engine.refresh(); // which is after the history has counted
+    engine.refresh(); // The history updates its metrics after each snapshot.
     let now = engine.refresh();
     let persistence = history.persistence().unwrap();
     let bytes: u64 = segments(&folder.log()).iter().map(|segment| segment.1.len() as u64).sum();
@@ -206,13 +207,13 @@ fn it_counts_what_it_does() {
 #[test]
 fn a_busy_histogram_is_loaded_as_it_was_recorded() {
     let folder = Folder::new();
-    let mut life = Life::begin(0);
+    let mut run = Run::begin(0);
     let builder = || History::builder().directory(folder.log()).tier(seconds(1), seconds(3600));
-    let history = builder().start(&life.engine).unwrap();
+    let history = builder().start(&run.engine).unwrap();
     let values = |second: u64| (0..second % 7 * 10).map(move |at| second * at * at % 100_003);
     for second in 1..=500 {
-        values(second).for_each(|value| life.size.record(value));
-        life.step();
+        values(second).for_each(|value| run.size.record(value));
+        run.step();
     }
     flush(&history);
     let opened = builder().open().unwrap();

@@ -1,4 +1,4 @@
-//! A program with a history on disk, which can end and begin again, and whose every number is known.
+//! Fixtures: a restartable program with a history on disk and predictable values.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -14,7 +14,7 @@ pub fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-/// A folder of its own, which goes with the value.
+/// A temporary directory that is deleted on drop.
 pub struct Folder(pub PathBuf);
 
 impl Folder {
@@ -28,7 +28,7 @@ impl Folder {
         Folder(path)
     }
 
-    /// A directory that is not there yet.
+    /// The path for the history, which does not exist yet.
     pub fn log(&self) -> PathBuf {
         self.0.join("history")
     }
@@ -40,7 +40,7 @@ impl Drop for Folder {
     }
 }
 
-/// The segments in a directory, by name, with what they have.
+/// The paths and contents of the segments in a directory, sorted by name.
 pub fn segments(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     let entries = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let mut paths: Vec<_> =
@@ -49,7 +49,7 @@ pub fn segments(directory: &Path) -> Vec<(PathBuf, Vec<u8>)> {
     paths.into_iter().map(|path| (path.clone(), std::fs::read(&path).unwrap())).collect()
 }
 
-/// Tiers of seconds for two minutes, and of five seconds for an hour.
+/// A builder with two tiers: one second for two minutes, and five seconds for an hour.
 pub fn builder(directory: &Path) -> HistoryBuilder {
     let builder = History::builder().directory(directory);
     builder.tier(seconds(1), seconds(120)).tier(seconds(5), seconds(3600))
@@ -58,8 +58,8 @@ pub fn builder(directory: &Path) -> HistoryBuilder {
 /// The tiers of [`builder`], in milliseconds.
 pub const TIERS: [(i64, i64); 2] = [(1_000, 120_000), (5_000, 3_600_000)];
 
-/// A process, as far as its counts go.
-pub struct Life {
+/// One run of the simulated process.
+pub struct Run {
     pub engine: Engine,
     pub clock: ManualClock,
     pub work: Counter,
@@ -68,12 +68,12 @@ pub struct Life {
     generation: u64,
 }
 
-impl Life {
-    /// Begins at a second after the start of all.
-    pub fn begin(second: u64) -> Life {
+impl Run {
+    /// Starts a run `second` seconds after [`START`].
+    pub fn begin(second: u64) -> Run {
         let registry = Registry::new();
         let clock = ManualClock::at(seconds(START + second));
-        Life {
+        Run {
             work: registry.counter("work_total", "Work.").unwrap(),
             level: registry.gauge("level", "Level.").unwrap(),
             size: registry.histogram("size", "Size.").unwrap(),
@@ -83,7 +83,8 @@ impl Life {
         }
     }
 
-    /// A generation a second later: its number in work, ten times that as level, and as many values of its number.
+    /// Takes snapshot `n` a second later, after adding `n` to `work`, setting `level` to `10 * n`,
+    /// and recording `n` in `size` `n` times.
     pub fn step(&mut self) {
         self.generation += 1;
         self.work.add(self.generation);
@@ -102,7 +103,7 @@ pub fn flush(history: &History) {
     history.flush(PATIENCE).unwrap();
 }
 
-/// What a history has of one series of numbers, by the second since the start of all.
+/// The samples of a scalar series, with times in seconds since [`START`].
 pub fn points(history: &History, name: &str) -> Vec<(u64, f64)> {
     let Ok(window) = history.between(name, &[], Duration::ZERO, seconds(2 * START)) else {
         return Vec::new();

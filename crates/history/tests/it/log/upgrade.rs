@@ -10,7 +10,7 @@ use test_support::by_hand_with;
 const RELEASED: &str = "../../tests/released/7362652c/data/kinds/history";
 
 /// The values of all series of a query, at a second.
-fn ask(history: &History, text: &str, second: u64) -> Vec<f64> {
+fn evaluate(history: &History, text: &str, second: u64) -> Vec<f64> {
     let time = (START + second) as i64 * 1_000;
     match Query::parse(text).unwrap().instant(history, time, &Settings::default()) {
         Ok(Answer::Vector(all)) => all.iter().map(|one| one.value.as_float().unwrap()).collect(),
@@ -18,7 +18,7 @@ fn ask(history: &History, text: &str, second: u64) -> Vec<f64> {
     }
 }
 
-/// Runs seconds 42 to 81, in which the program records what it did in seconds 1 to 40.
+/// Runs seconds 42 to 81, which repeat the updates of seconds 1 to 40.
 fn next_version(folder: &Folder) -> History {
     std::fs::create_dir(folder.log()).unwrap();
     for (path, bytes) in segments(&Path::new(env!("CARGO_MANIFEST_DIR")).join(RELEASED)) {
@@ -66,15 +66,15 @@ fn check(history: &History) {
         ("pause_seconds_count", 1.0, 40.0),
     ] {
         for second in [40, 81] {
-            assert_eq!(ask(history, &format!("sum({name})"), second), [total], "{name}");
+            assert_eq!(evaluate(history, &format!("sum({name})"), second), [total], "{name}");
         }
         let samples = format!("count_over_time({name}[61s])");
-        assert_eq!(ask(history, &samples, 81), vec![60.0; series as usize], "{name}");
+        assert_eq!(evaluate(history, &samples, 81), vec![60.0; series as usize], "{name}");
     }
-    assert_eq!(ask(history, "count_over_time(pause_seconds[61s])", 81), [60.0; 7]);
+    assert_eq!(evaluate(history, "count_over_time(pause_seconds[61s])", 81), [60.0; 7]);
     // From second 21 to 81, extrapolated by one second.
     let increase = |text: &str| {
-        let found = ask(history, text, 81);
+        let found = evaluate(history, text, 81);
         assert_eq!(found.len(), 1, "{text}");
         (found[0] * 60.0 / 61.0 * 1e6).round() / 1e6
     };
@@ -83,7 +83,7 @@ fn check(history: &History) {
     assert_eq!(increase("increase(score_count[61s])"), 59.0);
     assert_eq!(increase("increase(wait_seconds_bucket{le='1.5'}[61s])"), 44.0);
     assert_eq!(increase("histogram_count(increase(wait_seconds[61s]))"), 59.0);
-    let p99 = ask(history, "histogram_quantile(0.99, rate(wait_seconds[61s]))", 81);
+    let p99 = evaluate(history, "histogram_quantile(0.99, rate(wait_seconds[61s]))", 81);
     assert!((p99[0] - 2.0).abs() < 0.02, "{p99:?}");
 
     let window = |name| history.window(name, &[], seconds(600)).unwrap();
@@ -112,7 +112,7 @@ fn queries_and_windows_span_the_upgrade() {
 }
 
 #[test]
-fn a_window_of_format_1_has_the_increment_that_brought_the_first_fraction() {
+fn a_format_1_window_includes_the_first_fractional_increment() {
     let released = Path::new(env!("CARGO_MANIFEST_DIR")).join(RELEASED);
     let history = History::builder().directory(released).open().unwrap();
     let spent = history.window("spent_total", &[], seconds(600)).unwrap();
@@ -120,7 +120,7 @@ fn a_window_of_format_1_has_the_increment_that_brought_the_first_fraction() {
 }
 
 #[test]
-fn the_mean_of_a_summary_is_right_from_its_first_value() {
+fn the_mean_of_a_summary_is_correct_from_its_first_value() {
     // As in Prometheus, a sum that falls is extrapolated beyond its zero, by half a sample interval.
     for (value, seconds_asked, tolerance) in [(30.0, [10, 30], 1e-9), (-30.0, [25, 30], 1.0)] {
         let (folder, registry) = (Folder::new(), Registry::new());
@@ -139,7 +139,7 @@ fn the_mean_of_a_summary_is_right_from_its_first_value() {
         let check = |history: &History| {
             let mean = "rate(request_seconds_sum[5m]) / rate(request_seconds_count[5m])";
             for second in seconds_asked {
-                let found = ask(history, mean, second);
+                let found = evaluate(history, mean, second);
                 assert!((found[0] - value).abs() < tolerance, "{found:?} at {second}");
             }
         };
@@ -170,6 +170,6 @@ fn a_window_over_a_change_of_bounds_has_the_bounds_of_both() {
     let explicit = sizes.explicit().unwrap();
     assert_eq!((explicit.bounds(), explicit.cumulative()), (&[2.0][..], &[4][..]));
     assert_eq!((explicit.count(), explicit.sum()), (8, 13.0));
-    assert_eq!(ask(&history, "size_bucket", 4), [4.0, 1.0, 2.0]);
-    assert_eq!(ask(&history, "size_bucket", 14), [4.0, 2.0, 3.0]);
+    assert_eq!(evaluate(&history, "size_bucket", 4), [4.0, 1.0, 2.0]);
+    assert_eq!(evaluate(&history, "size_bucket", 14), [4.0, 2.0, 3.0]);
 }

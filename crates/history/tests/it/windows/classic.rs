@@ -1,4 +1,4 @@
-//! The parts of a histogram by the names that a page has for them.
+//! Queries of a histogram's `_bucket`, `_sum` and `_count` series.
 
 use std::time::Duration;
 use tachometer::query::{Answer, MatchOp, Matcher, Query, Settings, Source as _};
@@ -7,20 +7,20 @@ use test_support::{by_hand_with, page, page_of};
 
 const START: u64 = 1_700_000_000;
 
-/// The only number that a query has at a time.
+/// The value of a query that returns at most one sample.
 fn number(history: &History, query: &str, seconds: u64) -> Option<f64> {
-    let answer = Query::parse(query).unwrap().instant(
+    let result = Query::parse(query).unwrap().instant(
         history,
         (seconds * 1_000) as i64,
         &Settings::default(),
     );
-    let Answer::Vector(found) = answer.unwrap() else { panic!("{query} has no vector") };
+    let Answer::Vector(found) = result.unwrap() else { panic!("{query} has no vector") };
     assert!(found.len() < 2, "{query}: {found:?}");
     found.first().map(|sample| sample.value.as_float().unwrap())
 }
 
 #[test]
-fn the_parts_of_a_histogram_are_those_of_its_page() {
+fn classic_histogram_series_match_the_scrape_response() {
     let registry = Registry::new();
     let waits = registry.metric("wait_seconds", "Waits.").unit(Unit::Nanoseconds);
     let waits = waits.family::<Histogram, 1>(["peer"]).unwrap();
@@ -47,25 +47,25 @@ fn the_parts_of_a_histogram_are_those_of_its_page() {
         }
     }
     let now = START + 60;
-    let ask = |query: &str| number(&history, query, now);
-    // A second before the window is where it counts from.
-    let mean = ask(
+    let evaluate = |query: &str| number(&history, query, now);
+    // The increase counts from the sample one second before the window.
+    let mean = evaluate(
         "sum(rate(wait_seconds_sum{peer='a'}[10s])) / sum(rate(wait_seconds_count{peer='a'}[10s]))",
     );
     assert!((mean.unwrap() - 0.0555).abs() < 0.001, "{mean:?}");
     let p90 =
-        ask("histogram_quantile(0.9, sum by (le) (rate(wait_seconds_bucket{peer='a'}[30s])))");
+        evaluate("histogram_quantile(0.9, sum by (le) (rate(wait_seconds_bucket{peer='a'}[30s])))");
     assert!((0.05..0.1).contains(&p90.unwrap()), "{p90:?}: the bucket up to 0.1 s");
-    assert_eq!(ask("sum(size_bucket{le='+Inf'}) - sum(size_count)"), Some(0.0));
-    assert_eq!(ask("count({__name__='size_bucket', le!='+Inf'})"), Some(3.0));
-    assert_eq!(ask("absent(nothing_bucket)"), Some(1.0));
-    // As in a Prometheus, a query finds a histogram in one form.
+    assert_eq!(evaluate("sum(size_bucket{le='+Inf'}) - sum(size_count)"), Some(0.0));
+    assert_eq!(evaluate("count({__name__='size_bucket', le!='+Inf'})"), Some(3.0));
+    assert_eq!(evaluate("absent(nothing_bucket)"), Some(1.0));
+    // As in Prometheus, one query sees a histogram in only one form.
     let both = "sum(increase(size[10s])) or sum by (le) (increase(size_bucket[10s]))";
-    let answer =
+    let result =
         Query::parse(both).unwrap().instant(&history, now as i64 * 1_000, &Settings::default());
-    let Answer::Vector(found) = answer.unwrap() else { panic!("{both} has no vector") };
+    let Answer::Vector(found) = result.unwrap() else { panic!("{both} has no vector") };
     assert!(found.len() == 1 && found[0].value.as_float().is_none(), "{found:?}");
-    // Who asks for everything gets histograms as what they are.
+    // A regular expression selects the native histogram, not its classic series.
     let all = history.select(
         &[Matcher::new("__name__", MatchOp::Regex, ".*size.*").unwrap()],
         0,

@@ -1,4 +1,4 @@
-//! Series that come and go.
+//! Series that expire and reappear.
 
 use std::time::Duration;
 use tachometer::{Counter, Engine, Gauge, History, ManualClock, Registry};
@@ -7,7 +7,7 @@ use test_support::by_hand_with;
 const START: Duration = Duration::from_secs(1_700_000_000);
 
 #[test]
-fn series_that_end_are_marked_and_come_back_from_zero() {
+fn expired_series_are_marked_and_restart_from_zero() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     let engine = by_hand_with(&registry, &clock);
     let expiring =
@@ -17,7 +17,7 @@ fn series_that_end_are_marked_and_come_back_from_zero() {
     let builder = History::builder().tier(Duration::from_secs(1), Duration::from_secs(60));
     let history =
         builder.tier(Duration::from_secs(30), Duration::from_secs(3600)).start(&engine).unwrap();
-    let mut there = Vec::new();
+    let mut present = Vec::new();
     for second in 0..40 {
         if second % 20 == 0 {
             levels.handle(["a"]).set(f64::from(second) + 1.0);
@@ -25,19 +25,20 @@ fn series_that_end_are_marked_and_come_back_from_zero() {
         }
         clock.advance(Duration::from_secs(1));
         let now = engine.refresh();
-        there.push(now.select("level", &[("key", "a")]).next().is_some());
+        present.push(now.select("level", &[("key", "a")]).next().is_some());
     }
-    let changes = there.windows(2).filter(|pair| pair[0] != pair[1]).count();
-    assert_eq!(changes, 3, "there, gone, there, gone: {there:?}");
+    let changes = present.windows(2).filter(|pair| pair[0] != pair[1]).count();
+    assert_eq!(changes, 3, "the series appears and expires twice: {present:?}");
     let window = history.window("level", &[("key", "a")], Duration::from_secs(60)).unwrap();
     let points = window.series().next().unwrap().points();
     let ends: Vec<_> =
         points.iter().filter(|point| point.1.is_none()).map(|point| point.0).collect();
-    let gone = |from: usize| from + there[from..].iter().position(|there| !there).unwrap();
+    let gone = |from: usize| from + present[from..].iter().position(|present| !present).unwrap();
     let time = |generation: usize| START + Duration::from_secs(1 + generation as u64);
     assert_eq!(ends, [time(gone(0)), time(gone(20))]);
-    assert_eq!(points.len(), there.iter().filter(|there| **there).count() + 2);
-    // Once in the first tier and once in the second, the counter began from zero twice: neither shows less.
+    assert_eq!(points.len(), present.iter().filter(|present| **present).count() + 2);
+    // The counter starts from zero twice, and both increases count, in the fine tier and later in
+    // the coarse one.
     assert_eq!(
         history.window("work_total", &[], Duration::from_secs(60)).unwrap().increase(),
         Ok(14)

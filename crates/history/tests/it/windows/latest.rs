@@ -1,4 +1,4 @@
-//! What series were last is told from the last generation. It is what their columns say.
+//! Instant queries use the last snapshot as a shortcut, which must agree with the columns.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use tachometer::query::{Answer, Matcher, Query, QueryError, Series, Settings, So
 use tachometer::{Counter, Gauge, History, ManualClock, Registry, Unit, UpDownCounter};
 use test_support::by_hand_with;
 
-/// A source that is asked for its series alone.
+/// A source that implements only `select`, which disables the shortcut.
 struct BySeries<'a>(&'a dyn Source);
 
 impl Source for BySeries<'_> {
@@ -20,8 +20,8 @@ impl Source for BySeries<'_> {
     }
 }
 
-/// All samples as texts, in which one NaN is like another.
-fn ask(query: &str, source: &dyn Source, at_ms: i64) -> Vec<String> {
+/// Returns the samples as strings, so that NaNs compare equal.
+fn evaluate(query: &str, source: &dyn Source, at_ms: i64) -> Vec<String> {
     let query = Query::parse(query).unwrap();
     let settings = Settings { lookback: Duration::from_secs(20), ..Settings::default() };
     let Answer::Vector(samples) = query.instant(source, at_ms, &settings).unwrap() else {
@@ -50,7 +50,7 @@ const QUERIES: [&str; 14] = [
 ];
 
 #[test]
-fn what_was_last_is_what_columns_say() {
+fn the_latest_values_match_the_columns() {
     let start = Duration::from_secs(1_700_000_000);
     let (registry, clock) = (Registry::new(), ManualClock::at(start));
     let engine = by_hand_with(&registry, &clock);
@@ -66,12 +66,16 @@ fn what_was_last_is_what_columns_say() {
         let now_ms = (start.as_millis() as u64 + 1_000 * second) as i64;
         for (query, found) in QUERIES.into_iter().zip(&mut found) {
             for at_ms in [now_ms, now_ms + 19_999, now_ms + 20_001] {
-                let answer = ask(query, &history, at_ms);
-                assert_eq!(answer, ask(query, &BySeries(&history), at_ms), "{query} at {at_ms}");
-                *found += answer.len();
+                let result = evaluate(query, &history, at_ms);
+                assert_eq!(
+                    result,
+                    evaluate(query, &BySeries(&history), at_ms),
+                    "{query} at {at_ms}"
+                );
+                *found += result.len();
             }
         }
-        // Each key for some seconds, with pauses in which its series expires.
+        // Update each key for a few seconds at a time, so that its series expires in between.
         let key = ["a", "b", "c"][second as usize / 7 % 3];
         work.at([key]).add(second * 1_000_003);
         if second % 40 < 25 {

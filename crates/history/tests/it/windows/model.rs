@@ -1,5 +1,5 @@
-//! Windows against a naive store that keeps what was recorded in every generation: random hosts, whose series come, go
-//! and come back, whose clocks step, and which stand still for a while.
+//! Compares windows with a naive store that keeps every snapshot's updates. The random workloads
+//! have series that expire and reappear, clock steps and pauses.
 
 use proptest::prelude::*;
 use std::collections::HashMap;
@@ -15,26 +15,26 @@ use test_support::random::Random;
 const START: u64 = 1_700_000_000_000;
 const KEYS: [&str; 3] = ["a", "b", "c"];
 
-/// Some generations that are alike.
+/// A sequence of similar snapshots.
 #[derive(Clone, Copy, Debug)]
 struct Phase {
     generations: usize,
-    /// Milliseconds from one to the next.
+    /// The interval between snapshots, in milliseconds.
     pace: u64,
-    /// Records in each, at most.
+    /// The maximum number of updates per snapshot.
     records: u64,
-    /// What is done to the clocks first.
+    /// The event that precedes the snapshots.
     clock: Event,
 }
 
 #[derive(Clone, Copy, Debug)]
 enum Event {
     None,
-    /// The process stands still for so many milliseconds.
+    /// The process pauses for this many milliseconds.
     Gap(u64),
-    /// The wall's clock is set so many milliseconds ahead.
+    /// The wall clock is moved by this many milliseconds.
     Wall(i64),
-    /// The process ends, and another one begins.
+    /// The process restarts.
     Restart,
 }
 
@@ -54,7 +54,7 @@ fn phase(restarts: u32) -> impl Strategy<Value = Phase> {
     })
 }
 
-/// What one generation recorded.
+/// The updates in one snapshot.
 #[derive(Debug, Default)]
 struct Recorded {
     time: u64,
@@ -63,9 +63,9 @@ struct Recorded {
     level: f64,
 }
 
-/// A process: what it counts, and its history.
+/// The metrics and the history of one process.
 struct Process {
-    /// Before the engine, whose end makes a last generation.
+    /// Dropped before the engine, which takes a final snapshot on drop.
     history: History,
     engine: Engine,
     plain: Counter,
@@ -75,7 +75,7 @@ struct Process {
     level: Gauge,
 }
 
-struct Host {
+struct Fixture {
     clock: ManualClock,
     settings: HistoryBuilder,
     process: Option<Process>,
@@ -100,11 +100,11 @@ impl Process {
     }
 }
 
-impl Host {
+impl Fixture {
     fn new(settings: HistoryBuilder) -> Self {
         let clock = ManualClock::at(Duration::from_millis(START));
         let process = Some(Process::begin(&clock, &settings));
-        Host { clock, settings, process, all: Vec::new() }
+        Fixture { clock, settings, process, all: Vec::new() }
     }
 
     fn process(&self) -> &Process {
@@ -126,7 +126,8 @@ impl Host {
                     .set_wall(wall.max(time.max(Duration::from_millis(START)) - CLOCK_SLEW / 2));
             }
             Event::Restart => {
-                // By then the clock was mended; what becomes of one that is behind is told elsewhere.
+                // Correct the clock first. Restarts with a clock that is behind are tested in
+                // `log::clock`.
                 let time = self.process().engine.snapshot().unix_time();
                 self.clock.set_wall(time.max(Duration::from_millis(START)));
                 self.process = None;
@@ -198,15 +199,16 @@ impl Host {
         all
     }
 
-    /// From when on values may count: from the window's bound; or, if history does not reach back to the window's
-    /// beginning, also from a generation of the step that the bound ends, as a series that begins in it counts from
-    /// zero.
-    fn beginnings(&self, low: u64, from: u64) -> impl Iterator<Item = u64> {
+    /// The times from which a window may count. This is its lower bound or, if the history does not
+    /// reach the window's start, any snapshot in the step that ends at that bound, because a series
+    /// that starts there counts from zero.
+    fn possible_starts(&self, low: u64, from: u64) -> impl Iterator<Item = u64> {
         let step = self.between(low.saturating_sub(60_001), low).map(|one| one.time - 1);
         std::iter::once(low).chain(step.filter(move |_| low > from))
     }
 
-    /// All that history says of the time after `from` up to `to`; `exact` if its bounds are known.
+    /// Checks all windows from `from` (exclusive) to `to`. If `exact` is set, it also checks their
+    /// bounds.
     fn check(
         &self,
         history: &History,
@@ -215,7 +217,7 @@ impl Host {
         exact: bool,
     ) -> Result<(), TestCaseError> {
         let millis = Duration::from_millis;
-        let ask = |name: &str, labels: &[(&str, &str)]| {
+        let evaluate = |name: &str, labels: &[(&str, &str)]| {
             history.between(name, labels, millis(from), millis(to)).ok()
         };
         let rows = self.all.iter().map(|one| one.time);
@@ -235,7 +237,7 @@ impl Host {
                 let (low, high) = window.bounds();
                 (low.as_millis() as u64, high.as_millis() as u64)
             };
-            match ask(total, labels) {
+            match evaluate(total, labels) {
                 None if exact => prop_assert_eq!(self.counted(key, known.0.unwrap_or(0), to), 0),
                 None => {}
                 Some(window) => {
@@ -243,13 +245,18 @@ impl Host {
                     if exact {
                         prop_assert_eq!((Some(low), Some(high)), (known.0, known.1));
                     }
-                    let rose = window.increase().unwrap();
-                    let right =
-                        self.beginnings(low, from).any(|low| rose == self.counted(key, low, high));
-                    prop_assert!(right, "{rose}, not {} of {key:?}", self.counted(key, low, high));
+                    let increase = window.increase().unwrap();
+                    let matches_model = self
+                        .possible_starts(low, from)
+                        .any(|low| increase == self.counted(key, low, high));
+                    prop_assert!(
+                        matches_model,
+                        "{increase}, not {} of {key:?}",
+                        self.counted(key, low, high)
+                    );
                 }
             }
-            match ask(size, labels) {
+            match evaluate(size, labels) {
                 None if exact => {
                     prop_assert!(self.values(key, known.0.unwrap_or(0), to).is_empty())
                 }
@@ -260,35 +267,35 @@ impl Host {
                     let sum = |values: &[u64]| {
                         values.iter().map(|&value| u128::from(value)).sum::<u128>()
                     };
-                    let right = |values: &Vec<u64>| {
+                    let matches_model = |values: &Vec<u64>| {
                         (histogram.count(), histogram.sum()) == (values.len() as u64, sum(values))
                     };
-                    let truth = self
-                        .beginnings(low, from)
+                    let expected = self
+                        .possible_starts(low, from)
                         .map(|low| self.values(key, low, high))
-                        .find(right);
-                    let Some(truth) = truth else {
-                        let truth = self.values(key, low, high);
+                        .find(matches_model);
+                    let Some(expected) = expected else {
+                        let expected = self.values(key, low, high);
                         return Err(TestCaseError::fail(format!(
-                            "{histogram:?}, not {truth:?} of {key:?}"
+                            "{histogram:?}, not {expected:?} of {key:?}"
                         )));
                     };
                     for q in [0.0, 0.25, 0.5, 0.99, 1.0] {
-                        let rank = (q * truth.len() as f64).ceil().max(1.0) as usize;
-                        let near = truth.get(rank - 1).zip(histogram.quantile(q));
-                        if let Some((&truth, found)) = near {
+                        let rank = (q * expected.len() as f64).ceil().max(1.0) as usize;
+                        let near = expected.get(rank - 1).zip(histogram.quantile(q));
+                        if let Some((&expected, found)) = near {
                             prop_assert!(
-                                found.abs_diff(truth) as f64 <= 0.008 * truth as f64,
-                                "{found}, not {truth}"
+                                found.abs_diff(expected) as f64 <= 0.008 * expected as f64,
+                                "{found}, not {expected}"
                             );
                         } else {
-                            prop_assert!(truth.is_empty() && histogram.is_empty());
+                            prop_assert!(expected.is_empty() && histogram.is_empty());
                         }
                     }
                 }
             }
         }
-        if let Some(window) = ask("level", &[]) {
+        if let Some(window) = evaluate("level", &[]) {
             let level = |time: Duration| {
                 let time = time.as_millis() as u64;
                 self.all.iter().find(|one| one.time == time).map(|one| one.level)
@@ -296,8 +303,8 @@ impl Host {
             let points = window.series().next().unwrap().points();
             prop_assert!(points.is_sorted_by_key(|point| point.0));
             prop_assert!(points.iter().all(|(time, value)| *value == level(*time)), "{points:?}");
-            // Where the row before the window lies behind what the finest tier has (on disk, after a gap as long), coarser
-            // rows tell up to the first that both have.
+            // If the row before the window is older than the finest tier (on disk, after a long
+            // gap), coarser rows are used up to the first row that both tiers have.
             let last = self.all.last().map_or(0, |one| one.time);
             let finest = known.0.is_some_and(|low| last - low <= 120_000);
             if exact && finest {
@@ -312,13 +319,13 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 24, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn windows_have_what_was_recorded(
+    fn windows_match_the_model(
         phases in proptest::collection::vec(phase(0), 1..12),
         seed in any::<u64>(),
         max_bytes in prop_oneof![Just(64usize << 10), Just(96 << 10), Just(256 << 20)],
-        asked in proptest::collection::vec((0.0f64..1.1, 0.0f64..1.0), 40),
+        ranges in proptest::collection::vec((0.0f64..1.1, 0.0f64..1.0), 40),
     ) {
-        run(settings(max_bytes), phases, seed, max_bytes, &asked)?;
+        run(settings(max_bytes), phases, seed, max_bytes, &ranges)?;
     }
 }
 
@@ -326,16 +333,16 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 8, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn windows_over_restarts_have_what_was_recorded(
+    fn windows_match_the_model_across_restarts(
         phases in proptest::collection::vec(phase(6), 1..12),
         seed in any::<u64>(),
         max_bytes in prop_oneof![Just(96 << 10), Just(256 << 20)],
-        asked in proptest::collection::vec((0.0f64..1.1, 0.0f64..1.0), 40),
+        ranges in proptest::collection::vec((0.0f64..1.1, 0.0f64..1.0), 40),
     ) {
         let name = format!("tachometer-history-model-{}", std::process::id());
         let path = std::env::temp_dir().join(name);
         let _ = std::fs::remove_dir_all(&path);
-        let result = run(settings(max_bytes).directory(&path), phases, seed, max_bytes, &asked);
+        let result = run(settings(max_bytes).directory(&path), phases, seed, max_bytes, &ranges);
         let _ = std::fs::remove_dir_all(&path);
         result?;
     }
@@ -352,27 +359,27 @@ fn run(
     phases: Vec<Phase>,
     seed: u64,
     max_bytes: usize,
-    asked: &[(f64, f64)],
+    ranges: &[(f64, f64)],
 ) -> Result<(), TestCaseError> {
-    let mut host = Host::new(settings);
+    let mut fixture = Fixture::new(settings);
     let mut random = Random::new(seed);
-    let roomy = max_bytes > 1 << 20;
+    let has_ample_memory = max_bytes > 1 << 20;
     for phase in phases {
-        host.run(phase, &mut random);
-        let history = &host.process().history;
+        fixture.run(phase, &mut random);
+        let history = &fixture.process().history;
         prop_assert!(history.bytes() <= max_bytes, "{} bytes", history.bytes());
-        let (first, last) = (host.all[0].time, host.all[host.all.len() - 1].time);
-        host.check(history, 0, last, false)?;
-        for (at, (back, part)) in asked.iter().enumerate() {
+        let (first, last) = (fixture.all[0].time, fixture.all[fixture.all.len() - 1].time);
+        fixture.check(history, 0, last, false)?;
+        for (at, (back, part)) in ranges.iter().enumerate() {
             let from = last - ((last - first) as f64 * back).min(last as f64) as u64;
             let to = from + ((last - from.min(last)) as f64 * part) as u64;
-            let recent = roomy && from >= first && last - from <= 120_000;
+            let recent = has_ample_memory && from >= first && last - from <= 120_000;
             for to in [to, last] {
-                host.check(history, from, to, recent)?;
-                // Samples one by one take longer than everything else here.
+                fixture.check(history, from, to, recent)?;
+                // Reading individual samples dominates the test's time.
                 if at % 8 == 0 {
                     crate::windows::queried::check(history, (from, to), |key, from, to| {
-                        recent.then(|| host.values(key, from, to))
+                        recent.then(|| fixture.values(key, from, to))
                     })?;
                 }
             }
@@ -381,7 +388,7 @@ fn run(
     Ok(())
 }
 
-/// Of the finest tier's segments on disk, those that reach to the beginning of its span are still there.
+/// The finest tier's segments on disk must reach back to the start of its span.
 #[test]
 fn a_window_as_long_as_the_finest_tier_is_exact_after_a_restart() {
     let phases = vec![
@@ -391,20 +398,20 @@ fn a_window_as_long_as_the_finest_tier_is_exact_after_a_restart() {
     ];
     let path = format!("tachometer-history-span-{}", std::process::id());
     let path = std::env::temp_dir().join(path);
-    let asked: Vec<_> = (0..40).map(|part| (f64::from(part) / 450.0, 0.0)).collect();
-    let result = run(settings(256 << 20).directory(&path), phases, 0, 256 << 20, &asked);
+    let ranges: Vec<_> = (0..40).map(|part| (f64::from(part) / 450.0, 0.0)).collect();
+    let result = run(settings(256 << 20).directory(&path), phases, 0, 256 << 20, &ranges);
     let _ = std::fs::remove_dir_all(&path);
     result.unwrap();
 }
 
-/// A series begins anew, and the block in which it does is displaced before coarser tiers have a row.
+/// The block in which a series is reset is dropped before coarser tiers have a row.
 #[test]
-fn windows_at_the_bound_have_what_was_recorded() {
+fn windows_match_the_model_at_the_memory_limit() {
     let phases = vec![
         Phase { generations: 225, pace: 1000, records: 1, clock: Event::None },
         Phase { generations: 136, pace: 0, records: 0, clock: Event::None },
     ];
-    let asked = [
+    let ranges = [
         (0.9745633937895078, 0.8430314581570579),
         (0.5849899299537642, 0.7360051198757956),
         (1.088188900051421, 0.32225471647586995),
@@ -446,17 +453,17 @@ fn windows_at_the_bound_have_what_was_recorded() {
         (0.16541478341011764, 0.039697349144360496),
         (0.38136939195026404, 0.17098117088455594),
     ];
-    run(settings(98_304), phases, 16_354_953_994_112_794_588, 98_304, &asked).unwrap();
+    run(settings(98_304), phases, 16_354_953_994_112_794_588, 98_304, &ranges).unwrap();
 }
 
-/// All rows go, right before a coarser tier's step is over.
+/// All rows are dropped just before a coarser tier's step ends.
 #[test]
-fn windows_after_all_rows_went_have_what_was_recorded() {
+fn windows_match_the_model_after_all_rows_are_dropped() {
     let phases = vec![
         Phase { generations: 302, pace: 1000, records: 1, clock: Event::Wall(-7999) },
         Phase { generations: 3, pace: 333, records: 3, clock: Event::None },
     ];
-    let asked = [
+    let ranges = [
         (1.0598352308822876, 0.292521996781845),
         (0.25424136033178013, 0.2738020142061014),
         (0.7461268562312336, 0.23659784964136937),
@@ -498,5 +505,5 @@ fn windows_after_all_rows_went_have_what_was_recorded() {
         (0.6525188401429859, 0.7357177662426859),
         (0.06842566115904446, 0.9365906956031038),
     ];
-    run(settings(98304), phases, 1410835911302054553, 98304, &asked).unwrap();
+    run(settings(98304), phases, 1410835911302054553, 98304, &ranges).unwrap();
 }

@@ -1,4 +1,5 @@
-//! PromQL over a history: what it tells of a window at once is what its samples come to.
+//! Checks that the history's shortcuts for PromQL range functions agree with its individual
+//! samples.
 
 use proptest::prelude::*;
 use std::sync::Arc;
@@ -7,7 +8,7 @@ use tachometer::query::{
     Content, Distribution, Labels, MatchOp, Matcher, Query, QueryError, Series, Settings, Source,
 };
 
-/// A history that hands out samples, and knows nothing else.
+/// A history that only provides samples, without any shortcuts.
 struct Plain<'a>(&'a History);
 
 struct PlainSeries(Arc<dyn Series>);
@@ -42,7 +43,7 @@ impl Series for PlainSeries {
     }
 }
 
-const ASKED: [&str; 9] = [
+const QUERIES: [&str; 9] = [
     "rate({__name__=~\"plain_total|keyed_total\"}[_])",
     "increase(keyed_total[_])",
     "delta(level[_])",
@@ -54,23 +55,24 @@ const ASKED: [&str; 9] = [
     "sum(present_over_time({__name__=~\".*_total|level\"}[_]))",
 ];
 
-/// Asks one of the questions of the time from `from` to `to` both ways, and looks at what histograms gained in it. `recorded` tells
-/// what one with a key recorded after a generation up to another one, if that is known.
+/// Evaluates one of the queries from `from` to `to` with and without shortcuts, and checks the
+/// histograms' increases. `recorded` returns the values recorded for a key between two snapshots,
+/// if they are known.
 pub fn check(
     history: &History,
     (from, to): (u64, u64),
     recorded: impl Fn(&str, u64, u64) -> Option<Vec<u64>>,
 ) -> Result<(), TestCaseError> {
     let window = format!("[{}ms]", to.saturating_sub(from).max(1));
-    let text = ASKED[(from ^ to) as usize % ASKED.len()].replace("[_]", &window);
+    let text = QUERIES[(from ^ to) as usize % QUERIES.len()].replace("[_]", &window);
     let query = Query::parse(&text).unwrap();
-    let ask = |source: &dyn Source| {
-        // As texts, in which NaN is what it is.
+    let evaluate = |source: &dyn Source| {
+        // Compare strings, so that NaNs are equal.
         format!("{:?}", query.instant(source, to as i64, &Settings::default()))
     };
-    prop_assert_eq!(ask(history), ask(&Plain(history)), "{}", text);
+    prop_assert_eq!(evaluate(history), evaluate(&Plain(history)), "{}", text);
 
-    // All that histograms had in each row takes longest.
+    // Reading every histogram sample is slow, so do it for only half of the windows.
     if from % 2 > 0 {
         return Ok(());
     }
@@ -91,14 +93,14 @@ pub fn check(
         };
         prop_assert_eq!(found.samples, all.len() as u64);
         prop_assert_eq!((found.first_ms, found.last_ms), (all[0].0, all[all.len() - 1].0));
-        // Then windows of one length, each of which goes on from what is remembered of another.
+        // Windows of equal length, each of which is computed from a cached one.
         let moved = [0, 1, 2, 3, 8, 9, 4].map(|part| from + part * (to - from) / 16);
         let moved = moved.map(|from_then| series.increase(from_then, from_then + (to - from) / 2));
         for found in moved.into_iter().flatten().chain([found]) {
-            let truth = recorded(key, found.first_ms as u64, found.last_ms as u64);
-            let Some(truth) = truth else { continue };
-            let sum = truth.iter().map(|&value| u128::from(value)).sum::<u128>();
-            let (count, sum) = (truth.len() as f64, sum as f64);
+            let expected = recorded(key, found.first_ms as u64, found.last_ms as u64);
+            let Some(expected) = expected else { continue };
+            let sum = expected.iter().map(|&value| u128::from(value)).sum::<u128>();
+            let (count, sum) = (expected.len() as f64, sum as f64);
             prop_assert_eq!((found.delta.count(), found.delta.sum()), (count, sum));
         }
     }

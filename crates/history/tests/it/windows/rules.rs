@@ -1,4 +1,4 @@
-//! What the documentation promises, one by one.
+//! Tests of the history's documented guarantees.
 
 use std::time::Duration;
 use tachometer::{Engine, Error, History, ManualClock, Registry, Unit};
@@ -10,19 +10,19 @@ fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
 }
 
-struct Host {
+struct Fixture {
     registry: Registry,
     clock: ManualClock,
     engine: Engine,
 }
 
-fn host() -> Host {
+fn fixture() -> Fixture {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     let engine = by_hand_with(&registry, &clock);
-    Host { registry, clock, engine }
+    Fixture { registry, clock, engine }
 }
 
-impl Host {
+impl Fixture {
     fn step(&self, by: Duration) {
         self.clock.advance(by);
         self.engine.refresh();
@@ -31,7 +31,7 @@ impl Host {
 
 #[test]
 fn settings_out_of_range_are_refused() {
-    let Host { engine, .. } = host();
+    let Fixture { engine, .. } = fixture();
     let refused = |builder: tachometer::history::HistoryBuilder, why: &str| {
         let error = builder.start(&engine).expect_err(why).to_string();
         assert!(error.contains(why), "{error}");
@@ -55,15 +55,16 @@ fn settings_out_of_range_are_refused() {
 }
 
 #[test]
-fn what_is_not_there_is_an_error_that_says_so() {
-    let host = host();
-    let counter = host.registry.metric("work_total", "Work.").label("kind", "a").counter().unwrap();
-    let history = History::builder().start(&host.engine).unwrap();
+fn a_missing_series_is_a_descriptive_error() {
+    let fixture = fixture();
+    let counter =
+        fixture.registry.metric("work_total", "Work.").label("kind", "a").counter().unwrap();
+    let history = History::builder().start(&fixture.engine).unwrap();
     assert_eq!(history.kept(), None);
     counter.inc();
-    host.step(seconds(1));
+    fixture.step(seconds(1));
     let message = |name: &str, labels: &[(&str, &str)]| {
-        history.window(name, labels, seconds(60)).expect_err("there is none").to_string()
+        history.window(name, labels, seconds(60)).expect_err("no series matches").to_string()
     };
     assert!(message("other_total", &[]).contains("no metric with that name"));
     assert!(message("work_total", &[("kind", "b")]).contains("none of its series has"));
@@ -78,17 +79,17 @@ fn what_is_not_there_is_an_error_that_says_so() {
 }
 
 #[test]
-fn what_was_recorded_before_it_began_is_in_no_window() {
-    let host = host();
-    let counter = host.registry.counter("work_total", "Work.").unwrap();
-    let histogram = host.registry.histogram("size", "Size.").unwrap();
+fn updates_before_the_history_starts_are_in_no_window() {
+    let fixture = fixture();
+    let counter = fixture.registry.counter("work_total", "Work.").unwrap();
+    let histogram = fixture.registry.histogram("size", "Size.").unwrap();
     counter.add(100);
     histogram.record(100);
-    host.step(seconds(1));
-    let history = History::builder().start(&host.engine).unwrap();
+    fixture.step(seconds(1));
+    let history = History::builder().start(&fixture.engine).unwrap();
     counter.add(5);
     histogram.record(5);
-    host.step(seconds(1));
+    fixture.step(seconds(1));
     let window = |name| history.window(name, &[], seconds(3600)).unwrap();
     assert_eq!(window("work_total").increase(), Ok(5));
     assert_eq!((window("size").count(), window("size").sum()), (Ok(1), Ok(5)));
@@ -99,15 +100,15 @@ fn what_was_recorded_before_it_began_is_in_no_window() {
 }
 
 #[test]
-fn a_rate_is_right_from_the_second_generation_on() {
-    let host = host();
-    let counter = host.registry.counter("work_total", "Work.").unwrap();
-    let history = History::builder().start(&host.engine).unwrap();
-    // Before the engine's first generation nobody knows for how long it counted.
+fn a_rate_is_correct_from_the_second_snapshot() {
+    let fixture = fixture();
+    let counter = fixture.registry.counter("work_total", "Work.").unwrap();
+    let history = History::builder().start(&fixture.engine).unwrap();
+    // The time over which the first snapshot's count accumulated is unknown.
     counter.add(1_000);
     for generation in 1..=10 {
         counter.add(10);
-        host.step(seconds(1));
+        fixture.step(seconds(1));
         let window = history.window("work_total", &[], seconds(60)).unwrap();
         assert_eq!(window.rate(), Ok(if generation == 1 { 0.0 } else { 10.0 }));
         assert_eq!(window.increase(), Ok(1_000 + 10 * generation));
@@ -115,7 +116,7 @@ fn a_rate_is_right_from_the_second_generation_on() {
 }
 
 #[test]
-fn a_restarted_engine_brings_nothing_of_before_into_a_window() {
+fn updates_under_an_earlier_engine_are_in_no_window() {
     let registry = Registry::new();
     let counter = registry.counter("work_total", "Work.").unwrap();
     let clock = ManualClock::at(START);
@@ -134,23 +135,23 @@ fn a_restarted_engine_brings_nothing_of_before_into_a_window() {
 }
 
 #[test]
-fn gaps_are_shown_and_steps_of_the_clock_are_not() {
-    let host = host();
-    let level = host.registry.gauge("level", "Level.").unwrap();
-    let history = History::builder().start(&host.engine).unwrap();
+fn gaps_are_visible_but_clock_steps_are_not() {
+    let fixture = fixture();
+    let level = fixture.registry.gauge("level", "Level.").unwrap();
+    let history = History::builder().start(&fixture.engine).unwrap();
     let mut expected = Vec::new();
     let mut show = |value: f64, at: u64, by: u64| {
         level.set(value);
-        host.step(Duration::from_millis(by));
+        fixture.step(Duration::from_millis(by));
         expected.push((START + Duration::from_millis(at), Some(value)));
     };
     show(1.0, 1_000, 1_000);
     show(2.0, 61_000, 60_000); // stopped for a minute
     show(3.0, 61_001, 0);
-    host.clock.set_wall(START);
+    fixture.clock.set_wall(START);
     show(4.0, 62_000, 1_000);
     show(5.0, 63_000, 1_000);
-    host.clock.set_wall(START + seconds(100));
+    fixture.clock.set_wall(START + seconds(100));
     show(6.0, 64_000, 1_000);
     let window = history.window("level", &[], seconds(200)).unwrap();
     assert_eq!(window.series().next().unwrap().points(), expected);
@@ -159,7 +160,7 @@ fn gaps_are_shown_and_steps_of_the_clock_are_not() {
 }
 
 #[test]
-fn it_counts_about_itself() {
+fn the_history_records_its_own_metrics() {
     let registry = Registry::new();
     let engine = by_hand_with_own_metrics(&registry);
     let history = History::builder().max_bytes(80 << 10).start(&engine).unwrap();
@@ -182,53 +183,54 @@ fn it_counts_about_itself() {
 }
 
 #[test]
-fn series_without_room_are_refused() {
-    let host = host();
-    let level = |at: usize| host.registry.metric("level", "Level.").label("at", at.to_string());
+fn series_beyond_the_memory_limit_are_refused() {
+    let fixture = fixture();
+    let level = |at: usize| fixture.registry.metric("level", "Level.").label("at", at.to_string());
     let many: Vec<_> = (0..300).map(|at| level(at).gauge().unwrap()).collect();
     let history = History::builder().tier(seconds(1), seconds(60)).max_bytes(64 << 10);
-    let history = history.start(&host.engine).unwrap();
+    let history = history.start(&fixture.engine).unwrap();
     for at in 0..1_000u32 {
         many.iter().for_each(|one| one.set(f64::from(at)));
-        host.step(seconds(1));
+        fixture.step(seconds(1));
         assert!(history.bytes() <= 64 << 10);
     }
     assert!((31..300).contains(&history.series()), "{}", history.series());
 }
 
 mod queried {
-    use super::{host, seconds};
+    use super::{fixture, seconds};
     use std::time::Duration;
     use tachometer::query::{Answer, Query, Sample, Settings};
     use tachometer::{Counter, History, Unit};
 
-    fn ask(history: &History, query: &str, at: Duration) -> Vec<f64> {
+    fn evaluate(history: &History, query: &str, at: Duration) -> Vec<f64> {
         let query = Query::parse(query).unwrap();
-        let answer = query.instant(history, at.as_millis() as i64, &Settings::default()).unwrap();
-        let Answer::Vector(samples) = answer else { panic!("{answer:?}") };
+        let result = query.instant(history, at.as_millis() as i64, &Settings::default()).unwrap();
+        let Answer::Vector(samples) = result else { panic!("{result:?}") };
         samples.iter().map(|sample| sample.value.as_float().unwrap()).collect()
     }
 
     #[test]
     fn queries_read_all_tiers() {
-        let host = host();
-        let work = host.registry.metric("work_total", "Work.").label("at", "a").counter().unwrap();
-        let wait = host
+        let fixture = fixture();
+        let work =
+            fixture.registry.metric("work_total", "Work.").label("at", "a").counter().unwrap();
+        let wait = fixture
             .registry
             .metric("wait_seconds", "Wait.")
             .unit(Unit::Nanoseconds)
             .histogram()
             .unwrap();
         let builder = History::builder().tier(seconds(1), seconds(120));
-        let history = builder.tier(seconds(15), seconds(7_200)).start(&host.engine).unwrap();
+        let history = builder.tier(seconds(15), seconds(7_200)).start(&fixture.engine).unwrap();
         for second in 0..3_600u64 {
             work.add(3);
             wait.record_n(1_000_000 * (1 + second / 1_800), 2);
-            host.step(seconds(1));
+            fixture.step(seconds(1));
         }
         let now = super::START + seconds(3_600);
         let near = |query: &str, at: Duration, expected: f64| {
-            let found = ask(&history, query, at);
+            let found = evaluate(&history, query, at);
             assert!(
                 matches!(found[..], [one] if (one - expected).abs() <= 0.01 * expected),
                 "{query}: {found:?}"
@@ -257,18 +259,18 @@ mod queried {
 
     #[test]
     fn series_that_ended_are_stale() {
-        let host = host();
-        let metric = host.registry.metric("work_total", "Work.").expire_after(seconds(5));
+        let fixture = fixture();
+        let metric = fixture.registry.metric("work_total", "Work.").expire_after(seconds(5));
         let work = metric.family::<Counter, 1>(["key"]).unwrap();
-        let history = History::builder().start(&host.engine).unwrap();
+        let history = History::builder().start(&fixture.engine).unwrap();
         work.at(["a"]).add(3);
         for _ in 0..60 {
-            host.step(seconds(1));
+            fixture.step(seconds(1));
         }
-        assert_eq!(ask(&history, "work_total", super::START + seconds(3)), [3.0]);
+        assert_eq!(evaluate(&history, "work_total", super::START + seconds(3)), [3.0]);
         assert!(
-            ask(&history, "work_total", super::START + seconds(60)).is_empty(),
-            "not for five minutes more"
+            evaluate(&history, "work_total", super::START + seconds(60)).is_empty(),
+            "the series is stale before the lookback ends"
         );
     }
 }

@@ -2,7 +2,7 @@
 
 use super::*;
 
-/// A file's place, where there is none.
+/// Returns a path at which no file exists.
 pub fn place(name: &str) -> PathBuf {
     let folder = PathBuf::from(env!("CARGO_TARGET_TMPDIR"));
     let path = folder.join(format!("state-{name}-{}", std::process::id()));
@@ -32,9 +32,9 @@ fn alerts_and_silences_survive_a_restart() {
     let found = manager.saved_state().unwrap();
     assert_eq!((found.restored.alerts, &found.damaged), (0, &None));
     manager.silence(silence("Held", START + 100)).unwrap();
-    assert!(manager.silence(silence("", START)).is_err(), "it would cover all");
+    assert!(manager.silence(silence("", START)).is_err(), "the silence would cover every alert");
     (0..2).for_each(|_| host.step(6.0));
-    // Not stopped: killed, for all that the copy knows.
+    // Copying the file while the manager runs simulates a kill.
     let copy = place("copy");
     std::fs::copy(&path, &copy).unwrap();
     let builder = || in_file(&copy);
@@ -48,7 +48,8 @@ fn alerts_and_silences_survive_a_restart() {
             host.seen.take()
         })
         .collect();
-    // It goes on firing without a word. The other had begun to hold when the file was written, and nothing changed since.
+    // `AtOnce` keeps firing without a transition. `Held` had just become pending when the file was
+    // last written.
     assert_eq!(seen, changes(&[(63, "Held", Firing)]));
     assert!(manager.read(|rules| {
         let mut held = rules.alerts().filter(|(_, rule, _)| *rule == "Held");
@@ -62,13 +63,13 @@ fn alerts_and_silences_survive_a_restart() {
 }
 
 #[test]
-fn a_damaged_state_is_set_aside_and_what_is_none_is_not_touched() {
+fn a_damaged_state_file_is_renamed_and_an_unrelated_one_is_rejected() {
     let host = Host::new();
     let builder = |path: &PathBuf| RuleManager::builder().file(file(HIGH)).state_file(path);
     let path = place("damaged");
     drop(host.start(builder(&path)));
     let whole = std::fs::read(&path).unwrap();
-    // After a loss of power, or of a part of the disk.
+    // Simulate a power failure or a damaged disk.
     let cuts = (0..whole.len()).step_by(7).map(|len| whole[..len].to_vec());
     for bytes in cuts.chain([vec![0; 100]]) {
         std::fs::write(&path, &bytes).unwrap();
@@ -77,7 +78,7 @@ fn a_damaged_state_is_set_aside_and_what_is_none_is_not_touched() {
         assert!(damaged.contains("state-damaged") && damaged.contains(".damaged"), "{damaged}");
         assert_eq!(std::fs::read(format!("{}.damaged", path.display())).unwrap(), bytes);
         host.step(6.0);
-        assert!(host.seen.take().len() >= 3, "alerts go on");
+        assert!(host.seen.take().len() >= 3, "alerts are still evaluated");
         drop(manager);
         assert!(host.start(builder(&path)).saved_state().unwrap().damaged.is_none());
         host.seen.take();
@@ -98,9 +99,9 @@ fn a_damaged_state_is_set_aside_and_what_is_none_is_not_touched() {
     refused(builder(&PathBuf::from("/")), "is not a regular file");
 }
 
-/// All that is there, a file in place of the folder, and a disk that lets nothing grow.
+/// Covers a file in place of the directory, a missing directory, and a full disk.
 #[test]
-fn without_its_disk_the_state_is_in_memory_until_it_is_back() {
+fn the_state_stays_in_memory_until_the_disk_is_usable() {
     let folder = place("disk");
     let path = folder.join("state");
     let builder = || RuleManager::builder().file(file(HIGH)).state_file(&path);
@@ -109,20 +110,20 @@ fn without_its_disk_the_state_is_in_memory_until_it_is_back() {
     let manager = host.start(builder());
     manager.silence(silence("Held", START + 100)).unwrap();
     host.step(6.0);
-    assert_eq!(host.seen.take().len(), 3, "alerts go on");
+    assert_eq!(host.seen.take().len(), 3, "alerts are still evaluated");
     let trouble = manager.state_trouble().unwrap();
     assert!(trouble.contains("Not a directory"), "{trouble}");
     let stats = || Responder::new(&host.engine).unwrap().respond("GET", "/stats", []);
     let stats = || String::from_utf8(stats().body().to_vec()).unwrap();
-    let said = r#"{"what":"the rule state","reason":"Not a directory"#;
-    assert!(stats().contains(said), "{}", stats());
+    let expected = r#"{"what":"the rule state","reason":"Not a directory"#;
+    assert!(stats().contains(expected), "{}", stats());
     std::fs::remove_file(&folder).unwrap();
     host.step(6.0);
     assert!(manager.state_trouble().unwrap().contains("the parent directory does not exist"));
     std::fs::create_dir(&folder).unwrap();
     host.step(6.0);
     assert_eq!(manager.state_trouble(), None);
-    // Full: what is written next to it goes nowhere.
+    // Simulate a full disk for the temporary file.
     let new = folder.join("state.new");
     std::os::unix::fs::symlink("/dev/full", &new).unwrap();
     manager.unsilence(7);
@@ -137,14 +138,14 @@ fn without_its_disk_the_state_is_in_memory_until_it_is_back() {
 
 #[test]
 fn a_second_process_leaves_the_state_to_its_owner_and_takes_it_over_later() {
-    // In the other process.
+    // This branch runs in the child process.
     if let Ok(path) = std::env::var("TACHOMETER_TEST_STATE") {
         let host = Host::new();
         let manager = host.start(RuleManager::builder().file(file(HIGH)).state_file(path));
         let trouble = manager.state_trouble().unwrap();
         manager.silence(silence("AtOnce", START + 100)).unwrap();
         (0..3).for_each(|_| host.step(6.0));
-        return println!("it says: {trouble}");
+        return println!("state error: {trouble}");
     }
     let path = place("owned");
     let builder = || RuleManager::builder().file(file(HIGH)).state_file(&path);
@@ -154,12 +155,12 @@ fn a_second_process_leaves_the_state_to_its_owner_and_takes_it_over_later() {
     host.step(6.0);
     let other =
         test_support::process::this_test().env("TACHOMETER_TEST_STATE", &path).output().unwrap();
-    let said = String::from_utf8_lossy(&other.stdout);
-    let owner = format!("it says: process {} is writing to the file", std::process::id());
-    assert!(other.status.success() && said.contains(&owner), "{other:?}");
+    let output = String::from_utf8_lossy(&other.stdout);
+    let owner = format!("state error: process {} is writing to the file", std::process::id());
+    assert!(other.status.success() && output.contains(&owner), "{other:?}");
     let errors = String::from_utf8_lossy(&other.stderr);
     assert_eq!(errors.matches("stays in memory").count(), 1, "{errors}");
-    // One that begins before the first has ended has its silence in the end.
+    // A manager that starts before the first has stopped ends up with the silences of both.
     let second = host.start(builder());
     assert!(
         second.state_trouble().is_some() && second.saved_state().unwrap().restored.silences == 0
