@@ -51,7 +51,8 @@ pub(crate) struct Status {
     refuses_rule_inputs: bool,
     displaced: u64,
     max_bytes: usize,
-    /// Whether the tiers and the memory limit are the defaults, which ask for as much retention as fits.
+    /// Whether the tiers and the memory limit are the defaults, which ask for as much retention as
+    /// fits.
     is_default: bool,
     /// The age of the oldest row, in milliseconds.
     retention: i64,
@@ -102,9 +103,10 @@ impl Conditions {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
         let advice = "raise the history's max_bytes or the memory budget";
         set(&self.refused, refused > 0, || {
-            let effect = match status.refuses_rule_inputs {
-                true => "queries do not see them, and alerts that depend on them cannot fire",
-                false => "queries do not see them, but series that rules read have priority",
+            let effect = if status.refuses_rule_inputs {
+                "queries do not see them, and alerts that depend on them cannot fire"
+            } else {
+                "queries do not see them, but series that rules read have priority"
             };
             format!(
                 "the history cannot fit {refused} series into its {max_bytes} bytes: {effect}; {advice}"

@@ -1,8 +1,9 @@
 //! Stores a float histogram in the columns of an HDR histogram.
 //!
-//! The first ordinals of its [`Gain`]s are the explicit buckets, including `+Inf`. The HDR buckets of its detail follow. The sum is
-//! the change in the *bits* of the `f64`, so all gains up to a row add up to exactly the sum in that row. The sum of a range of
-//! rows is the difference of two such floats; see [`Reading::float_sum`](crate::reading::Reading::float_sum).
+//! The first ordinals of its [`Gain`]s are the explicit buckets, including `+Inf`. The HDR buckets
+//! of its detail follow. The sum is the change in the *bits* of the `f64`, so all gains up to a row
+//! add up to exactly the sum in that row. The sum of a range of rows is the difference of two such
+//! floats; see [`Reading::float_sum`](crate::reading::Reading::float_sum).
 
 use tachometer_engine::columns::{Gain, HistogramExt as _, Parts, Sums, most_ordinals};
 use tachometer_engine::limits::MAX_ADAPTER_BUCKETS;
@@ -46,7 +47,8 @@ pub(crate) fn whole(histogram: &HistogramSnapshot) -> Gain {
     gain
 }
 
-/// Turns the `gain` of the detail into that of the whole histogram. Returns `false` and has no effect if a bucket's count fell.
+/// Turns the `gain` of the detail into that of the whole histogram. Returns `false` and has no
+/// effect if a bucket's count fell.
 pub(crate) fn complete(gain: &mut Gain, now: &ExplicitBuckets, before: &ExplicitBuckets) -> bool {
     let pairs = || per_bucket(now).zip(per_bucket(before));
     if pairs().any(|(now, before)| now < before) {
@@ -69,7 +71,9 @@ fn per_bucket(of: &ExplicitBuckets) -> impl Iterator<Item = u64> {
 /// Puts the `counts` of the explicit buckets before the HDR buckets of `gain`.
 fn prepend(gain: &mut Gain, of: &ExplicitBuckets, counts: impl Iterator<Item = u64>) {
     let (detail, offset) = (gain.buckets.len(), of.bounds().len() as u32 + 1);
-    gain.buckets.iter_mut().for_each(|bucket| bucket.0 += offset);
+    for bucket in &mut gain.buckets {
+        bucket.0 += offset;
+    }
     gain.buckets.extend((0..).zip(counts).filter(|(_, count)| *count > 0));
     gain.buckets.rotate_left(detail);
 }
@@ -87,10 +91,12 @@ impl Split {
     /// Splits the stored ordinals of a histogram, of which the first `buckets` are explicit.
     pub(crate) fn new(counted: impl Iterator<Item = (usize, u64)>, buckets: usize) -> Split {
         let mut split = Split { counts: vec![0; buckets], detail: Vec::new() };
-        counted.for_each(|(ordinal, count)| match ordinal.checked_sub(buckets) {
-            Some(ordinal) => split.detail.push((ordinal, count)),
-            None => split.counts[ordinal] = count,
-        });
+        for (ordinal, count) in counted {
+            match ordinal.checked_sub(buckets) {
+                Some(ordinal) => split.detail.push((ordinal, count)),
+                None => split.counts[ordinal] = count,
+            }
+        }
         split
     }
 

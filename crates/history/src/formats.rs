@@ -83,7 +83,7 @@ pub fn unpack_numbers(bytes: &[u8], count: usize) -> Vec<u64> {
 /// Loads `segments` into a read-only history. Also returns the number of damaged segments.
 pub fn history(tiers: &[(i64, i64)], max_bytes: usize, segments: &[&[u8]]) -> (History, usize) {
     let mut store = Store::new(tiers, max_bytes);
-    let damaged = log::read_slices(&mut store, segments);
+    let damaged = log::load_slices(&mut store, segments);
     (History::detached(store, Claim::new(Kept::History, max_bytes)), damaged)
 }
 

@@ -5,7 +5,7 @@
 //! which then replaces the temporary one. Readers wait for that.
 
 use crate::column::Origin;
-use crate::log::{Log, Opened};
+use crate::log::{LoadReport, Log};
 use crate::store::{Store, Zero};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
@@ -17,8 +17,9 @@ use tachometer_limits::{HISTORY_PATIENCE, MAX_HISTORY_QUEUE_ROWS, MAX_HISTORY_TI
 /// The backlog takes at most the history's memory limit divided by this number.
 const BACKLOG_DIVISOR: usize = 8;
 
-/// The number of waiting snapshots at which an engine with a manual clock waits for loading to finish. The log's thread queues their
-/// rows before it starts to write, so two such backlogs must fit into half of the queue.
+/// The number of waiting snapshots at which an engine with a manual clock waits for loading to
+/// finish. The log's thread queues their rows before it starts to write, so two such backlogs must
+/// fit into half of the queue.
 const MANUAL_BACKLOG: usize = MAX_HISTORY_QUEUE_ROWS / (4 * MAX_HISTORY_TIERS);
 
 #[derive(Debug, Default)]
@@ -29,7 +30,7 @@ pub(crate) struct Held {
     known: Mutex<crate::promql::known::Known>,
     /// Notified when loading has finished.
     read: Condvar,
-    pub(crate) opened: OnceLock<Opened>,
+    pub(crate) opened: OnceLock<LoadReport>,
 }
 
 /// The state of the engine at the time the history attaches to it.
@@ -50,13 +51,13 @@ pub(crate) struct StartState {
 #[derive(Debug)]
 pub(crate) struct Waiting {
     pub(crate) engine: EngineHandle,
-    pub(crate) beginning: StartState,
+    pub(crate) start: StartState,
     /// In order of arrival.
-    pub(crate) later: Vec<Later>,
+    pub(crate) later: Vec<BacklogItem>,
 }
 
 #[derive(Debug)]
-pub(crate) enum Later {
+pub(crate) enum BacklogItem {
     Generation(Arc<Snapshot>),
     /// The output of recording rules for the preceding snapshot.
     #[cfg(feature = "promql")]
@@ -65,7 +66,7 @@ pub(crate) enum Later {
 
 impl Waiting {
     fn generations(&self) -> usize {
-        self.later.iter().filter(|one| matches!(one, Later::Generation(_))).count()
+        self.later.iter().filter(|one| matches!(one, BacklogItem::Generation(_))).count()
     }
 }
 
@@ -86,8 +87,8 @@ impl Held {
 
     /// Locks the store once loading has finished, or after `limit` if that is sooner.
     pub(crate) fn whole(&self, limit: Duration) -> MutexGuard<'_, Store> {
-        let is_waiting = |store: &mut Store| store.waiting.is_some();
-        let waited = self.read.wait_timeout_while(self.lock(), limit, is_waiting);
+        let is_loading = |store: &mut Store| store.waiting.is_some();
+        let waited = self.read.wait_timeout_while(self.lock(), limit, is_loading);
         waited.unwrap_or_else(PoisonError::into_inner).0
     }
 
@@ -112,13 +113,13 @@ impl Held {
             store = self.whole(HISTORY_PATIENCE);
         }
         let Some(waiting) = &mut store.waiting else { return (store, 0) };
-        waiting.later.push(Later::Generation(waiting.engine.latest()));
-        let (before, mut keeps) = (waiting.generations(), false);
+        waiting.later.push(BacklogItem::Generation(waiting.engine.latest()));
+        let (before, mut keep) = (waiting.generations(), false);
         if is_full(waiting) {
             // Snapshots are cumulative, so dropping every other one only lowers the resolution.
             waiting.later.retain(|one| {
-                keeps ^= matches!(one, Later::Generation(_));
-                keeps
+                keep ^= matches!(one, BacklogItem::Generation(_));
+                keep
             });
         }
         let dropped = (before - waiting.generations()) as u64;
@@ -127,16 +128,16 @@ impl Held {
 
     /// Appends the backlog to the loaded store `loaded`, and makes that the current store. If the
     /// current store has no backlog, it only takes over the log.
-    pub(crate) fn adopt(&self, mut loaded: Store, opened: Opened) {
+    pub(crate) fn adopt(&self, mut loaded: Store, opened: LoadReport) {
         let _ = self.opened.set(opened);
-        let beginning = self.lock().waiting.as_ref().map(|waiting| waiting.beginning.clone());
-        let Some(beginning) = beginning else {
+        let start = self.lock().waiting.as_ref().map(|waiting| waiting.start.clone());
+        let Some(start) = start else {
             self.lock().log = loaded.log.take().map(Log::for_another_store);
             return;
         };
         #[cfg(feature = "promql")]
         (loaded.admission.interests = self.lock().admission.interests.for_another_store());
-        loaded.begin(&beginning);
+        loaded.begin(&start);
         loaded.fit();
         loop {
             let mut store = self.lock();
@@ -146,9 +147,9 @@ impl Held {
             let last = (backlog.len() <= 2).then_some(store);
             for one in backlog {
                 match one {
-                    Later::Generation(generation) => loaded.append(&generation, loaded.first),
+                    BacklogItem::Generation(generation) => loaded.append(&generation, loaded.first),
                     #[cfg(feature = "promql")]
-                    Later::Recorded(samples) => loaded.record_all(&samples),
+                    BacklogItem::Recorded(samples) => loaded.record_all(&samples),
                 }
             }
             let Some(mut store) = last else { continue };
@@ -166,22 +167,24 @@ impl Held {
 
     /// Whether the backlog is empty.
     pub(crate) fn is_idle(&self) -> bool {
-        let is_empty = |all: &Waiting| all.later.is_empty() && all.beginning.latest.is_none();
+        let is_empty = |all: &Waiting| all.later.is_empty() && all.start.latest.is_none();
         self.lock().waiting.as_ref().is_none_or(is_empty)
     }
 }
 
 impl Store {
     /// Attaches the store to an engine, whose snapshots are appended next.
-    pub(crate) fn begin(&mut self, beginning: &StartState) {
-        let StartState { now, latest, fresh, zero, same_run } = beginning;
+    pub(crate) fn begin(&mut self, start: &StartState) {
+        let StartState { now, latest, fresh, zero, same_run } = start;
         if let Some(last) = self.replayed {
             self.axis.resume(*now, last);
             for pair in self.tiers.windows(2) {
                 // A coarser tier lacks the row for its last step.
                 let from = pair[1].newest();
                 let to = from.and_then(|from| pair[0].row_from(from + 1));
-                from.zip(to).into_iter().for_each(|(from, to)| self.axis.note(from, to));
+                if let Some((from, to)) = from.zip(to) {
+                    self.axis.note(from, to);
+                }
             }
         }
         let follows_other_process = self.replayed.is_some() && !same_run;

@@ -1,8 +1,8 @@
 //! Stores the series of each snapshot in memory and on disk.
 //!
-//! Applications use `tachometer::history`, which has the overview. It does not re-export these items:
-//! `rules` is for `tachometer-rules`, [`check`] for `tachometer-config`, and [`own_declarations`] for
-//! the reference of metrics. [`formats`] is for tests and fuzz targets.
+//! Applications use `tachometer::history`, which has the overview. It does not re-export these
+//! items: `rules` is for `tachometer-rules`, [`check`] for `tachometer-config`, and
+//! [`own_declarations`] for the reference of metrics. [`formats`] is for tests and fuzz targets.
 //!
 //! # Data flow
 //!
@@ -27,11 +27,11 @@ mod conditions;
 mod explicit;
 pub mod formats;
 mod held;
-mod last;
 mod limits;
 mod log;
 mod own;
 mod packing;
+mod panic_hook;
 #[cfg(feature = "promql")]
 mod promql;
 mod reading;
@@ -80,7 +80,8 @@ struct SharedStore {
     /// `None` if no engine adds to it.
     conditions: Option<Conditions>,
     log: OnceLock<OnDisk>,
-    /// Whether the engine has a manual clock, and can therefore take snapshots faster than they are written.
+    /// Whether the engine has a manual clock, and can therefore take snapshots faster than they are
+    /// written.
     is_manual: bool,
     /// The history's share of the memory budget. `pace` limits how often it stores a snapshot.
     claim: Claim,
@@ -91,8 +92,8 @@ impl Subscriber for SharedStore {
     fn published(&self, snapshot: &Snapshot) {
         self.pace.want();
         // A skipped snapshot is included in the next one, except for series that end with it.
-        let is_left_out = || self.held.lock().layout.id == snapshot.columns().layout.id;
-        if !self.pace.wait().is_zero() && is_left_out() {
+        let is_skipped = || self.held.lock().layout.id == snapshot.columns().layout.id;
+        if !self.pace.wait().is_zero() && is_skipped() {
             return;
         }
         if let Some(log) = self.log.get().filter(|_| self.is_manual) {
@@ -112,7 +113,9 @@ impl Subscriber for SharedStore {
         self.own.appended(&store, before, (log.clone(), self.held.opened.get()), began.elapsed());
         let status = Status::of(&store);
         drop(store);
-        self.conditions.iter().for_each(|conditions| conditions.report(status, log.as_ref()));
+        if let Some(conditions) = &self.conditions {
+            conditions.report(status, log.as_ref());
+        }
     }
 
     fn finish(&self, limit: Duration) {
@@ -212,9 +215,10 @@ impl History {
                 is
             })
         };
-        let carries = |series: &&store::series::Series| has_labels(&series.key.labels, labels);
+        let has_wanted_labels =
+            |series: &&store::series::Series| has_labels(&series.key.labels, labels);
         let read = |series| Some((series, store.read(series, &rows)?));
-        let found: Vec<_> = named().filter(carries).filter_map(read).collect();
+        let found: Vec<_> = named().filter(has_wanted_labels).filter_map(read).collect();
         // An upgrade may have changed the metric's definition. Use the most recent one.
         if let Some((last, _)) =
             found.iter().max_by_key(|(one, _)| (one.live, one.in_layout, one.seen))
@@ -223,7 +227,7 @@ impl History {
             return Ok(Window::new(last, rows, found.into_iter().map(|(_, one)| one).collect()));
         }
         let shown: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
-        let advice = match (named().next(), named().find(carries)) {
+        let advice = match (named().next(), named().find(has_wanted_labels)) {
             (_, Some(_)) => "the series has no samples in this window; use a longer window",
             (Some(_), None) => "the metric exists, but none of its series has these labels",
             _ => {

@@ -7,16 +7,18 @@ pub(crate) const HISTORY_SEGMENTS: u64 = 32;
 /// The minimum and maximum size at which a segment is closed, unless four times its first row is
 /// larger.
 pub(crate) const HISTORY_SEGMENT_BYTES: (usize, usize) = (16 << 10, 16 << 20);
-/// The minimum and maximum number of snapshots over which a closed block is compressed. Within these
-/// bounds, it takes five sixths of the block's own snapshots, and ends before the next block closes.
+/// The minimum and maximum number of snapshots over which a closed block is compressed. Within
+/// these bounds, it takes five sixths of the block's own snapshots, and ends before the next block
+/// closes.
 pub(crate) const HISTORY_PACKING_GENERATIONS: (u64, u64) = (200, 3_000);
-/// The maximum number of rows of scalars that are buffered before they are appended to their columns.
+/// The maximum number of rows of scalars that are buffered before they are appended to their
+/// columns.
 pub(crate) const HISTORY_STAGED_ROWS: usize = 32;
 /// The minimum and maximum number of snapshots over which the histograms of a coarser tier's row
 /// are compared. Within these bounds, the work ends one snapshot before the next row.
 pub(crate) const HISTORY_HELD_GENERATIONS: (usize, usize) = (8, 16);
-/// The number of rows of the finest tier over which the histogram values at the start of a block are
-/// compressed. Until then, each keeps a whole snapshot alive.
+/// The number of rows of the finest tier over which the histogram values at the start of a block
+/// are compressed. Until then, each keeps a whole snapshot alive.
 pub(crate) const HISTORY_SETTLING_ROWS: usize = 48;
 /// The number of snapshots over which the columns of an expired block are freed.
 pub(crate) const HISTORY_AGING_GENERATIONS: usize = 32;

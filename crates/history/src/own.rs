@@ -93,7 +93,7 @@ impl OwnMetrics {
         &self,
         store: &Store,
         before: (Counts, u64),
-        (counts, opened): (Option<log::Counts>, Option<&log::Opened>),
+        (counts, opened): (Option<log::Counts>, Option<&log::LoadReport>),
         took: Duration,
     ) {
         let Some((own, log)) = &self.0 else { return };

@@ -1,10 +1,10 @@
-//! What a rule manager needs from a history, apart from queries.
+//! The interface that a rule manager uses, apart from queries.
 
 pub use crate::promql::interest::{Interest, Priority};
 pub use crate::promql::recorded::Record;
 
 use crate::History;
-use crate::held::Later;
+use crate::held::BacklogItem;
 use std::sync::Arc;
 use tachometer_engine::Engine;
 use tachometer_engine::runtime::EngineExt as _;
@@ -14,14 +14,16 @@ pub fn is_of(history: &History, engine: &Engine) -> bool {
     engine.handle().shows(Arc::as_ptr(&history.shared).cast())
 }
 
-/// Returns the time of the latest snapshot in milliseconds since the Unix epoch, or `None` before the first.
+/// Returns the time of the latest snapshot in milliseconds since the Unix epoch, or `None` before
+/// the first.
 ///
 /// Unlike [`History::kept`], it does not wait for the history to load.
 pub fn now_ms(history: &History) -> Option<i64> {
     history.shared.held.lock().axis.now()
 }
 
-/// Returns the span of the coarsest tier in milliseconds: how far back the history reaches once it is full.
+/// Returns the span of the coarsest tier in milliseconds: how far back the history reaches once it
+/// is full.
 pub fn retention_ms(history: &History) -> i64 {
     history.shared.held.lock().tiers.last().map_or(0, |tier| tier.span)
 }
@@ -41,6 +43,6 @@ pub fn record(history: &History, samples: &[Record]) {
     let mut store = history.shared.held.lock();
     store.record_all(samples);
     if let Some(waiting) = &mut store.waiting {
-        waiting.later.push(Later::Recorded(samples.to_vec()));
+        waiting.later.push(BacklogItem::Recorded(samples.to_vec()));
     }
 }

@@ -2,11 +2,11 @@
 
 use crate::conditions::Conditions;
 use crate::held::{Held, StartState, Waiting};
-use crate::log::{Directory, OnDisk, Place, Queue, look};
+use crate::log::{Directory, LogSettings, OnDisk, Queue, load_read_only};
 use crate::own::OwnMetrics;
 use crate::store::axis::millis;
 use crate::store::{Store, Zero};
-use crate::{History, SharedStore, last};
+use crate::{History, SharedStore, panic_hook};
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
@@ -110,11 +110,10 @@ impl HistoryBuilder {
             conditions.unopened(reason);
         }
         // A manual clock cannot measure how long the registry existed before the engine.
-        let zero = match handle.is_by_hand() {
-            true => Zero::EngineStart,
-            false => {
-                Zero::At(millis(handle.now().unix.saturating_sub(registry_age(engine.registry()))))
-            }
+        let zero = if handle.is_by_hand() {
+            Zero::EngineStart
+        } else {
+            Zero::At(millis(handle.now().unix.saturating_sub(registry_age(engine.registry()))))
         };
         let shared = Arc::new(SharedStore {
             conditions: Some(conditions),
@@ -129,19 +128,19 @@ impl HistoryBuilder {
         let subscriber: Weak<dyn Subscriber> = weak;
         handle.subscribe(subscriber, |latest, fresh| {
             let latest = latest.map(|_| handle.latest());
-            let beginning = StartState { now: handle.now(), latest, fresh, zero, same_run };
+            let start = StartState { now: handle.now(), latest, fresh, zero, same_run };
             let mut store = shared.held.lock();
-            store.begin(&beginning);
+            store.begin(&start);
             let (engine, later) = (handle.clone(), Vec::new());
-            store.waiting = found.map(|_| Waiting { engine, beginning, later });
+            store.waiting = found.map(|_| Waiting { engine, start, later });
         });
         if let Some((path, directory)) = self.directory.zip(directory) {
             let queue = Arc::new(Queue::new(shared.held.lock().tiers.len()));
-            let place = Place { path, disk_bytes: self.disk_bytes, run, queue };
+            let place = LogSettings { path, disk_bytes: self.disk_bytes, run, queue };
             let _ = shared.log.set(OnDisk::start(shared.held.clone(), place, directory)?);
             // With a manual clock, only the caller decides when snapshots are taken.
             if !handle.is_by_hand() {
-                last::watch(handle, &shared);
+                panic_hook::watch(handle, &shared);
             }
         }
         Ok(History { shared })
@@ -191,7 +190,7 @@ impl HistoryBuilder {
         let reason = "no directory is set; specify the history directory of a process".to_owned();
         let path = self.directory.ok_or(Error::InvalidSetting { setting: "directory", reason })?;
         let claim = Claim::new(Kept::History, self.max_bytes);
-        let (store, opened) = look(&path, claim.limit(), &mut progress)?;
+        let (store, opened) = load_read_only(&path, claim.limit(), &mut progress)?;
         claim.hold(store.bytes());
         let history = History::detached(store, claim);
         let _ = history.shared.held.opened.set(opened);
@@ -241,7 +240,8 @@ impl HistoryBuilder {
 ///
 /// # Errors
 ///
-/// Returns the error that [`HistoryBuilder::start`] would return for a setting that is out of range.
+/// Returns the error that [`HistoryBuilder::start`] would return for a setting that is out of
+/// range.
 pub fn check(builder: &HistoryBuilder) -> Result<(), Error> {
     builder.checked().map(drop)
 }

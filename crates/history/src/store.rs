@@ -41,7 +41,8 @@ use tachometer_engine::columns::{Gain, Gains, Layout};
 /// The number of series whose memory is loaded together, so that their cache misses overlap.
 pub(crate) const BATCH: usize = 16;
 
-/// While there are rules, series are evicted rather than retained for less than this many milliseconds.
+/// While there are rules, series are evicted rather than retained for less than this many
+/// milliseconds.
 pub(crate) const SHORTEST_RETENTION: i64 = 60_000;
 
 /// The ID of a series that was refused.
@@ -57,13 +58,14 @@ pub(crate) struct Counts {
     pub(crate) aged: u64,
     /// Chunks dropped because of the memory limit.
     pub(crate) displaced: u64,
-    /// Ended series that no rule read, removed early to make room. This does not degrade monitoring.
+    /// Ended series that no rule read, removed early to make room. This does not degrade
+    /// monitoring.
     pub(crate) ended_evicted: u64,
     /// Series refused because of the memory limit.
     pub(crate) refused: u64,
 }
 
-/// When the series of the first generation were zero.
+/// When the series of the first snapshot were zero.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Zero {
     /// At the engine's start, whose time is taken from the first snapshot.
@@ -78,17 +80,19 @@ pub(crate) struct Store {
     pub(crate) series: Vec<Option<Series>>,
     pub(crate) free: Vec<u32>,
     pub(crate) by_key: HashMap<Key, u32, foldhash::fast::RandomState>,
-    /// The layout of the last generation. Its ID is 0 before the first.
+    /// The layout of the last snapshot. Its ID is 0 before the first.
     pub(crate) layout: Arc<Layout>,
     ids: Ids,
     /// The time of the last snapshot.
     last_unix: Duration,
     pub(crate) admission: Admission,
-    /// When all series of the first generation were zero, if that is known.
+    /// When all series of the first snapshot were zero, if that is known.
     pub(crate) zero: Option<Zero>,
-    /// The time of the first row that the finest tier has of all series, if some have lost earlier rows.
+    /// The time of the first row that the finest tier has of all series, if some have lost earlier
+    /// rows.
     pub(crate) trimmed: Option<i64>,
-    /// The current value of each series, by ID. For a histogram, it is the address of [`Series::histogram`].
+    /// The current value of each series, by ID. For a histogram, it is the address of
+    /// [`Series::histogram`].
     pub(crate) values: Vec<u64>,
     /// The [`Series::class`] of each series, by ID.
     pub(crate) classes: Vec<Class>,
@@ -216,7 +220,8 @@ impl Store {
         }
     }
 
-    /// Makes the values of a snapshot the current ones. `changed` has at least the indices of the numbers that differ.
+    /// Makes the values of a snapshot the current ones. `changed` has at least the indices of the
+    /// numbers that differ.
     fn take(&mut self, snapshot: &Snapshot, changed: &[u32]) {
         let columns = snapshot.columns();
         for &at in changed {
@@ -252,7 +257,9 @@ impl Store {
             if series.class == Class::Histogram {
                 self.values[id as usize] = 0;
             }
-            (0..self.tiers.len()).for_each(|tier| self.end_in(tier, id));
+            for tier in 0..self.tiers.len() {
+                self.end_in(tier, id);
+            }
             let bytes = self.series[id as usize].as_mut().map_or(0, Series::release);
             self.columns = self.columns.saturating_add_signed(bytes);
             false

@@ -3,7 +3,7 @@
 use crate::History;
 use crate::column::Origin;
 use crate::held::Held;
-use crate::log::{Directory, OnDisk, Place, Queue};
+use crate::log::{Directory, LogSettings, OnDisk, Queue};
 use crate::reading::Rows;
 use crate::store::Store;
 use std::sync::Arc;
@@ -61,8 +61,12 @@ fn run(max_bytes: usize, count: u64, many: usize) -> Store {
     for at in 0..count {
         let key = format!("{}", at * 7 / 100 % 9);
         counters.at([&key]).add(at * at % 1_009);
-        (0..at % 4).for_each(|more| sizes.at([&key]).record(at * 1_003 + more));
-        moving.iter().zip(1..).for_each(|(one, by)| one.set((at * at * by % 1_013) as f64 / 4.0));
+        for more in 0..at % 4 {
+            sizes.at([&key]).record(at * 1_003 + more);
+        }
+        for (one, by) in moving.iter().zip(1..) {
+            one.set((at * at * by % 1_013) as f64 / 4.0);
+        }
         fixture.append(&mut store);
         assert!(store.bytes() <= max_bytes, "{} of {max_bytes} bytes", store.bytes());
         dropped += u64::from(store.chunks < last);
@@ -109,7 +113,9 @@ fn staged_scalars_are_read_like_flushed_ones() {
             _ => (step * step * (at + 3) % 997) as f64 / 100.0,
         };
         let numbers: Vec<f64> = (0..100).map(number).collect();
-        gauges.iter().zip(&numbers).for_each(|(one, number)| one.set(*number));
+        for (one, number) in gauges.iter().zip(&numbers) {
+            one.set(*number);
+        }
         // Add a series that expires while rows are staged.
         if step % 100 == 57 || step % 240 == 236 {
             late.at(["a"]).inc();
@@ -156,7 +162,9 @@ fn held_histograms_are_read_like_flushed_ones() {
         for (one, at) in sizes.iter().zip(0..) {
             // Some histograms start late and then stay constant.
             let many = if at % 5 == 4 { u64::from(step == 40 * at) } else { step % 4 };
-            (0..many).for_each(|more| one.record((step * 7_919 + more * 104_729 * at) % 60_000));
+            for more in 0..many {
+                one.record((step * 7_919 + more * 104_729 * at) % 60_000);
+            }
         }
         // Add a series that expires while histograms are held, at every offset within a step.
         if step % 97 == 0 {
@@ -198,9 +206,9 @@ fn a_partly_compressed_column_is_readable_and_accounted_for() {
     let mut partly = 0;
     for step in 0..700u64 {
         for (at, one) in sizes.iter().enumerate() {
-            (0..60).for_each(|more| {
-                one.record(1_000 + (step * 7_919 + more * 104_729) % (50_000 + at as u64))
-            });
+            for more in 0..60 {
+                one.record(1_000 + (step * 7_919 + more * 104_729) % (50_000 + at as u64));
+            }
         }
         fixture.append(&mut store);
         let part = store.packing.iter().any(|packing| packing.is_in_progress());
@@ -251,7 +259,9 @@ fn numbers_are_right_after_the_block_of_their_staged_rows_was_dropped() {
         (0..300).map(|at| fixture.metric("level", at).gauge().unwrap()).collect();
     let mut store = Store::new(&[(1_000, 86_400_000)], 64 << 20);
     for step in 0..240 {
-        gauges.iter().for_each(|one| one.set(step.into()));
+        for one in &gauges {
+            one.set(step.into());
+        }
         fixture.append(&mut store);
     }
     // The limit falls just as the block has closed.
@@ -285,10 +295,12 @@ fn a_directory_that_is_opened_late_does_not_continue_the_previous_process() {
         };
         step();
         let (directory, queue) = (Directory::open(&path).unwrap(), Arc::new(Queue::new(1)));
-        let place = Place { path: path.clone(), disk_bytes: 64 << 20, run: start, queue };
+        let place = LogSettings { path: path.clone(), disk_bytes: 64 << 20, run: start, queue };
         let _log = OnDisk::start(held.clone(), place, directory).unwrap();
         wait_until("the store has a log", || held.lock().log.is_some());
-        (0..3).for_each(|_| step());
+        for _ in 0..3 {
+            step();
+        }
     }
     let history = History::builder().directory(&path).open().unwrap();
     std::fs::remove_dir_all(&path).unwrap();

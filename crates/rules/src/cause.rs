@@ -7,8 +7,8 @@
 //!   the one that takes part in more accusations is at fault.
 //! - A node's consensus or network alert about itself is a complaint. It is attributed to the
 //!   group's only faulty node, if there is one, and never to the node that complains.
-//! - An alert about a whole process, with only an `instance` label, absorbs the other alerts of that
-//!   process. The alerts of a process that a fleet cannot reach are stale, and accuse no node.
+//! - An alert about a whole process, with only an `instance` label, absorbs the other alerts of
+//!   that process. The alerts of a process that a fleet cannot reach are stale, and accuse no node.
 //! - A pending alert can join a firing one, but does not change which node is named for it.
 //! - A node that has lost its quorum and accuses several peers is cut off, and is the cause of its
 //!   own alerts. Peers do not count if another node accuses them, or if a fleet cannot reach them.
@@ -172,7 +172,9 @@ fn accusations<'a>(
 /// The number of times that each item occurs.
 fn tally<T: Ord>(items: impl Iterator<Item = T>) -> BTreeMap<T, usize> {
     let mut counts = BTreeMap::new();
-    items.for_each(|item| *counts.entry(item).or_default() += 1);
+    for item in items {
+        *counts.entry(item).or_default() += 1;
+    }
     counts
 }
 
@@ -307,7 +309,8 @@ pub fn causes_by_state(alerts: &[(&Labels, AlertState)]) -> Vec<Cause> {
         Accusations::of(reports.iter().filter(|one| one.is_firing), &involvement, &cut_off);
     let known = |one: &Report<'_>| if one.is_firing { &firing } else { &all };
     let blamed: Vec<Option<Node<'_>>> = reports.iter().map(|one| known(one).blamed(one)).collect();
-    // The number of nodes in each group that raise an alert about themselves, without being accused.
+    // The number of nodes in each group that raise an alert about themselves, without being
+    // accused.
     let own_reports = reports.iter().zip(&blamed).filter_map(|(one, node)| {
         node.filter(|node| !known(one).has(*node)).map(|node| (one.kind(), node))
     });

@@ -145,9 +145,10 @@ impl Rule {
 
     /// The labels that all series produced by the rule are known to have.
     pub(crate) fn makes(&self) -> Labels {
-        match self.is_alert {
-            true => Labels::new([(METRIC_NAME, "ALERTS"), ("alertname", &self.name)]),
-            false => Labels::new(self.labels().chain([(METRIC_NAME, &*self.name)])),
+        if self.is_alert {
+            Labels::new([(METRIC_NAME, "ALERTS"), ("alertname", &self.name)])
+        } else {
+            Labels::new(self.labels().chain([(METRIC_NAME, &*self.name)]))
         }
     }
 

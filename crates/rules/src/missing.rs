@@ -163,10 +163,7 @@ impl Rules {
                 let metrics = &mut state.metrics;
                 let first = metrics.checked_ms.map_or(now_ms, |(first, _)| first);
                 (metrics.all_exist, metrics.checked_ms) = (all_exist, Some((first, now_ms)));
-                match found.is_empty() {
-                    true => metrics.note = None,
-                    false => missing.push((found, metrics)),
-                }
+                if found.is_empty() { metrics.note = None } else { missing.push((found, metrics)) }
             }
         }
         if registry.is_none() && !missing.is_empty() {

@@ -35,9 +35,10 @@ pub(crate) fn file(name: &str, text: &str) -> Result<RuleFile, RuleErrors> {
         }
     };
     let expanded_bytes = reader.texts.used() + reader.regexes.used();
-    match reader.errors.is_empty() {
-        true => Ok(RuleFile { name: name.to_owned(), groups, expanded_bytes }),
-        false => Err(RuleErrors(reader.errors)),
+    if reader.errors.is_empty() {
+        Ok(RuleFile { name: name.to_owned(), groups, expanded_bytes })
+    } else {
+        Err(RuleErrors(reader.errors))
     }
 }
 
@@ -85,7 +86,8 @@ impl Reader<'_> {
         }
     }
 
-    /// The length of the names of the current group and rule, which each error and each rule repeats.
+    /// The length of the names of the current group and rule, which each error and each rule
+    /// repeats.
     fn names_bytes(&self) -> usize {
         let names = self.group.iter().chain(self.rule.iter().map(|(_, name)| name));
         names.map(String::len).sum()
@@ -154,7 +156,9 @@ impl Reader<'_> {
     fn groups(&mut self, documents: &[Node]) -> Vec<Group> {
         let (mut groups, mut names) = (Vec::new(), HashSet::new());
         let mut pairs = Vec::new();
-        documents.iter().for_each(|root| pairs.extend(self.map(root, "the file")));
+        for root in documents {
+            pairs.extend(self.map(root, "the file"));
+        }
         for (key, value) in pairs {
             if key.text() != "groups" {
                 self.unknown(key, "the file", "groups");
@@ -316,13 +320,10 @@ impl Reader<'_> {
     ) -> Vec<(String, Template)> {
         let mut out = Vec::with_capacity(texts.len());
         for Text { at, name, value } in texts {
-            let template = match is_alert {
-                true => self
-                    .templates
-                    .entry(value)
-                    .or_insert_with_key(|text| Template::parse(text))
-                    .clone(),
-                false => Ok(Template::plain(&value)),
+            let template = if is_alert {
+                self.templates.entry(value).or_insert_with_key(|text| Template::parse(text)).clone()
+            } else {
+                Ok(Template::plain(&value))
             };
             match template {
                 Ok(template) => out.push((name, template)),

@@ -41,7 +41,9 @@ impl RuleFile {
         if interval > ASSUMED_INTERVAL {
             let interval_ms = millis(interval.min(LONGEST_INTERVAL));
             let rules = self.groups.iter_mut().flat_map(|group| &mut group.rules);
-            rules.for_each(|rule| adapt(rule, interval_ms));
+            for rule in rules {
+                adapt(rule, interval_ms);
+            }
         }
         self
     }
@@ -67,7 +69,8 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
         Node::Call(name, ..) => measures_age |= name == "time" || name == "timestamp",
         _ => {}
     });
-    // `x offset 1m` next to `x[1m]` tests whether the range is full, so it must grow with the range.
+    // `x offset 1m` next to `x[1m]` tests whether the range is full, so it must grow with the
+    // range.
     visit(&mut root, &mut |node| {
         if let Node::Selector(Selector { shift, .. }) | Node::Matrix(Selector { shift, .. }, _) =
             node
@@ -77,7 +80,8 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
         }
     });
     let text = root.to_string();
-    // The text can only fail to parse by exceeding a size limit. The rule then keeps its expression.
+    // The text can only fail to parse by exceeding a size limit. The rule then keeps its
+    // expression.
     if text != rule.formatted
         && let Ok(query) = Query::parse(&text)
     {
@@ -114,8 +118,14 @@ fn visit(node: &mut Node, each: &mut dyn FnMut(&mut Node)) {
         }
         Node::Aggregate(aggregate) => {
             visit(&mut aggregate.inner, each);
-            aggregate.param.iter_mut().for_each(|param| visit(param, each));
+            if let Some(param) = &mut aggregate.param {
+                visit(param, each);
+            }
         }
-        Node::Call(_, _, arguments) => arguments.iter_mut().for_each(|one| visit(one, each)),
+        Node::Call(_, _, arguments) => {
+            for argument in arguments.iter_mut() {
+                visit(argument, each);
+            }
+        }
     }
 }

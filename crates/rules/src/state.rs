@@ -183,7 +183,9 @@ impl Rules {
         let passed = self.passed_ms.replace(now_ms).map_or(0, |last| now_ms.saturating_sub(last));
         if !(0..=millis(HISTORY_GAP)).contains(&passed) {
             let rules = self.groups.iter_mut().flat_map(|group| &mut group.rules);
-            rules.flat_map(|rule| rule.alerts.values_mut()).for_each(|alert| shift(alert, passed));
+            for alert in rules.flat_map(|rule| rule.alerts.values_mut()) {
+                shift(alert, passed);
+            }
             self.recorded.write().shift(passed.min(0));
         }
     }

@@ -1,7 +1,8 @@
-//! Shows the alerts that another process stored in its history, without evaluating whether they should fire.
+//! Shows the alerts that another process stored in its history, without evaluating whether they
+//! should fire.
 //!
-//! The series `ALERTS` and `ALERTS_FOR_STATE` have the labels, the state and the start of each alert. Its value and annotations
-//! are not stored, and are derived from a rule of the same name.
+//! The series `ALERTS` and `ALERTS_FOR_STATE` have the labels, the state and the start of each
+//! alert. Its value and annotations are not stored, and are derived from a rule of the same name.
 
 use crate::evaluate::{ALERTS, ALERTS_FOR_STATE, Context};
 use crate::file::Group;
@@ -62,7 +63,8 @@ pub fn stored_alerts(source: &dyn Source, time_ms: i64) -> Result<Vec<StoredAler
 
 /// Returns a file whose rules have exactly `alerts`, whatever their expressions return.
 ///
-/// Each alert gets the first alerting rule of its name in `definitions`, and is left out if there is none.
+/// Each alert gets the first alerting rule of its name in `definitions`, and is omitted if no rule
+/// matches.
 pub fn showing(name: &str, alerts: &[StoredAlert], definitions: &[RuleFile]) -> RuleFile {
     let all = definitions.iter().flat_map(RuleFile::groups).flat_map(Group::rules);
     let mut names: BTreeSet<&str> = alerts.iter().map(StoredAlert::name).collect();
@@ -93,7 +95,8 @@ impl Context<'_> {
                 let samples = context.ask(&rule.query, one.time_ms).unwrap_or_default();
                 samples.into_iter().map(|one| (context.alert_labels(rule, &one), one)).collect()
             });
-            // The expression may differ from the one that the process used, so the value can be unknown.
+            // The expression may differ from the one that the process used, so the value can be
+            // unknown.
             let unknown = InstantSample {
                 labels: one.labels.clone(),
                 time_ms: one.time_ms,

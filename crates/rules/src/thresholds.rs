@@ -161,7 +161,8 @@ impl AlertConfig {
         })
     }
 
-    /// Validates the settings. The error has the key of the first invalid one, and what was expected.
+    /// Validates the settings. The error has the key of the first invalid one, and what was
+    /// expected.
     pub fn check(&self) -> Result<(), (&'static str, String)> {
         self.check_prefix().map_err(|reason| ("prefix", reason))?;
         for (key, threshold) in self.fields() {
@@ -196,12 +197,13 @@ impl AlertConfig {
         let Some(prefix) = &self.prefix else { return Ok(()) };
         let is_name = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'_';
         let fits = prefix.bytes().all(is_name) && !prefix.starts_with(|c: char| c.is_ascii_digit());
-        match fits && prefix.len() <= tachometer_engine::limits::MAX_NAME_BYTES {
-            true => Ok(()),
-            false => Err(format!(
+        if fits && prefix.len() <= tachometer_engine::limits::MAX_NAME_BYTES {
+            Ok(())
+        } else {
+            Err(format!(
                 "{prefix:?} is not a valid metric name prefix: use letters, digits and _, and do \
                  not start with a digit"
-            )),
+            ))
         }
     }
 }

@@ -9,7 +9,8 @@ use std::fmt::Write as _;
 use std::time::Duration;
 use tachometer_query::duration;
 
-/// The longest key, in bytes, that is written without YAML's `?` before it; somewhat below the standard's 1024.
+/// The longest key, in bytes, that is written without YAML's `?` before it; somewhat below the
+/// standard's 1024.
 const LONGEST_SIMPLE_KEY: usize = 1_000;
 
 impl RuleFile {
@@ -39,7 +40,9 @@ impl RuleFile {
             }
             write_texts(&mut out, "  ", "labels", group.labels());
             out += if group.rules.is_empty() { "  rules: []\n" } else { "  rules:\n" };
-            group.rules.iter().for_each(|rule| write_rule(&mut out, rule, group));
+            for rule in &group.rules {
+                write_rule(&mut out, rule, group);
+            }
         }
         out
     }

@@ -1,7 +1,8 @@
 //! YAML documents as trees in which every value has its position, for errors in rule files. They
 //! are built from the events of `saphyr-parser`, and merge keys (`<<`) work as in Go's `yaml.v3`.
 //!
-//! An alias shares its anchor's value instead of copying it, but counts towards the limits as if it were a copy.
+//! An alias shares its anchor's value instead of copying it, but counts towards the limits as if it
+//! were a copy.
 
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle};
 use std::collections::HashMap;
@@ -168,10 +169,7 @@ fn closed(open: Open) -> Result<Node, (Place, String)> {
         if let Some(first) = seen.insert(text.clone(), key.at.line) {
             return Err((key.at, format!("the key {text:?} is already set in line {first}")));
         }
-        match *is_plain && &**text == "<<" {
-            true => merged = Some(value),
-            false => pairs.push((key, value)),
-        }
+        if *is_plain && &**text == "<<" { merged = Some(value) } else { pairs.push((key, value)) }
     }
     // A mapping's own keys take precedence, followed by the merged mappings in order.
     let merged = merged.map(|value| match value.kind {

@@ -80,7 +80,8 @@ impl<'a> Input<'a> {
         Err("a number is too large")
     }
 
-    /// Reads a number of up to 63 bits. Returns `None` and reads nothing if it is longer or incomplete.
+    /// Reads a number of up to 63 bits. Returns `None` and reads nothing if it is longer or
+    /// incomplete.
     #[inline(always)]
     fn short(&mut self) -> Option<u64> {
         if let [byte @ 0..0x80, rest @ ..] = self.0 {
@@ -137,7 +138,8 @@ impl<'a> Input<'a> {
         Ok(last ^ bytes.fold(0, |bits, &byte| bits << 8 | u64::from(byte)) << (8 * trail))
     }
 
-    /// Reads what [`put_gain`] wrote. Calls `each` with the buckets, whose ordinals must be below `most`, and returns the sum.
+    /// Reads what [`put_gain`] wrote. Calls `each` with the buckets, whose ordinals must be below
+    /// `most`, and returns the sum.
     #[inline(always)]
     pub(super) fn gain(
         &mut self,

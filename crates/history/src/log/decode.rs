@@ -268,7 +268,8 @@ fn definition(input: &mut Input<'_>) -> Result<Definition, &'static str> {
         figures @ 1..=3 => precision_of(figures),
         _ => return Err("a precision is unknown"),
     };
-    // The bounds of an HDR histogram only select what is exported. The program gives them again when it registers the metric.
+    // The bounds of an HDR histogram only select what is exported. The program gives them again
+    // when it registers the metric.
     let buckets = if kind == Kind::FloatHistogram { bounds(input)? } else { Buckets::Auto };
     Ok(Definition { name, help, kind, unit, precision, buckets })
 }

@@ -14,7 +14,7 @@ const LOCK: &str = "tachometer-history.lock";
 
 /// A segment to be read.
 #[derive(Debug)]
-pub(super) struct Found {
+pub(super) struct SegmentFile {
     pub(super) header: Header,
     /// The encoded header.
     pub(super) bytes: Vec<u8>,
@@ -29,7 +29,7 @@ pub(crate) struct Directory {
     pub(super) path: PathBuf,
     pub(super) lock: Locked,
     /// Sorted by segment number, which is the order of creation.
-    pub(super) found: Vec<Found>,
+    pub(super) found: Vec<SegmentFile>,
     /// Unreadable segments, which still count towards the size limit.
     pub(super) lost: Vec<Segment>,
     pub(super) next_number: u64,
@@ -130,7 +130,7 @@ impl Directory {
         let reason = match Header::read(&bytes) {
             Ok(header) if header.number == number => {
                 let segment = Segment { path, bytes: length, last: i64::MIN, span: header.span };
-                self.found.push(Found { header, bytes, file, segment });
+                self.found.push(SegmentFile { header, bytes, file, segment });
                 return Ok(());
             }
             Ok(_) => "the file name does not match the segment number",

@@ -12,7 +12,8 @@
 //! | added | count; then each series' flags, definition and labels or number, age, full value |
 //! | changed | count; then each series' number, and its delta or the changed bits of a float |
 //!
-//! A float histogram has its bounds in its definition, and the counts and sums that [`explicit`] describes.
+//! A float histogram has its bounds in its definition, and the counts and sums that [`explicit`]
+//! describes.
 //!
 //! Series numbers are delta-encoded.
 
@@ -117,7 +118,7 @@ impl SeriesList {
 #[derive(Debug, Default)]
 pub(crate) struct Encoder {
     /// Indexed by the store's series ID.
-    places: Vec<SeriesInLog>,
+    series: Vec<SeriesInLog>,
     /// The segment's definitions by address. Holding the `Arc` keeps the address from being reused.
     definitions: HashMap<usize, (u32, Arc<Definition>), foldhash::fast::RandomState>,
     /// The number of segments started so far.
@@ -166,21 +167,22 @@ impl Encoder {
 
     /// Whether the series is present in the current segment.
     pub(crate) fn has(&self, id: u32) -> bool {
-        let place = self.places.get(id as usize);
-        place.is_some_and(|place| place.is_present && place.segment == self.segment)
+        let state = self.series.get(id as usize);
+        state.is_some_and(|state| state.is_present && state.segment == self.segment)
     }
 
     /// Removes a series from the next row onward.
     pub(crate) fn remove(&mut self, id: u32) {
         if self.has(id) {
-            self.places[id as usize].is_present = false;
+            self.series[id as usize].is_present = false;
             self.removed.count += 1;
-            self.removed.number(self.places[id as usize].number);
+            self.removed.number(self.series[id as usize].number);
         }
     }
 
-    /// Adds a series to the row: its change, or its whole value if it does not continue or the store has dropped what came
-    /// `before`. A series that the segment [has](Encoder::has) stays in its rows, and needs this only when it changes.
+    /// Adds a series to the row: its change, or its whole value if it does not continue or the
+    /// store has dropped what came `before`. A series that the segment [has](Encoder::has) stays in
+    /// its rows, and needs this only when it changes.
     ///
     /// `key` is called only if the segment has no number for the series yet.
     pub(crate) fn show<'k>(
@@ -192,33 +194,33 @@ impl Encoder {
     ) {
         let origin = before.unwrap_or(Origin::Continues);
         self.make_room(id);
-        let place = &mut self.places[id as usize];
+        let state = &mut self.series[id as usize];
         // A series that is older than the log does not continue what an earlier process wrote.
-        if origin != Origin::Continues || place.began == SeriesInLog::NONE.began {
-            (place.began, place.unknown) = (self.time, origin != Origin::New);
+        if origin != Origin::Continues || state.began == SeriesInLog::NONE.began {
+            (state.began, state.unknown) = (self.time, origin != Origin::New);
         }
         if !self.recording {
             return;
         }
-        let known = place.segment == self.segment;
+        let known = state.segment == self.segment;
         let key = if known { None } else { key() };
         if !known && key.is_none() {
             return;
         }
-        let is_present = std::mem::replace(&mut place.is_present, true) && known;
+        let is_present = std::mem::replace(&mut state.is_present, true) && known;
         if is_present && before == Some(Origin::Continues) {
             match value {
-                Value::Scalar(value, _) if value == place.last => {}
+                Value::Scalar(value, _) if value == state.last => {}
                 Value::Histogram(_, gain) if gain.is_empty() => {}
                 value => {
                     self.changed.count += 1;
-                    self.changed.number(place.number);
+                    self.changed.number(state.number);
                     let out = &mut self.changed.bytes;
                     match value {
                         Value::Histogram(_, gain) => put_gain(out, &gain.buckets, gain.sum),
-                        Value::Scalar(value, true) => put_float(out, value, place.last),
+                        Value::Scalar(value, true) => put_float(out, value, state.last),
                         Value::Scalar(value, false) => {
-                            put_signed(out, value.wrapping_sub(place.last) as i64);
+                            put_signed(out, value.wrapping_sub(state.last) as i64);
                         }
                     }
                 }
@@ -229,20 +231,20 @@ impl Encoder {
                 Origin::New => flags::NEW,
                 Origin::Unknown => flags::UNKNOWN,
             };
-            flag_bits |= if place.unknown { flags::BEGAN_UNKNOWN } else { 0 };
+            flag_bits |= if state.unknown { flags::BEGAN_UNKNOWN } else { 0 };
             flag_bits |= if known { 0 } else { flags::NAMED };
             flag_bits |=
                 if key.is_some_and(|key| key.is_summary_sum) { flags::SUMMARY_SUM } else { 0 };
             self.added.count += 1;
             self.added.bytes.push(flag_bits);
             if let Some(key) = key {
-                (place.segment, place.number) = (self.segment, self.numbers);
+                (state.segment, state.number) = (self.segment, self.numbers);
                 self.numbers += 1;
                 encode_key(&mut self.added.bytes, &mut self.definitions, key);
             } else {
-                self.added.number(place.number);
+                self.added.number(state.number);
             }
-            put(&mut self.added.bytes, self.time.saturating_sub(place.began) as u64);
+            put(&mut self.added.bytes, self.time.saturating_sub(state.began) as u64);
             match value {
                 Value::Scalar(value, _) => {
                     self.added.bytes.extend_from_slice(&value.to_le_bytes());
@@ -254,7 +256,7 @@ impl Encoder {
             }
         }
         if let Value::Scalar(value, _) = value {
-            place.last = value;
+            state.last = value;
         }
     }
 
@@ -294,32 +296,33 @@ impl Encoder {
     /// Forgets a series, so that its ID can be reused.
     pub(super) fn forget(&mut self, id: u32) {
         self.remove(id);
-        if let Some(place) = self.places.get_mut(id as usize) {
-            *place = SeriesInLog::NONE;
+        if let Some(state) = self.series.get_mut(id as usize) {
+            *state = SeriesInLog::NONE;
         }
     }
 
     /// Restores the start time of a series from a loaded log.
     pub(super) fn remember(&mut self, id: u32, began: i64, unknown: bool) {
         self.make_room(id);
-        self.places[id as usize] = SeriesInLog { began, unknown, ..SeriesInLog::NONE };
+        self.series[id as usize] = SeriesInLog { began, unknown, ..SeriesInLog::NONE };
     }
 
-    /// Extends the table of series up to `id`. It grows in small steps, because all of it counts towards the memory limit.
+    /// Extends the table of series up to `id`. It grows in small steps, because all of it counts
+    /// towards the memory limit.
     #[inline]
     fn make_room(&mut self, id: u32) {
         let length = id as usize + 1;
-        if self.places.len() < length {
-            if self.places.capacity() < length {
-                self.places.reserve_exact(length + length / 8 - self.places.len());
+        if self.series.len() < length {
+            if self.series.capacity() < length {
+                self.series.reserve_exact(length + length / 8 - self.series.len());
             }
-            self.places.resize(length, SeriesInLog::NONE);
+            self.series.resize(length, SeriesInLog::NONE);
         }
     }
 
     pub(super) fn heap(&self) -> usize {
         let lines = [&self.removed, &self.added, &self.changed].map(|lines| lines.bytes.capacity());
-        self.places.capacity() * size_of::<SeriesInLog>()
+        self.series.capacity() * size_of::<SeriesInLog>()
             + lines.iter().sum::<usize>()
             + self.definitions.capacity() * 32
     }

@@ -18,7 +18,8 @@ use std::io::Read;
 use tachometer_limits::MAX_HISTORY_RECORD_BYTES;
 use tachometer_log::{Checksum, FRAME, Scanned, scan, seal};
 
-/// The version that is written. Version 2 adds float counters, float histograms and summaries to version 1, so one decoder reads both.
+/// The version that is written. Version 2 adds float counters, float histograms and summaries to
+/// version 1, so one decoder reads both.
 pub(super) const VERSION: u32 = 2;
 const MAGIC: [u8; 8] = *b"tachhist";
 const PRELUDE: usize = 16;

@@ -1,14 +1,15 @@
 //! The state of a histogram while a log is loaded.
 //!
-//! Visiting a histogram's column and its cumulative counts for each row would cost several cache misses. The encoded gains of
-//! many rows are therefore collected, and then added to both together.
+//! Visiting a histogram's column and its cumulative counts for each row would cost several cache
+//! misses. The encoded gains of many rows are therefore collected, and then added to both together.
 
 use super::codec::{Input, put};
 use crate::column::Base;
 use crate::total::Total;
 use tachometer_engine::columns::Gain;
 
-/// Pending gains are flushed once they take this many bytes more than twice the cumulative counts, which a flush rewrites.
+/// Pending gains are flushed once they take this many bytes more than twice the cumulative counts,
+/// which a flush rewrites.
 const PENDING_BYTES: usize = 2 << 10;
 
 /// Reads a gain that the decoder has validated.
@@ -17,7 +18,9 @@ pub(super) fn decode(input: &mut Input<'_>, gain: &mut Gain) {
     gain.buckets.resize(Input(input.0).count().unwrap_or_default(), (0, 0));
     let mut buckets = gain.buckets.iter_mut();
     let sum = input.gain(u32::MAX, |ordinal, count| {
-        buckets.next().into_iter().for_each(|bucket| *bucket = (ordinal, count));
+        if let Some(bucket) = buckets.next() {
+            *bucket = (ordinal, count);
+        }
     });
     gain.sum = sum.unwrap_or_default();
 }
@@ -42,7 +45,8 @@ pub(super) fn difference(later: &Gain, earlier: &Gain) -> Option<Gain> {
 pub(super) struct Histogram {
     /// The cumulative counts before the pending rows.
     pub(super) counts: Base,
-    /// The rows of the open block that are not in its column yet: the index of each, and its encoded gain.
+    /// The rows of the open block that are not in its column yet: the index of each, and its
+    /// encoded gain.
     pending: Vec<u8>,
 }
 
@@ -94,7 +98,9 @@ impl Histogram {
     /// The cumulative counts before the pending rows.
     pub(super) fn total(&self) -> Total {
         let mut total = Total::default();
-        self.counts.gain().iter().for_each(|counts| total.add(counts));
+        if let Some(counts) = &self.counts.gain() {
+            total.add(counts);
+        }
         total
     }
 }

@@ -10,7 +10,7 @@
 //! - [`thread`]: opens and loads the directory, then runs the writer.
 //! - [`queue`], [`writer`]: move rows from the aggregator to the disk, within the size limit.
 //! - [`directory`], [`reading`], [`replay`], [`histogram`]: load a directory into the store;
-//!   [`looking`]: does so read-only for another process's directory.
+//!   [`read_only`]: does so read-only for another process's directory.
 
 mod codec;
 mod decode;
@@ -18,8 +18,8 @@ mod directory;
 mod encode;
 mod format;
 mod histogram;
-mod looking;
 mod queue;
+mod read_only;
 mod reading;
 mod replay;
 mod status;
@@ -31,10 +31,10 @@ pub use status::{Damage, Persistence};
 pub(super) use directory::Directory;
 pub(super) use encode::Value;
 pub(super) use format::{assemble, split_rows};
-pub(super) use looking::look;
 pub(super) use queue::{Counts, Queue};
-pub(super) use reading::{Opened, read_slices};
-pub(super) use thread::{OnDisk, Place};
+pub(super) use read_only::load_read_only;
+pub(super) use reading::{LoadReport, load_slices};
+pub(super) use thread::{LogSettings, OnDisk};
 
 use encode::Encoder;
 use queue::Job;
@@ -89,10 +89,13 @@ impl Log {
 
     /// Forgets a series that the store has removed, so that its ID can be reused.
     pub(super) fn forget(&mut self, id: u32) {
-        self.encoders.iter_mut().for_each(|encoder| encoder.forget(id));
+        for encoder in &mut self.encoders {
+            encoder.forget(id);
+        }
     }
 
-    /// Forgets the series that were loaded, so that a store with other IDs and values can write to the log.
+    /// Forgets the series that were loaded, so that a store with other IDs and values can write to
+    /// the log.
     pub(super) fn for_another_store(mut self) -> Log {
         self.encoders.fill_with(Encoder::default);
         self
@@ -100,7 +103,9 @@ impl Log {
 
     /// Frees the buffers that are kept between rows.
     pub(super) fn release_buffers(&mut self) {
-        self.encoders.iter_mut().for_each(Encoder::release_buffers);
+        for encoder in &mut self.encoders {
+            encoder.release_buffers();
+        }
     }
 
     /// The memory used in bytes, excluding queued rows.

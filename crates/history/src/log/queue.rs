@@ -119,7 +119,8 @@ impl Queue {
 
     /// Waits until the queue is less than half full, for at most `limit`.
     ///
-    /// After a timeout it returns at once until the queue is empty, so that a disk that hangs does not delay every snapshot.
+    /// After a timeout it returns at once until the queue is empty, so that a disk that hangs does
+    /// not delay every snapshot.
     pub(crate) fn wait_for_room(&self, limit: Duration) {
         let is_crowded = |state: &mut QueueState| {
             let is_half_full = state.jobs.len() >= MAX_HISTORY_QUEUE_ROWS / 2
@@ -144,8 +145,8 @@ impl Queue {
         self.work.notify_one();
     }
 
-    /// Records a failed write. The tier's next row starts a segment, after a backoff if `backoff` is
-    /// set.
+    /// Records a failed write. The tier's next row starts a segment, after a backoff if `backoff`
+    /// is set.
     pub(super) fn fail(&self, tier: usize, reason: String, backoff: bool) {
         let mut state = self.lock();
         state.counts.dropped_failed += 1;

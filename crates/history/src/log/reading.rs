@@ -1,11 +1,11 @@
 //! Loads all segments of a directory into a store, and creates the writer for new ones.
 
 use super::decode::{Decoder, Names, Row};
-use super::directory::{Directory, Found};
+use super::directory::{Directory, SegmentFile};
 use super::format::{self, HEADER, Header};
 use super::replay::Replay;
 use super::writer::{TierFiles, Writer};
-use super::{Damage, Log, Place};
+use super::{Damage, Log, LogSettings};
 use crate::limits::{HISTORY_SEGMENT_BYTES, HISTORY_SEGMENTS};
 use crate::store::Store;
 use std::io::{BufReader, Read};
@@ -15,7 +15,7 @@ use tachometer_log::{Scanned, Stopped};
 
 /// The outcome of loading a directory.
 #[derive(Debug, Default)]
-pub(crate) struct Opened {
+pub(crate) struct LoadReport {
     pub(crate) damage: Vec<Damage>,
     /// The numbers of damaged segments and skipped bytes, including those truncated from `damage`.
     pub(crate) damaged: usize,
@@ -24,7 +24,7 @@ pub(crate) struct Opened {
     pub(crate) time: Duration,
 }
 
-impl Opened {
+impl LoadReport {
     /// Totals the damage, then truncates the list to its limit.
     pub(super) fn count_damage(&mut self) {
         self.damaged = self.damage.len();
@@ -34,15 +34,16 @@ impl Opened {
 }
 
 /// Loads a directory into the empty `store`, and attaches a log that continues there. Returns
-/// `None` if `ended` cancels the loading.
-pub(super) fn read_all(
+/// `None` if `is_cancelled` cancels the loading.
+pub(super) fn load_directory(
     store: &mut Store,
     mut directory: Directory,
-    place: &Place,
-    ended: &dyn Fn() -> bool,
-) -> Option<(Opened, Writer)> {
+    place: &LogSettings,
+    is_cancelled: &dyn Fn() -> bool,
+) -> Option<(LoadReport, Writer)> {
     let began = Instant::now();
-    let mut opened = Opened { damage: std::mem::take(&mut directory.damage), ..Opened::default() };
+    let mut opened =
+        LoadReport { damage: std::mem::take(&mut directory.damage), ..LoadReport::default() };
     let tiers: Vec<(i64, i64)> = store.tiers.iter().map(|tier| (tier.step, tier.span)).collect();
     // The extra last entry collects segments of tiers that this history does not have.
     let mut files: Vec<TierFiles> =
@@ -52,13 +53,15 @@ pub(super) fn read_all(
     // Load coarse tiers first. Segments of unknown tiers come before those, and are read only to
     // find their last timestamp.
     for tier in (0..files.len()).rev() {
-        let own = |found: &Found| tier_of(&found.header, &tiers) == tier;
+        let own = |found: &SegmentFile| tier_of(&found.header, &tiers) == tier;
         for mut found in directory.found.extract_if(.., |found| own(found)) {
             let length = found.segment.bytes;
             let target = (tier < tiers.len()).then_some((&mut replay, tier));
             let (last, read) =
-                read(BufReader::new(&found.file), &found.bytes, length, target, &mut |_| ended());
-            if ended() {
+                read(BufReader::new(&found.file), &found.bytes, length, target, &mut |_| {
+                    is_cancelled()
+                });
+            if is_cancelled() {
                 return None;
             }
             found.segment.last = last.unwrap_or(i64::MAX);
@@ -118,18 +121,19 @@ fn tier_of(header: &Header, tiers: &[(i64, i64)]) -> usize {
 /// Reads a segment's rows into a tier, or discards them if `into` is `None`. Returns the time of
 /// the last row and the outcome of the scan.
 ///
-/// `ended` is called with the size of each row before it is read, and stops the reading by returning `true`.
+/// `is_cancelled` is called with the size of each row before it is read, and stops the reading by
+/// returning `true`.
 fn read(
     from: impl Read,
     header: &[u8],
     length: u64,
     mut into: Option<(&mut Replay<'_>, usize)>,
-    ended: &mut dyn FnMut(usize) -> bool,
+    is_cancelled: &mut dyn FnMut(usize) -> bool,
 ) -> (Option<i64>, Scanned) {
     let (mut decoder, mut row, mut last) = (Decoder::default(), Row::default(), None);
     let (mut ids, mut unused_names) = (Vec::new(), Names::default());
     let scanned = format::rows(from, header, length, |bytes| {
-        if ended(bytes.len()) {
+        if is_cancelled(bytes.len()) {
             return Err("reading was cancelled");
         }
         match &mut into {
@@ -192,7 +196,7 @@ pub(super) fn load_segments(
 }
 
 /// Loads in-memory segments, and returns the number of damaged ones. For tests and fuzz targets.
-pub(crate) fn read_slices(store: &mut Store, segments: &[&[u8]]) -> usize {
+pub(crate) fn load_slices(store: &mut Store, segments: &[&[u8]]) -> usize {
     let parse = |segment: &&'_ [u8]| {
         let header = Header::read(&segment[..segment.len().min(HEADER)]).ok()?;
         let (bytes, length) = (segment[..HEADER].to_vec(), segment.len() as u64);

@@ -55,7 +55,7 @@ pub(super) struct Replay<'a> {
     tier: usize,
     /// The number of segments started so far.
     segment: u32,
-    /// What the histogram that is being read gained in its row.
+    /// The gain of the current histogram in the current row.
     gain: Gain,
     pub(super) rows: u64,
 }
@@ -77,7 +77,8 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Adds a row that was decoded from `payload`. `ids` has the ID of each series that its segment has named.
+    /// Adds a row that was decoded from `payload`. `ids` has the ID of each series that its segment
+    /// has named.
     pub(super) fn row(
         &mut self,
         tier: usize,
@@ -95,7 +96,9 @@ impl<'a> Replay<'a> {
         let begins_segment = ids.is_empty();
         self.segment += u32::from(begins_segment);
         self.admit(ids, row);
-        row.removed.iter().for_each(|&number| self.leave(ids[number]));
+        for &number in &row.removed {
+            self.leave(ids[number]);
+        }
         let place = self.store.begin_row(tier, row.time);
         for added in &row.added {
             self.added(place, ids[added.number], added, payload);
@@ -234,7 +237,8 @@ impl<'a> Replay<'a> {
         self.store.appended(self.tier, SizeChange { bytes: bytes as isize, chunks: 0 });
     }
 
-    /// Adds the pending gains of a histogram to its column. That must happen before its block is closed or dropped.
+    /// Adds the pending gains of a histogram to its column. That must happen before its block is
+    /// closed or dropped.
     fn flush(&mut self, id: u32) {
         let histogram = &mut self.states[self.tier][id as usize].histogram;
         if histogram.pending_bytes() == 0 {
@@ -249,8 +253,8 @@ impl<'a> Replay<'a> {
         self.store.appended(self.tier, SizeChange { bytes, chunks: 0 });
     }
 
-    /// Adds the first row of a block to the histograms, whose columns need their totals, and to the numbers whose rows the
-    /// memory limit has dropped.
+    /// Adds the first row of a block to the histograms, whose columns need their totals, and to the
+    /// numbers whose rows the memory limit has dropped.
     fn begin_block(&mut self, row: RowPlace) {
         self.gain.clear();
         for id in 0..self.states[self.tier].len() as u32 {
@@ -264,8 +268,8 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Adds a row directly to the column of a series, with its current number or with [`Replay::gain`]. `before` is what a
-    /// histogram had in the previous row.
+    /// Adds a row directly to the column of a series, with its current number or with
+    /// [`Replay::gain`]. `before` is what a histogram had in the previous row.
     fn push(&mut self, row: RowPlace, id: u32, origin: Origin, before: Base) {
         let Replay { store, tier, gain, .. } = self;
         store.stop(*tier, id);
@@ -315,12 +319,16 @@ impl<'a> Replay<'a> {
     }
 
     fn flush_all(&mut self) {
-        (0..self.states[self.tier].len() as u32).for_each(|id| self.flush(id));
+        for id in 0..self.states[self.tier].len() as u32 {
+            self.flush(id);
+        }
     }
 
     /// Ends all series in the tier that was being read.
     fn finish_tier(&mut self) {
-        (0..self.states[self.tier].len() as u32).for_each(|id| self.leave(id));
+        for id in 0..self.states[self.tier].len() as u32 {
+            self.leave(id);
+        }
         self.store.release_slots(self.tier);
     }
 
@@ -364,7 +372,9 @@ impl<'a> Replay<'a> {
             if series.seen > least {
                 // A coarser tier has yet to store its last value.
                 series.histogram = is_histogram.then(|| histogram(&states[0][id as usize]));
-                store.tiers.iter_mut().for_each(|tier| tier.changed.insert(id));
+                for tier in &mut store.tiers {
+                    tier.changed.insert(id);
+                }
                 store.leaving.push(id);
             } else {
                 store.values[id as usize] = 0;

@@ -3,7 +3,7 @@
 
 use super::directory::Directory;
 use super::queue::Queue;
-use super::reading::read_all;
+use super::reading::load_directory;
 use crate::held::Held;
 use crate::store::Store;
 use std::path::PathBuf;
@@ -13,7 +13,7 @@ use tachometer_engine::runtime::OwnThread;
 
 /// The location and settings of a log. `run` is the ID of the registry.
 #[derive(Debug)]
-pub(crate) struct Place {
+pub(crate) struct LogSettings {
     pub(crate) path: PathBuf,
     pub(crate) disk_bytes: u64,
     pub(crate) run: u64,
@@ -32,7 +32,7 @@ impl OnDisk {
     /// `directory` is an error, the thread retries opening it.
     pub(crate) fn start(
         held: Arc<Held>,
-        place: Place,
+        place: LogSettings,
         directory: Result<Directory, String>,
     ) -> Result<OnDisk, Error> {
         if let Err(reason) = &directory {
@@ -54,7 +54,7 @@ impl Drop for OnDisk {
     }
 }
 
-fn run(held: Arc<Held>, place: &Place, mut directory: Result<Directory, String>) {
+fn run(held: Arc<Held>, place: &LogSettings, mut directory: Result<Directory, String>) {
     let directory = loop {
         match directory {
             Ok(directory) => break directory,
@@ -72,8 +72,11 @@ fn run(held: Arc<Held>, place: &Place, mut directory: Result<Directory, String>)
         let tiers: Vec<_> = store.tiers.iter().map(|tier| (tier.step, tier.span)).collect();
         Store::new(&tiers, store.max_bytes)
     };
-    let ended = || place.queue.lock().stop && held.is_idle();
-    let Some((opened, writer)) = read_all(&mut loaded, directory, place, &ended) else { return };
+    let is_cancelled = || place.queue.lock().stop && held.is_idle();
+    let Some((opened, writer)) = load_directory(&mut loaded, directory, place, &is_cancelled)
+    else {
+        return;
+    };
     held.adopt(loaded, opened);
     drop(held);
     writer.run();

@@ -1,4 +1,5 @@
-//! The log's thread: writes each row with one system call, syncs every few seconds, and deletes old segments.
+//! The log's thread: writes each row with one system call, syncs every few seconds, and deletes old
+//! segments.
 
 use super::format::{self, HEADER, Header};
 use super::queue::{Job, Queue};
@@ -216,7 +217,8 @@ impl Writer {
         }
     }
 
-    /// Deletes the oldest segments of the coarsest tier, then of finer ones, until there is room for `bytes`.
+    /// Deletes the oldest segments of the coarsest tier, then of finer ones, until there is room
+    /// for `bytes`.
     fn make_room(&mut self, bytes: u64) -> Result<(), String> {
         while self.bytes() + bytes > self.disk_bytes {
             let Some(at) = self.tiers.iter().rposition(|tier| tier.oldest().is_some()) else {

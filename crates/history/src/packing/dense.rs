@@ -133,7 +133,8 @@ impl Sums {
         let (least, slack) = bounds(&gain.buckets, precision);
         let above = gain.sum.wrapping_sub(least);
         if !coder.bit(&mut self.regular, above <= slack) || slack == u128::MAX {
-            // This is the usual case for a float histogram, whose sums are mostly of about the same length.
+            // This is the usual case for a float histogram, whose sums are mostly of about the same
+            // length.
             let (low, high) = (gain.sum as u64, (gain.sum >> 64) as u64);
             let zeros = low.leading_zeros().min(63);
             let bit =

@@ -51,7 +51,9 @@ pub(crate) fn pack(values: &[u64], floats: bool) -> Vec<u8> {
     out.put(mode, 3);
     out.put(order as u64, 2);
     out.put(encoding.number(), 2);
-    orders[..order].iter().for_each(|numbers| out.varint(zigzag(numbers[0])));
+    for numbers in &orders[..order] {
+        out.varint(zigzag(numbers[0]));
+    }
     encoding.write(&orders[order], &mut out);
     out.finish()
 }
@@ -61,7 +63,8 @@ pub(crate) fn unpack(bytes: &[u8], count: usize) -> Vec<u64> {
     unpack_prefix(bytes, count, count)
 }
 
-/// Like [`pack`], but appends a single frame to `out`, and allocates nothing else. `scratch` is as long as `values`.
+/// Like [`pack`], but appends a single frame to `out`, and allocates nothing else. `scratch` is as
+/// long as `values`.
 ///
 /// `out` grows by exactly the required size. The frame is preceded by the result of `header`, which
 /// receives the frame's length.
@@ -84,9 +87,9 @@ pub(crate) fn pack_frame<const N: usize>(
             break;
         }
         heads[order] = zigzag(numbers[0]);
-        (1..numbers.len())
-            .rev()
-            .for_each(|at| numbers[at] = numbers[at].wrapping_sub(numbers[at - 1]));
+        for at in (1..numbers.len()).rev() {
+            numbers[at] = numbers[at].wrapping_sub(numbers[at - 1]);
+        }
         (order, range) = (order + 1, next);
     }
     let (heads, numbers) = (&heads[..order], &scratch[order..]);
@@ -97,7 +100,9 @@ pub(crate) fn pack_frame<const N: usize>(
     out.extend_from_slice(&header(bytes));
     let mut writer = BitWriter::appending(std::mem::take(out));
     writer.put(mode | (order as u64) << 3 | Encoding::Frame(frame).number() << 5, 7);
-    heads.iter().for_each(|head| writer.varint(*head));
+    for head in heads {
+        writer.varint(*head);
+    }
     frame.write(numbers, &mut writer);
     *out = writer.finish();
 }
@@ -107,7 +112,9 @@ pub(crate) fn unpack_from_frame(bytes: &[u8], index: usize) -> u64 {
     let mut reader = BitReader::new(bytes);
     let (mode, order, _) = (reader.take(3), reader.take(2) as usize, reader.take(2));
     let mut heads = [0; 2];
-    heads.iter_mut().take(order).for_each(|head| *head = unzigzag(reader.varint()));
+    for head in heads.iter_mut().take(order) {
+        *head = unzigzag(reader.varint());
+    }
     let (lowest, divisor, width) = (unzigzag(reader.varint()), reader.varint(), reader.take(7));
     // Each delta up to `index` contributes once or, in the second order, once for every row from
     // its own onward.
@@ -132,7 +139,9 @@ pub(crate) fn unpack_frame(bytes: &[u8], values: &mut [u64]) {
     let mut reader = BitReader::new(bytes);
     let (mode, order, _) = (reader.take(3), reader.take(2) as usize, reader.take(2));
     let mut heads = [0; 2];
-    heads.iter_mut().take(order).for_each(|head| *head = unzigzag(reader.varint()));
+    for head in heads.iter_mut().take(order) {
+        *head = unzigzag(reader.varint());
+    }
     let (lowest, divisor, width) = (unzigzag(reader.varint()), reader.varint(), reader.take(7));
     let [mut number, mut difference] = heads;
     for (index, value) in values.iter_mut().enumerate() {
@@ -195,7 +204,9 @@ pub(crate) fn unpack_prefix(bytes: &[u8], count: usize, limit: usize) -> Vec<u64
 fn to_integers(values: &[u64], floats: bool, numbers: &mut [i64]) -> u64 {
     floats.then(|| decimals(values, numbers)).flatten().map_or_else(
         || {
-            numbers.iter_mut().zip(values).for_each(|(number, value)| *number = *value as i64);
+            for (number, value) in numbers.iter_mut().zip(values) {
+                *number = *value as i64;
+            }
             AS_BITS
         },
         |digits| digits as u64,
@@ -206,7 +217,8 @@ fn from_integer(mode: u64, number: i64) -> u64 {
     SCALES.get(mode as usize).map_or(number as u64, |scale| (number as f64 / scale).to_bits())
 }
 
-/// Converts floats to whole numbers of `10^-digits`, and returns the fewest digits with which that is exact.
+/// Converts floats to whole numbers of `10^-digits`, and returns the fewest digits with which that
+/// is exact.
 fn decimals(values: &[u64], numbers: &mut [i64]) -> Option<usize> {
     /// Adding this to a float of magnitude below 2⁵¹ leaves no fractional bits. That rounds it, and
     /// puts the integer in the lowest bits.
@@ -297,7 +309,9 @@ impl Encoding {
                 out.varint(zigzag(median));
                 out.varint(divisor);
                 out.put(k.into(), 6);
-                numbers.iter().for_each(|&number| out.rice(steps(number, median, divisor), k));
+                for &number in numbers {
+                    out.rice(steps(number, median, divisor), k);
+                }
             }
         }
     }

@@ -1,7 +1,7 @@
 //! The numbers of one series in an open block or in the finest tier, packed in short pieces.
 //!
-//! A piece is quick to pack, and reading a number decodes only its piece. Pieces take somewhat more space than a block that is
-//! packed as a whole, as coarser tiers do when a block has closed.
+//! A piece is quick to pack, and reading a number decodes only its piece. Pieces take somewhat more
+//! space than a block that is packed as a whole, as coarser tiers do when a block has closed.
 
 use crate::column::ALLOCATION;
 use crate::limits::HISTORY_STAGED_ROWS;
@@ -35,8 +35,9 @@ impl Pieces {
 
     /// Adds and packs `values`.
     ///
-    /// If they are few and the last piece is short, that piece is packed again with them. Keeping them unpacked until a piece is
-    /// full would take more memory than all pieces of a slowly changing series.
+    /// If they are few and the last piece is short, that piece is packed again with them. Keeping
+    /// them unpacked until a piece is full would take more memory than all pieces of a slowly
+    /// changing series.
     pub(crate) fn extend(&mut self, values: &[u64], floats: bool) {
         debug_assert!(self.tail.is_empty(), "a reader's copy is only appended to");
         let (offset, earlier) = (usize::from(self.last.0), usize::from(self.last.1));
@@ -140,7 +141,8 @@ pub(crate) fn value(packed: &[u8], mut index: usize) -> Option<u64> {
     None
 }
 
-/// Offsets fit in 16 bits: an incompressible number takes eight bytes, and a piece's headers less than 56.
+/// Offsets fit in 16 bits: an incompressible number takes eight bytes, and a piece's headers less
+/// than 56.
 const _: () = assert!(64 * HISTORY_BLOCK_ROWS < u16::MAX as usize);
 
 #[cfg(test)]
@@ -149,56 +151,60 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
-        #![proptest_config(ProptestConfig { cases: 96, failure_persistence: None, ..ProptestConfig::default() })]
+            #![proptest_config(ProptestConfig { cases: 96, failure_persistence: None, ..ProptestConfig::default() })]
 
-        #[test]
-        fn appended_values_round_trip(
-            values in proptest::collection::vec((any::<u64>(), 0u32..64), 0..HISTORY_BLOCK_ROWS),
-            (same, times) in (any::<u64>(), 0usize..HISTORY_BLOCK_ROWS),
-            together in proptest::collection::vec(1..=HISTORY_STAGED_ROWS, 1..8),
-            floats in any::<bool>(),
-            order in 0..3,
-        ) {
-            let mut pieces = Pieces::default();
-            pieces.repeat(same, times, floats);
-            let mut expected = vec![same; times];
-            let noise = |(value, shift): (u64, u32)| value >> if order > 0 { 56 } else { shift };
-            let mut values: Vec<u64> = values.into_iter().map(noise).collect();
-            for _ in 0..order {
-                (1..values.len()).for_each(|at| values[at] += values[at - 1]);
-            }
-            if floats && order > 0 {
-                values.iter_mut().for_each(|value| *value = (*value as f64 / 100.0).to_bits());
-            }
-            let mut rest = &values[..];
-            for many in together.into_iter().cycle() {
-                if rest.is_empty() {
-                    break;
-                }
-                let (some, more) = rest.split_at(many.min(rest.len()));
-                pieces.extend(some, floats);
-                expected.extend_from_slice(some);
-                if many % 4 == 0 {
-                    pieces.repeat(some[0], times, floats);
-                    expected.resize(expected.len() + times, some[0]);
-                }
-                prop_assert_eq!(pieces.len(), expected.len());
-                rest = more;
-            }
-            prop_assert_eq!(pieces.values(), &expected[..]);
-            let settled = pieces.settled(floats);
-            prop_assert_eq!(super::values(&settled, 0), &expected[..]);
-            for at in 0..=expected.len() {
-                prop_assert_eq!(value(&settled, at), expected.get(at).copied());
-            }
-            pieces.append(&values);
-            expected.extend_from_slice(&values);
-            for (at, value) in expected.iter().enumerate() {
-                prop_assert_eq!(pieces.value(at), Some(*value));
-            }
-            prop_assert_eq!(pieces.values(), expected);
-        }
+            #[test]
+            fn appended_values_round_trip(
+                values in proptest::collection::vec((any::<u64>(), 0u32..64), 0..HISTORY_BLOCK_ROWS),
+                (same, times) in (any::<u64>(), 0usize..HISTORY_BLOCK_ROWS),
+                together in proptest::collection::vec(1..=HISTORY_STAGED_ROWS, 1..8),
+                floats in any::<bool>(),
+                order in 0..3,
+            ) {
+                let mut pieces = Pieces::default();
+                pieces.repeat(same, times, floats);
+                let mut expected = vec![same; times];
+                let noise = |(value, shift): (u64, u32)| value >> if order > 0 { 56 } else { shift };
+                let mut values: Vec<u64> = values.into_iter().map(noise).collect();
+                for _ in 0..order {
+                    for at in 1..values.len() {
+    values[at] += values[at - 1];
     }
+                }
+                if floats && order > 0 {
+                    for value in values.iter_mut() {
+    *value = (*value as f64 / 100.0).to_bits();
+    }
+                }
+                let mut rest = &values[..];
+                for many in together.into_iter().cycle() {
+                    if rest.is_empty() {
+                        break;
+                    }
+                    let (some, more) = rest.split_at(many.min(rest.len()));
+                    pieces.extend(some, floats);
+                    expected.extend_from_slice(some);
+                    if many % 4 == 0 {
+                        pieces.repeat(some[0], times, floats);
+                        expected.resize(expected.len() + times, some[0]);
+                    }
+                    prop_assert_eq!(pieces.len(), expected.len());
+                    rest = more;
+                }
+                prop_assert_eq!(pieces.values(), &expected[..]);
+                let settled = pieces.settled(floats);
+                prop_assert_eq!(super::values(&settled, 0), &expected[..]);
+                for at in 0..=expected.len() {
+                    prop_assert_eq!(value(&settled, at), expected.get(at).copied());
+                }
+                pieces.append(&values);
+                expected.extend_from_slice(&values);
+                for (at, value) in expected.iter().enumerate() {
+                    prop_assert_eq!(pieces.value(at), Some(*value));
+                }
+                prop_assert_eq!(pieces.values(), expected);
+            }
+        }
 
     #[test]
     fn a_noisy_column_compresses_to_at_most_half_its_size() {

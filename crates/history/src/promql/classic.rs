@@ -101,8 +101,9 @@ impl Asked {
 
 /// The definition whose bounds the parts of a histogram have.
 ///
-/// The log has no bounds for HDR histograms, as which format 1 also stored float histograms. Those that the program no longer
-/// has take the bounds of their `successor`, so that each bucket continues as one series.
+/// The log has no bounds for HDR histograms, as which format 1 also stored float histograms. Those
+/// that the program no longer has take the bounds of their `successor`, so that each bucket
+/// continues as one series.
 pub(super) fn with_bounds(series: &Stored, successor: Option<&Arc<Definition>>) -> Arc<Definition> {
     let own = &series.key.definition;
     let is_unknown = own.kind == Kind::Histogram && own.buckets == Buckets::Auto && !series.live;
@@ -155,9 +156,9 @@ impl Histogram {
                     self.bounds.partition_point(|bound| *bound < low).max(self.negative)
                 }
             };
-            cumulative.below[first..]
-                .iter_mut()
-                .for_each(|below| *below = below.wrapping_add(count));
+            for below in &mut cumulative.below[first..] {
+                *below = below.wrapping_add(count);
+            }
         }
         cumulative.sum = cumulative.sum.wrapping_add(gain.sum);
     }

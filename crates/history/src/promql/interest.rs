@@ -112,7 +112,8 @@ pub struct Priority {
 }
 
 impl Store {
-    /// Updates the reach of all series if rules were added or removed, and returns `true` in that case.
+    /// Updates the reach of all series if rules were added or removed, and returns `true` in that
+    /// case.
     pub(crate) fn follow_rules(&mut self) -> bool {
         let interests = &mut self.admission.interests;
         while let Some(at) = interests.owners.iter().position(|owner| owner.strong_count() == 0) {
@@ -126,7 +127,9 @@ impl Store {
         for id in 0..self.series.len() {
             let key = self.series[id].as_ref().map(|series| &series.key);
             let reach = key.map_or(0, |key| self.reach(&key.definition, &key.labels));
-            self.series[id].iter_mut().for_each(|series| series.reach = reach);
+            if let Some(series) = &mut self.series[id] {
+                series.reach = reach;
+            }
         }
         true
     }

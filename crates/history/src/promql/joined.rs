@@ -34,7 +34,9 @@ impl Series for Joined {
 
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
         let mut all = Vec::new();
-        self.0.iter().for_each(|one| one.floats(from_ms, to_ms, &mut all));
+        for one in &self.0 {
+            one.floats(from_ms, to_ms, &mut all);
+        }
         // If one series ends as the next starts, keep the sample and drop the staleness marker.
         all.sort_by_key(|(time, value)| (*time, is_stale(*value)));
         all.dedup_by_key(|(time, _)| *time);
@@ -44,7 +46,9 @@ impl Series for Joined {
 
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
         let mut all = Vec::new();
-        self.0.iter().for_each(|one| one.histograms(from_ms, to_ms, &mut all));
+        for one in &self.0 {
+            one.histograms(from_ms, to_ms, &mut all);
+        }
         all.sort_by_key(|(time, _)| *time);
         all.dedup_by_key(|(time, _)| *time);
         out.append(&mut all);

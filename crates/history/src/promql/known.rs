@@ -1,6 +1,6 @@
 //! A cache of the series and labels that each metric name has.
 //!
-//! Rules and dashboards select the same names with each generation, and searching all series takes longer than reading the ones
+//! Rules and dashboards select the same names with each snapshot, and searching all series takes longer than reading the ones
 //! that are found. When series are added or removed, the cache is updated instead of rebuilt.
 
 use super::windows::Windows;

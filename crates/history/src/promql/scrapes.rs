@@ -1,7 +1,8 @@
 //! Gives the samples of scraped series the times of their scrapes.
 //!
-//! The store has one row per snapshot, so a scrape appears in any number of rows, some time after it happened. Each source also
-//! has a [`SCRAPE_TIME`] series that changes together with its other series. Queries see one sample for each of its values.
+//! The store has one row per snapshot, so a scrape appears in any number of rows, some time after
+//! it happened. Each source also has a [`SCRAPE_TIME`] series that changes together with its other
+//! series. Queries see one sample for each of its values.
 
 use super::known::Known;
 use crate::reading::{Reading, Rows};
@@ -14,7 +15,8 @@ use tachometer_engine::external::{SCRAPE_TIME, SCRAPE_TIME_SOURCE};
 use tachometer_query::current::take;
 use tachometer_query::{METRIC_NAME, MatchOp, Matcher, QueryError};
 
-/// A sample is repeated at this interval until the next scrape, so that it stays within the default lookback of five minutes.
+/// A sample is repeated at this interval until the next scrape, so that it stays within the default
+/// lookback of five minutes.
 const REPEAT_MS: i64 = 4 * 60_000;
 /// How long after a scrape its row is looked for, in addition to the step of the coarsest tier.
 const DELAY_MS: i64 = 5 * 60_000;
@@ -63,7 +65,8 @@ impl Store {
         self.get(series.clock.0).filter(|clock| clock.key.definition.name == SCRAPE_TIME)
     }
 
-    /// The time of the last sample of a scraped series in the last row, which is at `row`. `None` if earlier rows decide it.
+    /// The time of the last sample of a scraped series in the last row, which is at `row`. `None`
+    /// if earlier rows decide it.
     pub(super) fn last_scrape(&self, series: &Series, row: i64) -> Option<i64> {
         let time = scrape_ms(self.shown(self.clock_of(series)?)?);
         (0..REPEAT_MS).contains(&row.saturating_sub(time)).then_some(time)
@@ -146,7 +149,8 @@ impl Scrapes {
     }
 }
 
-/// Returns a function that is called with the times of rows in ascending order, and gives the time of the point that each holds.
+/// Returns a function that is called with the times of rows in ascending order, and gives the time
+/// of the point that each holds.
 pub(super) fn times_of(points: &[Point]) -> impl FnMut(i64) -> Option<i64> {
     let mut points = points.iter().peekable();
     move |row| points.next_if(|point| point.row == row).map(|point| point.time)
@@ -201,8 +205,8 @@ impl<'a> Reader<'a> {
         self.times.entry(clock.place).or_insert_with(read).clone()
     }
 
-    /// Finds the scrape times of a series that was read from disk, where links are not stored: those of a source whose labels it
-    /// has, if it changes only when they do.
+    /// Finds the scrape times of a series that was read from disk, where links are not stored:
+    /// those of a source whose labels it has, if it changes only when they do.
     fn guess(&mut self, series: &Series, reading: &Reading) -> Option<Arc<[Option<i64>]>> {
         let shared = |clock: &Series| {
             let added = || clock.key.labels.iter().filter(|label| label.0 != SCRAPE_TIME_SOURCE);

@@ -182,7 +182,8 @@ impl Reading {
                     continue;
                 }
                 chunk?.gained_from(cursor, new.block, precision, (rows, true), |_, gain| {
-                    // A linear search is faster than a binary one here, because the list is not in the CPU's cache.
+                    // A linear search is faster than a binary one here, because the list is not in
+                    // the CPU's cache.
                     let mut known = gained.buckets.iter_mut().peekable();
                     for &(ordinal, count) in &gain.buckets {
                         let count = if is_added { count } else { count.wrapping_neg() };

@@ -1,8 +1,9 @@
 //! The zero from which a counter, a histogram or the sum of a summary of this process started.
 //!
-//! The first row of a series already contains its first increments, so `increase` would not see them. For `rate`, `increase` and
-//! `irate`, the history therefore adds a sample of zero just after the last row that did not have the series. This corresponds to
-//! a Prometheus server that ingests created timestamps. No zero is stored, and other functions do not see it.
+//! The first row of a series already contains its first increments, so `increase` would not see
+//! them. For `rate`, `increase` and `irate`, the history therefore adds a sample of zero just after
+//! the last row that did not have the series. This corresponds to a Prometheus server that ingests
+//! created timestamps. No zero is stored, and other functions do not see it.
 
 use crate::column::Origin;
 use crate::reading::{Reading, Rows, Stretch};
@@ -25,7 +26,8 @@ impl Key {
 }
 
 impl Rows {
-    /// The time of the zero before `stretch`, if the series started there and the zero is within these rows.
+    /// The time of the zero before `stretch`, if the series started there and the zero is within
+    /// these rows.
     pub(crate) fn zero_before<C>(&self, stretch: &Stretch<C>) -> Option<i64> {
         if stretch.origin != Origin::New {
             return None;
@@ -48,9 +50,10 @@ impl Reading {
         let stretches = self.stretches(self.rows.after, i64::MAX);
         let zeros = stretches.iter().filter_map(|stretch| {
             let zero = self.rows.zero_before(stretch)?;
-            let has_gained = match self.key.is_histogram() {
-                true => self.count_at(stretch.first.time, 1) > 0,
-                false => self.key.needs_zero(stretch.first.value()),
+            let has_gained = if self.key.is_histogram() {
+                self.count_at(stretch.first.time, 1) > 0
+            } else {
+                self.key.needs_zero(stretch.first.value())
             };
             has_gained.then_some(zero)
         });

@@ -138,12 +138,12 @@ impl Axis {
         self.ahead > 0
     }
 
-    /// The time of the last generation, as readers see it.
+    /// The time of the last snapshot, as readers see it.
     pub(crate) fn now(&self) -> Option<i64> {
         self.last.map(|(_, time)| time - self.ahead)
     }
 
-    /// The time of the last generation.
+    /// The time of the last snapshot.
     pub(crate) fn last(&self) -> Option<i64> {
         self.last.map(|(_, time)| time)
     }

@@ -50,7 +50,8 @@ impl Store {
         }
     }
 
-    /// Drops rows and series until the store is within its memory limit. Call it after anything that takes memory.
+    /// Drops rows and series until the store is within its memory limit. Call it after anything
+    /// that takes memory.
     pub(crate) fn fit(&mut self) {
         if self.fits() {
             return;
@@ -81,7 +82,8 @@ impl Store {
         }
     }
 
-    /// Whether the store is within its memory limit, if necessary after freeing all that costs no data.
+    /// Whether the store is within its memory limit, if necessary after freeing all that costs no
+    /// data.
     fn fits(&mut self) -> bool {
         if self.bytes() <= self.max_bytes {
             return true;
@@ -101,7 +103,9 @@ impl Store {
     /// Frees the buffers that are only kept for the next row.
     fn release_buffers(&mut self) {
         self.gain = Gain::default();
-        self.log.iter_mut().for_each(Log::release_buffers);
+        if let Some(log) = &mut self.log {
+            log.release_buffers();
+        }
     }
 
     /// Takes steps 1 to 3 of the [module](self).
@@ -127,7 +131,9 @@ impl Store {
             } else if self.tiers[0].first_closed().is_some() {
                 self.drop_block(0, now);
             } else {
-                (1..self.tiers.len()).for_each(|tier| self.log_pending(tier, now));
+                for tier in 1..self.tiers.len() {
+                    self.log_pending(tier, now);
+                }
                 self.clear();
                 break;
             }
@@ -157,7 +163,8 @@ impl Store {
         }
     }
 
-    /// Drops the chunks of each series in the finest tier that no rule reads. Returns `true` if there were any.
+    /// Drops the chunks of each series in the finest tier that no rule reads. Returns `true` if
+    /// there were any.
     fn trim(&mut self, now: i64) -> bool {
         let tier = &self.tiers[0];
         let mut grown = SizeChange::default();
@@ -282,7 +289,9 @@ impl Store {
     }
 
     fn clear(&mut self) {
-        (0..self.tiers.len()).for_each(|tier| self.clear_tier(tier));
+        for tier in 0..self.tiers.len() {
+            self.clear_tier(tier);
+        }
         // No tier is waiting to store the final values of ended series any more.
         self.release_ended();
         (self.columns, self.chunks) = (0, 0);

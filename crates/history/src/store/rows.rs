@@ -1,4 +1,5 @@
-//! Adds rows to a tier. The work is proportional to the number of series that changed; see [`staged`](super::staged).
+//! Adds rows to a tier. The work is proportional to the number of series that changed; see
+//! [`staged`](super::staged).
 
 use crate::column::Origin;
 use crate::column::chunk::scalars_work;
@@ -13,14 +14,15 @@ use crate::store::{BATCH, Store};
 use std::hint::black_box;
 use tachometer_engine::columns::Gains;
 
-/// The histograms of a coarser row are held if its rows are at least this many generations apart. If they cannot be held,
-/// nothing is packed in a generation with such a row.
+/// The histograms of a coarser row are held if its rows are at least this many snapshots apart. If
+/// they cannot be held, nothing is packed in a snapshot with such a row.
 pub(super) const MIN_HOLD_INTERVAL: u64 = 8;
 
 /// Held histograms are added to their columns before the next row.
 const _: () = assert!(MIN_HOLD_INTERVAL >= HISTORY_HELD_GENERATIONS.0 as u64);
 
-/// Staged rows take at most the memory limit divided by this number, unless there are only [`MIN_STAGED_ROWS`].
+/// Staged rows take at most the memory limit divided by this number, unless there are only
+/// [`MIN_STAGED_ROWS`].
 const STAGED_DIVISOR: usize = 16;
 const MIN_STAGED_ROWS: usize = 2;
 
@@ -66,7 +68,9 @@ impl Store {
                 series.tracks[tier].touch(is_precomputed) ^ now
             });
             black_box(touched.fold(0, |bits, some| bits ^ some));
-            ids.iter().for_each(|&id| self.push_series(tier, row, id, precomputed));
+            for &id in ids {
+                self.push_series(tier, row, id, precomputed);
+            }
         }
         if begins_segment {
             self.log_unchanged(tier);
@@ -88,7 +92,8 @@ impl Store {
         self.tiers[tier].push(time)
     }
 
-    /// Sets the value of a number in the row that was started. Returns `false` if the series does not follow the tier.
+    /// Sets the value of a number in the row that was started. Returns `false` if the series does
+    /// not follow the tier.
     #[inline]
     pub(crate) fn stage(&mut self, tier: usize, id: u32, value: u64) -> bool {
         let slot = match self.tiers[tier].staged.state(id) {
@@ -103,7 +108,8 @@ impl Store {
         true
     }
 
-    /// Holds the current value of a histogram. Returns `false` if the series is not a histogram that follows the tier.
+    /// Holds the current value of a histogram. Returns `false` if the series is not a histogram
+    /// that follows the tier.
     fn hold(&mut self, tier: usize, id: u32) -> bool {
         let staged = &mut self.tiers[tier].staged;
         let now = self.series[id as usize].as_ref().and_then(|series| series.histogram.as_ref());
@@ -111,7 +117,8 @@ impl Store {
         now.map(|now| staged.hold(id, now.clone())).is_some()
     }
 
-    /// Adds the current value of a series directly to its column and to the log. It follows the tier from then on.
+    /// Adds the current value of a series directly to its column and to the log. It follows the
+    /// tier from then on.
     fn push_series(&mut self, at: usize, row: RowPlace, id: u32, precomputed: &Gains) {
         self.catch_up(at, id);
         let Store { series, tiers, gain, log, .. } = self;
@@ -165,13 +172,18 @@ impl Store {
         if staged.is_sparse() {
             self.release_slots(tier);
         } else if std::mem::replace(&mut staged.period, period) != period {
-            (0..staged.slots()).for_each(|slot| self.flush(tier, slot));
+            for slot in 0..staged.slots() {
+                self.flush(tier, slot);
+            }
         } else {
-            staged.due().for_each(|slot| self.flush(tier, slot));
+            for slot in staged.due() {
+                self.flush(tier, slot);
+            }
         }
     }
 
-    /// Adds the rows of a slot to its series' column, and releases the slot if the series has not changed in them.
+    /// Adds the rows of a slot to its series' column, and releases the slot if the series has not
+    /// changed in them.
     fn flush(&mut self, tier: usize, slot: usize) {
         let staged = &self.tiers[tier].staged;
         let Some(series) = staged.owner(slot).and_then(|id| self.get(id)) else { return };
@@ -249,7 +261,9 @@ impl Store {
         for tier in 0..self.tiers.len() {
             self.stop(tier, id);
             self.tiers[tier].changed.insert(id);
-            self.series[id as usize].iter_mut().for_each(|one| one.tracks[tier].breaks(origin));
+            if let Some(series) = &mut self.series[id as usize] {
+                series.tracks[tier].breaks(origin);
+            }
         }
     }
 
@@ -264,7 +278,9 @@ impl Store {
     #[inline]
     pub(crate) fn set_value(&mut self, id: u32, value: u64) {
         if std::mem::replace(&mut self.values[id as usize], value) != value {
-            self.tiers.iter_mut().for_each(|tier| tier.changed.insert(id));
+            for tier in &mut self.tiers {
+                tier.changed.insert(id);
+            }
         }
     }
 
@@ -280,7 +296,8 @@ impl Store {
         self.chunks = self.chunks.saturating_add_signed(grown.chunks);
     }
 
-    /// Closes the open block of a tier. Its columns are closed when they get their next row, or when they are packed.
+    /// Closes the open block of a tier. Its columns are closed when they get their next row, or
+    /// when they are packed.
     pub(crate) fn close(&mut self, at: usize) {
         let tier = &mut self.tiers[at];
         let block = tier.close();
@@ -294,7 +311,9 @@ impl Store {
         let work = work + scalars + Packing::VISIT * self.series.len();
         let generations = self.counts.generations - tier.closed_at;
         tier.closed_at = self.counts.generations;
-        self.packing.iter_mut().filter(|packing| packing.tier == at).for_each(Packing::hurry);
+        for packing in self.packing.iter_mut().filter(|packing| packing.tier == at) {
+            packing.hurry();
+        }
         self.packing.push_back(Packing::new((at, block), work, generations));
     }
 }

@@ -167,7 +167,8 @@ impl Track {
         grown
     }
 
-    /// Adds the lacking rows of `span` to `head`, and returns the last number. If `reads`, the column is only read afterwards.
+    /// Adds the lacking rows of `span` to `head`, and returns the last number. If `reads`, the
+    /// column is only read afterwards.
     pub(super) fn extend(
         &self,
         head: &mut Head,
@@ -206,7 +207,8 @@ impl Track {
         })
     }
 
-    /// Adds a row in which a histogram has the value `now`, and gained `gain`. `stagger` spreads the work of many series.
+    /// Adds a row in which a histogram has the value `now`, and gained `gain`. `stagger` spreads
+    /// the work of many series.
     pub(super) fn push_histogram(
         &mut self,
         (tier, row): (&Tier, RowPlace),
@@ -219,14 +221,16 @@ impl Track {
             let base =
                 || Base::of(if origin == Origin::Continues { before } else { track.mark.clone() });
             track.head.push_histogram((row.block, row.index), (gain, stagger), origin, base);
-            // In the finest tier all blocks begin with one snapshot, so each histogram packs its base at another row.
+            // In the finest tier all blocks begin with one snapshot, so each histogram packs its
+            // base at another row.
             if track.is_coarse || usize::from(row.index) > stagger % HISTORY_SETTLING_ROWS {
                 track.head.settle();
             }
         })
     }
 
-    /// Like [`Track::push_histogram`], for a row from a log. `base` is used if the row begins a column or has an unknown origin.
+    /// Like [`Track::push_histogram`], for a row from a log. `base` is used if the row begins a
+    /// column or has an unknown origin.
     pub(crate) fn push_logged_histogram(
         &mut self,
         (tier, row): (&Tier, RowPlace),
@@ -239,7 +243,8 @@ impl Track {
         })
     }
 
-    /// Sets `gain` to what a histogram gained in a row with this origin. Returns the origin, which is new if counts fell.
+    /// Sets `gain` to what a histogram gained in a row with this origin. Returns the origin, which
+    /// is new if counts fell.
     ///
     /// `precomputed` has the gains that the engine computed, and the histogram's index in them.
     pub(super) fn gained(
@@ -276,8 +281,8 @@ impl Track {
         origin
     }
 
-    /// Prefetches the memory for appending a histogram's next row and, unless its gain is `precomputed`,
-    /// for comparing it. The result is meaningless.
+    /// Prefetches the memory for appending a histogram's next row and, unless its gain is
+    /// `precomputed`, for comparing it. The result is meaningless.
     pub(crate) fn touch(&self, precomputed: bool) -> u64 {
         let mark = self.mark.as_ref().map_or(0, |mark| touch(mark, precomputed));
         self.head.touch() ^ mark
@@ -332,7 +337,8 @@ impl Track {
 
     /// Drops the columns before `block`.
     ///
-    /// A chunk that reaches into `block` is shortened only if the number of `rows` of that block is given.
+    /// A chunk that reaches into `block` is shortened only if the number of `rows` of that block is
+    /// given.
     pub(crate) fn drop_before(&mut self, block: u32, rows: Option<usize>) -> SizeChange {
         let (mut dropped, mut bytes, places) = (0, 0, self.places());
         while self.chunks.front().is_some_and(|chunk| chunk.last < block) {
@@ -371,8 +377,8 @@ pub(super) fn lacking_end(tier: &Tier, class: Class, state: State) -> u64 {
     }
 }
 
-/// Prefetches a histogram's buckets, or only its reference count if its gain is `precomputed`. The result
-/// is meaningless.
+/// Prefetches a histogram's buckets, or only its reference count if its gain is `precomputed`. The
+/// result is meaningless.
 pub(super) fn touch(histogram: &Arc<HistogramSnapshot>, precomputed: bool) -> u64 {
     if !precomputed {
         histogram.counts().prefetch();

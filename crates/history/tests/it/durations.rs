@@ -1,4 +1,5 @@
-//! History follows a histogram of seconds across its first duration, which changes the unit of its snapshots.
+//! History follows a histogram of seconds across its first duration, which changes the unit of its
+//! snapshots.
 
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Sample, Settings};
@@ -65,7 +66,9 @@ fn stored_durations_keep_their_length_after_a_restart() {
         let history = History::builder().directory(&folder).start(&engine).unwrap();
         history.loaded(PATIENCE).unwrap();
         for _ in 0..10 {
-            waits.iter().filter(|_| records).for_each(|wait| wait.record_duration(quarter));
+            for wait in waits.iter().filter(|_| records) {
+                wait.record_duration(quarter);
+            }
             clock.advance(Duration::from_secs(1));
             engine.refresh();
         }

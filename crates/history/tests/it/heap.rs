@@ -1,7 +1,7 @@
 //! Checks that a query does not discard heap memory behind the back of the application's allocator.
 //!
-//! The functions below replace the C library's for this test binary. They count the calls that Rust code makes, not those inside
-//! the C library.
+//! The functions below replace the C library's for this test binary. They count the calls that Rust
+//! code makes, not those inside the C library.
 #![cfg(all(target_os = "linux", target_env = "gnu"))]
 
 use std::ffi::{c_int, c_void};
@@ -33,7 +33,8 @@ extern "C" fn malloc_trim(_pad: usize) -> c_int {
     0
 }
 
-/// The kernel rounds the length of `madvise` up to its page size, so advice on a heap block can zero the next block.
+/// The kernel rounds the length of `madvise` up to its page size, so advice on a heap block can
+/// zero the next block.
 #[test]
 fn a_large_query_discards_no_heap_memory() {
     own_process(|| {

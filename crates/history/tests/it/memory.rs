@@ -49,15 +49,16 @@ fn measure(max_bytes: usize, generations: u64) -> (usize, usize) {
     let histograms: Vec<Histogram> = (0..10).map(wait).collect();
     let history = History::builder().max_bytes(max_bytes).start(&engine).unwrap();
     for step in 0..generations {
-        counters.iter().zip(0..).for_each(|(one, at)| one.add(step * step % 1_009 * at));
-        gauges
-            .iter()
-            .zip(0..)
-            .for_each(|(one, at)| one.set((step * step % 1_009 * at) as f64 / 8.0));
+        for (one, at) in counters.iter().zip(0..) {
+            one.add(step * step % 1_009 * at);
+        }
+        for (one, at) in gauges.iter().zip(0..) {
+            one.set((step * step % 1_009 * at) as f64 / 8.0);
+        }
         for (one, at) in histograms.iter().zip(1..) {
-            (0..10).for_each(|more| {
-                one.record(at * 100_000 + (step * 31 + more * 97) % 1_009 * 1_000)
-            });
+            for more in 0..10 {
+                one.record(at * 100_000 + (step * 31 + more * 97) % 1_009 * 1_000);
+            }
         }
         clock.advance(Duration::from_secs(5));
         engine.refresh();
@@ -87,7 +88,9 @@ fn bytes_per_series_after_a_day<T>(
     let random = &mut Random(88_172_645_463_325_252);
     let mut most = 0;
     for step in 0..5_760 {
-        all.iter().for_each(|one| each(one, random));
+        for one in &all {
+            each(one, random);
+        }
         clock.advance(Duration::from_secs(15));
         engine.refresh();
         most = most.max(if step >= 5_760 - 480 { history.bytes() } else { 0 });
@@ -133,8 +136,9 @@ fn a_day_of_history_stays_within_the_size_per_series() {
             10,
             |metric| metric.unit(Unit::Nanoseconds).histogram().unwrap(),
             |one: &Histogram, random| {
-                (0..10)
-                    .for_each(|_| one.record((400_000.0 * (0.5 * random.normal()).exp()) as u64));
+                for _ in 0..10 {
+                    one.record((400_000.0 * (0.5 * random.normal()).exp()) as u64);
+                }
             },
         );
         // At the peak, a block awaits compression and one of the ten columns is being compressed,

@@ -32,7 +32,9 @@ fn fit(figures: u8, (found, sum): Part, most: u64) -> Part {
 fn total_gain(rows: &[(u32, Part)], range: &Range<u32>) -> Part {
     let (mut counts, mut sum) = (BTreeMap::new(), 0u128);
     for (_, part) in rows.iter().filter(|row| range.contains(&row.0)) {
-        part.0.iter().for_each(|(at, count)| *counts.entry(*at).or_insert(0) += count);
+        for (at, count) in &part.0 {
+            *counts.entry(*at).or_insert(0) += count;
+        }
         sum = sum.wrapping_add(part.1);
     }
     (counts.into_iter().collect(), sum)

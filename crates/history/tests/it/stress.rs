@@ -64,7 +64,9 @@ fn windows_agree_while_threads_record() {
         let deadline = Instant::now() + test_support::stress_time();
         let mut round = 0;
         while Instant::now() < deadline {
-            levels.iter().for_each(|level| level.set(f64::from(round)));
+            for level in &levels {
+                level.set(f64::from(round));
+            }
             let window = history
                 .window("size", &[], Duration::from_millis(50 * (round as u64 % 20)))
                 .unwrap();
@@ -123,7 +125,9 @@ fn all_updates_after_the_history_starts_are_counted() {
             clock.advance(millis(by));
             engine.refresh();
         };
-        (0..500 + rows).for_each(|_| step(1));
+        for _ in 0..500 + rows {
+            step(1);
+        }
         step(stall);
         let hour = Duration::from_secs(3600);
         let total = history.window("work_total", &[], hour).unwrap().increase().unwrap();

@@ -2,7 +2,7 @@
 //! every snapshot.
 
 mod classic;
-mod coming;
+mod expiry;
 mod latest;
 mod model;
 mod queried;

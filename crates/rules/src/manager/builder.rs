@@ -193,10 +193,8 @@ impl RuleManagerBuilder {
             state,
         });
         evaluator.adopt(&mut evaluator.rules());
-        let thread = match handle.is_by_hand() {
-            true => OwnThread::none(),
-            false => evaluator.clone().spawn()?,
-        };
+        let thread =
+            if handle.is_by_hand() { OwnThread::none() } else { evaluator.clone().spawn()? };
         let subscriber = Arc::downgrade(&evaluator);
         handle.subscribe(subscriber, |_, _| {});
         Ok(RuleManager { evaluator, thread })

@@ -1,4 +1,5 @@
-//! Reports rules that are not evaluated to the engine, which logs it and shows it in health reports.
+//! Reports rules that are not evaluated to the engine, which logs it and shows it in health
+//! reports.
 
 use crate::Rules;
 use crate::engine::RuleState;
@@ -8,8 +9,8 @@ use std::time::Duration;
 use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::EngineHandle;
 
-/// Snapshots may be skipped for two intervals, and at least this long, before rules count as late. A burst of scrapes alone
-/// skips some.
+/// Snapshots may be skipped for two intervals, and at least this long, before rules count as late.
+/// A burst of scrapes alone skips some.
 const MIN_LATENESS: Duration = Duration::from_secs(2);
 /// A dropped manager is reported after this long, so that a program which is exiting logs nothing.
 const DROP_GRACE: Duration = Duration::from_secs(1);

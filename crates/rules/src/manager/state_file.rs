@@ -29,7 +29,7 @@ const VERSION: u32 = 1;
 /// The result of loading the state file at startup.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SavedState {
-    /// What was restored. All counts are zero if the file was missing or corrupt.
+    /// The numbers of restored items. All are zero if the file was missing or corrupt.
     pub restored: Restored,
     /// If the file was corrupt, a description of the problem and the path that the file was moved
     /// to.
@@ -133,9 +133,10 @@ impl StateFile {
         let owner = Owner::of(&self.path);
         let is_busy = owner.as_ref().is_err_and(|error| error.kind() == ErrorKind::ResourceBusy);
         // A file that cannot be written may still be readable.
-        let found = match ownership.was_read || is_busy {
-            true => Ok((None, None)),
-            false => StateFile::load(&self.path),
+        let found = if ownership.was_read || is_busy {
+            Ok((None, None))
+        } else {
+            StateFile::load(&self.path)
         };
         match (found, owner) {
             (Ok(found), owner) => {

@@ -1,7 +1,8 @@
 //! Chooses the time of each evaluation on the rules' thread.
 //!
-//! While a snapshot is overdue, rules are evaluated at the current time. The snapshot then arrives with the earlier time at which it
-//! began. Evaluating at that time would look like a clock that stepped back, which shifts the times of all alerts.
+//! While a snapshot is overdue, rules are evaluated at the current time. The snapshot then arrives
+//! with the earlier time at which it began. Evaluating at that time would look like a clock that
+//! stepped back, which shifts the times of all alerts.
 
 use crate::evaluate::millis;
 use tachometer_limits::HISTORY_GAP;

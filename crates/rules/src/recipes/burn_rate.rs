@@ -144,9 +144,10 @@ impl BurnRate {
             }
         }
         let budget = 1.0 - self.objective;
-        let sum = match self.by.is_empty() {
-            true => "sum".to_owned(),
-            false => format!("sum by ({}) ", self.by.join(", ")),
+        let sum = if self.by.is_empty() {
+            "sum".to_owned()
+        } else {
+            format!("sum by ({}) ", self.by.join(", "))
         };
         let prefix = snake(name);
         let mut draft = Draft::default();
@@ -212,20 +213,21 @@ impl BurnRate {
             }
         }
         let (objective, kept) = (self.objective, self.kept);
-        match fitting.is_empty() {
-            true => invalid(
+        if fitting.is_empty() {
+            invalid(
                 "windows",
                 format!(
                     "no window for the objective {objective} fits within the retention of {kept:?}"
                 ),
-            ),
-            false => Ok(fitting),
+            )
+        } else {
+            Ok(fitting)
         }
     }
 }
 
-/// Rounds to twelve digits, which removes the floating-point error from products such as `14.4 * (1
-/// - 0.999)`.
+/// Rounds to twelve digits, which removes the floating-point error from products such as
+/// `14.4 * (1 - 0.999)`.
 fn rounded(value: f64) -> f64 {
     format!("{value:.11e}").parse().unwrap_or(value)
 }

@@ -15,7 +15,7 @@ impl Recipe {
     ///
     /// # Errors
     ///
-    /// Returns an error that names the first invalid setting and says what was expected.
+    /// Returns an error that names the first invalid setting and describes the expected value.
     pub fn rules(&self) -> Result<Vec<Rule>, RecipeError> {
         self.read().map_err(|error| RecipeError::of(&self.name, error))
     }
@@ -144,13 +144,14 @@ impl RuleFile {
                 }
             }
         }
-        match group.is_empty() && !groups.is_empty() {
-            true => Err(RecipeError {
+        if group.is_empty() && !groups.is_empty() {
+            Err(RecipeError {
                 recipe: String::new(),
                 setting: "group".to_owned(),
                 reason: "a group needs a name".to_owned(),
-            }),
-            false => Ok(RuleFile { name: name.to_owned(), groups, expanded_bytes: 0 }),
+            })
+        } else {
+            Ok(RuleFile { name: name.to_owned(), groups, expanded_bytes: 0 })
         }
     }
 }

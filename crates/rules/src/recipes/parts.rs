@@ -49,25 +49,23 @@ impl Subject<'_> {
             let matchers = query.matchers().unwrap_or_default();
             matchers.iter().any(|matcher| matcher.metric().is_some())
         });
-        match subject.is_selector && names_metric {
-            true => Ok(subject),
-            false => invalid(
+        if subject.is_selector && names_metric {
+            Ok(subject)
+        } else {
+            invalid(
                 setting,
                 format!(
                     "{:?} does not select a single metric: use a name with optional labels, such \
                      as requests_total{{code=\"500\"}}",
                     subject.text
                 ),
-            ),
+            )
         }
     }
 
     /// The expression for its current value, parenthesized if an operand needs that.
     pub(super) fn now(&self) -> String {
-        match self.is_operand {
-            true => self.text.to_owned(),
-            false => format!("({})", self.text),
-        }
+        if self.is_operand { self.text.to_owned() } else { format!("({})", self.text) }
     }
 
     /// The expression for its samples in a window that ends `offset` ago.
@@ -103,10 +101,7 @@ fn span(duration: Duration) -> Result<String, SettingError> {
 }
 
 fn shift(offset: Duration) -> Result<String, SettingError> {
-    Ok(match offset.is_zero() {
-        true => String::new(),
-        false => format!(" offset {}", span(offset)?),
-    })
+    Ok(if offset.is_zero() { String::new() } else { format!(" offset {}", span(offset)?) })
 }
 
 /// Formats a window, which must be at least a millisecond.

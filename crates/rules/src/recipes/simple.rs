@@ -7,15 +7,15 @@ use super::{Bound, Recipe, Severity};
 use std::time::Duration;
 
 /// A function that validates a recipe's subject.
-type Read = for<'a> fn(&str, &'a str) -> Result<Subject<'a>, SettingError>;
-const EXPRESSION: (&str, Read) = ("expression", Subject::new);
-const SERIES: (&str, Read) = ("series", Subject::selector);
+type Validator = for<'a> fn(&str, &'a str) -> Result<Subject<'a>, SettingError>;
+const EXPRESSION: (&str, Validator) = ("expression", Subject::new);
+const SERIES: (&str, Validator) = ("series", Subject::selector);
 
 impl Recipe {
     /// Creates a recipe by validating `subject` and passing it to `draft`.
     fn with_subject(
         name: impl Into<String>,
-        (setting, read): (&str, Read),
+        (setting, read): (&str, Validator),
         subject: impl Into<String>,
         draft: impl FnOnce(Subject<'_>) -> Result<Draft, SettingError>,
     ) -> Recipe {

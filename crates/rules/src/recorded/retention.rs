@@ -11,7 +11,8 @@ use tachometer_query::{Sample, SharedLabel, is_stale};
 #[cfg(feature = "history")]
 use {crate::engine::GroupState, crate::evaluate::millis, tachometer_query::Matcher};
 
-/// Above this size, samples that a history also stores are kept only as far back as rules read them.
+/// Above this size, samples that a history also stores are kept only as far back as rules read
+/// them.
 const DUPLICATED_BYTES: usize = 2 << 20;
 /// The size of a series and its map entry, apart from labels and samples.
 const SERIES_BYTES: usize = 256;
@@ -76,7 +77,8 @@ impl Kept {
         self.allowance.hold(bytes);
     }
 
-    /// Trims all series; see [`RecordedSeries::trim`]. Returns the remaining bytes and the time of the oldest sample.
+    /// Trims all series; see [`RecordedSeries::trim`]. Returns the remaining bytes and the time of
+    /// the oldest sample.
     fn trim(&mut self, now_ms: i64, oldest_ms: i64, from_ms: i64) -> (usize, i64) {
         let (mut bytes, mut first_ms) = (0, now_ms);
         self.series.retain(|name, named| {
@@ -99,8 +101,9 @@ impl Kept {
 }
 
 impl RecordedSeries {
-    /// Drops all samples before `oldest_ms`, and those that a query from `from_ms` on does not need; for a float series, from
-    /// `floats_ms` on. Returns the remaining bytes and the time of the first sample, or `None` if nothing remains.
+    /// Drops all samples before `oldest_ms`, and those that a query from `from_ms` on does not
+    /// need; for a float series, from `floats_ms` on. Returns the remaining bytes and the time of
+    /// the first sample, or `None` if nothing remains.
     fn trim(&self, oldest_ms: i64, from_ms: i64, floats_ms: i64) -> Option<(usize, i64)> {
         let mut samples = self.samples.write().unwrap_or_else(PoisonError::into_inner);
         let histogram = [samples.back()?, samples.front()?].map(|one| one.1.as_histogram());

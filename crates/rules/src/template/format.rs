@@ -41,10 +41,7 @@ fn scientific(value: f64, decimals: Option<usize>) -> (String, i32) {
 
 /// Removes trailing zeros from the fractional part.
 fn trimmed(text: &str) -> &str {
-    match text.contains('.') {
-        true => text.trim_end_matches('0').trim_end_matches('.'),
-        false => text,
-    }
+    if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.') } else { text }
 }
 
 /// Formats an exponent with at least two digits.

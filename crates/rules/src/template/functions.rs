@@ -109,9 +109,10 @@ pub(crate) fn call(name: &str, args: &[Value], data: &Data<'_>) -> Result<Value,
         "match" => regex(text(0)?).and_then(|regex| Ok(Value::Bool(regex.is_match(text(1)?)))),
         "reReplaceAll" => regex(text(0)?).and_then(|regex| {
             let replaced = regex.replace_all(text(2)?, text(1)?).into_owned();
-            match replaced.len() <= MAX_TEMPLATE_BYTES {
-                true => Ok(Value::Text(replaced)),
-                false => Err(format!("the output is longer than {MAX_TEMPLATE_BYTES} bytes")),
+            if replaced.len() <= MAX_TEMPLATE_BYTES {
+                Ok(Value::Text(replaced))
+            } else {
+                Err(format!("the output is longer than {MAX_TEMPLATE_BYTES} bytes"))
             }
         }),
         "stripPort" => Ok(Value::Text(host_port(text(0)?).0.to_owned())),

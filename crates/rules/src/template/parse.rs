@@ -102,9 +102,10 @@ impl<'a> Parser<'a> {
             }
             trim = self.close()?;
         }
-        match self.frames.is_empty() {
-            true => Ok((self.items, self.defined)),
-            false => self.fail("unexpected end of template: `{{end}}` is missing"),
+        if self.frames.is_empty() {
+            Ok((self.items, self.defined))
+        } else {
+            self.fail("unexpected end of template: `{{end}}` is missing")
         }
     }
 
@@ -156,9 +157,10 @@ impl<'a> Parser<'a> {
     }
 
     fn nest(&self) -> Result<(), String> {
-        match self.frames.len() < MAX_TEMPLATE_DEPTH {
-            true => Ok(()),
-            false => self.fail(format!("actions nest deeper than {MAX_TEMPLATE_DEPTH} levels")),
+        if self.frames.len() < MAX_TEMPLATE_DEPTH {
+            Ok(())
+        } else {
+            self.fail(format!("actions nest deeper than {MAX_TEMPLATE_DEPTH} levels"))
         }
     }
 
@@ -309,9 +311,10 @@ impl<'a> Parser<'a> {
     }
 
     fn defined(&self, name: &str) -> Result<(), String> {
-        match self.variables.iter().any(|known| known == name) {
-            true => Ok(()),
-            false => self.fail(format!("undefined variable \"${name}\"")),
+        if self.variables.iter().any(|known| known == name) {
+            Ok(())
+        } else {
+            self.fail(format!("undefined variable \"${name}\""))
         }
     }
 
@@ -331,9 +334,10 @@ impl<'a> Parser<'a> {
             args.push(self.arg(depth)?);
             end = self.at;
         }
-        match args.is_empty() {
-            true => self.fail("a value was expected"),
-            false => Ok(Command { args, at, end }),
+        if args.is_empty() {
+            self.fail("a value was expected")
+        } else {
+            Ok(Command { args, at, end })
         }
     }
 

@@ -130,9 +130,10 @@ impl Run<'_> {
                 Item::If(pipe, then, otherwise) | Item::With(pipe, then, otherwise) => {
                     let value = self.pipe(pipe, dot)?;
                     let inner = if matches!(item, Item::With(..)) { &value } else { dot };
-                    match value.is_true() {
-                        true => self.items(then, inner)?,
-                        false => self.items(otherwise, dot)?,
+                    if value.is_true() {
+                        self.items(then, inner)?
+                    } else {
+                        self.items(otherwise, dot)?
                     }
                 }
                 Item::Range(pipe, body, otherwise) => self.range(pipe, body, otherwise, dot)?,

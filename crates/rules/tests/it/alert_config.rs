@@ -154,9 +154,12 @@ impl Node {
         }
         self.throughput.set(either(1_000.0, 10.0));
         self.delivery.set(either(0.999, 0.5));
-        (0..10)
-            .for_each(|_| self.latency.record(if is_faulty { 2_000_000_000 } else { 20_000_000 }));
-        self.host.iter().for_each(|gauge| gauge.set(either(0.5, 0.99)));
+        for _ in 0..10 {
+            self.latency.record(if is_faulty { 2_000_000_000 } else { 20_000_000 });
+        }
+        for gauge in &self.host {
+            gauge.set(either(0.5, 0.99));
+        }
         if is_faulty && second == FAULT.start {
             self.byzantine.at(["double_vote", "v3"]).inc();
             self.violations.at(["conflicting_commit"]).inc();
@@ -179,7 +182,9 @@ fn each_alert_fires_on_its_fault_and_resolves() {
         node.work(second, FAULT.contains(&second));
         lab.step();
     }
-    (0..30).for_each(|_| lab.step_without_snapshot());
+    for _ in 0..30 {
+        lab.step_without_snapshot();
+    }
     let (begin, end) = (FAULT.start + 1, FAULT.end + 1);
     let expected = [
         // At 2 blocks per second, the mean over a minute exceeds 2 s once only 15 s of blocks
@@ -230,7 +235,9 @@ fn rafts_alerts_fire_on_their_faults() {
         let requests = peer.requests(Rpc::AppendEntries);
         requests.ok.add(100);
         if is_faulty {
-            (0..20).for_each(|_| requests.failed(RpcError::Network));
+            for _ in 0..20 {
+                requests.failed(RpcError::Network);
+            }
             raft.leader_changes.inc();
             raft.elections.at(ElectionResult::Lost).inc();
         }

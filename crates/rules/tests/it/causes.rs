@@ -146,7 +146,8 @@ fn a_complaint_from_all_nodes_names_no_node() {
     assert_eq!(found(&[]), []);
 }
 
-/// The node and the number of groups of each cause, for alerts that are repeated in `groups` groups.
+/// The node and the number of groups of each cause, for alerts that are repeated in `groups`
+/// groups.
 fn across(groups: usize, alerts: impl Fn(usize) -> Vec<&'static str>) -> Vec<(String, usize)> {
     let in_group = |group| alerts(group).into_iter().map(move |one| format!("{one} group={group}"));
     let alerts: Vec<Labels> = (0..groups).flat_map(in_group).map(|text| labels(&text)).collect();

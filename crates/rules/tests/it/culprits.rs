@@ -173,16 +173,22 @@ impl Raft {
 #[test]
 fn a_dead_follower_is_named_within_ten_seconds() {
     let mut raft = Raft::new();
-    (0..60).for_each(|_| assert_eq!(raft.second(1, None), [""; 0]));
+    for _ in 0..60 {
+        assert_eq!(raft.second(1, None), [""; 0]);
+    }
     let silence = (1..=30).find(|_| raft.second(1, Some(2)) == ["replica 2"]);
     assert!(silence.is_some_and(|seconds| seconds <= 9), "{silence:?}");
     assert_eq!(raft.second(1, Some(2)), ["replica 2"]);
-    (0..4).for_each(|_| drop(raft.second(1, None)));
-    (0..60).for_each(|_| assert_eq!(raft.second(1, None), [""; 0]));
+    for _ in 0..4 {
+        raft.second(1, None);
+    }
+    for _ in 0..60 {
+        assert_eq!(raft.second(1, None), [""; 0]);
+    }
 }
 
-/// The nodes that are named during the first minute in which `silent` followers do not respond to an idle leader,
-/// which is the only replica in its process.
+/// The nodes that are named during the first minute in which `silent` followers do not respond to
+/// an idle leader, which is the only replica in its process.
 fn named_by_idle_leader(own: &[(&str, &str)], voters: u32, silent: &[u32]) -> Vec<String> {
     let registry = Registry::new();
     let raft = RaftMetrics::register(&registry.scope(own.iter().copied()).unwrap()).unwrap();

@@ -52,7 +52,9 @@ fn exceeding_the_alert_limit_resolves_no_existing_alert() {
 fn the_number_of_retained_resolved_alerts_is_bounded() {
     let churn = "groups: [{name: g, rules: [{alert: A, expr: down, labels: {at: '{{ query \"time()\" | first | value }}'}}]}]";
     let (mut rules, members) = (rules(churn), members(4_000, 0));
-    (0..5).for_each(|second| drop(rules.evaluate(second * 1_000, &members)));
+    for second in 0..5 {
+        rules.evaluate(second * 1_000, &members);
+    }
     assert_eq!(rules.count(Firing), 4_000);
     // All alerts of the last two rounds.
     assert_eq!(rules.count(Resolved), 8_000);
@@ -67,7 +69,9 @@ fn omitted_alerts_are_counted_in_a_metric() {
     let text = "groups: [{name: g, limit: 2, rules: [{alert: High, expr: level > 5}]}]";
     let file = RuleFile::parse("rules.yml", text).unwrap();
     let _manager = RuleManager::builder().file(file).start(&engine, &history).unwrap();
-    ["a", "b", "c", "d", "e"].into_iter().for_each(|i| levels.at([i]).set(9.0));
+    for i in ["a", "b", "c", "d", "e"] {
+        levels.at([i]).set(9.0);
+    }
     engine.refresh();
     let page = page_of(&engine);
     assert!(page.contains("\ntachometer_rule_left_out_alerts 3\n"), "{page}");
@@ -101,7 +105,9 @@ groups:
         all.map(|(_, rule, _)| rule.to_owned()).collect::<Vec<_>>()
     };
     let mut run = |seconds: std::ops::Range<i64>, source: &Memory| {
-        seconds.for_each(|second| drop(rules.evaluate(second * 1_000, source)));
+        for second in seconds {
+            rules.evaluate(second * 1_000, source);
+        }
         firing(&rules)
     };
     assert_eq!(run(0..20, &source(6.0, false)), ["High", "Other"]);
@@ -123,7 +129,9 @@ fn errors(from: i64, by: f64) -> Memory {
 fn after_a_restart_alerts_keep_firing_until_there_is_enough_data() {
     let text = "groups: [{name: g, rules: [{alert: Errors, expr: 'rate(errors_total[2m]) > 5'}, {alert: Some, expr: 'errors_total > 100'}]}]";
     let mut before = rules(text);
-    (0..300).for_each(|second| drop(before.evaluate(second * 1_000, &errors(0, 9.0))));
+    for second in 0..300 {
+        before.evaluate(second * 1_000, &errors(0, 9.0));
+    }
     assert_eq!(before.count(Firing), 4);
     let state = before.state(300_000);
     let resolved = |source: &Memory| {

@@ -156,7 +156,9 @@ fn recorded_samples_are_kept_for_the_retention_period() {
     .unwrap();
     let mut rules = Rules::new([file], settings);
     let history = history();
-    (0..100).for_each(|second| drop(rules.evaluate(second * 1_000, &history)));
+    for second in 0..100 {
+        rules.evaluate(second * 1_000, &history);
+    }
     let source = rules.source(&history);
     let answer = Query::parse("count_over_time(r[1h])").unwrap().instant(
         &source,

@@ -171,14 +171,18 @@ fn an_engine_that_stops_taking_snapshots_is_detected() {
     let stale = Recipe::stale_data("Stale", "height", Duration::from_secs(10));
     let file = RuleFile::of_recipes("stale.yml", "stale", &[stale]).unwrap();
     let mut lab = Lab::new(&registry, file);
-    (0..100).for_each(|second| {
+    for second in 0..100 {
         height.set(f64::from(second));
         lab.step();
-    });
+    }
     assert_eq!(lab.incidents, []);
     // The alert keeps firing beyond the lookback period.
-    (0..600).for_each(|_| lab.step_without_snapshot());
+    for _ in 0..600 {
+        lab.step_without_snapshot();
+    }
     assert_eq!(lab.incident("Stale", ""), (110, None));
-    (0..10).for_each(|_| lab.step());
+    for _ in 0..10 {
+        lab.step();
+    }
     assert_eq!(lab.incident("Stale", ""), (110, Some(701)));
 }

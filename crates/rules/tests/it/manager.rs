@@ -113,7 +113,9 @@ fn evaluation_time_advances_when_the_wall_clock_steps_back() {
     let _manager = host.start(RuleManager::builder().file(file(HIGH)));
     host.step(6.0);
     host.clock.set_wall(Duration::from_secs(START - 1_000));
-    (0..3).for_each(|_| host.step(6.0));
+    for _ in 0..3 {
+        host.step(6.0);
+    }
     let seen = host.seen.take();
     assert_eq!(seen.last(), Some(&(4, "Held".to_owned(), Firing)), "{seen:?}");
 }
@@ -211,7 +213,9 @@ fn an_observer_panic_is_counted_and_the_other_observers_are_called() {
         .observer(seen.clone())
         .start(&engine, &history)
         .unwrap();
-    (0..3).for_each(|_| drop(engine.refresh()));
+    for _ in 0..3 {
+        engine.refresh();
+    }
     assert_eq!(seen.take().len(), 2);
     let now = engine.refresh();
     let counter = |name: &str| now.counter(name).unwrap();
@@ -235,7 +239,9 @@ fn reloading_keeps_the_alerts_of_retained_rules_and_ends_the_others() {
     let host = Host::new();
     let both = "groups:\n- name: g\n  rules:\n  - {alert: Kept, expr: level > 5, for: 2s, labels: {s: a}}\n  - {alert: Gone, expr: level > 5}\n  - {alert: Waits, expr: level > 5, for: 1h}\n  - {record: gone, expr: level}\n  - {record: kept, expr: level}\n";
     let manager = host.start(RuleManager::builder().file(file(both)));
-    (0..3).for_each(|_| host.step(6.0));
+    for _ in 0..3 {
+        host.step(6.0);
+    }
     host.seen.take();
     // `Kept` has a new threshold and position, but is still the same rule.
     manager.replace([file(

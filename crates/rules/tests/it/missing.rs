@@ -7,9 +7,12 @@ use test_support::by_hand_with;
 use test_support::promql::memory::Memory;
 
 fn file(rules: &[(&str, &str)]) -> RuleFile {
-    let rules = rules.iter().map(|(name, expr)| match name.contains(':') {
-        true => serde_json::json!({"record": name, "expr": expr}),
-        false => serde_json::json!({"alert": name, "expr": expr}),
+    let rules = rules.iter().map(|(name, expr)| {
+        if name.contains(':') {
+            serde_json::json!({"record": name, "expr": expr})
+        } else {
+            serde_json::json!({"alert": name, "expr": expr})
+        }
     });
     let rules: Vec<_> = rules.collect();
     let file = serde_json::json!({"groups": [{"name": "g", "rules": rules}]});
@@ -55,7 +58,9 @@ fn a_misspelt_metric_is_reported_with_the_closest_name() {
     );
     let before = memory(&["commits_total", "requests_total"]);
     let memory = memory(&["commits_total", "requests_total", "late_total"]);
-    (0..10).for_each(|second| drop(rules.evaluate(second * 1_000, &before)));
+    for second in 0..10 {
+        rules.evaluate(second * 1_000, &before);
+    }
     let misspelt = "there is no metric comits_total so far, the nearest is commits_total";
     let two = format!("there is no metric nowhere_at_all so far; {misspelt}");
     let late = "there is no metric late_total so far";
@@ -67,7 +72,9 @@ fn a_misspelt_metric_is_reported_with_the_closest_name() {
     assert!(found[2].1.starts_with(late), "{found:?}");
     // A note is not a failure, and is cleared when the metric appears.
     assert!(rules.status().all(|(_, _, all)| all.iter().all(|status| status.failures == 0)));
-    (10..26).for_each(|second| drop(rules.evaluate(second * 1_000, &memory)));
+    for second in 10..26 {
+        rules.evaluate(second * 1_000, &memory);
+    }
     assert!(!notes(&rules).iter().any(|(rule, _)| *rule == "Late"));
     // A rule is checked again if its expression changes.
     rules.replace([file(&[("There", "comits_total > 5"), ("Misspelt", "commits_total > 5")])]);

@@ -169,7 +169,9 @@ fn faults_fire_and_resolve() {
 fn a_node_without_series_is_detected() {
     let mut rules =
         Rules::new([RuleFile::parse("raft.yml", RAFT_RULES).unwrap()], RuleSettings::default());
-    (0..=10).for_each(|second| drop(rules.evaluate(second * 1_000, &Memory::default())));
+    for second in 0..=10 {
+        rules.evaluate(second * 1_000, &Memory::default());
+    }
     let firing: Vec<_> = rules.alerts().map(|(_, rule, alert)| (rule, alert.state)).collect();
     assert_eq!(firing, [("RaftDataAbsent", AlertState::Firing)]);
 }

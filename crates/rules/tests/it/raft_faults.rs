@@ -1,12 +1,12 @@
-//! The shipped Raft rules on injected faults, through the catalogue's handles, an engine and its
-//! history. One process has a group for each fault, and one healthy group.
+//! The shipped rules for Raft on injected faults, through the catalogue's own handles, an engine and its history. One process
+//! has a replica of a group for each fault, and of one without.
 
 use crate::lab::Lab;
 use tachometer::Registry;
 use tachometer::catalogue::raft::{Outcome, PeerMetrics, RaftMetrics, Rpc, RpcError};
 use tachometer::rules::{RAFT_RULES, RuleFile};
 
-/// The seconds during which the faults are injected.
+/// When the faults are there, in seconds.
 const FAULT: std::ops::Range<i64> = 120..220;
 
 struct Replica {
@@ -21,7 +21,7 @@ impl Replica {
         Replica { fault, peer: raft.peer("2"), raft }
     }
 
-    /// Simulates a second of work, including the replica's fault during [`FAULT`].
+    /// A second of work, with the replica's fault if it is time for it.
     fn work(&self, second: i64) {
         let Replica { fault, raft, peer } = self;
         let is = |name: &str| *fault == name && FAULT.contains(&second);
@@ -68,8 +68,7 @@ fn each_fault_fires_its_alert_and_no_other() {
     let (begin, end) = (FAULT.start + 1, FAULT.end + 1);
     let expected = [
         ("RaftNoLeader", "group=leader", begin + 5..=begin + 5, end..=end),
-        // It fires after the first election and three changes ten seconds apart, and resolves as
-        // the last ones leave the five-minute window.
+        // The first election and three changes, one each ten seconds; the last ones leave the five minutes.
         ("RaftLeaderFlapping", "group=flapping", begin + 20..=begin + 20, end + 255..=end + 285),
         ("RaftFollowerLag", "follower=2,group=lag_seconds", begin + 10..=begin + 10, end..=end),
         (
@@ -78,11 +77,10 @@ fn each_fault_fires_its_alert_and_no_other() {
             begin + 10..=begin + 10,
             end..=end,
         ),
-        // The 15 s window must have no change, and `for` adds 10 s.
+        // No change within 15 s, then 10 s more.
         ("RaftCommitsStalled", "group=stalled", begin + 24..=begin + 26, end..=end + 1),
         ("RaftCommitLatencyHigh", "group=latency", begin + 30..=begin + 33, end + 57..=end + 61),
-        // Errors reach 5% of a minute's calls after 11 s, and `for` adds 15 s. It resolves when
-        // calls stop failing.
+        // One in twenty of a minute: 11 s; then 15 s more. It ends when none fails any more.
         ("RaftRpcErrors", "group=errors,peer=2", begin + 23..=begin + 30, end + 2..=end + 4),
     ];
     lab.check(&expected);
@@ -90,7 +88,7 @@ fn each_fault_fires_its_alert_and_no_other() {
 }
 
 #[test]
-fn a_stuck_engine_is_detected() {
+fn an_engine_that_is_stuck_is_noticed() {
     let registry = Registry::new();
     let replica = Replica::new(&registry, "none");
     let mut lab = Lab::new(&registry, rules());
@@ -102,13 +100,13 @@ fn a_stuck_engine_is_detected() {
     };
     work(&mut lab, 60);
     assert_eq!(lab.incidents, []);
-    // After the five-minute lookback, there is no sample left to be stale.
+    // After the look-back of five minutes, there is no sample to be old.
     (0..400).for_each(|_| lab.step_without_snapshot());
     assert_eq!(lab.incident("RaftDataStale", "group=none"), (71, Some(360)));
     assert_eq!(lab.incident("RaftDataAbsent", ""), (370, None));
     work(&mut lab, 5);
     assert_eq!(lab.incident("RaftDataAbsent", ""), (370, Some(461)));
-    // Meanwhile the other rules see the last values, in which commits appear stalled.
+    // Meanwhile the other rules speak of what was last seen: the commits that stood still.
     let others = lab.incidents.iter().filter(|i| !i.rule.starts_with("RaftData"));
     let others: Vec<_> = others.map(|i| i.rule.as_str()).collect();
     assert!(others.iter().all(|rule| *rule == "RaftCommitsStalled"), "{:#?}", lab.incidents);

@@ -43,7 +43,8 @@ fn shipped_rules_stay_valid_and_are_adapted_only_once() {
     }
 }
 
-/// Returns the alerts that fire in ten minutes of a busy Raft node that is sampled every `interval` seconds until `end`.
+/// Returns the alerts that fire in ten minutes of a busy Raft node that is sampled every `interval`
+/// seconds until `end`.
 fn fired(file: RuleFile, interval: i64, end: i64) -> BTreeSet<String> {
     let series = |value: &dyn Fn(i64) -> f64| -> Vec<_> {
         (0..=end / interval).map(|nth| (nth * interval * 1_000, value(nth))).collect()

@@ -50,7 +50,9 @@ impl Model {
         let by = if before > most { (most << 20) / before } else { 1 << 20 };
         let scaled =
             |count: u64| ((u128::from(count) * u128::from(by * VALUE_WEIGHT)) >> 20) as u64;
-        seen.iter_mut().for_each(|count| *count = scaled(*count));
+        for count in &mut seen {
+            *count = scaled(*count);
+        }
         let mut model = Model {
             precision,
             weights: vec![0; seen.len()],

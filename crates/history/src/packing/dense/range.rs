@@ -192,7 +192,9 @@ pub(crate) struct RangeReader<'a> {
 impl<'a> RangeReader<'a> {
     pub(crate) fn new(bytes: &'a [u8]) -> Self {
         let mut reader = RangeReader { bytes, at: 0, range: u32::MAX, code: 0 };
-        (0..4).for_each(|_| reader.next());
+        for _ in 0..4 {
+            reader.next();
+        }
         reader
     }
 

@@ -1,6 +1,6 @@
 //! Queries and windows across an upgrade that changes a metric's type, unit or precision.
 
-use crate::log::stand::{Folder, START, seconds};
+use crate::log::fixture::{Folder, START, seconds};
 use tachometer::query::{Answer, Query, Sample, Settings};
 use tachometer::{Engine, History, ManualClock, Precision, Registry, Unit};
 use test_support::by_hand_with;
@@ -11,9 +11,10 @@ fn version(folder: &Folder, second: u64, is_next: bool) -> (History, Engine) {
     let (registry, clock) = (Registry::new(), ManualClock::at(seconds(START + second)));
     let engine = by_hand_with(&registry, &clock);
     let history = History::builder().directory(folder.log()).start(&engine).unwrap();
-    let (precision, unit, value) = match is_next {
-        false => (Precision::Two, Unit::Seconds, 2),
-        true => (Precision::Three, Unit::Nanoseconds, 2_000_000_000),
+    let (precision, unit, value) = if is_next {
+        (Precision::Three, Unit::Nanoseconds, 2_000_000_000)
+    } else {
+        (Precision::Two, Unit::Seconds, 2)
     };
     let gauge = (!is_next).then(|| registry.gauge("kind", "K.").unwrap());
     let counter = is_next.then(|| registry.counter("kind", "K.").unwrap());
@@ -25,9 +26,15 @@ fn version(folder: &Folder, second: u64, is_next: bool) -> (History, Engine) {
     let retyped = is_next.then(|| registry.histogram("turned", "T.").unwrap());
     let number = (!is_next).then(|| registry.gauge("turned", "T.").unwrap());
     for at in 1..=20 {
-        gauge.iter().chain(&number).for_each(|one| one.set(f64::from(at)));
-        counter.iter().for_each(|one| one.inc());
-        retyped.iter().for_each(|one| one.record(7));
+        for one in gauge.iter().chain(&number) {
+            one.set(f64::from(at));
+        }
+        if let Some(one) = &counter {
+            one.inc();
+        }
+        if let Some(one) = &retyped {
+            one.record(7);
+        }
         help.inc();
         precise.record(1_000);
         same.record(1_000);

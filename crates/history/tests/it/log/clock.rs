@@ -1,7 +1,7 @@
 //! Clock jumps, suspended machines, and restarts with a different clock: rows are retained, and the
 //! latest row is at the current time.
 
-use crate::log::stand::{Folder, Run, START, builder, points, seconds};
+use crate::log::fixture::{Folder, Run, START, builder, points, seconds};
 use tachometer::History;
 use test_support::loopback::PATIENCE;
 
@@ -62,20 +62,20 @@ fn rows_with_future_timestamps_are_kept_and_do_not_hide_new_rows() {
     let at = |seconds: std::ops::RangeInclusive<u64>, first: u64| {
         seconds.map(move |second| (second, 10.0 * (second - first) as f64))
     };
-    let (history, _life) = run(100, 20);
+    let (history, _run) = run(100, 20);
     let known: Vec<_> = at(1..=50, 0).chain(at(98..=100, 97)).chain(at(101..=120, 100)).collect();
     assert_eq!(points(&history, "level"), known);
     assert_eq!(history.kept(), Some((seconds(START + 1), seconds(START + 120))));
     assert_eq!(counted(&history, 20), 210);
     assert_eq!(counted(&history, 1_000), 50 * 51 / 2 + 6 + 210);
-    drop((history, _life));
+    drop((history, _run));
     // The next process sees the same rows, and so does one whose clock has passed them all.
-    let (history, _life) = run(130, 10);
+    let (history, _run) = run(130, 10);
     assert!(history.damage().is_empty());
     assert_eq!(counted(&history, 10), 55);
     assert_eq!(counted(&history, 1_000), 50 * 51 / 2 + 6 + 210 + 55);
-    drop((history, _life));
-    let (history, _life) = run(2 * DAYS, 10);
+    drop((history, _run));
+    let (history, _run) = run(2 * DAYS, 10);
     assert_eq!(history.kept().unwrap().1, seconds(START + 2 * DAYS + 10));
     assert_eq!(counted(&history, 3 * DAYS), 50 * 51 / 2 + 6 + 210 + 55 + 55);
 }

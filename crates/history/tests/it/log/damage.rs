@@ -1,7 +1,7 @@
 //! Truncated, corrupted, renamed and partly lost logs: all returned data is correct, and the damage
 //! is reported.
 
-use crate::log::stand::{Folder, Run, START, TIERS, builder, flush, points, seconds, segments};
+use crate::log::fixture::{Folder, Run, START, TIERS, builder, flush, points, seconds, segments};
 use std::path::PathBuf;
 use tachometer::History;
 use test_support::random::Random;
@@ -57,8 +57,8 @@ fn check(history: &History, what: &str) -> Vec<u64> {
             history.between(name, &[], from, to).unwrap()
         };
         let (from, to) = (expected_values(pair[0]).0 as u64, expected_values(pair[1]).0 as u64);
-        let same_life = pair[0] / 60 == pair[1] / 60;
-        let increase = if same_life { to - from } else { to };
+        let same_run = pair[0] / 60 == pair[1] / 60;
+        let increase = if same_run { to - from } else { to };
         assert_eq!(between("work_total").increase().unwrap(), increase, "{what}: {pair:?}");
         assert_eq!(between("size").count().unwrap(), increase, "{what}: sizes of {pair:?}");
     }

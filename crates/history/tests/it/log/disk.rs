@@ -1,6 +1,6 @@
 //! The disk size limit, and full disks.
 
-use crate::log::stand::{Folder, Run, builder, flush, points, seconds, segments};
+use crate::log::fixture::{Folder, Run, builder, flush, points, seconds, segments};
 use tachometer::limits::MIN_HISTORY_DISK_BYTES;
 use tachometer::{Gauge, History, ManualClock, Registry};
 use tachometer_engine::runtime::EngineExt as _;
@@ -12,7 +12,7 @@ use test_support::random::Random;
 fn the_size_limit_holds_and_the_coarsest_tier_is_deleted_first() {
     let folder = Folder::new();
     let registry = Registry::new();
-    let clock = ManualClock::at(seconds(crate::log::stand::START));
+    let clock = ManualClock::at(seconds(crate::log::fixture::START));
     let engine = test_support::by_hand_with(&registry, &clock);
     let metric = |at: usize| registry.metric("level", "Level.").label("at", at.to_string());
     let levels: Vec<Gauge> = (0..100).map(|at| metric(at).gauge().unwrap()).collect();
@@ -25,7 +25,9 @@ fn the_size_limit_holds_and_the_coarsest_tier_is_deleted_first() {
     let mut random = Random::new(3);
     let disk = || segments(&folder.log()).iter().map(|one| one.1.len() as u64).sum::<u64>();
     for generation in 0..3_000 {
-        levels.iter().for_each(|one| one.set(f64::from_bits(random.next() >> 2)));
+        for one in &levels {
+            one.set(f64::from_bits(random.next() >> 2));
+        }
         clock.advance(seconds(1));
         engine.refresh();
         if generation % 50 == 0 {

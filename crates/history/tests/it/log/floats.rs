@@ -1,6 +1,7 @@
-//! Float counters and float histograms against a plain model, through resets, restarts and all tiers.
+//! Float counters and float histograms against a plain model, through resets, restarts and all
+//! tiers.
 
-use crate::log::stand::{Folder, START, seconds};
+use crate::log::fixture::{Folder, START, seconds};
 use std::collections::BTreeMap;
 use tachometer::query::{Answer, MatchOp, Matcher, Query, Settings, Source as _, is_stale};
 use tachometer::{History, ManualClock, Registry};
@@ -16,7 +17,8 @@ const TIERS: [&[(u64, u64)]; 3] =
 /// The state of the series in one snapshot.
 #[derive(Clone, Debug, Default)]
 struct Row {
-    /// All values of the histogram since it started. The counter has their magnitudes, apart from NaN.
+    /// All values of the histogram since it started. The counter has their magnitudes, apart from
+    /// NaN.
     values: Vec<f64>,
     /// How many of them are new.
     added: usize,
@@ -52,7 +54,9 @@ fn run(seed: u64, first: u64, folder: &Folder, model: &mut Model) -> History {
         if is_removed {
             assert!(sizes.remove(&["x"]) && work.remove(&["x"]));
         }
-        row.iter_mut().for_each(|row| row.added = 0);
+        if let Some(row) = &mut row {
+            row.added = 0;
+        }
         // A window's first row is only its start, so it gets no values.
         for _ in 0..random.below(4) * u64::from(second > first + 2 && !is_removed) {
             let (value, row) = (random_value(&mut random, is_unusual), row.get_or_insert_default());
@@ -65,7 +69,8 @@ fn run(seed: u64, first: u64, folder: &Folder, model: &mut Model) -> History {
         clock.advance(seconds(1));
         let snapshot = engine.refresh();
         if let Some(row) = &mut row {
-            // The rounding of a total depends on the order of its additions, which is up to the engine.
+            // The rounding of a total depends on the order of its additions, which is up to the
+            // engine.
             row.sum = snapshot.histogram("size").unwrap().sum_exported();
             row.counter = snapshot.float_counter("work_total").unwrap();
             model.insert(second, row.clone());
@@ -244,7 +249,9 @@ fn samples_windows_and_rates_match_the_model() {
             }
             // Consecutive times use the cache of windows.
             let first = end.saturating_sub(fine.min(330)) + 22;
-            (first..=end).for_each(|to| check_rates(history, model, bounds, to));
+            for to in first..=end {
+                check_rates(history, model, bounds, to);
+            }
         };
         drop(run(seed, 0, &folder, &mut model));
         let history = run(seed, 530, &folder, &mut model);

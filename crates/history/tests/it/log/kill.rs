@@ -1,7 +1,7 @@
 //! Kills a writing process repeatedly, and checks that all flushed rows survive with the right
 //! values.
 
-use crate::log::stand::{Folder, START, flush, seconds};
+use crate::log::fixture::{Folder, START, flush, seconds};
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::{Path, PathBuf};
@@ -47,7 +47,9 @@ fn append(directory: &Path, run: u64) {
     for generation in 1.. {
         work.add(generation);
         size.record(generation);
-        levels.iter().enumerate().for_each(|(at, one)| one.set(level(at, generation)));
+        for (at, one) in levels.iter().enumerate() {
+            one.set(level(at, generation));
+        }
         clock.advance(seconds(1));
         engine.refresh();
         if random.below(4) == 0 {

@@ -1,6 +1,7 @@
-//! A history with little memory may drop data, but stays within its limit and returns only values that were recorded.
+//! A history with little memory may drop data, but stays within its limit and returns only values
+//! that were recorded.
 
-use crate::log::stand::{Folder, Run, START, builder, flush, seconds};
+use crate::log::fixture::{Folder, Run, START, builder, flush, seconds};
 use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
 use std::time::Duration;
@@ -12,7 +13,8 @@ use tachometer::{
 use test_support::by_hand_with;
 use test_support::loopback::PATIENCE;
 
-/// Returns the samples of each series of a metric, with times in seconds since [`START`]. A histogram's value is its count.
+/// Returns the samples of each series of a metric, with times in seconds since [`START`]. A
+/// histogram's value is its count.
 fn samples(history: &History, name: &str) -> Vec<(Labels, Vec<(u64, f64)>)> {
     let Some((from, to)) = history.kept() else { return Vec::new() };
     let mut all = Vec::new();
@@ -88,7 +90,9 @@ fn series_that_rules_record_stay_within_the_limit() {
     let mut run = Run::begin(0);
     let history = History::builder().max_bytes(LIMIT).start(&run.engine).unwrap();
     while history.bytes() < LIMIT / 8 * 7 {
-        (0..50).for_each(|at| run.size.record(history.bytes() as u64 * at));
+        for at in 0..50 {
+            run.size.record(history.bytes() as u64 * at);
+        }
         run.step();
     }
     let record = |at: usize| {
@@ -168,7 +172,8 @@ impl Model {
                 self.checked += points.len();
                 let published = self.of(name, labels.get("key"));
                 for (second, value) in points {
-                    // A row of the coarse tier has the last values of the series that ended in its step.
+                    // A row of the coarse tier has the last values of the series that ended in its
+                    // step.
                     let last = published.range(second - second % 5..=second).next_back();
                     let expected = last.map(|(_, one)| one.value as f64);
                     assert_eq!(Some(value), expected, "{context}: {labels} at {second}");

@@ -1,6 +1,6 @@
 //! The history's behaviour while its directory is loading or cannot be opened.
 
-use crate::log::stand::{Folder, Run, START, builder, points, seconds, segments};
+use crate::log::fixture::{Folder, Run, START, builder, points, seconds, segments};
 use std::time::Duration;
 use tachometer::limits::MAX_HISTORY_QUEUE_ROWS;
 use tachometer::query::{Labels, METRIC_NAME, Matcher, Sample, Source as _};
@@ -16,7 +16,9 @@ fn write_large_log(folder: &Folder) -> usize {
     let many: Vec<Counter> = (0..500).map(|at| metric(at).counter().unwrap()).collect();
     let history = builder(&folder.log()).start(&run.engine).unwrap();
     for _ in 0..3_000 {
-        many.iter().zip(1..).for_each(|(one, by)| one.add(by));
+        for (one, by) in many.iter().zip(1..) {
+            one.add(by);
+        }
         run.clock.advance(seconds(1));
         run.engine.refresh();
     }
@@ -60,7 +62,8 @@ fn startup_does_not_wait_for_loading_and_loaded_rows_come_first() {
     assert_eq!(seen(&history), (4_001..=4_010).collect::<Vec<_>>());
     drop((history, run));
 
-    // Neither the start nor a snapshot waits for the load. The load may win that race, but not every time.
+    // Neither the start nor a snapshot waits for the load. The load may win that race, but not
+    // every time.
     let mut began = 5_000;
     test_support::loopback::wait_until("a snapshot while the history is loading", || {
         began += 10;
@@ -166,7 +169,9 @@ fn a_disk_that_is_full_at_startup_is_used_once_it_has_space() {
         let error = history.sync(PATIENCE).unwrap_err().to_string();
         assert!(error.contains("free some space"), "{error}");
         assert!(history.persistence().unwrap().dropped_rows >= 10);
-        (0..fillers).for_each(|at| std::fs::remove_file(filler(at)).unwrap());
+        for at in 0..fillers {
+            std::fs::remove_file(filler(at)).unwrap();
+        }
         history.sync(PATIENCE).unwrap();
         run.steps(10);
         history.sync(PATIENCE).unwrap();

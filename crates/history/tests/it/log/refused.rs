@@ -1,6 +1,6 @@
 //! Directories that a history must reject, and the resulting errors.
 
-use crate::log::stand::{Folder, Run, builder, flush, segments};
+use crate::log::fixture::{Folder, Run, builder, flush, segments};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use tachometer::History;

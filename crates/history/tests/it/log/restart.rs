@@ -1,6 +1,6 @@
 //! The history continues across a restart of the process, apart from the gap.
 
-use crate::log::stand::{Folder, Run, START, builder, flush, points, seconds, segments};
+use crate::log::fixture::{Folder, Run, START, builder, flush, points, seconds, segments};
 use std::time::Duration;
 use tachometer::{History, Registry};
 use test_support::loopback::PATIENCE;
@@ -203,7 +203,8 @@ fn the_log_records_its_own_metrics() {
     assert!(now.gauge("tachometer_history_log_replay_seconds").is_ok());
 }
 
-/// Loading collects the gains of a histogram, and adds them to its column at a size limit and at the end of a block.
+/// Loading collects the gains of a histogram, and adds them to its column at a size limit and at
+/// the end of a block.
 #[test]
 fn a_busy_histogram_is_loaded_as_it_was_recorded() {
     let folder = Folder::new();
@@ -212,7 +213,9 @@ fn a_busy_histogram_is_loaded_as_it_was_recorded() {
     let history = builder().start(&run.engine).unwrap();
     let values = |second: u64| (0..second % 7 * 10).map(move |at| second * at * at % 100_003);
     for second in 1..=500 {
-        values(second).for_each(|value| run.size.record(value));
+        for value in values(second) {
+            run.size.record(value);
+        }
         run.step();
     }
     flush(&history);

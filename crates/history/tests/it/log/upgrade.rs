@@ -1,6 +1,6 @@
 //! A directory of format 1 continues with the kinds of series that format 2 adds.
 
-use crate::log::stand::{Folder, START, seconds, segments};
+use crate::log::fixture::{Folder, START, seconds, segments};
 use std::path::Path;
 use tachometer::query::{Answer, Query, Settings, Source as _};
 use tachometer::{History, ManualClock, Registry, SummarySettings};
@@ -51,7 +51,8 @@ fn next_version(folder: &Folder) -> History {
 
 fn check(history: &History) {
     assert!(history.damage().is_empty(), "{:?}", history.damage());
-    // The totals of one run. The range has seconds 21 to 40 of the first run, and all of the second.
+    // The totals of one run. The range has seconds 21 to 40 of the first run, and all of the
+    // second.
     for (name, series, total) in [
         ("orders_total", 1.0, 80.0),
         ("busy_seconds_total", 1.0, 5.0),
@@ -121,7 +122,8 @@ fn a_format_1_window_includes_the_first_fractional_increment() {
 
 #[test]
 fn the_mean_of_a_summary_is_correct_from_its_first_value() {
-    // As in Prometheus, a sum that falls is extrapolated beyond its zero, by half a sample interval.
+    // As in Prometheus, a sum that falls is extrapolated beyond its zero, by half a sample
+    // interval.
     for (value, seconds_asked, tolerance) in [(30.0, [10, 30], 1e-9), (-30.0, [25, 30], 1.0)] {
         let (folder, registry) = (Folder::new(), Registry::new());
         let clock = ManualClock::at(seconds(START));

@@ -33,7 +33,9 @@ fn classic_histogram_series_match_the_scrape_response() {
         clock.advance(Duration::from_secs(1));
         waits.at(["a"]).record(second * 1_000_000);
         waits.at(["b"]).record(1_000);
-        (0..second).for_each(|n| sizes.record(n * n * n));
+        for n in 0..second {
+            sizes.record(n * n * n);
+        }
         let samples = page::parse(&page_of(&engine));
         if second % 20 > 0 {
             continue;

@@ -120,7 +120,8 @@ impl Fixture {
             Event::Wall(by) => {
                 let wall = self.clock.now().unix.as_millis() as u64;
                 let wall = Duration::from_millis(wall.saturating_add_signed(by));
-                // Beyond `CLOCK_SLEW`, the engine steps back and readers see shifted times, which this model lacks.
+                // Beyond `CLOCK_SLEW`, the engine steps back and readers see shifted times, which
+                // this model lacks.
                 let time = self.process().engine.snapshot().unix_time();
                 self.clock
                     .set_wall(wall.max(time.max(Duration::from_millis(START)) - CLOCK_SLEW / 2));

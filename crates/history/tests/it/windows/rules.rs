@@ -167,7 +167,9 @@ fn the_history_records_its_own_metrics() {
     let wait =
         registry.metric("wait_seconds", "Wait.").unit(Unit::Nanoseconds).histogram().unwrap();
     for at in 0..3_000u64 {
-        (0..10).for_each(|more| wait.record((at * 10 + more) * 1_000_003));
+        for more in 0..10 {
+            wait.record((at * 10 + more) * 1_000_003);
+        }
         engine.refresh();
         assert!(history.bytes() <= 80 << 10);
     }
@@ -190,7 +192,9 @@ fn series_beyond_the_memory_limit_are_refused() {
     let history = History::builder().tier(seconds(1), seconds(60)).max_bytes(64 << 10);
     let history = history.start(&fixture.engine).unwrap();
     for at in 0..1_000u32 {
-        many.iter().for_each(|one| one.set(f64::from(at)));
+        for one in &many {
+            one.set(f64::from(at));
+        }
         fixture.step(seconds(1));
         assert!(history.bytes() <= 64 << 10);
     }

@@ -1,4 +1,5 @@
-//! A histogram's window is updated from its previous evaluation, which must give the same result as reading all of its rows.
+//! A histogram's window is updated from its previous evaluation, which must give the same result as
+//! reading all of its rows.
 
 use std::time::Duration;
 use tachometer::query::{Context, Query, Settings};
@@ -16,7 +17,9 @@ fn a_sliding_window_equals_one_that_is_read_in_full() {
     // This spans several blocks. Buckets empty and refill, and at times the whole window is empty.
     for second in 1..=800 {
         let count = if second % 200 > 160 { 0 } else { second % 4 };
-        (0..count).for_each(|index| sizes.record((second * 37 + index) % 90 + second / 100 * 50));
+        for index in 0..count {
+            sizes.record((second * 37 + index) % 90 + second / 100 * 50);
+        }
         clock.advance(Duration::from_secs(1));
         engine.refresh();
         let now_ms = (start + second) as i64 * 1_000;
@@ -37,7 +40,9 @@ fn a_quantile_of_rates_does_not_hold_all_of_their_buckets() {
     let sizes = registry.metric("sizes", "Sizes.").histogram().unwrap();
     let history = History::builder().start(&engine).unwrap();
     for second in 0..300 {
-        (0..200).for_each(|index| sizes.record(index * index + second));
+        for index in 0..200 {
+            sizes.record(index * index + second);
+        }
         clock.advance(Duration::from_secs(1));
         engine.refresh();
     }

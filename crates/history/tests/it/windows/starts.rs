@@ -1,4 +1,5 @@
-//! The first increments of a series count for `rate` and `increase` if the series is known to have started at zero.
+//! The first increments of a series count for `rate` and `increase` if the series is known to have
+//! started at zero.
 
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
@@ -34,7 +35,8 @@ impl Fixture {
         }
     }
 
-    /// The only value of a query now, rounded to six digits. An instant and a range query must agree on it.
+    /// The only value of a query now, rounded to six digits. An instant and a range query must
+    /// agree on it.
     fn evaluate(&self, history: &History, text: &str) -> Option<f64> {
         let (query, settings) = (Query::parse(text).unwrap(), Settings::default());
         let now = self.clock.now().unix.as_millis() as i64;
@@ -89,7 +91,9 @@ fn a_new_histogram_counts_in_both_forms() {
     let sizes = fixture.registry.metric("size", "Sizes.").family::<Histogram, 1>(["kind"]).unwrap();
     let history = fixture.history();
     fixture.run(5);
-    [10, 30].into_iter().for_each(|size| sizes.at(["a"]).record(size));
+    for size in [10, 30] {
+        sizes.at(["a"]).record(size);
+    }
     for seconds in [1, 20] {
         fixture.run(seconds);
         let evaluate = |query| fixture.evaluate(&history, query);
@@ -146,7 +150,9 @@ fn a_histogram_with_exact_bounds_counts_from_zero() {
         fixture.registry.metric("size", "Sizes.").float_histogram_family(&["kind"], &[1.0, 5.0]);
     let (sizes, history) = (sizes.unwrap(), fixture.history());
     fixture.run(5);
-    [0.5, 3.0].into_iter().for_each(|size| sizes.at(&["a"]).record(size));
+    for size in [0.5, 3.0] {
+        sizes.at(&["a"]).record(size);
+    }
     for seconds in [1, 20] {
         fixture.run(seconds);
         let evaluate = |query| fixture.evaluate(&history, query);
@@ -220,7 +226,9 @@ fn a_negative_value_does_not_restart_a_histogram() {
     let fixture = Fixture::new();
     let history = fixture.history();
     let size = fixture.registry.metric("size", "Sizes.").float_histogram(&[1.0, 5.0]).unwrap();
-    (0..100).for_each(|_| size.record(2.0));
+    for _ in 0..100 {
+        size.record(2.0);
+    }
     fixture.run(100);
     size.record(-1.0);
     fixture.run(30);

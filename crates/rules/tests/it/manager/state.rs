@@ -33,7 +33,9 @@ fn alerts_and_silences_survive_a_restart() {
     assert_eq!((found.restored.alerts, &found.damaged), (0, &None));
     manager.silence(silence("Held", START + 100)).unwrap();
     assert!(manager.silence(silence("", START)).is_err(), "the silence would cover every alert");
-    (0..2).for_each(|_| host.step(6.0));
+    for _ in 0..2 {
+        host.step(6.0);
+    }
     // Copying the file while the manager runs simulates a kill.
     let copy = place("copy");
     std::fs::copy(&path, &copy).unwrap();
@@ -144,7 +146,9 @@ fn a_second_process_leaves_the_state_to_its_owner_and_takes_it_over_later() {
         let manager = host.start(RuleManager::builder().file(file(HIGH)).state_file(path));
         let trouble = manager.state_trouble().unwrap();
         manager.silence(silence("AtOnce", START + 100)).unwrap();
-        (0..3).for_each(|_| host.step(6.0));
+        for _ in 0..3 {
+            host.step(6.0);
+        }
         return println!("state error: {trouble}");
     }
     let path = place("owned");
@@ -167,7 +171,9 @@ fn a_second_process_leaves_the_state_to_its_owner_and_takes_it_over_later() {
     );
     second.silence(silence("AtOnce", START + 100)).unwrap();
     drop(first);
-    (0..2).for_each(|_| host.step(6.0));
+    for _ in 0..2 {
+        host.step(6.0);
+    }
     assert_eq!(second.state_trouble(), None);
     let silenced = second.read(|rules| {
         let all =
@@ -184,7 +190,9 @@ fn a_state_file_with_a_byte_order_mark_is_restored() {
     let host = Host::new();
     let manager = host.start(builder());
     manager.silence(silence("Held", START + 100)).unwrap();
-    (0..2).for_each(|_| host.step(6.0));
+    for _ in 0..2 {
+        host.step(6.0);
+    }
     drop(manager);
     let text = std::fs::read_to_string(&path).unwrap();
     std::fs::write(&path, format!("\u{feff}{}\r\n", text.trim_end())).unwrap();

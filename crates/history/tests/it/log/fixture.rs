@@ -95,7 +95,9 @@ impl Run {
     }
 
     pub fn steps(&mut self, many: u64) {
-        (0..many).for_each(|_| self.step());
+        for _ in 0..many {
+            self.step();
+        }
     }
 }
 

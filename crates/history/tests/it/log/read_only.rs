@@ -1,7 +1,7 @@
 //! Opening a directory read-only does not affect its writer, whether that is running, dead or
 //! panicking.
 
-use crate::log::stand::{Folder, Run, builder, flush, points, seconds, segments};
+use crate::log::fixture::{Folder, Run, builder, flush, points, seconds, segments};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tachometer::query::{Query, Settings};
@@ -20,7 +20,9 @@ fn work(history: &History) -> u64 {
 fn a_running_process_can_be_read_without_changing_its_files() {
     let (folder, mut run) = (Folder::new(), Run::begin(0));
     let history = History::builder().directory(folder.log()).start(&run.engine).unwrap();
-    (0..300).for_each(|_| run.step());
+    for _ in 0..300 {
+        run.step();
+    }
     flush(&history);
     let before = segments(&folder.log());
     let seen = open(&folder.log());
@@ -46,12 +48,16 @@ fn a_running_process_can_be_read_without_changing_its_files() {
 fn a_record_truncated_by_a_kill_is_not_reported_as_damage() {
     let (folder, mut run) = (Folder::new(), Run::begin(0));
     let history = builder(&folder.log()).start(&run.engine).unwrap();
-    (0..18).for_each(|_| run.step());
+    for _ in 0..18 {
+        run.step();
+    }
     drop(history);
     // Truncate the last row of each tier.
     let cut = |(path, bytes): (PathBuf, Vec<u8>)| (path, bytes[..bytes.len() - 3].to_vec());
     let torn: Vec<_> = segments(&folder.log()).into_iter().map(cut).collect();
-    torn.iter().for_each(|(path, bytes)| std::fs::write(path, bytes).unwrap());
+    for (path, bytes) in &torn {
+        std::fs::write(path, bytes).unwrap();
+    }
     let seen = open(&folder.log());
     assert_eq!((work(&seen), seen.damage().len()), ((1..18).sum(), 0));
     assert_eq!(segments(&folder.log()), torn, "the files are unchanged");
@@ -96,7 +102,9 @@ fn an_opened_history_keeps_its_memory_limit() {
     for at in 0..40 {
         let wide = run.engine.registry().metric("wide", "W.").label("at", at.to_string());
         let wide = wide.histogram().unwrap();
-        (0..40).for_each(|power| wide.record(1 << power));
+        for power in 0..40 {
+            wide.record(1 << power);
+        }
     }
     let history = builder(&folder.log()).start(&run.engine).unwrap();
     run.steps(20);

@@ -5,7 +5,7 @@
 
 use super::Damage;
 use super::format::{self, HEADER, Header, HeaderError};
-use super::reading::{Opened, SegmentReader, load_segments};
+use super::reading::{LoadReport, SegmentReader, load_segments};
 use crate::store::Store;
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -29,13 +29,13 @@ fn invalid_directory(path: &Path, reason: &str) -> Error {
 }
 
 /// Loads a directory into a new store, with the tiers that it was written with.
-pub(crate) fn look(
+pub(crate) fn load_read_only(
     path: &Path,
     max_bytes: usize,
     progress: &mut dyn FnMut(u64, u64),
-) -> Result<(Store, Opened), Error> {
+) -> Result<(Store, LoadReport), Error> {
     let began = Instant::now();
-    let (mut paths, mut segments, mut opened) = (Vec::new(), Vec::new(), Opened::default());
+    let (mut paths, mut segments, mut opened) = (Vec::new(), Vec::new(), LoadReport::default());
     for entry in std::fs::read_dir(path).map_err(|error| io_error(path, &error))? {
         let entry = entry.map_err(|error| io_error(path, &error))?;
         if format::number_of(&entry.file_name().to_string_lossy()).is_none() {
