@@ -1,8 +1,8 @@
 //! Stores the series of each snapshot in memory and on disk.
 //!
-//! Applications use `tachometer::history`, which has the overview. It does not re-export these items:
-//! `rules` is for `tachometer-rules`, [`check`] for `tachometer-config`, and [`own_declarations`] for
-//! the reference of metrics. [`formats`] is for tests and fuzz targets.
+//! Applications use `tachometer::history`, which has the overview. It does not re-export these
+//! items: `rules` is for `tachometer-rules`, [`check`] for `tachometer-config`, and
+//! [`own_declarations`] for the reference of metrics. [`formats`] is for tests and fuzz targets.
 //!
 //! # Data flow
 //!
@@ -27,11 +27,11 @@ mod conditions;
 mod explicit;
 pub mod formats;
 mod held;
-mod last;
 mod limits;
 mod log;
 mod own;
 mod packing;
+mod panic_hook;
 #[cfg(feature = "promql")]
 mod promql;
 mod reading;
@@ -80,9 +80,10 @@ struct SharedStore {
     /// `None` if no engine adds to it.
     conditions: Option<Conditions>,
     log: OnceLock<OnDisk>,
-    /// Whether the engine has a manual clock, and can therefore take snapshots faster than they are written.
+    /// Whether the engine has a manual clock, and can therefore take snapshots faster than they are
+    /// written.
     is_manual: bool,
-    /// What it may keep, and how often it takes a generation.
+    /// The history's share of the memory budget. `pace` limits how often it stores a snapshot.
     claim: Claim,
     pace: Pace,
 }
@@ -90,9 +91,9 @@ struct SharedStore {
 impl Subscriber for SharedStore {
     fn published(&self, snapshot: &Snapshot) {
         self.pace.want();
-        // A generation that is left out is in the next one; but series that end with it would not be.
-        let is_left_out = || self.held.lock().layout.id == snapshot.columns().layout.id;
-        if !self.pace.wait().is_zero() && is_left_out() {
+        // A skipped snapshot is included in the next one, except for series that end with it.
+        let is_skipped = || self.held.lock().layout.id == snapshot.columns().layout.id;
+        if !self.pace.wait().is_zero() && is_skipped() {
             return;
         }
         if let Some(log) = self.log.get().filter(|_| self.is_manual) {
@@ -112,7 +113,9 @@ impl Subscriber for SharedStore {
         self.own.appended(&store, before, (log.clone(), self.held.opened.get()), began.elapsed());
         let status = Status::of(&store);
         drop(store);
-        self.conditions.iter().for_each(|conditions| conditions.report(status, log.as_ref()));
+        if let Some(conditions) = &self.conditions {
+            conditions.report(status, log.as_ref());
+        }
     }
 
     fn finish(&self, limit: Duration) {
@@ -125,8 +128,8 @@ impl Subscriber for SharedStore {
 }
 
 impl History {
-    /// One that no engine adds to.
-    fn at_rest(store: Store, claim: Claim) -> History {
+    /// Creates a history that is not attached to an engine.
+    fn detached(store: Store, claim: Claim) -> History {
         let (held, own) = (Arc::new(Held::new(store)), OwnMetrics::default());
         let (log, pace) = (OnceLock::new(), Pace::new(Work::History));
         let shared =
@@ -171,7 +174,7 @@ impl History {
         self.read(name, labels, millis(from), millis(to))
     }
 
-    /// The store with its past, if the reader waits for it.
+    /// Locks the store, after waiting for it to load unless the current query opts out.
     fn store(&self) -> MutexGuard<'_, Store> {
         #[cfg(feature = "promql")]
         if self.loaded(Duration::ZERO).is_err() && tachometer_query::current::skips_waiting() {
@@ -202,7 +205,7 @@ impl History {
         let store = self.store();
         let rows = store.rows(after, to);
         let named = || {
-            // Series of one metric share its definition, and most stand side by side.
+            // The series of one metric share its definition, and most of them are adjacent.
             let mut last: Option<(*const Definition, bool)> = None;
             store.series.iter().flatten().filter(move |series| {
                 let definition = &series.key.definition;
@@ -212,10 +215,11 @@ impl History {
                 is
             })
         };
-        let carries = |series: &&store::series::Series| has_labels(&series.key.labels, labels);
+        let has_wanted_labels =
+            |series: &&store::series::Series| has_labels(&series.key.labels, labels);
         let read = |series| Some((series, store.read(series, &rows)?));
-        let found: Vec<_> = named().filter(carries).filter_map(read).collect();
-        // With an upgrade a metric may have become another: then it is what it was last.
+        let found: Vec<_> = named().filter(has_wanted_labels).filter_map(read).collect();
+        // An upgrade may have changed the metric's definition. Use the most recent one.
         if let Some((last, _)) =
             found.iter().max_by_key(|(one, _)| (one.live, one.in_layout, one.seen))
         {
@@ -223,7 +227,7 @@ impl History {
             return Ok(Window::new(last, rows, found.into_iter().map(|(_, one)| one).collect()));
         }
         let shown: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
-        let advice = match (named().next(), named().find(carries)) {
+        let advice = match (named().next(), named().find(has_wanted_labels)) {
             (_, Some(_)) => "the series has no samples in this window; use a longer window",
             (Some(_), None) => "the metric exists, but none of its series has these labels",
             _ => {

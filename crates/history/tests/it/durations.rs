@@ -1,4 +1,5 @@
-//! History follows a histogram of seconds across its first duration, which changes the unit of its snapshots.
+//! History follows a histogram of seconds across its first duration, which changes the unit of its
+//! snapshots.
 
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Sample, Settings};
@@ -6,8 +7,9 @@ use tachometer::{History, ManualClock, Registry};
 use test_support::by_hand_with;
 use test_support::loopback::PATIENCE;
 
-/// Records 3 s as an integer in each of `integers` generations, then 250 ms in each of eight. Returns the count and the sum in
-/// seconds of a window over all of that, and the latest sum that PromQL sees.
+/// Records 3 s as an integer in each of `integers` snapshots, then 250 ms in each of eight. Returns
+/// the count and the sum in seconds of a window over all of that, and the latest sum that PromQL
+/// sees.
 fn after(integers: u64) -> (u64, f64, f64) {
     let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_700_000_000)));
     let engine = by_hand_with(&registry, &clock);
@@ -46,7 +48,7 @@ fn durations_are_stored_with_their_fractions() {
     assert_eq!(after(0), (8, 2.0, 2.0));
 }
 
-/// The generation that changes the unit is the base of the later ones: windows leave out what it added.
+/// The snapshot that changes the unit is the baseline for later ones, so windows omit its increase.
 #[test]
 fn earlier_integers_are_not_counted_twice() {
     assert_eq!(after(4), (4 + 7, 12.0 + 1.75, 12.0 + 2.0));
@@ -64,7 +66,9 @@ fn stored_durations_keep_their_length_after_a_restart() {
         let history = History::builder().directory(&folder).start(&engine).unwrap();
         history.loaded(PATIENCE).unwrap();
         for _ in 0..10 {
-            waits.iter().filter(|_| records).for_each(|wait| wait.record_duration(quarter));
+            for wait in waits.iter().filter(|_| records) {
+                wait.record_duration(quarter);
+            }
             clock.advance(Duration::from_secs(1));
             engine.refresh();
         }

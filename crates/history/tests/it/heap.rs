@@ -1,7 +1,7 @@
-//! A query leaves the application's heap to the application's allocator.
+//! Checks that a query does not discard heap memory behind the back of the application's allocator.
 //!
-//! The functions below replace the C library's for this test binary. They count the calls that Rust code makes, not those inside
-//! the C library.
+//! The functions below replace the C library's for this test binary. They count the calls that Rust
+//! code makes, not those inside the C library.
 #![cfg(all(target_os = "linux", target_env = "gnu"))]
 
 use std::ffi::{c_int, c_void};
@@ -23,7 +23,7 @@ unsafe extern "C" fn madvise(at: *mut c_void, bytes: usize, advice: c_int) -> c_
     if [libc::MADV_DONTNEED, libc::MADV_FREE].contains(&advice) {
         DISCARDS.fetch_add(1, Relaxed);
     }
-    // SAFETY: the call that the caller asked for.
+    // SAFETY: this forwards the caller's arguments unchanged.
     unsafe { libc::syscall(libc::SYS_madvise, at, bytes, advice) as c_int }
 }
 
@@ -33,7 +33,8 @@ extern "C" fn malloc_trim(_pad: usize) -> c_int {
     0
 }
 
-/// The kernel rounds the length of `madvise` up to its page size, so advice on a heap block can zero the next block.
+/// The kernel rounds the length of `madvise` up to its page size, so advice on a heap block can
+/// zero the next block.
 #[test]
 fn a_large_query_discards_no_heap_memory() {
     own_process(|| {

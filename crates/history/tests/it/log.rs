@@ -1,4 +1,4 @@
-//! The history on disk: restarts, kills, damage, disks that are full, and directories that it must not take.
+//! The history on disk: restarts, kills, damage, full disks, and directories that it must reject.
 
 #![cfg(target_os = "linux")]
 
@@ -6,12 +6,12 @@ mod changed;
 mod clock;
 mod damage;
 mod disk;
+mod fixture;
 mod floats;
 mod kill;
 mod limited;
-mod looking;
 mod opening;
+mod read_only;
 mod refused;
 mod restart;
-mod stand;
 mod upgrade;

@@ -1,6 +1,6 @@
-//! Disks: their bound, and when they are full.
+//! The disk size limit, and full disks.
 
-use crate::log::stand::{Folder, Life, builder, flush, points, seconds, segments};
+use crate::log::fixture::{Folder, Run, builder, flush, points, seconds, segments};
 use tachometer::limits::MIN_HISTORY_DISK_BYTES;
 use tachometer::{Gauge, History, ManualClock, Registry};
 use tachometer_engine::runtime::EngineExt as _;
@@ -9,10 +9,10 @@ use test_support::process::{limit_files, own_process};
 use test_support::random::Random;
 
 #[test]
-fn the_bound_holds_and_the_coarsest_goes_first() {
+fn the_size_limit_holds_and_the_coarsest_tier_is_deleted_first() {
     let folder = Folder::new();
     let registry = Registry::new();
-    let clock = ManualClock::at(seconds(crate::log::stand::START));
+    let clock = ManualClock::at(seconds(crate::log::fixture::START));
     let engine = test_support::by_hand_with(&registry, &clock);
     let metric = |at: usize| registry.metric("level", "Level.").label("at", at.to_string());
     let levels: Vec<Gauge> = (0..100).map(|at| metric(at).gauge().unwrap()).collect();
@@ -25,7 +25,9 @@ fn the_bound_holds_and_the_coarsest_goes_first() {
     let mut random = Random::new(3);
     let disk = || segments(&folder.log()).iter().map(|one| one.1.len() as u64).sum::<u64>();
     for generation in 0..3_000 {
-        levels.iter().for_each(|one| one.set(f64::from_bits(random.next() >> 2)));
+        for one in &levels {
+            one.set(f64::from_bits(random.next() >> 2));
+        }
         clock.advance(seconds(1));
         engine.refresh();
         if generation % 50 == 0 {
@@ -54,7 +56,7 @@ fn the_bound_holds_and_the_coarsest_goes_first() {
 }
 
 #[test]
-fn a_row_that_has_no_room_is_said_to_have_none() {
+fn a_row_larger_than_the_size_limit_is_reported() {
     let folder = Folder::new();
     let registry = Registry::new();
     let engine = test_support::by_hand(&registry);
@@ -69,49 +71,53 @@ fn a_row_that_has_no_room_is_said_to_have_none() {
     let error = history.flush(PATIENCE).unwrap_err().to_string();
     assert!(error.contains("disk_bytes") && error.contains("raise disk_bytes"), "{error}");
     assert_eq!(history.persistence().unwrap().dropped_rows, 1);
-    assert_eq!(history.series(), 3_000, "in memory it is there");
+    assert_eq!(history.series(), 3_000, "the series are still in memory");
 }
 
 #[test]
-fn a_disk_that_refuses_does_not_stop_it() {
+fn the_history_survives_write_errors() {
     own_process(|| {
         let folder = Folder::new();
-        let mut life = Life::begin(0);
-        let history = builder(&folder.log()).start(&life.engine).unwrap();
-        life.steps(12);
+        let mut run = Run::begin(0);
+        let history = builder(&folder.log()).start(&run.engine).unwrap();
+        run.steps(12);
         history.sync(PATIENCE).unwrap();
         let sound = segments(&folder.log());
-        // In the middle of a row.
+        // Make the write fail in the middle of a row.
         limit_files(sound.iter().map(|one| one.1.len()).max().unwrap() as libc::rlim_t + 7);
-        life.steps(2);
+        run.steps(2);
         let error = history.flush(PATIENCE).unwrap_err().to_string();
         assert!(error.contains("cannot write to"), "{error}");
         limit_files(0);
-        life.steps(5);
+        run.steps(5);
         let _ = history.flush(PATIENCE);
         let full = history.persistence().unwrap();
         assert!(full.dropped_rows >= 5 && full.errors >= 1 && full.failing.is_some(), "{full:?}");
-        assert_eq!(points(&history, "work_total").len(), 19, "in memory it goes on");
-        let problems = life.engine.handle().degradations();
+        assert_eq!(points(&history, "work_total").len(), 19, "rows are still stored in memory");
+        let problems = run.engine.handle().degradations();
         assert!(problems.iter().any(|one| one.what.contains("cannot write to")), "{problems:?}");
         limit_files(libc::RLIM_INFINITY);
         wait_until("a row that is written again", || {
-            life.step();
+            run.step();
             let _ = history.flush(PATIENCE);
             history.persistence().unwrap().failing.is_none()
         });
-        life.steps(10);
+        run.steps(10);
         flush(&history);
         wait_until("the problem has ended", || {
-            life.step();
+            run.step();
             flush(&history);
-            life.engine.handle().degradations().is_empty()
+            run.engine.handle().degradations().is_empty()
         });
         let known = points(&history, "work_total");
         drop(history);
-        let again = Life::begin(100_000);
+        let again = Run::begin(100_000);
         let history = builder(&folder.log()).start(&again.engine).unwrap();
-        assert!(history.damage().is_empty(), "what was torn was cut off: {:?}", history.damage());
+        assert!(
+            history.damage().is_empty(),
+            "the partial row was truncated: {:?}",
+            history.damage()
+        );
         let kept = points(&history, "work_total");
         assert!(kept.len() < known.len() && kept.iter().all(|point| known.contains(point)));
         assert_eq!(kept.last(), known.last());

@@ -1,0 +1,69 @@
+//! Writes a final snapshot on panic, so that recent updates reach the disk before the process can
+//! end.
+//!
+//! The first history with a directory installs a process-wide panic hook, which also calls the
+//! previous hook. The panicking thread may be in the middle of an update, or hold a lock that a
+//! snapshot needs. Another thread therefore takes the snapshot, and the hook waits for at most
+//! [`WRITE_TIMEOUT`]. A program that catches panics takes at most one extra snapshot per second.
+
+use crate::SharedStore;
+use std::panic;
+use std::sync::mpsc;
+use std::sync::{Arc, Mutex, Once, PoisonError, TryLockError, Weak};
+use std::thread;
+use std::time::{Duration, Instant};
+use tachometer_engine::runtime::EngineHandle;
+
+/// The longest that a panicking thread waits.
+const WRITE_TIMEOUT: Duration = Duration::from_millis(250);
+/// The minimum time between two snapshots caused by panics.
+const MIN_INTERVAL: Duration = Duration::from_secs(1);
+
+type Watched = (EngineHandle, Weak<SharedStore>);
+
+static WATCHED: Mutex<Vec<Watched>> = Mutex::new(Vec::new());
+
+/// Registers `history` to receive a final snapshot of `engine` on panic.
+pub(crate) fn watch(engine: EngineHandle, history: &Arc<SharedStore>) {
+    static HOOK: Once = Once::new();
+    HOOK.call_once(|| {
+        let previous_hook = panic::take_hook();
+        panic::set_hook(Box::new(move |info| {
+            write();
+            previous_hook(info);
+        }));
+    });
+    let mut watched = WATCHED.lock().unwrap_or_else(PoisonError::into_inner);
+    watched.retain(|(_, history)| history.strong_count() > 0);
+    watched.push((engine, Arc::downgrade(history)));
+}
+
+fn write() {
+    static LAST: Mutex<Option<Instant>> = Mutex::new(None);
+    let watched = match WATCHED.try_lock() {
+        Ok(watched) => watched.clone(),
+        Err(TryLockError::Poisoned(watched)) => watched.into_inner().clone(),
+        Err(TryLockError::WouldBlock) => return,
+    };
+    // If another thread holds the lock, that thread writes the snapshot.
+    let Ok(mut last) = LAST.try_lock() else { return };
+    if last.is_some_and(|last| last.elapsed() < MIN_INTERVAL) {
+        return;
+    }
+    *last = Some(Instant::now());
+    drop(last);
+    let (done, is_done) = mpsc::channel::<()>();
+    let writer = move || {
+        for (engine, history) in watched {
+            let Some(history) = history.upgrade() else { continue };
+            engine.refresh();
+            if let Some(log) = history.log.get() {
+                log.queue.wait(false, WRITE_TIMEOUT);
+            }
+        }
+        drop(done);
+    };
+    if thread::Builder::new().name("tachometer-panic".to_owned()).spawn(writer).is_ok() {
+        let _ = is_done.recv_timeout(WRITE_TIMEOUT);
+    }
+}
