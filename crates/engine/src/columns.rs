@@ -13,6 +13,7 @@
 
 pub use crate::sums::{LabelSums, SumOver};
 pub use tachometer_kernel::histogram::{Cells, Extremes};
+pub use tachometer_kernel::prefetch;
 pub use tachometer_model::definition::{
     add_scalars, explicit_definition, is_counter, is_cumulative, is_gauge, is_histogram,
     is_summary, precision_of, shape_of,

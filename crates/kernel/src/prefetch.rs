@@ -13,8 +13,14 @@ const LINE_BYTES: usize = 64;
 
 /// Requests the beginning of `items`.
 #[inline]
-pub(crate) fn slice<T>(items: &[T]) {
+pub fn slice<T>(items: &[T]) {
     bytes(items.as_ptr().cast(), size_of_val(items));
+}
+
+/// Requests `value`.
+#[inline]
+pub fn value<T>(value: &T) {
+    slice(std::slice::from_ref(value));
 }
 
 /// Requests a shared value and the reference counts before it.

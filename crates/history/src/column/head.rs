@@ -7,7 +7,7 @@ use crate::column::{ALLOCATION, Base, Origin, Runs};
 use crate::packing::pieces::Pieces;
 use crate::packing::plain;
 use std::sync::Arc;
-use tachometer_engine::columns::Gain;
+use tachometer_engine::columns::{Gain, prefetch};
 
 /// A column that grows: of the open block, or of one that has closed without the series having come to it.
 #[derive(Clone, Debug)]
@@ -171,11 +171,12 @@ impl Head {
         }
     }
 
-    /// Looks at where a histogram's next row goes.
-    pub(crate) fn touch(&self) -> u64 {
+    /// Requests the memory to which the next row is appended.
+    pub(crate) fn prefetch(&self) {
         match &self.body {
-            Open::Gains { rows, .. } => rows.last().copied().unwrap_or_default().into(),
-            _ => 0,
+            Open::Same(_) => {}
+            Open::Values(values) => values.prefetch(),
+            Open::Gains { rows, .. } => prefetch::slice(&rows[rows.len().saturating_sub(1)..]),
         }
     }
 

@@ -7,6 +7,7 @@ use crate::column::ALLOCATION;
 use crate::limits::HISTORY_STAGED_ROWS;
 use crate::packing::numbers;
 use std::sync::Arc;
+use tachometer_engine::columns::prefetch;
 use tachometer_limits::HISTORY_BLOCK_ROWS;
 
 /// The size of a piece's header, which has its number of values and its length.
@@ -83,6 +84,11 @@ impl Pieces {
         let mut last = Pieces::default();
         last.pack(&self.tail, floats);
         self.packed.iter().chain(&last.packed).copied().collect()
+    }
+
+    /// Requests the memory of the last piece.
+    pub(crate) fn prefetch(&self) {
+        prefetch::slice(&self.packed[self.last.0.into()..]);
     }
 
     pub(crate) fn len(&self) -> usize {

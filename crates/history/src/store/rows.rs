@@ -9,10 +9,9 @@ use crate::store::bound::Packing;
 use crate::store::series::Series;
 use crate::store::staged::State;
 use crate::store::tier::RowPlace;
-use crate::store::track::{Class, SizeChange, touch};
+use crate::store::track::{Class, SizeChange};
 use crate::store::{BATCH, Store};
-use std::hint::black_box;
-use tachometer_engine::columns::Gains;
+use tachometer_engine::columns::{Gains, HistogramExt as _, prefetch};
 
 /// The histograms of a coarser row are held if its rows are at least this many snapshots apart. If
 /// they cannot be held, nothing is packed in a snapshot with such a row.
@@ -62,12 +61,7 @@ impl Store {
             others.retain(|&id| !self.hold(tier, id));
         }
         for ids in others.chunks(BATCH) {
-            let is_precomputed = !precomputed.is_empty();
-            let touched = ids.iter().filter_map(|&id| self.get(id)).map(|series| {
-                let now = series.histogram.as_ref().map_or(0, |now| touch(now, is_precomputed));
-                series.tracks[tier].touch(is_precomputed) ^ now
-            });
-            black_box(touched.fold(0, |bits, some| bits ^ some));
+            self.prefetch(tier, ids.iter().copied(), precomputed.is_empty());
             for &id in ids {
                 self.push_series(tier, row, id, precomputed);
             }
@@ -164,8 +158,14 @@ impl Store {
     /// Completes the row that was started, and flushes the slots that are due.
     pub(crate) fn end_row(&mut self, tier: usize) {
         let staged = &self.tiers[tier].staged;
-        let row_bytes = size_of::<u64>() * staged.slots() * self.tiers.len();
-        let rows = self.max_bytes / STAGED_DIVISOR / row_bytes.max(1);
+        // The finest tier has the most rows, so it gains the most from flushing rarely.
+        let budget = self.max_bytes / STAGED_DIVISOR;
+        let budget = match (tier, self.tiers.len()) {
+            (_, 1) => budget,
+            (0, _) => budget / 4 * 3,
+            (_, tiers) => budget / 4 / (tiers - 1),
+        };
+        let rows = budget / (size_of::<u64>() * staged.slots()).max(1);
         let period = 1 << rows.clamp(MIN_STAGED_ROWS, HISTORY_STAGED_ROWS).ilog2();
         let staged = &mut self.tiers[tier].staged;
         staged.push();
@@ -176,9 +176,41 @@ impl Store {
                 self.flush(tier, slot);
             }
         } else {
-            for slot in staged.due() {
-                self.flush(tier, slot);
+            for slots in Vec::from_iter(staged.due()).chunks(BATCH) {
+                let staged = &self.tiers[tier].staged;
+                self.prefetch(tier, slots.iter().filter_map(|&slot| staged.owner(slot)), false);
+                for &slot in slots {
+                    self.flush(tier, slot);
+                }
             }
+        }
+    }
+
+    /// Requests the memory that adding rows to the series `ids` needs. Each pass follows one more
+    /// pointer, so that the cache misses of all series overlap.
+    fn prefetch(&self, tier: usize, ids: impl Iterator<Item = u32> + Clone, with_buckets: bool) {
+        for id in ids.clone() {
+            prefetch::value(&self.series[id as usize]);
+        }
+        let all = ids.filter_map(|id| self.get(id));
+        for series in all.clone() {
+            prefetch::value(&series.tracks[tier]);
+        }
+        for series in all.clone() {
+            series.tracks[tier].head.prefetch();
+        }
+        let histograms = all.flat_map(|one| one.histogram.iter().chain(&one.tracks[tier].mark));
+        for histogram in histograms.clone() {
+            prefetch::shared(histogram);
+        }
+        for histogram in histograms.clone() {
+            prefetch::slice(histogram.explicit().map_or(&[], |explicit| explicit.cumulative()));
+            if with_buckets {
+                histogram.counts().prefetch();
+            }
+        }
+        for histogram in histograms.filter(|_| with_buckets) {
+            histogram.counts().prefetch_buckets();
         }
     }
 

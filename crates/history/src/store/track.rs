@@ -281,13 +281,6 @@ impl Track {
         origin
     }
 
-    /// Prefetches the memory for appending a histogram's next row and, unless its gain is
-    /// `precomputed`, for comparing it. The result is meaningless.
-    pub(crate) fn touch(&self, precomputed: bool) -> u64 {
-        let mark = self.mark.as_ref().map_or(0, |mark| touch(mark, precomputed));
-        self.head.touch() ^ mark
-    }
-
     /// Replaces the histogram of its last row, and returns the change in bytes.
     pub(crate) fn set_mark(&mut self, mark: Option<Arc<HistogramSnapshot>>) -> isize {
         let before = self.heap();
@@ -375,14 +368,4 @@ pub(super) fn lacking_end(tier: &Tier, class: Class, state: State) -> u64 {
         (Class::Histogram, State::Slot(_)) => tier.staged.end - 1,
         _ => tier.staged.end,
     }
-}
-
-/// Prefetches a histogram's buckets, or only its reference count if its gain is `precomputed`. The
-/// result is meaningless.
-pub(super) fn touch(histogram: &Arc<HistogramSnapshot>, precomputed: bool) -> u64 {
-    if !precomputed {
-        histogram.counts().prefetch();
-        histogram.counts().prefetch_buckets();
-    }
-    Arc::strong_count(histogram) as u64
 }

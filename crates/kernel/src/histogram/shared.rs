@@ -3,10 +3,10 @@
 use super::{Counts, Extremes, Shape};
 use crate::prefetch;
 use std::borrow::Cow;
+use std::fmt;
 use std::ops::Deref;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::{fmt, slice};
 
 /// The capacity of a log.
 const LOG_VALUES: usize = 64;
@@ -181,9 +181,9 @@ impl SharedCounts {
     #[inline]
     pub fn prefetch(&self) {
         prefetch::reference_counts(&self.inner);
-        prefetch::slice(slice::from_ref(&self.inner.counts));
+        prefetch::value(&self.inner.counts);
         if let Some(next) = self.inner.log.get(self.len) {
-            prefetch::slice(slice::from_ref(next));
+            prefetch::value(next);
         }
     }
 
