@@ -95,7 +95,7 @@ pub struct RunArgs {
     pub rate: Option<NonZeroU32>,
 
     /// How long to run, such as `30s` or `2m`. With --compare, the duration of each trial [default:
-    /// until Ctrl-C; 1s with --compare].
+    /// until Ctrl-C; 1s with --compare; 30s with --overhead].
     #[arg(long = "for", value_name = "DURATION", value_parser = duration, allow_hyphen_values = true)]
     pub duration: Option<Duration>,
 
@@ -129,6 +129,12 @@ pub struct RunArgs {
     #[arg(value_parser = clap::value_parser!(u32).range(1..=500), allow_negative_numbers = true)]
     pub rounds: Option<u32>,
 
+    /// Measure the CPU time that the hooks and the engine add to each operation, by profiling one
+    /// run. A control run without metrics follows, and takes half as long. Metrics are only served
+    /// if --listen is given. Requires Linux.
+    #[arg(long, conflicts_with_all = ["no_metrics", "compare", "rate"])]
+    pub overhead: bool,
+
     /// Print the summary as JSON.
     #[arg(long)]
     pub json: bool,
@@ -152,6 +158,7 @@ impl RunArgs {
             no_metrics: false,
             compare: true,
             rounds: Some(rounds),
+            overhead: false,
             json: false,
             workers: 2,
         }
@@ -166,7 +173,7 @@ pub struct RaftArgs {
     /// Number of Raft groups, each with a replica on all three nodes. With more than one, a group
     /// is removed and another is created every two seconds, and faults affect a node's replicas in
     /// all groups.
-    #[arg(long, value_name = "N", default_value_t = 1, conflicts_with = "compare")]
+    #[arg(long, value_name = "N", default_value_t = 1, conflicts_with_all = ["compare", "overhead"])]
     #[arg(value_parser = clap::value_parser!(u64).range(1..=groups::MAX_GROUPS), allow_negative_numbers = true)]
     pub groups: u64,
 
@@ -181,19 +188,19 @@ pub struct RaftArgs {
 
     /// Stop the leader at this interval (at least 2s) and restart it one second later.
     #[arg(long, value_name = "DURATION", value_parser = kill_interval, allow_hyphen_values = true)]
-    #[arg(conflicts_with = "compare")]
+    #[arg(conflicts_with_all = ["compare", "overhead"])]
     pub kill_leader_every: Option<Duration>,
 
     /// Repeatedly isolate a follower from its peers for this duration (at least 1s), then reconnect
     /// it for the same duration [default duration: 20s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "20s")]
-    #[arg(value_parser = isolation, conflicts_with = "compare")]
+    #[arg(value_parser = isolation, conflicts_with_all = ["compare", "overhead"])]
     pub isolate_follower: Option<Duration>,
 
     /// Take a Raft snapshot on every node at this interval, in addition to those triggered by log
     /// size.
     #[arg(long, value_name = "DURATION", value_parser = duration, allow_hyphen_values = true)]
-    #[arg(conflicts_with = "compare")]
+    #[arg(conflicts_with_all = ["compare", "overhead"])]
     pub snapshot_every: Option<Duration>,
 }
 
@@ -220,38 +227,38 @@ pub struct HotStuffArgs {
     /// Repeatedly stop a replica that the quorum does not need for this duration (2s to 1m), then
     /// run it for the same duration [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = trouble, conflicts_with = "compare")]
+    #[arg(value_parser = trouble, conflicts_with_all = ["compare", "overhead"])]
     pub stop_replica: Option<Duration>,
 
     /// Like --stop-replica, but disconnect the replica from the network and keep it running
     /// [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = trouble, conflicts_with_all = ["compare", "stop_replica"])]
+    #[arg(value_parser = trouble, conflicts_with_all = ["compare", "overhead", "stop_replica"])]
     pub isolate_replica: Option<Duration>,
 
     /// Make a replica vote for blocks that were never proposed and fill its own blocks with
     /// duplicate transactions. The fault alternates on and off for this duration (2s to 1m)
     /// [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = trouble, conflicts_with = "compare")]
+    #[arg(value_parser = trouble, conflicts_with_all = ["compare", "overhead"])]
     pub byzantine_replica: Option<Duration>,
 
     /// Simulate a nearly full disk on one replica. The fault alternates on and off for this
     /// duration (2s to 1m) [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = trouble, conflicts_with = "compare")]
+    #[arg(value_parser = trouble, conflicts_with_all = ["compare", "overhead"])]
     pub crowd_storage: Option<Duration>,
 
     /// Drop a quorum-critical replica's outgoing messages, so that no block commits. The fault
     /// alternates on and off for this duration (2s to 1m) [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = trouble, conflicts_with_all = ["compare", "stop_replica", "isolate_replica"])]
+    #[arg(value_parser = trouble, conflicts_with_all = ["compare", "overhead", "stop_replica", "isolate_replica"])]
     pub halt_commits: Option<Duration>,
 
     /// Delay all messages between replicas enough for views to time out. The fault alternates on
     /// and off for this duration (2s to 1m) [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = trouble, conflicts_with = "compare")]
+    #[arg(value_parser = trouble, conflicts_with_all = ["compare", "overhead"])]
     pub slow_network: Option<Duration>,
 }
 
@@ -353,6 +360,11 @@ mod tests {
             "tacho --compare --isolate-follower",
             "tacho --listen nowhere",
             "tacho --compare --no-metrics",
+            "tacho --overhead --compare",
+            "tacho --overhead --no-metrics",
+            "tacho --overhead --rate 100",
+            "tacho --overhead --groups 5",
+            "tacho hotstuff --overhead --halt-commits",
             "tacho --rounds 2",
             "tacho --compare --rounds 0",
             "tacho --workers 0",

@@ -11,7 +11,8 @@ use crate::soak::report::Verdict;
 use crate::soak::{self, SoakArgs};
 use crate::system::{Flags as _, System};
 use crate::{
-    artifact, bench, compare, fleet, generate, hotstuff, open, query, raft, run, terminal, top,
+    artifact, bench, compare, fleet, generate, hotstuff, open, overhead, query, raft, run,
+    terminal, top,
 };
 
 /// Runs one subcommand.
@@ -48,12 +49,14 @@ fn soak(args: &SoakArgs) -> anyhow::Result<()> {
     }
 }
 
-/// Runs a system, or compares it with and without metrics.
+/// Runs a system, or measures the cost of its metrics.
 fn drive<S: System>(args: &S::Args) -> anyhow::Result<()> {
     let flags = args.run();
     let runtime = run::runtime(flags.workers)?;
     if flags.compare {
         print(&runtime.block_on(compare::compare::<S>(args))?, flags.json)
+    } else if flags.overhead {
+        print(&runtime.block_on(overhead::measure::<S>(args))?, flags.json)
     } else {
         print(&runtime.block_on(run::run::<S>(args))?, flags.json)
     }

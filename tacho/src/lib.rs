@@ -1,14 +1,15 @@
 //! `tacho` runs a real Raft or HotStuff cluster under load and monitors it with `tachometer`.
 //!
 //! `cli` parses the command line and `command` dispatches it. The `raft` and `hotstuff` commands
-//! use `run` or `compare` on a `system`; the clusters themselves are in the `tacho-clusters` crate.
-//! `monitor` holds the engine that measures a run, and `report` summarizes its last snapshot.
+//! use `run`, `compare` or `overhead` on a `system`; the clusters themselves are in the
+//! `tacho-clusters` crate. `monitor` holds the engine that measures a run, and `report`
+//! summarizes its last snapshot.
 //!
 //! `soak` runs a long workload, and `artifact` shows its results. `bench` measures the engine
 //! alone. `query` and `top` inspect a running process, `open` serves a persisted history, and
 //! `fleet` scrapes many processes. `generate` writes files for Grafana and Prometheus.
 
-pub use tacho_clusters::{clock, hotstuff, load, processor, raft, timeline};
+pub use tacho_clusters::{clock, cpu_time, hotstuff, load, profiler, raft, timeline};
 
 pub mod access;
 pub mod alerts;
@@ -25,6 +26,7 @@ pub mod live;
 pub mod monitor;
 pub mod open;
 mod output;
+pub mod overhead;
 pub mod query;
 pub mod report;
 pub mod run;
@@ -35,3 +37,4 @@ pub mod system;
 pub mod terminal;
 pub mod text;
 pub mod top;
+mod usage;

@@ -11,13 +11,10 @@ use tachometer::{Listener, Registry, Snapshot};
 
 use crate::alerts::Alerts;
 use crate::listen::{self, Listen};
-use crate::processor::threads_time;
 use crate::report::{self, Row};
 use crate::settings::{self, Shipped};
 use crate::summary::{Distribution, Fact};
-
-/// The name of the engine's thread, and the prefix of its components' thread names.
-pub const AGGREGATOR: &str = "tachometer";
+use crate::usage::engine_time;
 
 /// The engine of a run, with its history, rules and listener.
 #[derive(Debug)]
@@ -102,8 +99,7 @@ impl Monitor {
 
     /// Stops the engine and summarizes the histograms in `rows`. Recording must have finished.
     pub fn finish(self, rows: &[Row]) -> Measured {
-        let processor = threads_time(|name| name == AGGREGATOR);
-        let cost = Cost { processor, wall: self.started.elapsed() };
+        let cost = Cost { cpu_time: engine_time(), wall: self.started.elapsed() };
         let running = self.running;
         running.stop();
         let last = running.engine().stop();
@@ -120,11 +116,11 @@ impl Monitor {
     }
 }
 
-/// The time used by the engine's thread.
+/// The time used by the threads of the engine and its components.
 #[derive(Clone, Copy, Debug)]
 pub struct Cost {
-    /// Its CPU time, if the operating system reports it.
-    pub processor: Option<Duration>,
-    /// How long it ran.
+    /// Their CPU time, if the operating system reports it.
+    pub cpu_time: Option<Duration>,
+    /// How long they ran.
     pub wall: Duration,
 }

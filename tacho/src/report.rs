@@ -1,5 +1,6 @@
 //! Builds the figures of a run's summary from its last snapshot.
 
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 use tachometer::notify::HandlerStatus;
@@ -33,6 +34,7 @@ pub fn distribution(
     let quantile = |q| found.quantile(q);
     Some(Distribution {
         name: title.to_owned(),
+        one_in: NonZeroU32::MIN,
         unit: found.unit(),
         count: found.count(),
         p50: quantile(0.5)?,
@@ -123,15 +125,17 @@ fn values(last: &Snapshot) -> u64 {
     last.series().map(|series| count(series.value)).sum()
 }
 
-/// Formats the share of one core that the engine's thread used. Without CPU times from the
-/// operating system, it uses the time spent taking snapshots.
+/// Formats the share of one core that the engine and its components used. Without CPU times from
+/// the operating system, only the time spent taking snapshots is known.
 fn cpu_share(last: &Snapshot, cost: Cost) -> String {
-    let generations = || {
-        let found = last.histogram("tachometer_generation_seconds");
-        found.map_or(0.0, |found| found.sum_exported())
+    let (seconds, scope) = match cost.cpu_time {
+        Some(time) => (time.as_secs_f64(), ""),
+        None => {
+            let found = last.histogram("tachometer_generation_seconds");
+            (found.map_or(0.0, |found| found.sum_exported()), ", snapshots only")
+        }
     };
-    let seconds = cost.processor.map_or_else(generations, |time| time.as_secs_f64());
-    format!("{:.3} % of one core", 100.0 * seconds / cost.wall.as_secs_f64())
+    format!("{:.3} % of one core{scope}", 100.0 * seconds / cost.wall.as_secs_f64())
 }
 
 /// Formats a value in a readable form for its unit.

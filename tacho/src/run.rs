@@ -72,7 +72,14 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
         bail!("no {operation} was acknowledged in {duration:.1?}; increase --for");
     }
     collect_alerts(monitor.as_ref(), &timeline);
-    let measured = monitor.map(|monitor| monitor.finish(S::WORDS.rows)).unwrap_or_default();
+    let mut measured = monitor.map(|monitor| monitor.finish(S::WORDS.rows)).unwrap_or_default();
+    let sampled = S::sampled(config.recording.sample_every);
+    for row in &mut measured.distributions {
+        if let Some(latency) = sampled.iter().find(|latency| latency.row == Some(row.name.as_str()))
+        {
+            row.one_in = latency.one_in;
+        }
+    }
     let (events, events_not_kept) = (timeline.since(0), timeline.not_kept());
     Ok(Summary {
         metrics,

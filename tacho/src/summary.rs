@@ -19,6 +19,8 @@ use crate::timeline::{Moment, as_seconds};
 #[derive(Clone, Debug, PartialEq)]
 pub struct Distribution {
     pub name: String,
+    /// One operation in this many is timed, and counts as this many.
+    pub one_in: NonZeroU32,
     pub unit: Unit,
     pub count: u64,
     pub p50: u64,
@@ -34,6 +36,7 @@ impl Distribution {
         match self.name.as_str() {
             "commands a commit" => "commands per commit",
             "transactions a block" => "transactions per block",
+            name if self.one_in == NonZeroU32::MIN => name.trim_end_matches(", sampled"),
             name => name,
         }
     }
@@ -45,6 +48,7 @@ impl Serialize for Distribution {
         let value = |value| value as f64 / self.unit.divisor() as f64;
         let mut map = serializer.serialize_map(None)?;
         map.serialize_entry("name", &self.name)?;
+        map.serialize_entry("one_in", &self.one_in)?;
         map.serialize_entry("unit", self.unit.suffix().unwrap_or("count"))?;
         map.serialize_entry("count", &self.count)?;
         let values = [self.p50, self.p90, self.p99, self.p999, self.max];
@@ -202,6 +206,7 @@ mod tests {
         let totals = Totals { acknowledged: 1_234_567, failed: 0, retried: 12 };
         let row = Distribution {
             name: "proposal to commit".to_owned(),
+            one_in: NonZeroU32::MIN,
             unit: Unit::Nanoseconds,
             count: 1_234_000,
             p50: 101_000,
@@ -253,6 +258,15 @@ events
         assert!(summary.to_string().contains("commands per commit"), "{summary}");
         let json = serde_json::to_value(summary).unwrap();
         assert_eq!(json["distributions"][0]["name"], "commands a commit");
+    }
+
+    #[test]
+    fn only_sampled_rows_are_titled_as_sampled() {
+        let mut summary = summary();
+        summary.distributions[0].name = "apply, sampled".to_owned();
+        assert!(!summary.to_string().contains("sampled"), "{summary}");
+        summary.distributions[0].one_in = NonZeroU32::new(32).unwrap();
+        assert!(summary.to_string().contains("apply, sampled"), "{summary}");
     }
 
     #[test]

@@ -17,6 +17,7 @@ impl Stamp {
     /// The current moment.
     #[inline]
     pub fn now() -> Stamp {
+        crate::profiler::count_clock_read();
         Stamp(tachometer::Stamp::now().to_bits().max(1))
     }
 

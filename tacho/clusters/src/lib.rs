@@ -5,8 +5,9 @@
 
 pub mod clock;
 pub mod course;
+pub mod cpu_time;
 pub mod hotstuff;
 pub mod load;
-pub mod processor;
+pub mod profiler;
 pub mod raft;
 pub mod timeline;

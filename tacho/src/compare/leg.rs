@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use super::Round;
-use crate::monitor::AGGREGATOR;
-use crate::processor::{process_time, restless_time, threads_time, worked_time};
 use crate::text::rate;
+use crate::usage::CpuTime;
 
 /// The result of one leg.
 #[derive(Clone, Copy, Debug)]
@@ -68,42 +67,6 @@ pub struct Piece {
     pub done: u64,
     pub took: Duration,
     pub used: CpuTime,
-}
-
-/// CPU time.
-#[derive(Clone, Copy, Debug)]
-pub struct CpuTime {
-    pub process: Duration,
-    /// The time of busy-polling threads, and the part of it that was useful work.
-    polling: Duration,
-    useful_polling: Duration,
-    engine: Option<Duration>,
-}
-
-impl CpuTime {
-    pub fn so_far() -> Self {
-        Self {
-            process: process_time(),
-            polling: restless_time(),
-            useful_polling: worked_time(),
-            engine: threads_time(|name| name.starts_with(AGGREGATOR)),
-        }
-    }
-
-    pub fn since(self, before: Self) -> Self {
-        let engine = self.engine.zip(before.engine);
-        Self {
-            process: self.process.saturating_sub(before.process),
-            polling: self.polling.saturating_sub(before.polling),
-            useful_polling: self.useful_polling.saturating_sub(before.useful_polling),
-            engine: engine.map(|(now, then)| now.saturating_sub(then)),
-        }
-    }
-
-    /// The CPU time of the process, excluding busy polling.
-    fn needed(self) -> Duration {
-        (self.process + self.useful_polling).saturating_sub(self.polling)
-    }
 }
 
 #[cfg(test)]

@@ -15,16 +15,17 @@ use tachometer::config::{Config, ProcessConfig};
 use tachometer::rules::RuleFile;
 
 use super::Round;
-use super::leg::{self, CpuTime, Leg, Piece};
+use super::leg::{self, Leg, Piece};
 use crate::alerts;
+use crate::cpu_time::process_time;
 use crate::listen::Listen;
 use crate::load::Load;
 use crate::monitor::Monitor;
-use crate::processor::process_time;
 use crate::run::{End, Requests};
 use crate::settings;
 use crate::system::{Flags, System};
 use crate::text::grouped;
+use crate::usage::CpuTime;
 
 /// The default number of rounds and duration of a leg.
 const ROUNDS: u32 = 40;
@@ -147,7 +148,8 @@ impl<'a, S: System> Legs<'a, S> {
     /// Starts a cluster, measures its legs and stops it. Returns `None` if interrupted.
     async fn run_cluster(&mut self, schedule: Schedule) -> anyhow::Result<Option<[Leg; 4]>> {
         let monitor = (schedule == INSTRUMENTED).then(|| self.monitor()).transpose()?;
-        let (system, load) = self.start(monitor.as_ref().map(Monitor::registry)).await?;
+        let registry = monitor.as_ref().map(Monitor::registry);
+        let (system, load) = start_warm::<S>(self.args, registry, self.sample_every()).await?;
         let legs = self.measure_legs(schedule, &system, &load).await;
         system.pause(false);
         load.stop().await;
@@ -215,18 +217,6 @@ impl<'a, S: System> Legs<'a, S> {
         Ok(monitor)
     }
 
-    async fn start(&self, registry: Option<&Registry>) -> anyhow::Result<(S, Load)> {
-        let system = S::start(self.args, registry, self.sample_every()).await?;
-        let flags = self.args.run();
-        let load = Load::paced(&system, flags.clients, flags.rate);
-        let began = Instant::now();
-        while load.totals().acknowledged == 0 && began.elapsed() < FIRST_RESPONSE_TIMEOUT {
-            tokio::time::sleep(POLL_INTERVAL).await;
-        }
-        tokio::time::sleep(WARM_UP).await;
-        Ok((system, load))
-    }
-
     /// Returns whether the clients send at a fixed rate.
     fn is_paced(&self) -> bool {
         self.args.run().rate.is_some()
@@ -255,6 +245,23 @@ impl<'a, S: System> Legs<'a, S> {
         let (took, used) = (began.elapsed(), CpuTime::so_far().since(before));
         (end == End::Over).then_some(Piece { done, took, used })
     }
+}
+
+/// Starts a cluster and its load, and returns once they have warmed up.
+pub(crate) async fn start_warm<S: System>(
+    args: &S::Args,
+    registry: Option<&Registry>,
+    sample_every: NonZeroU32,
+) -> anyhow::Result<(S, Load)> {
+    let system = S::start(args, registry, sample_every).await?;
+    let flags = args.run();
+    let load = Load::paced(&system, flags.clients, flags.rate);
+    let began = Instant::now();
+    while load.totals().acknowledged == 0 && began.elapsed() < FIRST_RESPONSE_TIMEOUT {
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    tokio::time::sleep(WARM_UP).await;
+    Ok((system, load))
 }
 
 /// Waits for the end of a burst of responses. A block acknowledges many clients at once, so a leg

@@ -20,6 +20,7 @@ use serde::Serialize;
 
 pub use self::cost::{Cost, Round, Stated};
 pub use self::legs::Stalled;
+pub(crate) use self::legs::start_warm;
 use self::legs::{Legs, Rounds};
 pub use self::profile::Build;
 use crate::summary::Setup;

@@ -15,6 +15,9 @@ use crate::report::Row;
 use crate::summary::Setup;
 use crate::text::grouped;
 
+/// The name of the only row whose latency is sampled.
+const STORE_READ: &str = "read from the store, sampled";
+
 /// The rows of the summary, in display order.
 const ROWS: &[Row] = &[
     ("client, end to end", "hotstuff_end_to_end_duration_seconds", &[]),
@@ -28,7 +31,7 @@ const ROWS: &[Row] = &[
     ("message to a peer", "hotstuff_peer_latency_seconds", &[]),
     ("applying a block", "hotstuff_state_transition_duration_seconds", &[]),
     ("write to the store", "hotstuff_storage_batch_duration_seconds", &[]),
-    ("read from the store, sampled", "hotstuff_storage_read_duration_seconds", &[]),
+    (STORE_READ, "hotstuff_storage_read_duration_seconds", &[]),
 ];
 
 impl Flags for HotStuffArgs {
@@ -66,9 +69,9 @@ impl System for Cluster {
 
     fn sampled(_: NonZeroU32) -> Vec<Sampled> {
         vec![
-            Sampled { latency: "storage read", one_in: store::ONE_READ_IN },
-            Sampled { latency: "storage write", one_in: store::ONE_WRITE_IN },
-            Sampled { latency: "transaction validation", one_in: app::ONE_CHECK_IN },
+            Sampled { latency: "storage read", one_in: store::ONE_READ_IN, row: Some(STORE_READ) },
+            Sampled { latency: "storage write", one_in: store::ONE_WRITE_IN, row: None },
+            Sampled { latency: "transaction validation", one_in: app::ONE_CHECK_IN, row: None },
         ]
     }
 

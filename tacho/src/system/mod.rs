@@ -69,6 +69,9 @@ pub trait Flags {
 pub struct Sampled {
     pub latency: &'static str,
     pub one_in: NonZeroU32,
+    /// The name of its row in the summary, if it has one.
+    #[serde(skip)]
+    pub row: Option<&'static str>,
 }
 
 impl fmt::Display for Sampled {

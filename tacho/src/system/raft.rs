@@ -19,13 +19,20 @@ use crate::report::Row;
 use crate::summary::Setup;
 use crate::text::grouped;
 
+// The names of rows whose latencies can be sampled.
+const COMMIT: &str = "proposal to commit, sampled";
+const CLIENT_WRITE: &str = "client write, sampled";
+const LOG_APPEND: &str = "log append, sampled";
+const APPLY: &str = "apply, sampled";
+const APPEND_ENTRIES: &str = "append_entries call, sampled";
+
 /// The rows of the summary, in display order.
 const ROWS: &[Row] = &[
-    ("client write, sampled", "tacho_write_duration_seconds", &[]),
-    ("proposal to commit, sampled", "raft_commit_latency_seconds", &[]),
-    ("apply, sampled", "raft_apply_duration_seconds", &[]),
-    ("log append, sampled", "raft_log_append_duration_seconds", &[]),
-    ("append_entries call, sampled", "raft_rpc_duration_seconds", &[("rpc", "append_entries")]),
+    (CLIENT_WRITE, "tacho_write_duration_seconds", &[]),
+    (COMMIT, "raft_commit_latency_seconds", &[]),
+    (APPLY, "raft_apply_duration_seconds", &[]),
+    (LOG_APPEND, "raft_log_append_duration_seconds", &[]),
+    (APPEND_ENTRIES, "raft_rpc_duration_seconds", &[("rpc", "append_entries")]),
     ("vote call", "raft_rpc_duration_seconds", &[("rpc", "vote")]),
     ("install_snapshot call", "raft_rpc_duration_seconds", &[("rpc", "install_snapshot")]),
     ("election", "raft_election_duration_seconds", &[]),
@@ -73,11 +80,11 @@ impl System for Cluster {
 
     fn sampled(sample_every: NonZeroU32) -> Vec<Sampled> {
         vec![
-            Sampled { latency: "commit", one_in: sample_every },
-            Sampled { latency: "client write", one_in: sample_every },
-            Sampled { latency: "log append", one_in: SAMPLE_EVERY },
-            Sampled { latency: "apply", one_in: SAMPLE_EVERY },
-            Sampled { latency: "append_entries", one_in: SAMPLE_EVERY },
+            Sampled { latency: "commit", one_in: sample_every, row: Some(COMMIT) },
+            Sampled { latency: "client write", one_in: sample_every, row: Some(CLIENT_WRITE) },
+            Sampled { latency: "log append", one_in: SAMPLE_EVERY, row: Some(LOG_APPEND) },
+            Sampled { latency: "apply", one_in: SAMPLE_EVERY, row: Some(APPLY) },
+            Sampled { latency: "append_entries", one_in: SAMPLE_EVERY, row: Some(APPEND_ENTRIES) },
         ]
     }
 

@@ -59,6 +59,7 @@ fn a_measured_run_has_figures_in_its_summary() {
     let row = |name: &str| rows.iter().find(|row| row["name"] == name).expect(name);
     let commit = row("proposal to commit, sampled");
     assert_eq!(commit["unit"], "seconds");
+    assert_eq!((&commit["one_in"], &row("apply, sampled")["one_in"]), (&1.into(), &32.into()));
     // Every write is timed, but a proposal that is retried can commit twice.
     let acknowledged = summary["acknowledged"].as_f64().expect("a number");
     let ratio = commit["count"].as_f64().expect("a number") / acknowledged;

@@ -12,6 +12,7 @@ mod groups;
 mod hotstuff;
 mod inputs;
 mod open;
+mod overhead;
 mod profiles;
 mod prometheus;
 mod query;

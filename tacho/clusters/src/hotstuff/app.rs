@@ -23,6 +23,7 @@ use super::store::Store;
 use super::transaction::{
     Transaction, account_key, account_state, block_data, data_hash, read_account,
 };
+use crate::profiler::in_hook;
 
 /// One in this many checks of a transaction is timed.
 pub const ONE_CHECK_IN: NonZeroU32 = NonZeroU32::new(8).unwrap();
@@ -116,7 +117,8 @@ impl App<Store> for Accounts {
         let mut nonces: HashMap<u64, u64> = HashMap::new();
         let mut updates = AppStateUpdates::new();
         for datum in block.data.iter() {
-            let started = CHECKS.with_borrow_mut(|checks| self.probe.stamp_sampled(checks));
+            let started =
+                in_hook(|| CHECKS.with_borrow_mut(|checks| self.probe.stamp_sampled(checks)));
             let Some(transaction) = Transaction::decode(datum.bytes()) else {
                 self.probe.transaction_checked(Validity::Invalid, started);
                 return ValidateBlockResponse::Invalid;

@@ -32,7 +32,8 @@ use super::network::{Endpoint, Switch};
 use super::priority;
 use super::probe::{ByzantineBehavior, MessageKind, Probe, ViewChange, VotePhase};
 use super::store::Store;
-use crate::processor;
+use crate::cpu_time;
+use crate::profiler::in_hook;
 
 /// Turns one replica's events into metrics, commits and answers.
 #[derive(Debug)]
@@ -196,8 +197,15 @@ impl Observer {
             let observer = observer.clone();
             move |event| {
                 priority::yield_to_all();
-                processor::work(|| handle(&observer, event));
+                cpu_time::useful_work(|| handle(&observer, event));
             }
+        }
+        /// Like `with`, for a handler that exists only for metrics.
+        fn hook<E: 'static>(
+            observer: &Arc<Observer>,
+            handle: impl Fn(&Observer, &E) + Send + 'static,
+        ) -> impl Fn(&E) + Send + 'static {
+            with(observer, move |observer, event: &E| in_hook(|| handle(observer, event)))
         }
         let spec = ReplicaSpec::builder()
             .app(app)
@@ -213,31 +221,31 @@ impl Observer {
         if !self.probe.is_registered() {
             return spec.build().start();
         }
-        spec.on_start_view(with(self, Self::view_started))
-            .on_receive_advance_view(with(self, Self::advance_view_came))
-            .on_propose(with(self, Self::proposed))
-            .on_receive_proposal(with(self, Self::proposal_came))
-            .on_receive_phase_vote(with(self, Self::vote_came))
-            .on_collect_pc(with(self, Self::certificate_collected))
-            .on_update_highest_pc(with(self, |this, _: &UpdateHighestPCEvent| {
+        spec.on_start_view(hook(self, Self::view_started))
+            .on_receive_advance_view(hook(self, Self::advance_view_came))
+            .on_propose(hook(self, Self::proposed))
+            .on_receive_proposal(hook(self, Self::proposal_came))
+            .on_receive_phase_vote(hook(self, Self::vote_came))
+            .on_collect_pc(hook(self, Self::certificate_collected))
+            .on_update_highest_pc(hook(self, |this, _: &UpdateHighestPCEvent| {
                 this.probe.certified();
             }))
-            .on_phase_vote(with(self, Self::voted))
-            .on_view_timeout(with(self, |this, event: &ViewTimeoutEvent| {
+            .on_phase_vote(hook(self, Self::voted))
+            .on_view_timeout(hook(self, |this, event: &ViewTimeoutEvent| {
                 this.probe.view_timed_out();
                 this.views.lock().timed_out_at.get_or_insert(event.timestamp);
             }))
-            .on_receive_timeout_vote(with(self, |this, event: &ReceiveTimeoutVoteEvent| {
+            .on_receive_timeout_vote(hook(self, |this, event: &ReceiveTimeoutVoteEvent| {
                 this.views.lock().timeout_vote_came_at = Some(event.timestamp);
             }))
-            .on_collect_tc(with(self, |this, event: &CollectTCEvent| {
+            .on_collect_tc(hook(self, |this, event: &CollectTCEvent| {
                 let came_at = this.views.lock().timeout_vote_came_at.take();
                 this.handled(MessageKind::Timeout, came_at, event.timestamp);
             }))
-            .on_receive_sync_request(with(self, |this, event: &ReceiveSyncRequestEvent| {
+            .on_receive_sync_request(hook(self, |this, event: &ReceiveSyncRequestEvent| {
                 this.views.lock().asked_for_blocks_at = Some(event.timestamp);
             }))
-            .on_send_sync_response(with(self, |this, event: &SendSyncResponseEvent| {
+            .on_send_sync_response(hook(self, |this, event: &SendSyncResponseEvent| {
                 let came_at = this.views.lock().asked_for_blocks_at.take();
                 this.handled(MessageKind::Sync, came_at, event.timestamp);
             }))

@@ -24,6 +24,6 @@ pub fn yield_to_all() {
     {
         // Linux means the thread by its number, not the process. Asking for less is always allowed.
         let _ = rustix::process::setpriority_process(Some(rustix::thread::gettid()), LEAST);
-        let _ = rustix::thread::set_name(crate::processor::RESTLESS);
+        let _ = rustix::thread::set_name(crate::cpu_time::POLLING_THREAD);
     }
 }

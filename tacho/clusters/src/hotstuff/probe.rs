@@ -20,6 +20,7 @@ use super::handles::Handles;
 use super::store::{ONE_READ_IN, ONE_WRITE_IN, Size};
 use super::transaction::Transaction;
 use crate::clock::Stamp;
+use crate::profiler::enter_hook;
 
 /// One replica's hook points. A clone is the same probe; the default does nothing.
 #[derive(Clone, Debug, Default)]
@@ -93,6 +94,7 @@ impl Probe {
     /// Now, to hand to a later event; [`Stamp::NONE`] when nothing is measured.
     #[inline]
     pub fn stamp(&self) -> Stamp {
+        let _section = enter_hook();
         if self.is_measuring() { Stamp::now() } else { Stamp::NONE }
     }
 
@@ -124,6 +126,7 @@ impl Probe {
 
     /// This replica proposed a block, `took` after it entered the view.
     pub fn block_proposed(&self, took: Option<Duration>) {
+        let _section = enter_hook();
         let Some(handles) = self.recording() else { return };
         let group = group();
         group.add(&handles.metrics.consensus.blocks_proposed, 1);
@@ -134,6 +137,7 @@ impl Probe {
 
     /// A block and what is in it is final here.
     pub fn block_committed(&self, commit: &Commit<'_>) {
+        let _section = enter_hook();
         let Some(handles) = self.recording() else { return };
         let (consensus, performance) = (&handles.metrics.consensus, &handles.metrics.performance);
         consensus.committed_height.set(commit.height as f64);
@@ -158,12 +162,14 @@ impl Probe {
 
     /// There is a certificate with a higher view than any before.
     pub fn certified(&self) {
+        let _section = enter_hook();
         if let Some(handles) = self.recording() {
             handles.metrics.consensus.quorum_certificates.inc();
         }
     }
 
     pub fn view_entered(&self, view: u64) {
+        let _section = enter_hook();
         if let Some(handles) = self.recording() {
             handles.metrics.consensus.current_view.set(view as f64);
         }
@@ -171,6 +177,7 @@ impl Probe {
 
     /// A view was left otherwise than with its certificate.
     pub fn view_changed(&self, reason: ViewChange) {
+        let _section = enter_hook();
         if let Some(handles) = self.recording() {
             handles.metrics.consensus.view_changes.at(reason).inc();
         }
@@ -178,6 +185,7 @@ impl Probe {
 
     /// After views that failed there is a proposal again.
     pub fn view_change_over(&self, took: Duration) {
+        let _section = enter_hook();
         if let Some(handles) = self.recording() {
             handles.metrics.consensus.view_change_duration.record(ns(took));
         }
@@ -185,18 +193,21 @@ impl Probe {
 
     /// A view's time was over.
     pub fn view_timed_out(&self) {
+        let _section = enter_hook();
         if let Some(handles) = self.recording() {
             handles.metrics.consensus.liveness_timeouts.inc();
         }
     }
 
     pub fn vote_sent(&self, phase: VotePhase) {
+        let _section = enter_hook();
         if let Some(handles) = self.recording() {
             handles.metrics.consensus.votes_sent.at(phase).inc();
         }
     }
 
     pub fn vote_received(&self, validator: ReplicaId, phase: VotePhase) {
+        let _section = enter_hook();
         if let Some(member) = self.recording().and_then(|handles| handles.member(validator)) {
             member.validator.votes(phase).inc();
         }
@@ -204,6 +215,7 @@ impl Probe {
 
     /// A vote was checked and counted.
     pub fn vote_processed(&self, took: Duration) {
+        let _section = enter_hook();
         if let Some(handles) = self.recording() {
             handles.metrics.consensus.vote_processing_duration.record(ns(took));
         }
@@ -211,6 +223,7 @@ impl Probe {
 
     /// Another block is final elsewhere.
     pub fn safety_violated(&self, kind: SafetyViolation) {
+        let _section = enter_hook();
         if let Some(handles) = self.recording() {
             handles.metrics.consensus.safety_violations.at(kind).inc();
         }
@@ -218,6 +231,7 @@ impl Probe {
 
     /// `validator` did what an honest one does not.
     pub fn misbehaved(&self, validator: ReplicaId, kind: ByzantineBehavior) {
+        let _section = enter_hook();
         if let Some(member) = self.recording().and_then(|handles| handles.member(validator)) {
             member.validator.misbehaved(kind).inc();
         }
@@ -227,6 +241,7 @@ impl Probe {
 
     /// A client whose transaction came through this replica has its answer.
     pub fn answered(&self, submitted_at: Stamp) {
+        let _section = enter_hook();
         if let Some(handles) = self.recording()
             && let Some(took) = elapsed_ns(submitted_at)
         {
@@ -255,6 +270,7 @@ impl Probe {
 
     /// There is a connection, which a peer opened, or this replica.
     pub fn peer_connected(&self, by_peer: bool) {
+        let _section = enter_hook();
         if let Some(handles) = self.recording() {
             let by = if by_peer { Connection::Inbound } else { Connection::Outbound };
             handles.metrics.network.peer_connections.at(by).inc();
@@ -262,6 +278,7 @@ impl Probe {
     }
 
     pub fn peer_disconnected(&self, reason: Disconnection) {
+        let _section = enter_hook();
         if let Some(handles) = self.recording() {
             handles.metrics.network.peer_disconnections.at(reason).inc();
         }
@@ -269,6 +286,7 @@ impl Probe {
 
     /// So many peers are reached, and so many run but are beyond a partition.
     pub fn peers_seen(&self, reached: usize, beyond: usize) {
+        let _section = enter_hook();
         if let Some(handles) = self.recording() {
             handles.metrics.network.active_peers.set(reached as f64);
             handles.metrics.network.partition_affected_peers.set(beyond as f64);
@@ -277,6 +295,7 @@ impl Probe {
 
     /// The network was divided.
     pub fn network_divided(&self) {
+        let _section = enter_hook();
         if let Some(handles) = self.recording() {
             handles.metrics.network.network_partitions.inc();
         }
@@ -284,6 +303,7 @@ impl Probe {
 
     /// A message is about to go to `to`.
     pub fn message_sent(&self, to: ReplicaId, kind: MessageKind, bytes: usize) {
+        let _section = enter_hook();
         if let Some(member) = self.recording().and_then(|handles| handles.member(to))
             && let Some(peer) = &member.peer
         {
@@ -295,6 +315,7 @@ impl Probe {
 
     /// A message was to go to `to`, whom it did not reach.
     pub fn message_lost(&self, to: ReplicaId, kind: MessageKind, error: ConnectionError) {
+        let _section = enter_hook();
         let Some(handles) = self.recording() else { return };
         let group = group();
         if let Some(member) = handles.member(to)
@@ -308,6 +329,7 @@ impl Probe {
 
     /// A message from `from` was taken out of the inbox.
     pub fn message_received(&self, from: ReplicaId, kind: MessageKind, bytes: usize) {
+        let _section = enter_hook();
         if let Some(member) = self.recording().and_then(|handles| handles.member(from))
             && let Some(peer) = &member.peer
         {
@@ -319,6 +341,7 @@ impl Probe {
 
     /// `peer` took a message of this replica out of its inbox at `taken_at`. To say so takes no time in memory.
     pub fn message_arrived(&self, peer: ReplicaId, taken_at: Stamp, sent_at: Stamp) {
+        let _section = enter_hook();
         if sent_at != Stamp::NONE
             && let Some(member) = self.recording().and_then(|handles| handles.member(peer))
             && let Some(peer) = &member.peer
@@ -329,6 +352,7 @@ impl Probe {
 
     /// A message was handled.
     pub fn message_processed(&self, kind: MessageKind, took: Duration) {
+        let _section = enter_hook();
         if let Some(handles) = self.recording() {
             handles.metrics.network.message_processing_duration.at(kind).record(ns(took));
         }
@@ -361,6 +385,7 @@ impl Probe {
 
     /// A batch of `operations` was written; with what it made the store remove, `set` keys were set and `deleted` removed.
     pub fn batch_written(&self, operations: u64, set: u64, deleted: u64, started: Stamp) {
+        let _section = enter_hook();
         let Some(handles) = self.recording() else { return };
         let Some(took) = elapsed_ns(started) else { return };
         let storage = &handles.metrics.storage;
@@ -373,6 +398,7 @@ impl Probe {
 
     /// The recent blocks were looked through for one.
     pub fn cache_asked(&self, result: CacheResult) {
+        let _section = enter_hook();
         if let Some(handles) = self.recording() {
             handles.metrics.storage.cache_requests.at(result).inc();
         }
@@ -382,6 +408,7 @@ impl Probe {
 
     /// A block's transactions were carried out.
     pub fn block_applied(&self, started: Stamp) {
+        let _section = enter_hook();
         if let Some(handles) = self.recording()
             && let Some(took) = elapsed_ns(started)
         {
@@ -393,6 +420,7 @@ impl Probe {
 
     /// A transaction was checked. One in [`super::app::ONE_CHECK_IN`] has a stamp.
     pub fn transaction_checked(&self, validity: Validity, started: Stamp) {
+        let _section = enter_hook();
         let Some(handles) = self.recording() else { return };
         let state = &handles.metrics.state;
         state.transaction_validations.at(validity).inc();
@@ -404,6 +432,7 @@ impl Probe {
 
     /// Somebody asked for an account.
     pub fn state_queried(&self, started: Stamp) {
+        let _section = enter_hook();
         if let Some(handles) = self.recording()
             && let Some(took) = elapsed_ns(started)
         {
@@ -415,6 +444,7 @@ impl Probe {
 
     /// A snapshot was taken of the store.
     pub fn snapshot_taken(&self, started: Stamp) {
+        let _section = enter_hook();
         if let Some(handles) = self.recording()
             && let Some(took) = elapsed_ns(started)
         {

@@ -17,6 +17,7 @@ use super::network::Switch;
 use super::probe::{Probe, Sight};
 use super::store::Store;
 use super::transaction::{Value, account_key, read_account};
+use crate::profiler::enter_hook;
 
 /// One replica's place.
 #[derive(Debug)]
@@ -134,6 +135,7 @@ impl Place {
 
     /// Sets the gauges to what the replica has now.
     pub fn observe(&self) {
+        let _section = enter_hook();
         if self.probe.is_measuring() {
             self.probe.observed(&Sight {
                 size: self.store.size(),

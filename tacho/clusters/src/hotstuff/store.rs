@@ -16,6 +16,7 @@ use tachometer::Sampler;
 
 use super::config::BLOCKS_KEPT;
 use super::probe::{KeyType, Probe};
+use crate::profiler::in_hook;
 
 /// One in this many reads is timed.
 pub const ONE_READ_IN: NonZeroU32 = NonZeroU32::new(32).unwrap();
@@ -67,9 +68,9 @@ impl Entries {
     }
 
     fn get(&self, probe: &Probe, key: &[u8]) -> Option<Vec<u8>> {
-        let started = READS.with_borrow_mut(|reads| probe.stamp_sampled(reads));
+        let started = in_hook(|| READS.with_borrow_mut(|reads| probe.stamp_sampled(reads)));
         let value = self.map.get(key).cloned();
-        probe.key_read(key_type(key), started);
+        in_hook(|| probe.key_read(key_type(key), started));
         value
     }
 
@@ -138,10 +139,11 @@ impl KVStore for Store {
                 continue;
             };
             let committed_height = committed_height(&key);
-            let started = WRITES.with_borrow_mut(|writes| self.probe.stamp_sampled(writes));
-            let kind = key_type(&key);
+            let (started, kind) = in_hook(|| {
+                (WRITES.with_borrow_mut(|writes| self.probe.stamp_sampled(writes)), key_type(&key))
+            });
             entries.insert(key, value);
-            self.probe.key_written(kind, started);
+            in_hook(|| self.probe.key_written(kind, started));
             set += 1;
             if let Some(old) = committed_height.and_then(|height| height.checked_sub(BLOCKS_KEPT)) {
                 deleted += entries.remove_block(old);

@@ -19,6 +19,7 @@ use super::router::{Endpoint, Router};
 use super::types::{Command, Value};
 use crate::clock::Stamp;
 use crate::load::GivenUp;
+use crate::profiler::{enter_hook, in_hook};
 
 /// After this a write is given up.
 const DEADLINE: Duration = Duration::from_secs(10);
@@ -75,13 +76,14 @@ impl Client {
 
     /// Stores `value` under `key`; returns when it is committed and applied.
     pub async fn put(&mut self, key: u64, value: Value) -> Result<Written, GivenUp> {
-        let is_timed = self.commands.as_mut().and_then(Sampler::draw).is_some();
+        let is_timed = in_hook(|| self.commands.as_mut().and_then(Sampler::draw).is_some());
         let mut first_proposed_at = Stamp::NONE;
         let mut deadline = None;
         let mut retries = 0;
         loop {
             if let Some(revision) = self.attempt(key, value, is_timed, &mut first_proposed_at).await
             {
+                let _section = enter_hook();
                 if first_proposed_at != Stamp::NONE
                     && let Some(leader) = &self.leader
                 {
@@ -113,7 +115,7 @@ impl Client {
             self.leader = self.router.leader_endpoint();
         }
         let leader = self.leader.as_ref()?;
-        let proposed_at = if is_timed { leader.probe.stamp() } else { Stamp::NONE };
+        let proposed_at = in_hook(|| if is_timed { leader.probe.stamp() } else { Stamp::NONE });
         if *first == Stamp::NONE {
             *first = proposed_at;
         }

@@ -16,6 +16,7 @@
 //! A `cluster` is one Raft group. `groups` runs many of them on the same three nodes, and `nodes`
 //! lets faults act on either.
 
+mod boundary;
 pub mod client;
 pub mod cluster;
 pub mod compaction;

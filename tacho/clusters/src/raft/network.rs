@@ -21,11 +21,12 @@ use openraft::raft::{
 
 use super::router::{Endpoint, Router};
 use super::types::{NodeId, Snapshot, Types, Vote};
+use crate::profiler::attribute;
 
 /// How long a leader waits before it calls a peer again that could not be reached.
 const BACKOFF: Duration = Duration::from_millis(100);
 
-type CallError<E> = RPCError<NodeId, (), E>;
+pub(super) type CallError<E> = RPCError<NodeId, (), E>;
 
 /// One node's side of the network.
 #[derive(Clone, Debug)]
@@ -66,7 +67,8 @@ impl RaftNetwork<Types> for Link {
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
     ) -> Result<AppendEntriesResponse<NodeId>, CallError<RaftError<NodeId>>> {
-        self.answered(self.reach()?.raft.append_entries(request).await)
+        // The hook encloses openraft's own call, whose time the profiler's control run subtracts.
+        self.answered(attribute(true, self.reach()?.raft.append_entries(request)).await)
     }
 
     async fn vote(

@@ -10,6 +10,7 @@ use anyhow::Context;
 use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 
+use super::boundary::{application, hook};
 use super::compaction::Compaction;
 use super::config::{ClusterConfig, LogKind};
 use super::log::{Entries, LogHandle, OpenLog, RecoveryError};
@@ -83,17 +84,19 @@ impl Node {
             let (log_handle, state) = (log.handle(), machine.handle());
             let (network, settings) =
                 (Network { node: id, router: router.clone() }, config.openraft()?);
+            let (network, log, machine) =
+                (application(network), application(log), application(machine));
             let raft = if hooks.metrics().is_some() {
                 let log = match config.log {
                     LogKind::Memory => hooks.log(log),
                     LogKind::Disk => hooks.log(log).times_itself(),
                 };
                 let (network, machine) = (hooks.network(network), hooks.state_machine(machine));
-                openraft::Raft::new(id, settings, network, log, machine).await?
+                openraft::Raft::new(id, settings, hook(network), hook(log), hook(machine)).await?
             } else {
                 // This compiles openraft's core a second time, so that the baseline of `--compare`
                 // runs without the adapter's wrappers.
-                openraft::Raft::new(id, settings, network, log, machine).await?
+                openraft::Raft::new(id, settings, hook(network), hook(log), hook(machine)).await?
             };
             let raft = hooks.follow(raft);
 

@@ -17,6 +17,7 @@ use tokio::task::JoinSet;
 use super::config::COMMANDS_PER_ENTRY;
 use super::router::Router;
 use super::types::{Command, Raft};
+use crate::profiler::attribute;
 
 /// Entries that a node proposes at the same time.
 const LANES: usize = 2;
@@ -89,7 +90,8 @@ async fn run_lane(raft: Raft, queue: Queue, router: Arc<Router>) {
             tokio::time::sleep(delay).await;
         }
         let batch = waiting.iter().map(|proposal| proposal.command).collect();
-        let answer = match raft.client_write(batch).await {
+        // The hook encloses openraft's own call, whose time the profiler's control run subtracts.
+        let answer = match attribute(true, raft.client_write(batch)).await {
             Ok(response) => Ok(response.data),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {
                 Err(Refusal::NotLeader)

@@ -28,6 +28,7 @@ pub use self::recovery::RecoveryError;
 use self::writer::Writer;
 use super::router::Router;
 use super::types::{Entry, LogId, StorageError, Types, Vote};
+use crate::profiler::in_hook;
 
 /// A log that is open but has no node yet.
 #[derive(Debug)]
@@ -166,7 +167,7 @@ impl RaftLogStorage<Types> for LogStore {
                 done.log_io_completed(Ok(()));
             }
             Some(writer) => {
-                let appending = self.timer.start();
+                let appending = in_hook(|| self.timer.start());
                 self.reader.entries.lock().append(entries.clone());
                 writer.append(entries, appending, done);
             }

@@ -16,6 +16,7 @@ use tokio::sync::oneshot;
 
 use super::super::types::{Entry, LogId, Types, Vote};
 use super::journal::Journal;
+use crate::profiler::in_hook;
 
 /// Most jobs that are committed together; openraft never has more than a few waiting.
 const JOBS_PER_COMMIT: usize = 64;
@@ -41,7 +42,7 @@ impl Waiter {
         match self {
             Self::Append(appending, done) => {
                 if result.is_ok() {
-                    appending.durable();
+                    in_hook(|| appending.durable());
                 }
                 done.log_io_completed(result);
             }

@@ -1,0 +1,166 @@
+//! Computes the cost of metrics from a profiled run and its control run.
+//!
+//! In the instrumented run, a share `m` of the CPU time is in marked hooks or engine threads. That
+//! includes time that the cluster spends without metrics too: the marks themselves, and library
+//! calls that a hook encloses. The control run has the same marks but no probe, and finds a share
+//! `c`. The unmarked work is the same in both, so metrics multiply the CPU time by
+//! `(1 - c) / (1 - m)`. Only shares are compared, so the machine's speed may differ between runs.
+
+use serde::Serialize;
+
+/// The number of batches in a run. Their spread determines the confidence interval.
+pub const BATCHES: usize = 20;
+
+/// The 97.5th percentile of Student's t-distribution with `BATCHES - 1` degrees of freedom.
+const T_QUANTILE: f64 = 2.093;
+
+/// The measurements of one part of a run. Times are in seconds.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Batch {
+    pub operations: f64,
+    pub elapsed: f64,
+    /// The CPU time of the process, excluding busy polling.
+    pub cpu: f64,
+    /// The parts of `cpu` that were spent in marked hooks and on the engine's threads.
+    pub hooks: f64,
+    pub engine: f64,
+    pub samples: f64,
+    pub clock_reads: f64,
+}
+
+/// The batches of one cluster.
+#[derive(Clone, Copy, Debug)]
+pub struct Run(pub [Batch; BATCHES]);
+
+impl Run {
+    pub fn total(&self, field: impl Fn(&Batch) -> f64) -> f64 {
+        self.0.iter().map(field).sum()
+    }
+
+    /// Returns the share of CPU time outside hooks and engine, and its relative standard error.
+    fn unmarked_share(&self) -> (f64, f64) {
+        let unmarked = |batch: &Batch| batch.cpu - batch.hooks - batch.engine;
+        let share = self.total(unmarked) / self.total(|batch| batch.cpu);
+        let squares = self.total(|batch| (unmarked(batch) - share * batch.cpu).powi(2));
+        let count = BATCHES as f64;
+        (share, (squares * count / (count - 1.0)).sqrt() / self.total(unmarked))
+    }
+}
+
+/// The cost of metrics. Times are CPU nanoseconds per operation.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub struct Cost {
+    pub per_second: f64,
+    /// The time that the process would need without metrics: the denominator of all shares.
+    pub baseline_ns: f64,
+    /// The time in hooks, after `calibration_ns` has been subtracted.
+    pub hooks_ns: f64,
+    /// The marked time that the control run shows to be present without metrics.
+    pub calibration_ns: f64,
+    pub engine_ns: f64,
+    /// Hooks and engine, as a share of the baseline.
+    pub overhead: f64,
+    /// The 95 % confidence interval of `overhead`.
+    pub interval: (f64, f64),
+    /// Hooks and engine, as a share of one core.
+    pub core_share: f64,
+    /// The cluster's clock reads per operation, and the time that they take in a tight loop.
+    pub clock_reads: f64,
+    pub floor_ns: f64,
+    pub samples: u64,
+    pub control_samples: u64,
+}
+
+impl Cost {
+    pub fn new(instrumented: &Run, control: &Run, clock_read_ns: f64) -> Self {
+        let (share, error) = instrumented.unmarked_share();
+        let (control_share, control_error) = control.unmarked_share();
+        let factor = control_share / share;
+        let overhead = factor - 1.0;
+        let margin = T_QUANTILE * factor * error.hypot(control_error);
+
+        let operations = instrumented.total(|batch| batch.operations);
+        let mean = |field: fn(&Batch) -> f64| instrumented.total(field) / operations;
+        let baseline_ns = 1e9 * mean(|batch| batch.cpu) / factor;
+        let calibration_ns = baseline_ns * (1.0 - control_share);
+        let per_second = 1.0 / mean(|batch| batch.elapsed);
+        let clock_reads = mean(|batch| batch.clock_reads);
+        Self {
+            per_second,
+            baseline_ns,
+            hooks_ns: 1e9 * mean(|batch| batch.hooks) - calibration_ns,
+            calibration_ns,
+            engine_ns: 1e9 * mean(|batch| batch.engine),
+            overhead,
+            interval: (overhead - margin, overhead + margin),
+            core_share: overhead * baseline_ns * per_second / 1e9,
+            clock_reads,
+            floor_ns: clock_reads * clock_read_ns,
+            samples: instrumented.total(|batch| batch.samples) as u64,
+            control_samples: control.total(|batch| batch.samples) as u64,
+        }
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+
+    /// An operation takes 10,000 ns, of which 50 are marked. Metrics add 80 ns in hooks and 20 ns
+    /// in the engine. The machine is half as fast during the control run.
+    pub fn known_cost() -> Cost {
+        let instrumented = Batch {
+            operations: 1e5,
+            elapsed: 2.0,
+            cpu: 1.01,
+            hooks: 0.013,
+            engine: 0.002,
+            samples: 250.0,
+            clock_reads: 2e5,
+        };
+        let control = Batch { cpu: 2.0, hooks: 0.01, engine: 0.0, ..instrumented };
+        Cost::new(&Run([instrumented; BATCHES]), &Run([control; BATCHES]), 15.0)
+    }
+
+    #[test]
+    fn recovers_a_known_cost() {
+        let cost = known_cost();
+        for (actual, expected) in [
+            (cost.baseline_ns, 10_000.0),
+            (cost.hooks_ns, 80.0),
+            (cost.calibration_ns, 50.0),
+            (cost.engine_ns, 20.0),
+            (cost.overhead, 0.01),
+            (cost.interval.0, 0.01),
+            (cost.interval.1, 0.01),
+            (cost.core_share, 0.005),
+            (cost.floor_ns, 30.0),
+        ] {
+            assert!((actual / expected - 1.0).abs() < 1e-9, "{expected} in {cost:?}");
+        }
+    }
+
+    #[test]
+    fn interval_has_95_percent_coverage() {
+        let mut state = 7_u64;
+        let mut simulate = |samples: u32, share: f64| {
+            Run(std::array::from_fn(|_| {
+                let mut hits = 0;
+                for _ in 0..samples {
+                    state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+                    hits += u32::from(((state >> 11) as f64) < share * (1_u64 << 53) as f64);
+                }
+                let hooks = f64::from(hits) / f64::from(samples);
+                Batch { operations: 1.0, elapsed: 1.0, cpu: 1.0, hooks, ..Batch::default() }
+            }))
+        };
+        let (mut covered, trials) = (0, 1_000);
+        for _ in 0..trials {
+            // Metrics add 1 % to a baseline of which 0.5 % is marked.
+            let cost = Cost::new(&simulate(375, 0.015 / 1.01), &simulate(188, 0.005), 0.0);
+            covered += u32::from((cost.interval.0..=cost.interval.1).contains(&0.01));
+        }
+        let coverage = f64::from(covered) / f64::from(trials);
+        assert!((coverage - 0.955).abs() < 0.025, "{coverage}");
+    }
+}

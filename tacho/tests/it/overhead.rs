@@ -1,0 +1,44 @@
+//! `--overhead` profiles real clusters.
+#![cfg(target_os = "linux")]
+
+use serde_json::Value;
+
+use crate::common::command::{output, output_once, tacho};
+
+/// Runs a measurement, and checks the figures that every system has.
+fn measure(line: &str) -> Value {
+    let (output, out, err) = output(tacho(line));
+    assert!(output.status.success(), "{err}");
+    let json: Value = serde_json::from_str(&out).unwrap();
+    let number = |name: &str| json[name].as_f64().expect(name);
+    for name in ["baseline_ns", "engine_ns", "floor_ns", "samples", "control_samples"] {
+        assert!(number(name) > 0.0, "{name} in {out}");
+    }
+    let added = (number("hooks_ns") + number("engine_ns")) / number("baseline_ns");
+    assert!((number("overhead") - added).abs() < 1e-9, "{out}");
+    let [from, to] = [0, 1].map(|end| json["interval"][end].as_f64().unwrap());
+    assert!(from <= number("overhead") && number("overhead") <= to, "{out}");
+    json
+}
+
+#[test]
+fn raft_reads_the_clock_twice_per_write() {
+    let json = measure("raft --overhead --log memory --for 4s --json");
+    // Each batch can miss or gain the reads since a thread's last sample.
+    assert!((1.5..2.5).contains(&json["clock_reads"].as_f64().unwrap()), "{json}");
+    let marked = json["hooks_ns"].as_f64().unwrap() + json["calibration_ns"].as_f64().unwrap();
+    assert!(marked > 0.0, "{json}");
+}
+
+#[test]
+fn hotstuff_is_profiled() {
+    measure("hotstuff --overhead --clients 8 --for 10s --json");
+}
+
+#[test]
+fn an_interrupted_measurement_reports_no_result() {
+    let mut command = tacho("raft --overhead --log memory --clients 4 --for 90s");
+    let (output, out, err) = output_once(&mut command, |err| err.contains("profiling"));
+    assert!(!output.status.success() && out.is_empty(), "{out}");
+    assert!(err.contains("interrupted before the measurement was complete"), "{err}");
+}
