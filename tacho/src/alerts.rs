@@ -8,13 +8,13 @@ use tachometer::catalogue::raft::{RaftMetrics, RaftOperationMetrics};
 use tachometer::config::{AlertConfig, Config, RulesConfig};
 use tachometer::rules::{Alert, AlertState, Evaluation, RuleFile, RuleObserver, Rules, Transition};
 
-use crate::timeline::{Happening, Notice};
+use crate::timeline::{AlertChange, Event};
 
 /// The value of `--rules` that disables all rules.
 const OFF: &str = "off";
 
 /// The maximum number of uncollected events. Later ones are dropped.
-const MAX_NOTICES: usize = 1_000;
+const MAX_EVENTS: usize = 1_000;
 
 /// Returns the built-in Raft rules.
 pub fn shipped() -> anyhow::Result<Vec<RuleFile>> {
@@ -60,22 +60,22 @@ pub struct Alerts(Mutex<Buffer>);
 
 #[derive(Debug, Default)]
 struct Buffer {
-    happenings: Vec<Happening>,
+    events: Vec<Event>,
     /// For each rule that lacks a metric: since when, and whether that has been reported.
     missing: BTreeMap<String, (i64, bool)>,
 }
 
 impl Alerts {
     /// Takes the events since the last call, in order.
-    pub fn take(&self) -> Vec<Happening> {
-        std::mem::take(&mut self.0.lock().happenings)
+    pub fn take(&self) -> Vec<Event> {
+        std::mem::take(&mut self.0.lock().events)
     }
 }
 
 impl RuleObserver for Alerts {
     fn evaluated(&self, now_ms: i64, evaluation: &Evaluation, rules: &Rules) {
         let mut buffer = self.0.lock();
-        let notices = evaluation.transitions.iter().filter_map(notice).map(Happening::Alert);
+        let changes = evaluation.transitions.iter().filter_map(to_change).map(Event::Alert);
         let mut missing = BTreeMap::new();
         let mut warnings = Vec::new();
         for (_, rule, note) in rules.notes() {
@@ -85,33 +85,33 @@ impl RuleObserver for Alerts {
             missing.insert(rule.to_owned(), (since, is_due));
             if is_due && !was_reported {
                 let (rule, note) = (rule.to_owned(), note.to_owned());
-                warnings.push(Happening::RuleMisses { rule, note });
+                warnings.push(Event::RuleMetricMissing { rule, note });
             }
         }
         buffer.missing = missing;
-        let fits = MAX_NOTICES.saturating_sub(buffer.happenings.len());
-        buffer.happenings.extend(notices.chain(warnings).take(fits));
+        let fits = MAX_EVENTS.saturating_sub(buffer.events.len());
+        buffer.events.extend(changes.chain(warnings).take(fits));
     }
 }
 
 /// Returns a notice if an alert fired or resolved. Pending alerts are not reported.
-fn notice(change: &Transition) -> Option<Notice> {
+fn to_change(change: &Transition) -> Option<AlertChange> {
     let state = match change.to {
         AlertState::Firing => "firing",
         AlertState::Resolved => "resolved",
         AlertState::Pending | AlertState::Inactive => return None,
     };
-    Some(alert_notice(state, &change.rule, &change.alert))
+    Some(alert_change(state, &change.rule, &change.alert))
 }
 
 /// Builds the notice for an alert of `rule` in `state`.
-pub fn alert_notice(state: &'static str, rule: &str, alert: &Alert) -> Notice {
+pub fn alert_change(state: &'static str, rule: &str, alert: &Alert) -> AlertChange {
     let Alert { labels, annotations, .. } = alert;
     let text = |value: Option<&str>| value.unwrap_or_default().to_owned();
     let is_own = |name: &str| !["alertname", "severity", "component", "cluster"].contains(&name);
     let shown = labels.iter().filter(|(name, _)| is_own(name));
     let shown: Vec<String> = shown.map(|(name, value)| format!("{name}={value:?}")).collect();
-    Notice {
+    AlertChange {
         state,
         name: rule.to_owned(),
         severity: text(labels.get("severity")),
@@ -148,11 +148,11 @@ mod tests {
 
     #[test]
     fn a_notice_names_the_alert_and_its_labels() {
-        let firing = notice(&change(AlertState::Firing)).unwrap();
+        let firing = to_change(&change(AlertState::Firing)).unwrap();
         let text = r#"alert firing: RaftNoLeader{node="2"}, critical, Raft has no leader"#;
         assert_eq!(firing.to_string(), text);
-        assert_eq!(notice(&change(AlertState::Resolved)).unwrap().state, "resolved");
-        assert_eq!(notice(&change(AlertState::Pending)), None);
+        assert_eq!(to_change(&change(AlertState::Resolved)).unwrap().state, "resolved");
+        assert_eq!(to_change(&change(AlertState::Pending)), None);
     }
 
     #[test]

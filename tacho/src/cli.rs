@@ -10,7 +10,7 @@ use crate::artifact::ArtifactCommand;
 use crate::bench::BenchArgs;
 use crate::fleet::FleetArgs;
 use crate::generate::GenerateCommand;
-use crate::hotstuff::trouble;
+use crate::hotstuff::fault;
 use crate::listen::Listen;
 use crate::open::OpenArgs;
 use crate::query::QueryArgs;
@@ -227,38 +227,38 @@ pub struct HotStuffArgs {
     /// Repeatedly stop a replica that the quorum does not need for this duration (2s to 1m), then
     /// run it for the same duration [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = trouble, conflicts_with_all = ["compare", "overhead"])]
+    #[arg(value_parser = fault, conflicts_with_all = ["compare", "overhead"])]
     pub stop_replica: Option<Duration>,
 
     /// Like --stop-replica, but disconnect the replica from the network and keep it running
     /// [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = trouble, conflicts_with_all = ["compare", "overhead", "stop_replica"])]
+    #[arg(value_parser = fault, conflicts_with_all = ["compare", "overhead", "stop_replica"])]
     pub isolate_replica: Option<Duration>,
 
     /// Make a replica vote for blocks that were never proposed and fill its own blocks with
     /// duplicate transactions. The fault alternates on and off for this duration (2s to 1m)
     /// [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = trouble, conflicts_with_all = ["compare", "overhead"])]
+    #[arg(value_parser = fault, conflicts_with_all = ["compare", "overhead"])]
     pub byzantine_replica: Option<Duration>,
 
     /// Simulate a nearly full disk on one replica. The fault alternates on and off for this
     /// duration (2s to 1m) [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = trouble, conflicts_with_all = ["compare", "overhead"])]
+    #[arg(value_parser = fault, conflicts_with_all = ["compare", "overhead"])]
     pub crowd_storage: Option<Duration>,
 
     /// Drop a quorum-critical replica's outgoing messages, so that no block commits. The fault
     /// alternates on and off for this duration (2s to 1m) [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = trouble, conflicts_with_all = ["compare", "overhead", "stop_replica", "isolate_replica"])]
+    #[arg(value_parser = fault, conflicts_with_all = ["compare", "overhead", "stop_replica", "isolate_replica"])]
     pub halt_commits: Option<Duration>,
 
     /// Delay all messages between replicas enough for views to time out. The fault alternates on
     /// and off for this duration (2s to 1m) [default duration: 10s].
     #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "10s")]
-    #[arg(value_parser = trouble, conflicts_with_all = ["compare", "overhead"])]
+    #[arg(value_parser = fault, conflicts_with_all = ["compare", "overhead"])]
     pub slow_network: Option<Duration>,
 }
 
@@ -298,10 +298,10 @@ fn isolation(text: &str) -> Result<Duration, String> {
     Ok(span)
 }
 
-fn trouble(text: &str) -> Result<Duration, String> {
+fn fault(text: &str) -> Result<Duration, String> {
     let span = duration(text)?;
-    if !(trouble::SHORTEST..=trouble::LONGEST).contains(&span) {
-        let [least, most] = [trouble::SHORTEST, trouble::LONGEST].map(humantime::format_duration);
+    if !(fault::SHORTEST..=fault::LONGEST).contains(&span) {
+        let [least, most] = [fault::SHORTEST, fault::LONGEST].map(humantime::format_duration);
         return Err(format!("the fault must last from {least} to {most}"));
     }
     Ok(span)

@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::system::Words;
 use crate::terminal::escape;
 use crate::text::{grouped, short};
-use crate::timeline::Moment;
+use crate::timeline::TimedEvent;
 
 /// The values in one status line.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -51,8 +51,8 @@ impl Display {
     }
 
     /// Prints new events, followed by the status line.
-    pub fn show(&self, words: &Words, moments: &[Moment], reading: &Reading) {
-        self.show_line(moments, &line(words, reading));
+    pub fn show(&self, words: &Words, events: &[TimedEvent], reading: &Reading) {
+        self.show_line(events, &line(words, reading));
     }
 
     /// Returns whether each line replaces the previous one.
@@ -61,10 +61,10 @@ impl Display {
     }
 
     /// Like [`Display::show`], with a preformatted line.
-    pub fn show_line(&self, moments: &[Moment], line: &str) {
+    pub fn show_line(&self, events: &[TimedEvent], line: &str) {
         let (mut text, line) = (String::new(), escape(line));
-        for moment in moments {
-            text += &self.finished(&escape(&moment.to_string()));
+        for entry in events {
+            text += &self.finished(&escape(&entry.to_string()));
         }
         text += &if self.is_terminal { format!("\r{line}\x1b[K") } else { format!("{line}\n") };
         print(&text);

@@ -20,7 +20,7 @@ use crate::monitor::Monitor;
 use crate::report;
 use crate::settings;
 use crate::summary::Summary;
-use crate::system::{Course, Flags, System, Tasks};
+use crate::system::{Flags, RunContext, System, Tasks};
 use crate::terminal;
 use crate::text::rate;
 use crate::timeline::Timeline;
@@ -55,7 +55,7 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     let system = Arc::new(S::start(args, registry, config.recording.sample_every).await?);
     let timeline = Arc::new(Timeline::begin());
     let (stop, stopped) = watch::channel(false);
-    let mut tasks = system.disturb(args, &Course { timeline: timeline.clone(), stopped });
+    let mut tasks = system.disturb(args, &RunContext { timeline: timeline.clone(), stopped });
     let load = Load::paced(&*system, flags.clients, flags.rate);
 
     let line = StatusLine::new(monitor.as_ref());
@@ -80,7 +80,7 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
             row.one_in = latency.one_in;
         }
     }
-    let (events, events_not_kept) = (timeline.since(0), timeline.not_kept());
+    let (events, events_not_kept) = (timeline.since(0), timeline.dropped());
     Ok(Summary {
         metrics,
         distributions: measured.distributions,
@@ -125,9 +125,9 @@ async fn watch_run<S: System>(
 
 /// Moves new alert events to the timeline.
 fn collect_alerts(monitor: Option<&Monitor>, timeline: &Timeline) {
-    let happenings = monitor.map(|monitor| monitor.alerts().take()).unwrap_or_default();
-    for happening in happenings {
-        timeline.add(happening);
+    let events = monitor.map(|monitor| monitor.alerts().take()).unwrap_or_default();
+    for event in events {
+        timeline.add(event);
     }
 }
 
@@ -136,7 +136,7 @@ struct StatusLine<'a> {
     monitor: Option<&'a Monitor>,
     snapshot: Option<Arc<Snapshot>>,
     p99: Option<Duration>,
-    moments: usize,
+    events: usize,
     totals: Totals,
     elapsed: Duration,
 }
@@ -145,7 +145,7 @@ impl<'a> StatusLine<'a> {
     fn new(monitor: Option<&'a Monitor>) -> Self {
         let snapshot = monitor.map(Monitor::snapshot);
         let (totals, elapsed) = (Totals::default(), Duration::ZERO);
-        Self { monitor, snapshot, p99: None, moments: 0, totals, elapsed }
+        Self { monitor, snapshot, p99: None, events: 0, totals, elapsed }
     }
 
     /// Returns the 99th percentile of `histogram` between the last two snapshots.
@@ -168,7 +168,7 @@ impl<'a> StatusLine<'a> {
     ) {
         let (totals, elapsed) = (load.totals(), timeline.elapsed());
         collect_alerts(self.monitor, timeline);
-        let moments = timeline.since(self.moments);
+        let events = timeline.since(self.events);
         let done = totals.acknowledged - self.totals.acknowledged;
         let reading = Reading {
             elapsed,
@@ -178,8 +178,8 @@ impl<'a> StatusLine<'a> {
             retried: totals.retried - self.totals.retried,
             failed: totals.failed - self.totals.failed,
         };
-        display.show(&S::WORDS, &moments, &reading);
-        self.moments += moments.len();
+        display.show(&S::WORDS, &events, &reading);
+        self.events += events.len();
         (self.totals, self.elapsed) = (totals, elapsed);
     }
 }

@@ -13,7 +13,7 @@ use crate::raft::config::LogKind;
 use crate::report::shown;
 use crate::system::Words;
 use crate::text::{grouped, rate, short};
-use crate::timeline::{Moment, as_seconds};
+use crate::timeline::{TimedEvent, as_seconds};
 
 /// One distribution over the whole run, with values in the recorded unit.
 #[derive(Clone, Debug, PartialEq)]
@@ -107,7 +107,7 @@ pub struct Summary {
     pub distributions: Vec<Distribution>,
     /// The cost of measuring. Empty without metrics.
     pub engine: Vec<Fact>,
-    pub events: Vec<Moment>,
+    pub events: Vec<TimedEvent>,
     /// The number of events dropped at the limit.
     pub events_not_kept: u64,
 }
@@ -162,12 +162,16 @@ pub fn write_facts(
 }
 
 /// Writes the events, if any, and the number that were dropped.
-pub fn write_events(f: &mut fmt::Formatter<'_>, events: &[Moment], not_kept: u64) -> fmt::Result {
+pub fn write_events(
+    f: &mut fmt::Formatter<'_>,
+    events: &[TimedEvent],
+    dropped: u64,
+) -> fmt::Result {
     if !events.is_empty() {
         writeln!(f, "\nevents")?;
     }
-    events.iter().try_for_each(|moment| writeln!(f, "{moment}"))?;
-    match not_kept {
+    events.iter().try_for_each(|entry| writeln!(f, "{entry}"))?;
+    match dropped {
         0 => Ok(()),
         more => writeln!(f, "  and {} more", grouped(more)),
     }
@@ -200,7 +204,7 @@ mod tests {
     use super::*;
     use crate::cli::Cli;
     use crate::system::Flags;
-    use crate::timeline::Happening;
+    use crate::timeline::Event;
 
     fn summary() -> Summary {
         let totals = Totals { acknowledged: 1_234_567, failed: 0, retried: 12 };
@@ -215,10 +219,8 @@ mod tests {
             p999: 1_500_000,
             max: 612_000_000,
         };
-        let killed = Moment {
-            at: Duration::from_millis(1_500),
-            happening: Happening::LeaderKilled { node: 2 },
-        };
+        let killed =
+            TimedEvent { at: Duration::from_millis(1_500), event: Event::LeaderKilled { node: 2 } };
         let setup = Flags::setup(&Cli::parse_from(["tacho"]).raft);
         Summary {
             metrics: true,

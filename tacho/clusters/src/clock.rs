@@ -1,27 +1,27 @@
-//! Time stamps that travel inside commands: the engine's own, as a plain number.
+//! Serializable timestamps from the engine's clock, for use inside commands.
 //!
-//! A stamp goes through log, network and state machine of every node; that is sound here because
-//! all nodes live in one process and share one clock.
+//! A timestamp passes through the log, network and state machine of every node. It stays valid
+//! because all nodes share one process and one clock.
 
 use serde::{Deserialize, Serialize};
 
-/// A moment, or [`Stamp::NONE`] where nothing is measured.
+/// A point in time, or [`Stamp::NONE`] if the operation is not timed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Stamp(u64);
 
 impl Stamp {
-    /// The stamp of code that does not measure; [`Stamp::now`] never returns it.
+    /// Marks an operation that is not timed. [`Stamp::now`] never returns it.
     pub const NONE: Stamp = Stamp(0);
 
-    /// The current moment.
+    /// Returns the current time.
     #[inline]
     pub fn now() -> Stamp {
         crate::profiler::count_clock_read();
         Stamp(tachometer::Stamp::now().to_bits().max(1))
     }
 
-    /// Nanoseconds from `earlier` to `self`; zero when they are out of order.
+    /// Returns the nanoseconds from `earlier` to `self`, or zero if `earlier` is later.
     #[inline]
     pub fn ns_since(self, earlier: Stamp) -> u64 {
         let [now, then] = [self, earlier].map(|stamp| tachometer::Stamp::from_bits(stamp.0));
@@ -39,7 +39,7 @@ impl Stamp {
     }
 }
 
-/// The engine's own; of a stamp that is none, a moment long ago.
+/// [`Stamp::NONE`] converts to a time in the distant past.
 impl From<Stamp> for tachometer::Stamp {
     #[inline]
     fn from(stamp: Stamp) -> Self {

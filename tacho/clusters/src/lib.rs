@@ -1,10 +1,11 @@
-//! Real clusters in one process, under load: Raft's with `openraft`, HotStuff's with `hotstuff_rs`, as the command `tacho` runs them.
+//! The Raft (`openraft`) and HotStuff (`hotstuff_rs`) clusters that `tacho` runs in one process.
 //!
-//! `raft` and `hotstuff` are the clusters, `load` their clients. `course` tells what disturbs them how long a run goes on, and `timeline`
-//! has what was done. `clock` and `processor` are what time is measured with.
+//! `raft` and `hotstuff` are the clusters, and `load` runs their clients. `context` lets fault
+//! injection follow the run's lifetime, and `timeline` records the faults. `clock`, `cpu_time` and
+//! `profiler` measure time.
 
 pub mod clock;
-pub mod course;
+pub mod context;
 pub mod cpu_time;
 pub mod hotstuff;
 pub mod load;

@@ -1,7 +1,6 @@
-//! The load: clients that each work as fast as they are answered, or at a rate.
+//! Generates load with clients that send either as fast as they get responses, or at a fixed rate.
 //!
-//! Each client counts in a tally of its own, so that a run without metrics is counted the same way
-//! as one with.
+//! Each client has its own counters, so that runs with and without metrics are counted alike.
 
 use std::fmt;
 use std::future::Future;
@@ -14,10 +13,10 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, Interval, interval_at};
 
-/// How long clients may take to finish what they have under way when the load stops.
-const GRACE: Duration = Duration::from_secs(1);
+/// How long clients may take to finish their in-flight operations when the load stops.
+const GRACE_PERIOD: Duration = Duration::from_secs(1);
 
-/// What became of the operations.
+/// The number of operations by outcome.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
     pub acknowledged: u64,
@@ -25,151 +24,154 @@ pub struct Totals {
     pub retried: u64,
 }
 
-/// An operation that was given up; it may have been done all the same.
+/// An operation that missed its deadline. It may still have taken effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct GivenUp {
-    /// How long it was tried for.
-    pub within: Duration,
+pub struct TimedOut {
+    /// How long the client kept trying.
+    pub timeout: Duration,
     pub retries: u64,
 }
 
-impl fmt::Display for GivenUp {
+impl fmt::Display for TimedOut {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { within, retries } = self;
-        write!(f, "not acknowledged within {within:?}, after {retries} retries")
+        let Self { timeout, retries } = self;
+        write!(f, "not acknowledged within {timeout:?}, after {retries} retries")
     }
 }
 
-impl std::error::Error for GivenUp {}
+impl std::error::Error for TimedOut {}
 
-/// What one client does.
+/// The task of one client.
 pub type Work = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// What clients can be let loose on.
+/// A system that clients send load to.
 pub trait Target {
-    /// One client, which works until its `worker` says that it is over.
+    /// Returns the task of one client, which runs until `worker` is stopped.
     fn work(&self, worker: Worker) -> Work;
 }
 
-/// One client's totals, alone on its cache lines. Only that client writes them.
+/// One client's totals, padded to avoid false sharing. Only that client writes them.
 #[derive(Debug, Default)]
 #[repr(align(128))]
-struct Tally {
+struct Counters {
     acknowledged: AtomicU64,
     failed: AtomicU64,
     retried: AtomicU64,
 }
 
-/// Adds without a read-modify-write; only for a cell with one writer.
-fn bump(cell: &AtomicU64, by: u64) {
-    // Relaxed: a count that publishes nothing else; its single writer sees its own last store.
+/// Adds without an atomic read-modify-write, so `cell` must have a single writer.
+fn add(cell: &AtomicU64, by: u64) {
+    // Relaxed: the count publishes nothing else, and its only writer sees its own last store.
     cell.store(cell.load(Ordering::Relaxed) + by, Ordering::Relaxed);
 }
 
-/// What one client knows of the load that it is part of.
+/// One client's schedule and counters.
 #[derive(Debug)]
 pub struct Worker {
     number: usize,
-    tallies: Arc<[Tally]>,
-    is_over: Arc<AtomicBool>,
-    /// When it is to begin operations, where the load has a rate.
+    all_counters: Arc<[Counters]>,
+    is_stopped: Arc<AtomicBool>,
+    /// The schedule of operations, if the load has a fixed rate.
     due: Option<Interval>,
 }
 
 impl Worker {
-    /// Which of the clients this is, from 0 on.
+    /// Returns the client's zero-based index.
     pub fn number(&self) -> u64 {
         self.number as u64
     }
 
-    /// How many clients there are.
+    /// Returns the number of clients.
     pub fn clients(&self) -> u64 {
-        self.tallies.len() as u64
+        self.all_counters.len() as u64
     }
 
-    /// Whether the client is to end.
-    pub fn is_over(&self) -> bool {
+    /// Returns whether the client should exit.
+    pub fn is_stopped(&self) -> bool {
         // Relaxed: see `Load::stop`.
-        self.is_over.load(Ordering::Relaxed)
+        self.is_stopped.load(Ordering::Relaxed)
     }
 
-    /// Waits until the next operation is due. One that is behind has no time to lose.
-    pub async fn turn(&mut self) {
+    /// Waits until the next operation is due. Returns at once if the client is behind schedule.
+    pub async fn wait_until_due(&mut self) {
         if let Some(due) = &mut self.due {
             due.tick().await;
         }
     }
 
-    /// Counts an operation, which was acknowledged after so many retries, or given up.
-    pub fn count(&mut self, ended: Result<u64, GivenUp>) {
-        let tally = &self.tallies[self.number];
-        let (count, retries) = match ended {
-            Ok(retries) => (&tally.acknowledged, retries),
-            Err(given_up) => (&tally.failed, given_up.retries),
+    /// Counts an operation's outcome. `Ok` holds the number of retries.
+    pub fn count(&mut self, outcome: Result<u64, TimedOut>) {
+        let counters = &self.all_counters[self.number];
+        let (count, retries) = match outcome {
+            Ok(retries) => (&counters.acknowledged, retries),
+            Err(timed_out) => (&counters.failed, timed_out.retries),
         };
-        bump(count, 1);
+        add(count, 1);
         if retries > 0 {
-            bump(&tally.retried, retries);
+            add(&counters.retried, retries);
         }
     }
 }
 
-/// Clients at work.
+/// A set of running clients.
 #[derive(Debug)]
 pub struct Load {
-    tallies: Arc<[Tally]>,
-    is_over: Arc<AtomicBool>,
+    all_counters: Arc<[Counters]>,
+    is_stopped: Arc<AtomicBool>,
     clients: JoinSet<()>,
 }
 
 impl Load {
-    /// So many clients, each of which begins an operation when the one before is answered.
+    /// Starts clients that each send an operation as soon as the previous one has completed.
     pub fn start(target: &dyn Target, clients: usize) -> Self {
         Self::paced(target, clients, None)
     }
 
-    /// As [`Load::start`]; together they begin `rate` operations a second if there is one, evenly spaced.
+    /// Like [`Load::start`], but with a `rate`, the clients together send that many operations per
+    /// second, evenly spaced.
     pub fn paced(target: &dyn Target, clients: usize, rate: Option<NonZeroU32>) -> Self {
-        let tallies: Arc<[Tally]> = (0..clients).map(|_| Tally::default()).collect();
-        let is_over = Arc::new(AtomicBool::new(false));
+        let all_counters: Arc<[Counters]> = (0..clients).map(|_| Counters::default()).collect();
+        let is_stopped = Arc::new(AtomicBool::new(false));
         let mut tasks = JoinSet::new();
-        let apart = rate.map(|rate| Duration::from_secs(1) / rate.get());
-        let began = Instant::now();
+        let spacing = rate.map(|rate| Duration::from_secs(1) / rate.get());
+        let start = Instant::now();
         for number in 0..clients {
-            let due = apart
-                .map(|apart| interval_at(began + apart * number as u32, apart * clients as u32));
-            let (tallies, is_over) = (tallies.clone(), is_over.clone());
-            let worker = Worker { number, tallies, is_over, due };
+            let due = spacing.map(|spacing| {
+                interval_at(start + spacing * number as u32, spacing * clients as u32)
+            });
+            let (all_counters, is_stopped) = (all_counters.clone(), is_stopped.clone());
+            let worker = Worker { number, all_counters, is_stopped, due };
             tasks.spawn(target.work(worker));
         }
-        Self { tallies, is_over, clients: tasks }
+        Self { all_counters, is_stopped, clients: tasks }
     }
 
-    /// What was done so far. Clients go on meanwhile.
+    /// Returns the totals so far, without pausing the clients.
     pub fn totals(&self) -> Totals {
-        self.tallies.iter().fold(Totals::default(), |sum, tally| {
-            // Relaxed: see `bump`.
+        self.all_counters.iter().fold(Totals::default(), |sum, counters| {
+            // Relaxed: see `add`.
             let read = |cell: &AtomicU64| cell.load(Ordering::Relaxed);
             Totals {
-                acknowledged: sum.acknowledged + read(&tally.acknowledged),
-                failed: sum.failed + read(&tally.failed),
-                retried: sum.retried + read(&tally.retried),
+                acknowledged: sum.acknowledged + read(&counters.acknowledged),
+                failed: sum.failed + read(&counters.failed),
+                retried: sum.retried + read(&counters.retried),
             }
         })
     }
 
-    /// Lets every client finish what it has under way, for a while, and ends them.
+    /// Stops the clients, allowing a grace period for in-flight operations.
     pub async fn stop(self) {
-        // Relaxed: clients only look whether it is set.
-        self.is_over.store(true, Ordering::Relaxed);
+        // Relaxed: the flag publishes nothing else.
+        self.is_stopped.store(true, Ordering::Relaxed);
         finish(self.clients).await;
     }
 }
 
-/// Waits until `clients`, which know that it is over, have finished what they have under way; after a while, ends them.
+/// Waits for `clients`, which must have been signalled to stop, and aborts them after a grace
+/// period.
 pub async fn finish(mut clients: JoinSet<()>) {
     let all_done = async { while clients.join_next().await.is_some() {} };
-    if tokio::time::timeout(GRACE, all_done).await.is_err() {
+    if tokio::time::timeout(GRACE_PERIOD, all_done).await.is_err() {
         clients.shutdown().await;
     }
 }

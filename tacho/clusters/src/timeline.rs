@@ -1,4 +1,4 @@
-//! What happened during a run, and when: shown while it runs and again in the summary.
+//! The events of a run, which are shown as they occur and again in the summary.
 
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -6,13 +6,13 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use serde::{Serialize, Serializer};
 
-/// Moments beyond this are counted, not kept.
-const MOMENTS_KEPT: usize = 1_000;
+/// Events beyond this limit are only counted.
+const MAX_EVENTS: usize = 1_000;
 
-/// Something worth telling.
+/// A fault, a recovery or an alert. The serialized names are a stable interface.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
-pub enum Happening {
+pub enum Event {
     LeaderKilled {
         node: u64,
     },
@@ -24,11 +24,12 @@ pub enum Happening {
     NodeRestarted {
         node: u64,
     },
-    /// Its peers cannot be reached from there, nor it from them.
+    /// It cannot exchange messages with its peers.
     FollowerIsolated {
         node: u64,
     },
-    FollowerBack {
+    #[serde(rename = "follower_back")]
+    FollowerReconnected {
         node: u64,
     },
     GroupCreated {
@@ -43,70 +44,79 @@ pub enum Happening {
     ReplicaRestarted {
         replica: u64,
     },
-    /// Its peers cannot be reached from there, nor it from them.
+    /// It cannot exchange messages with its peers.
     ReplicaIsolated {
         replica: u64,
     },
-    ReplicaBack {
+    #[serde(rename = "replica_back")]
+    ReplicaReconnected {
         replica: u64,
     },
-    /// Nothing that it says arrives.
-    ReplicaUnheard {
+    /// Its outgoing messages are dropped.
+    #[serde(rename = "replica_unheard")]
+    ReplicaMuted {
         replica: u64,
     },
-    ReplicaHeard {
+    #[serde(rename = "replica_heard")]
+    ReplicaUnmuted {
         replica: u64,
     },
-    /// It votes for blocks that nobody proposed.
-    ReplicaLies {
+    /// It votes for blocks that were never proposed.
+    #[serde(rename = "replica_lies")]
+    ReplicaByzantine {
         replica: u64,
     },
     ReplicaHonest {
         replica: u64,
     },
-    /// Others take the space that it stores in.
-    StorageCrowded {
+    /// Its storage is nearly full.
+    #[serde(rename = "storage_crowded")]
+    StorageFull {
         replica: u64,
     },
     StorageFree {
         replica: u64,
     },
-    /// Messages take longer than a view has time for.
+    /// Messages are delayed enough for views to time out.
     NetworkSlow,
     NetworkFast,
-    Alert(Notice),
-    /// It reads a metric that is not there.
-    RuleMisses {
+    Alert(AlertChange),
+    /// The rule reads a metric that does not exist.
+    #[serde(rename = "rule_misses")]
+    RuleMetricMissing {
         rule: String,
         note: String,
     },
 }
 
-/// What an alert became.
+/// A change of an alert's state.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Notice {
+pub struct AlertChange {
     /// `firing` or `resolved`.
     pub state: &'static str,
     pub name: String,
-    /// Empty if its rule has none.
+    /// Empty if the rule has no severity.
     pub severity: String,
-    /// The labels that tell it from others of its rule, as `node="2"`.
+    /// The labels that distinguish it from the rule's other alerts, such as `node="2"`.
     pub labels: String,
     pub summary: String,
 }
 
-impl fmt::Display for Notice {
+impl fmt::Display for AlertChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { state, name, severity, labels, summary } = self;
         write!(f, "alert {state}: {name}{{{labels}}}")?;
-        // Who reads that it is over has read what it was.
-        let more =
-            [severity, summary].into_iter().filter(|more| *state == "firing" && !more.is_empty());
-        more.into_iter().try_for_each(|more| write!(f, ", {more}"))
+        // The details were already shown when the alert fired.
+        for detail in [severity, summary] {
+            if *state == "firing" && !detail.is_empty() {
+                write!(f, ", {detail}")?;
+            }
+        }
+        Ok(())
     }
 }
 
-impl fmt::Display for Happening {
+impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::LeaderKilled { node } => write!(f, "node {node}, the leader, was shut down"),
@@ -121,7 +131,9 @@ impl fmt::Display for Happening {
             Self::FollowerIsolated { node } => {
                 write!(f, "node {node}, a follower, was cut off from its peers")
             }
-            Self::FollowerBack { node } => write!(f, "node {node} was reconnected to its peers"),
+            Self::FollowerReconnected { node } => {
+                write!(f, "node {node} was reconnected to its peers")
+            }
             Self::GroupCreated { group } => write!(f, "group {group} was created"),
             Self::GroupRemoved { group } => write!(f, "group {group} was removed"),
             Self::ReplicaStopped { replica } => write!(f, "replica {replica} was stopped"),
@@ -129,20 +141,20 @@ impl fmt::Display for Happening {
             Self::ReplicaIsolated { replica } => {
                 write!(f, "replica {replica} was cut off from its peers")
             }
-            Self::ReplicaBack { replica } => {
+            Self::ReplicaReconnected { replica } => {
                 write!(f, "replica {replica} was reconnected to its peers")
             }
-            Self::ReplicaUnheard { replica } => {
+            Self::ReplicaMuted { replica } => {
                 write!(f, "messages from replica {replica} are dropped")
             }
-            Self::ReplicaHeard { replica } => {
+            Self::ReplicaUnmuted { replica } => {
                 write!(f, "messages from replica {replica} are delivered again")
             }
-            Self::ReplicaLies { replica } => {
+            Self::ReplicaByzantine { replica } => {
                 write!(f, "replica {replica} votes for blocks that were never proposed")
             }
             Self::ReplicaHonest { replica } => write!(f, "replica {replica} votes honestly again"),
-            Self::StorageCrowded { replica } => {
+            Self::StorageFull { replica } => {
                 write!(f, "the storage of replica {replica} is nearly full")
             }
             Self::StorageFree { replica } => {
@@ -150,101 +162,101 @@ impl fmt::Display for Happening {
             }
             Self::NetworkSlow => f.write_str("the network is slow"),
             Self::NetworkFast => f.write_str("the network is fast again"),
-            Self::Alert(notice) => notice.fmt(f),
-            Self::RuleMisses { rule, note } => write!(f, "rule {rule}: {note}"),
+            Self::Alert(change) => change.fmt(f),
+            Self::RuleMetricMissing { rule, note } => write!(f, "rule {rule}: {note}"),
         }
     }
 }
 
-impl Happening {
-    /// What it is, for programs: as JSON has it.
+impl Event {
+    /// Returns the value of the `event` field in JSON.
     pub fn name(&self) -> &'static str {
         match self {
             Self::LeaderKilled { .. } => "leader_killed",
             Self::LeaderElected { .. } => "leader_elected",
             Self::NodeRestarted { .. } => "node_restarted",
             Self::FollowerIsolated { .. } => "follower_isolated",
-            Self::FollowerBack { .. } => "follower_back",
+            Self::FollowerReconnected { .. } => "follower_back",
             Self::GroupCreated { .. } => "group_created",
             Self::GroupRemoved { .. } => "group_removed",
             Self::ReplicaStopped { .. } => "replica_stopped",
             Self::ReplicaRestarted { .. } => "replica_restarted",
             Self::ReplicaIsolated { .. } => "replica_isolated",
-            Self::ReplicaBack { .. } => "replica_back",
-            Self::ReplicaUnheard { .. } => "replica_unheard",
-            Self::ReplicaHeard { .. } => "replica_heard",
-            Self::ReplicaLies { .. } => "replica_lies",
+            Self::ReplicaReconnected { .. } => "replica_back",
+            Self::ReplicaMuted { .. } => "replica_unheard",
+            Self::ReplicaUnmuted { .. } => "replica_heard",
+            Self::ReplicaByzantine { .. } => "replica_lies",
             Self::ReplicaHonest { .. } => "replica_honest",
-            Self::StorageCrowded { .. } => "storage_crowded",
+            Self::StorageFull { .. } => "storage_crowded",
             Self::StorageFree { .. } => "storage_free",
             Self::NetworkSlow => "network_slow",
             Self::NetworkFast => "network_fast",
             Self::Alert(_) => "alert",
-            Self::RuleMisses { .. } => "rule_misses",
+            Self::RuleMetricMissing { .. } => "rule_misses",
         }
     }
 }
 
-/// A happening and its time since the run began.
+/// An event and its time since the start of the run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Moment {
+pub struct TimedEvent {
     #[serde(serialize_with = "as_seconds")]
     pub at: Duration,
     #[serde(flatten)]
-    pub happening: Happening,
+    pub event: Event,
 }
 
-impl fmt::Display for Moment {
+impl fmt::Display for TimedEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:>7.1}s  {}", self.at.as_secs_f64(), self.happening)
+        write!(f, "{:>7.1}s  {}", self.at.as_secs_f64(), self.event)
     }
 }
 
-/// The moments of a run, in order.
+/// The events of a run, in order.
 #[derive(Debug)]
 pub struct Timeline {
     started: Instant,
-    moments: Mutex<Moments>,
+    events: Mutex<Events>,
 }
 
 #[derive(Debug, Default)]
-struct Moments {
-    kept: Vec<Moment>,
-    not_kept: u64,
+struct Events {
+    kept: Vec<TimedEvent>,
+    dropped: u64,
 }
 
 impl Timeline {
-    /// A timeline that begins now.
+    /// Creates a timeline that starts now.
     pub fn begin() -> Self {
-        Self { started: Instant::now(), moments: Mutex::default() }
+        Self { started: Instant::now(), events: Mutex::default() }
     }
 
     pub fn elapsed(&self) -> Duration {
         self.started.elapsed()
     }
 
-    pub fn add(&self, happening: Happening) {
-        let moment = Moment { at: self.elapsed(), happening };
-        let mut moments = self.moments.lock();
-        if moments.kept.len() < MOMENTS_KEPT {
-            moments.kept.push(moment);
+    pub fn add(&self, event: Event) {
+        let entry = TimedEvent { at: self.elapsed(), event };
+        let mut events = self.events.lock();
+        if events.kept.len() < MAX_EVENTS {
+            events.kept.push(entry);
         } else {
-            moments.not_kept += 1;
+            events.dropped += 1;
         }
     }
 
-    /// The moments from number `first` on.
-    pub fn since(&self, first: usize) -> Vec<Moment> {
-        self.moments.lock().kept.get(first..).unwrap_or_default().to_vec()
+    /// Returns the events from index `first` on.
+    pub fn since(&self, first: usize) -> Vec<TimedEvent> {
+        self.events.lock().kept.get(first..).unwrap_or_default().to_vec()
     }
 
-    /// How many moments there were beyond those kept.
-    pub fn not_kept(&self) -> u64 {
-        self.moments.lock().not_kept
+    /// Returns the number of events that were dropped at the limit.
+    pub fn dropped(&self) -> u64 {
+        self.events.lock().dropped
     }
 }
 
-/// For `#[serde(serialize_with)]`: a duration as a number of seconds.
+/// Serializes a duration as a number of seconds.
 pub fn as_seconds<S: Serializer>(duration: &Duration, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_f64(duration.as_secs_f64())
 }
@@ -254,23 +266,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_name_is_that_of_json() {
+    fn names_match_the_json_tags() {
         let took = Duration::ZERO;
         let all = [
-            Happening::LeaderKilled { node: 1 },
-            Happening::LeaderElected { node: 1, took },
-            Happening::NodeRestarted { node: 1 },
-            Happening::FollowerIsolated { node: 1 },
-            Happening::FollowerBack { node: 1 },
-            Happening::ReplicaStopped { replica: 1 },
-            Happening::ReplicaRestarted { replica: 1 },
-            Happening::ReplicaIsolated { replica: 1 },
-            Happening::ReplicaBack { replica: 1 },
-            Happening::ReplicaUnheard { replica: 1 },
-            Happening::ReplicaHeard { replica: 1 },
-            Happening::ReplicaLies { replica: 1 },
-            Happening::ReplicaHonest { replica: 1 },
-            Happening::Alert(Notice {
+            Event::LeaderKilled { node: 1 },
+            Event::LeaderElected { node: 1, took },
+            Event::NodeRestarted { node: 1 },
+            Event::FollowerIsolated { node: 1 },
+            Event::FollowerReconnected { node: 1 },
+            Event::ReplicaStopped { replica: 1 },
+            Event::ReplicaRestarted { replica: 1 },
+            Event::ReplicaIsolated { replica: 1 },
+            Event::ReplicaReconnected { replica: 1 },
+            Event::ReplicaMuted { replica: 1 },
+            Event::ReplicaUnmuted { replica: 1 },
+            Event::ReplicaByzantine { replica: 1 },
+            Event::ReplicaHonest { replica: 1 },
+            Event::StorageFull { replica: 1 },
+            Event::RuleMetricMissing { rule: String::new(), note: String::new() },
+            Event::Alert(AlertChange {
                 state: "firing",
                 name: String::new(),
                 severity: String::new(),
@@ -278,20 +292,20 @@ mod tests {
                 summary: String::new(),
             }),
         ];
-        for one in all {
-            assert_eq!(serde_json::to_value(&one).unwrap()["event"], one.name());
+        for event in all {
+            assert_eq!(serde_json::to_value(&event).unwrap()["event"], event.name());
         }
     }
 
     #[test]
-    fn moments_beyond_the_limit_are_counted() {
+    fn events_beyond_the_limit_are_counted() {
         let timeline = Timeline::begin();
-        for node in 0..MOMENTS_KEPT as u64 + 5 {
-            timeline.add(Happening::LeaderKilled { node });
+        for node in 0..MAX_EVENTS as u64 + 5 {
+            timeline.add(Event::LeaderKilled { node });
         }
-        assert_eq!(timeline.since(0).len(), MOMENTS_KEPT);
-        assert_eq!(timeline.since(MOMENTS_KEPT - 1).len(), 1);
-        assert!(timeline.since(MOMENTS_KEPT + 1).is_empty());
-        assert_eq!(timeline.not_kept(), 5);
+        assert_eq!(timeline.since(0).len(), MAX_EVENTS);
+        assert_eq!(timeline.since(MAX_EVENTS - 1).len(), 1);
+        assert!(timeline.since(MAX_EVENTS + 1).is_empty());
+        assert_eq!(timeline.dropped(), 5);
     }
 }

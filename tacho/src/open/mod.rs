@@ -25,7 +25,7 @@ use tachometer::query::{Answer, InstantSample, Query, Settings, Source};
 use tachometer::rules::{AlertState, RuleFile, RuleManager, Rules};
 use tachometer::{Engine, History, Listener, ManualClock, Registry};
 
-use crate::alerts::{alert_notice, rule_files};
+use crate::alerts::{alert_change, rule_files};
 use crate::listen::{self, Listen};
 use crate::terminal::{self, escape};
 use progress::Progress;
@@ -233,7 +233,7 @@ fn describe_firing(rules: &Rules) -> String {
     let mut lines: Vec<String> = firing
         .map(|(_, rule, alert)| {
             is_rule_unknown |= alert.annotations.get("action") == Some(recorded::ADVICE);
-            format!("  {}\n", escape(&alert_notice("firing", rule, alert).to_string()))
+            format!("  {}\n", escape(&alert_change("firing", rule, alert).to_string()))
         })
         .collect();
     lines.sort();

@@ -8,7 +8,7 @@ use clap::{Args, ValueEnum};
 
 use super::faults;
 use super::judge::{Growth, Limits};
-use crate::hotstuff::trouble;
+use crate::hotstuff::fault;
 use crate::raft::config::LogKind;
 use crate::text::duration;
 
@@ -99,7 +99,7 @@ pub struct SoakArgs {
 pub struct Faults(pub Option<Duration>);
 
 // An interval that is valid for Raft faults must also be valid for HotStuff faults.
-const _: () = assert!(faults::SHORTEST_MEAN.as_secs() >= trouble::SHORTEST.as_secs());
+const _: () = assert!(faults::SHORTEST_MEAN.as_secs() >= fault::SHORTEST.as_secs());
 
 impl SoakArgs {
     /// Checks that the flags are compatible.
@@ -109,8 +109,8 @@ impl SoakArgs {
     /// Names the conflicting flags and the reason.
     pub fn check(&self) -> anyhow::Result<()> {
         let is_hotstuff = self.workload == WorkloadKind::HotStuff;
-        if is_hotstuff && self.faults.0.is_some_and(|mean| mean > trouble::LONGEST) {
-            let longest = humantime::format_duration(trouble::LONGEST);
+        if is_hotstuff && self.faults.0.is_some_and(|mean| mean > fault::LONGEST) {
+            let longest = humantime::format_duration(fault::LONGEST);
             bail!(
                 "--faults must be {longest} or less for hotstuff, or the replica cannot catch up"
             );

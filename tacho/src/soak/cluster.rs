@@ -18,7 +18,7 @@ use super::pace::Pace;
 use super::workload::{Setting, Workload};
 use crate::load;
 use crate::run::{self, flatten};
-use crate::system::{Course, System, Tasks};
+use crate::system::{RunContext, System, Tasks};
 
 const CLIENTS: u32 = 64;
 
@@ -46,7 +46,7 @@ pub trait SoakCluster: System {
         self: Arc<Self>,
         seed: u64,
         mean: Duration,
-        course: Course,
+        context: RunContext,
     ) -> impl Future<Output = anyhow::Result<()>> + Send + 'static;
 }
 
@@ -90,8 +90,8 @@ impl<S: SoakCluster> Workload for ClusterWorkload<S> {
         }
         let mut faults = Tasks::new();
         if let Some(mean) = setting.faults {
-            let course = Course { timeline: setting.timeline.clone(), stopped };
-            faults.spawn(system.clone().inject_faults(setting.seed, mean, course));
+            let context = RunContext { timeline: setting.timeline.clone(), stopped };
+            faults.spawn(system.clone().inject_faults(setting.seed, mean, context));
         }
         Ok(Self { system, stop, clients, faults })
     }

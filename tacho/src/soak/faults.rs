@@ -10,8 +10,8 @@ use tachometer::testing::Random;
 use crate::raft::cluster::Cluster;
 use crate::raft::config::{ELECTION_LIMIT, NODES};
 use crate::raft::kills;
-use crate::system::Course;
-use crate::timeline::Happening;
+use crate::system::RunContext;
+use crate::timeline::Event;
 
 /// The shortest mean time between faults that allows for an election and a restart.
 pub const SHORTEST_MEAN: Duration = Duration::from_secs(2);
@@ -57,9 +57,9 @@ pub fn plan(seed: u64, mean: Duration) -> impl Iterator<Item = Fault> {
 pub async fn inject_faults(
     plan: impl Iterator<Item = Fault>,
     cluster: Arc<Cluster>,
-    course: Course,
+    context: RunContext,
 ) -> anyhow::Result<()> {
-    let Course { timeline, stopped: mut stop } = course;
+    let RunContext { timeline, stopped: mut stop } = context;
     for fault in plan {
         tokio::select! {
             // A closed channel also means that the run has ended.
@@ -72,10 +72,10 @@ pub async fn inject_faults(
                 let leader = cluster.wait_for_leader(ELECTION_LIMIT).await?;
                 let node = (leader - 1 + follower) % NODES + 1;
                 cluster.set_isolated(node, true);
-                timeline.add(Happening::FollowerIsolated { node });
+                timeline.add(Event::FollowerIsolated { node });
                 let over = tokio::time::timeout(lasts, stop.changed()).await.is_ok();
                 cluster.set_isolated(node, false);
-                timeline.add(Happening::FollowerBack { node });
+                timeline.add(Event::FollowerReconnected { node });
                 if over {
                     return Ok(());
                 }

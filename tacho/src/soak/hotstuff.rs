@@ -8,8 +8,8 @@ use super::workload::Setting;
 use crate::hotstuff::client::Client;
 use crate::hotstuff::cluster::Cluster;
 use crate::hotstuff::config::ClusterConfig;
-use crate::hotstuff::trouble::{self, Trouble};
-use crate::system::Course;
+use crate::hotstuff::fault::{self, Fault};
+use crate::system::RunContext;
 
 impl SoakCluster for Cluster {
     const NAME: &'static str = "hotstuff";
@@ -29,9 +29,9 @@ impl SoakCluster for Cluster {
         self: Arc<Self>,
         _: u64,
         span: Duration,
-        course: Course,
+        context: RunContext,
     ) -> anyhow::Result<()> {
-        trouble::make(Trouble::Stop, self, span, course).await
+        fault::inject(Fault::Stop, self, span, context).await
     }
 }
 

@@ -12,7 +12,7 @@ use super::workload::Setting;
 use crate::raft::client::Client;
 use crate::raft::cluster::Cluster;
 use crate::raft::config::ClusterConfig;
-use crate::system::Course;
+use crate::system::RunContext;
 
 /// The number of distinct keys, which bounds the size of the state and its snapshots.
 const KEYS: u64 = 16_384;
@@ -41,9 +41,9 @@ impl SoakCluster for Cluster {
         self: Arc<Self>,
         seed: u64,
         mean: Duration,
-        course: Course,
+        context: RunContext,
     ) -> anyhow::Result<()> {
-        faults::inject_faults(faults::plan(seed, mean), self, course).await
+        faults::inject_faults(faults::plan(seed, mean), self, context).await
     }
 }
 

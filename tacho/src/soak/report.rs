@@ -8,7 +8,7 @@ use tachometer::testing::ProcessMemory;
 
 use crate::summary::{Distribution, write_distributions, write_events, write_facts};
 use crate::text::{grouped, mebibytes, short};
-use crate::timeline::{Moment, as_seconds};
+use crate::timeline::{TimedEvent, as_seconds};
 
 /// The process's memory at one moment of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -66,7 +66,7 @@ pub struct Report {
     /// The latency of successful operations, or `None` if there were none.
     pub latency: Option<Distribution>,
     pub memory: Vec<Reading>,
-    pub events: Vec<Moment>,
+    pub events: Vec<TimedEvent>,
     /// The number of events dropped at the limit.
     pub events_not_kept: u64,
 }

@@ -168,7 +168,7 @@ impl Soak<'_> {
             latency: report::distribution(&last, "latency", LATENCY, &[]),
             memory: self.memory,
             events: self.timeline.since(0),
-            events_not_kept: self.timeline.not_kept(),
+            events_not_kept: self.timeline.dropped(),
         };
         if let Some(artifact) = self.artifact {
             end_artifact(artifact, &report, &last)?;
@@ -205,10 +205,10 @@ impl Soak<'_> {
             if let Some(artifact) = &self.artifact {
                 artifact.metrics(&now);
             }
-            let moments = self.report_events();
-            if display.overwrites() || elapsed >= next_line || !moments.is_empty() {
+            let events = self.report_events();
+            if display.overwrites() || elapsed >= next_line || !events.is_empty() {
                 let line = progress::line(&progress(&seen, &now, elapsed, whole));
-                display.show_line(&moments, &line);
+                display.show_line(&events, &line);
                 next_line = elapsed + plain_every;
                 // The engine ticks independently, so this may still be the previous snapshot.
                 seen = now.clone();
@@ -251,15 +251,15 @@ impl Soak<'_> {
     }
 
     /// Returns the events since the last call, and adds them to the artifact.
-    fn report_events(&mut self) -> Vec<crate::timeline::Moment> {
-        let moments = self.timeline.since(self.reported_events);
-        self.reported_events += moments.len();
+    fn report_events(&mut self) -> Vec<crate::timeline::TimedEvent> {
+        let events = self.timeline.since(self.reported_events);
+        self.reported_events += events.len();
         if let Some(artifact) = &self.artifact {
-            for moment in &moments {
-                artifact.event(moment.happening.name(), moment.happening.to_string());
+            for entry in &events {
+                artifact.event(entry.event.name(), entry.event.to_string());
             }
         }
-        moments
+        events
     }
 }
 

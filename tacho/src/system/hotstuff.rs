@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use tachometer::Registry;
 
-use super::{Course, Flags, Sampled, System, Tasks, Words};
+use super::{Flags, RunContext, Sampled, System, Tasks, Words};
 use crate::cli::{HotStuffArgs, RunArgs};
 use crate::hotstuff::cluster::Cluster;
 use crate::hotstuff::config::{ClusterConfig, REPLICAS};
-use crate::hotstuff::trouble::{self, Trouble};
+use crate::hotstuff::fault::{self, Fault};
 use crate::hotstuff::{app, handles, store};
 use crate::report::Row;
 use crate::summary::Setup;
@@ -75,19 +75,19 @@ impl System for Cluster {
         ]
     }
 
-    fn disturb(self: &Arc<Self>, args: &HotStuffArgs, course: &Course) -> Tasks {
+    fn disturb(self: &Arc<Self>, args: &HotStuffArgs, context: &RunContext) -> Tasks {
         let mut tasks = Tasks::new();
         let wanted = [
-            (Trouble::Stop, args.stop_replica),
-            (Trouble::Isolate, args.isolate_replica),
-            (Trouble::Lie, args.byzantine_replica),
-            (Trouble::Crowd, args.crowd_storage),
-            (Trouble::Slow, args.slow_network),
-            (Trouble::Halt, args.halt_commits),
+            (Fault::Stop, args.stop_replica),
+            (Fault::Isolate, args.isolate_replica),
+            (Fault::Byzantine, args.byzantine_replica),
+            (Fault::FillStorage, args.crowd_storage),
+            (Fault::SlowNetwork, args.slow_network),
+            (Fault::HaltCommits, args.halt_commits),
         ];
-        for (trouble, span) in wanted {
+        for (fault, span) in wanted {
             let Some(span) = span else { continue };
-            tasks.spawn(trouble::make(trouble, self.clone(), span, course.clone()));
+            tasks.spawn(fault::inject(fault, self.clone(), span, context.clone()));
         }
         tasks
     }

@@ -9,7 +9,7 @@ use std::num::NonZeroU32;
 use std::sync::Arc;
 
 use serde::Serialize;
-pub use tacho_clusters::course::{Beats, Course, Tasks};
+pub use tacho_clusters::context::{RunContext, Tasks, Ticker};
 use tachometer::Registry;
 use tachometer::rules::RuleFile;
 
@@ -41,7 +41,7 @@ pub trait System: Target + Send + Sync + Sized + 'static {
     fn sampled(sample_every: NonZeroU32) -> Vec<Sampled>;
 
     /// Starts the faults that the flags request.
-    fn disturb(self: &Arc<Self>, args: &Self::Args, course: &Course) -> Tasks;
+    fn disturb(self: &Arc<Self>, args: &Self::Args, context: &RunContext) -> Tasks;
 
     /// Pauses or resumes recording.
     fn pause(&self, is_paused: bool);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tachometer::Registry;
 use tachometer::facade::openraft::SAMPLE_EVERY;
 
-use super::{Course, Flags, Sampled, System, Tasks, Words};
+use super::{Flags, RunContext, Sampled, System, Tasks, Words};
 use crate::alerts;
 use crate::cli::{RaftArgs, RunArgs};
 use crate::raft::cluster::Cluster;
@@ -88,8 +88,8 @@ impl System for Cluster {
         ]
     }
 
-    fn disturb(self: &Arc<Self>, args: &RaftArgs, course: &Course) -> Tasks {
-        faults(self, args, course)
+    fn disturb(self: &Arc<Self>, args: &RaftArgs, context: &RunContext) -> Tasks {
+        faults(self, args, context)
     }
 
     fn pause(&self, is_paused: bool) {
@@ -133,9 +133,9 @@ impl System for Groups {
         Cluster::sampled(sample_every)
     }
 
-    fn disturb(self: &Arc<Self>, args: &RaftArgs, course: &Course) -> Tasks {
-        let mut tasks = faults(self, args, course);
-        tasks.spawn(groups::replace_groups(self.clone(), course.clone()));
+    fn disturb(self: &Arc<Self>, args: &RaftArgs, context: &RunContext) -> Tasks {
+        let mut tasks = faults(self, args, context);
+        tasks.spawn(groups::replace_groups(self.clone(), context.clone()));
         tasks
     }
 
@@ -170,16 +170,16 @@ fn config(args: &RaftArgs, metrics: Option<&Registry>, sample_every: NonZeroU32)
 }
 
 /// Starts the faults that the flags request.
-fn faults(nodes: &Arc<impl Nodes>, args: &RaftArgs, course: &Course) -> Tasks {
+fn faults(nodes: &Arc<impl Nodes>, args: &RaftArgs, context: &RunContext) -> Tasks {
     let mut tasks = Tasks::new();
     if let Some(interval) = args.kill_leader_every {
-        tasks.spawn(kills::kill_leaders(nodes.clone(), interval, course.clone()));
+        tasks.spawn(kills::kill_leaders(nodes.clone(), interval, context.clone()));
     }
     if let Some(span) = args.isolate_follower {
-        tasks.spawn(isolation::isolate_followers(nodes.clone(), span, course.clone()));
+        tasks.spawn(isolation::isolate_followers(nodes.clone(), span, context.clone()));
     }
     if let Some(interval) = args.snapshot_every {
-        tasks.spawn(take_snapshots(nodes.clone(), interval, course.clone()));
+        tasks.spawn(take_snapshots(nodes.clone(), interval, context.clone()));
     }
     tasks
 }
@@ -187,10 +187,10 @@ fn faults(nodes: &Arc<impl Nodes>, args: &RaftArgs, course: &Course) -> Tasks {
 async fn take_snapshots(
     nodes: Arc<impl Nodes>,
     interval: Duration,
-    course: Course,
+    context: RunContext,
 ) -> anyhow::Result<()> {
-    let mut beats = course.beats(interval);
-    while beats.next().await {
+    let mut ticker = context.ticker(interval);
+    while ticker.next().await {
         nodes.take_snapshots().await;
     }
     Ok(())

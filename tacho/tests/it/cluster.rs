@@ -268,7 +268,7 @@ async fn a_cluster_without_metrics_measures_nothing() {
     assert_eq!(state.values.len(), 1);
     for id in 1..=NODES {
         let probe = cluster.probe(id).await.expect("there is a probe");
-        assert!(!probe.is_measuring() && probe.stamp() == Stamp::NONE);
+        assert!(!probe.is_recording() && probe.stamp() == Stamp::NONE);
     }
     cluster.shutdown().await.expect("the cluster stops");
 }

@@ -1,4 +1,5 @@
-//! The application: accounts with a value each. Leaders make blocks of what waits, everybody carries blocks out alike.
+//! The application, which stores one value per account. Leaders build blocks from pending
+//! transactions, and all replicas execute them.
 
 use std::cell::RefCell;
 use std::iter;
@@ -25,15 +26,15 @@ use super::transaction::{
 };
 use crate::profiler::in_hook;
 
-/// One in this many checks of a transaction is timed.
+/// One transaction validation in this many is timed.
 pub const ONE_CHECK_IN: NonZeroU32 = NonZeroU32::new(8).unwrap();
 
 thread_local! {
     static CHECKS: RefCell<Sampler> = RefCell::new(Sampler::one_in(ONE_CHECK_IN));
 }
 
-/// So often a replica that lies puts each transaction into a block. It leads one view of seven, and more than half of what all
-/// others check is of its making then.
+/// How many copies of each transaction a Byzantine replica puts in its blocks. It leads one view in
+/// seven, so its copies are more than half of all validated transactions.
 const COPIES: usize = 64;
 
 /// One replica's application.
@@ -43,7 +44,8 @@ pub struct Accounts {
     switch: Arc<Switch>,
     ledger: Arc<Ledger>,
     probe: Probe,
-    /// Told when hotstuff_rs lets go of the application: on a stop, or when its thread has died.
+    /// Cleared when hotstuff_rs drops the application, at shutdown or because its thread has
+    /// panicked.
     is_running: Arc<AtomicBool>,
 }
 
@@ -55,7 +57,7 @@ impl Accounts {
         probe: Probe,
         is_running: Arc<AtomicBool>,
     ) -> Self {
-        // Relaxed, here and where it is dropped: nothing else is published with it.
+        // Relaxed, here and in `drop`: the flag publishes nothing else.
         is_running.store(true, Ordering::Relaxed);
         Self { replica, switch, ledger, probe, is_running }
     }
@@ -68,7 +70,7 @@ impl Drop for Accounts {
     }
 }
 
-/// The last nonce of `account`, by all blocks up to the one that is built on; 0 if it never was.
+/// Returns the last nonce of `account` as of the parent block, or 0 if the account does not exist.
 fn last_nonce(state: &AppBlockTreeView<'_, Store>, account: u64) -> u64 {
     let state = state.app_state(&account_key(account));
     state.and_then(|state| read_account(&state)).map_or(0, |(nonce, _)| nonce)
@@ -77,19 +79,20 @@ fn last_nonce(state: &AppBlockTreeView<'_, Store>, account: u64) -> u64 {
 impl App<Store> for Accounts {
     fn produce_block(&mut self, request: ProduceBlockRequest<'_, Store>) -> ProduceBlockResponse {
         let mempool = self.ledger.mempool();
-        // What is in a block stays in the pool until it is final, so that blocks on top of it are not waited for.
+        // Transactions stay in the pool until they commit, so the blocks that commit them are
+        // proposed without waiting.
         mempool.wait_until(Instant::now() + IDLE_BLOCK_EVERY);
-        // What an ancestor holds already is not asked for again.
-        let is_open = |transaction: &Transaction| {
+        // Skip the transactions that an ancestor block already contains.
+        let is_uncommitted = |transaction: &Transaction| {
             transaction.nonce > last_nonce(request.block_tree(), transaction.account)
         };
-        let mut chosen = mempool.choose(BLOCK_TRANSACTIONS, is_open);
+        let mut chosen = mempool.choose(BLOCK_TRANSACTIONS, is_uncommitted);
         if self.switch.is_byzantine(self.replica) {
-            let copies = chosen.iter().flat_map(|one| iter::repeat_n(*one, COPIES));
+            let copies = chosen.iter().flat_map(|transaction| iter::repeat_n(*transaction, COPIES));
             chosen = copies.take(BLOCK_TRANSACTIONS).collect();
         }
         let (data, data_hash) = block_data(&chosen);
-        // hotstuff_rs asks for the updates again when the leader gets its own proposal.
+        // hotstuff_rs requests the updates again when the leader receives its own proposal.
         ProduceBlockResponse {
             data_hash,
             data,
@@ -126,7 +129,7 @@ impl App<Store> for Accounts {
             let Transaction { account, nonce, .. } = transaction;
             let last = nonces.entry(account);
             let last = last.or_insert_with(|| last_nonce(request.block_tree(), account));
-            // One that comes again does nothing: that its client asked twice is no reason to refuse the block.
+            // A duplicate has no effect. A client's retry must not invalidate the block.
             let is_new = nonce > *last;
             if is_new {
                 *last = nonce;

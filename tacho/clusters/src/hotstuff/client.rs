@@ -1,7 +1,8 @@
-//! A client: gives its transaction to every replica that runs, and waits until two say that it is final.
+//! A client that submits its transaction to every running replica, and waits until two confirm its
+//! commit.
 //!
-//! One that gets no answer tries again until a deadline. Trying again is harmless: a transaction has a number, and counts
-//! once.
+//! Without a confirmation, it retries until a deadline. Retries are safe, because the nonce makes a
+//! transaction idempotent.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,88 +12,90 @@ use tokio::time::Instant;
 use super::config::{REPLICAS, ReplicaId};
 use super::mempool::Receipts;
 use super::network::Switch;
-use super::replica::Place;
+use super::replica::Slot;
 use super::transaction::{Transaction, Value};
-use crate::load::GivenUp;
+use crate::load::TimedOut;
 
-/// After this a transaction is given up.
+/// A transaction fails if it is not confirmed within this time.
 const DEADLINE: Duration = Duration::from_secs(15);
 
-/// How long an attempt may go without an answer. With a replica down, views fail for two seconds at a time.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// The timeout of one attempt. With a replica down, views fail for two seconds at a time.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long to wait when no replica takes the transaction.
-const PAUSE: Duration = Duration::from_millis(20);
+/// The delay before a retry if no replica accepts the transaction.
+const RETRY_DELAY: Duration = Duration::from_millis(20);
 
-/// A transaction that is final.
+/// A committed transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Confirmed {
     pub nonce: u64,
-    /// Attempts before the one that succeeded.
+    /// The number of failed attempts.
     pub retries: u64,
 }
 
-/// One client of one account, with one transaction under way at a time.
+/// The client of one account, with at most one transaction in flight.
 #[derive(Debug)]
 pub struct Client {
-    places: Arc<[Place]>,
+    slots: Arc<[Slot]>,
     switch: Arc<Switch>,
     receipts: Arc<Receipts>,
     last_nonce: u64,
 }
 
 impl Client {
-    pub(crate) fn new(places: Arc<[Place]>, switch: Arc<Switch>, receipts: Arc<Receipts>) -> Self {
-        Self { places, switch, receipts, last_nonce: 0 }
+    pub(crate) fn new(slots: Arc<[Slot]>, switch: Arc<Switch>, receipts: Arc<Receipts>) -> Self {
+        Self { slots, switch, receipts, last_nonce: 0 }
     }
 
-    /// The replica that answers for the others: whom the client's questions go to, and who counts its waiting.
+    /// Returns the replica that serves the account's queries and records its latency.
     fn home(account: u64) -> ReplicaId {
         account % REPLICAS + 1
     }
 
-    /// Sets `account`, which no other client may use, to `value`; returns when that is final.
-    pub async fn put(&mut self, account: u64, value: Value) -> Result<Confirmed, GivenUp> {
+    /// Sets `account` to `value`, and waits for the commit. No other client may use the account.
+    pub async fn put(&mut self, account: u64, value: Value) -> Result<Confirmed, TimedOut> {
         self.last_nonce += 1;
         let nonce = self.last_nonce;
-        let home = &self.places[Self::home(account) as usize - 1];
+        let home = &self.slots[Self::home(account) as usize - 1];
         let submitted_at = home.probe().stamp();
         let transaction = Transaction { account, nonce, value, submitted_at };
         let deadline = Instant::now() + DEADLINE;
         let mut retries = 0;
         loop {
-            let answer = self.receipts.expect(account, nonce);
+            let confirmation = self.receipts.expect(account, nonce);
             if self.offer(transaction, retries > 0) {
-                if let Ok(Ok(())) = tokio::time::timeout(PATIENCE, answer).await {
-                    home.probe().answered(submitted_at);
+                if let Ok(Ok(())) = tokio::time::timeout(ATTEMPT_TIMEOUT, confirmation).await {
+                    home.probe().transaction_confirmed(submitted_at);
                     return Ok(Confirmed { nonce, retries });
                 }
             } else {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
             if Instant::now() >= deadline {
                 self.receipts.forget(account);
-                return Err(GivenUp { within: DEADLINE, retries });
+                return Err(TimedOut { timeout: DEADLINE, retries });
             }
             retries += 1;
         }
     }
 
-    /// What one replica has for `account`: its last nonce and value.
+    /// Returns the last nonce and the value of `account` on its home replica.
     pub fn get(&self, account: u64) -> Option<(u64, Value)> {
-        self.places[Self::home(account) as usize - 1].account(account)
+        self.slots[Self::home(account) as usize - 1].account(account)
     }
 
-    /// Gives `transaction` to all that run, some of whom may have it already if it is offered `again`; whether anybody took it.
-    fn offer(&self, transaction: Transaction, again: bool) -> bool {
-        let mut is_taken = false;
+    /// Submits `transaction` to all running replicas, and returns whether any accepted it. On a
+    /// retry, some may already have it.
+    fn offer(&self, transaction: Transaction, is_retry: bool) -> bool {
+        let mut is_accepted = false;
         for id in self.switch.running() {
-            let mempool = self.places[id as usize - 1].ledger().mempool();
-            is_taken |= match again {
-                true => mempool.offer_again(transaction),
-                false => mempool.offer(transaction),
+            let mempool = self.slots[id as usize - 1].ledger().mempool();
+            is_accepted |= if is_retry {
+                mempool.offer_again(transaction)
+            } else {
+                mempool.offer(transaction)
             };
         }
-        is_taken
+        is_accepted
     }
 }

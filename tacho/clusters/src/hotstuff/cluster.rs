@@ -1,4 +1,4 @@
-//! Four replicas, and what can be done to them: stop, start again, isolate, make dishonest, observe.
+//! A cluster of four replicas, which can be stopped, restarted and inspected.
 
 use std::fmt;
 use std::sync::Arc;
@@ -16,177 +16,179 @@ use super::ledger::Agreement;
 use super::mempool::Receipts;
 use super::network::Switch;
 use super::probe::Probe;
-use super::replica::{Place, Progress, apart};
+use super::replica::{Progress, Slot, run_blocking};
 use super::store::Store;
 
-/// How long the first commit may take.
-const START_LIMIT: Duration = Duration::from_secs(20);
+/// The timeout for the first commit.
+const START_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// How often gauges are set.
+/// The interval at which gauges are updated.
 const OBSERVE_EVERY: Duration = Duration::from_millis(100);
 
-/// How often a condition on replicas is looked at while it is waited for.
-const POLL: Duration = Duration::from_millis(5);
+/// The polling interval while waiting for the first commit.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 type Threads = Option<Replica<Store>>;
 
 /// A running cluster.
 pub struct Cluster {
     switch: Arc<Switch>,
-    places: Arc<[Place]>,
+    slots: Arc<[Slot]>,
     threads: Mutex<Vec<Threads>>,
     receipts: Arc<Receipts>,
-    observing: Option<JoinHandle<()>>,
+    gauge_task: Option<JoinHandle<()>>,
 }
 
 impl fmt::Debug for Cluster {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Cluster").field("places", &self.places).finish_non_exhaustive()
+        f.debug_struct("Cluster").field("slots", &self.slots).finish_non_exhaustive()
     }
 }
 
-/// What is shown of the cluster while it runs.
+/// The cluster's state for the status line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterView {
-    /// The highest view that a replica is in.
+    /// The highest view that any replica has entered.
     pub view: u64,
-    /// How many blocks are final, for whoever has the most.
+    /// The highest number of blocks that any replica has committed.
     pub blocks: u64,
-    /// How many blocks each replica lacks of those; `None` for one that is stopped.
+    /// Each replica's lag in blocks, or `None` if it is stopped.
     pub behind: Vec<(ReplicaId, Option<u64>)>,
 }
 
 impl Cluster {
-    /// Starts all replicas and waits for the first block that is final.
+    /// Starts all replicas, and waits until each has committed a block.
     pub async fn start(config: ClusterConfig) -> anyhow::Result<Self> {
         let probe = |id| match &config.metrics {
-            Some(registry) => Probe::measuring(registry, id),
+            Some(registry) => Probe::register(registry, id),
             None => Ok(Probe::default()),
         };
         let probes: Result<Vec<Probe>, _> = (1..=REPLICAS).map(probe).collect();
         let probes = probes.context("the replicas' metrics cannot be registered")?;
         let switch = Arc::new(Switch::new(Members::new(), &probes));
         let (receipts, agreement) = (Arc::<Receipts>::default(), Arc::<Agreement>::default());
-        let place = |(id, probe)| {
-            Place::new(id, switch.clone(), receipts.clone(), agreement.clone(), probe)
-        };
-        let places: Arc<[Place]> = (1..).zip(probes).map(place).collect();
+        let slot =
+            |(id, probe)| Slot::new(id, switch.clone(), receipts.clone(), agreement.clone(), probe);
+        let slots: Arc<[Slot]> = (1..).zip(probes).map(slot).collect();
         let threads = Mutex::new((0..REPLICAS).map(|_| None).collect());
-        let observing = config.metrics.is_some().then(|| tokio::spawn(observe(places.clone())));
-        let cluster = Self { switch, places, threads, receipts, observing };
-        if let Err(error) = cluster.form().await {
-            // The first error is the one to tell.
+        let gauge_task = config.metrics.is_some().then(|| tokio::spawn(observe(slots.clone())));
+        let cluster = Self { switch, slots, threads, receipts, gauge_task };
+        if let Err(error) = cluster.initialize().await {
+            // The first error is the one to report.
             let _ = cluster.shutdown().await;
             return Err(error);
         }
         Ok(cluster)
     }
 
-    async fn form(&self) -> anyhow::Result<()> {
+    async fn initialize(&self) -> anyhow::Result<()> {
         for id in 1..=REPLICAS {
             self.restart(id).await?;
         }
-        let is_formed = async || {
-            let mut heights = self.places.iter().map(Place::progress);
-            heights.all(|progress| progress.is_ok_and(|at| at.committed_height.is_some()))
+        let has_committed = async || {
+            let mut heights = self.slots.iter().map(Slot::progress);
+            heights.all(|progress| progress.is_ok_and(|state| state.committed_height.is_some()))
         };
-        self.until(START_LIMIT, is_formed).await.context("no block was committed by all replicas")
+        self.wait_until(START_TIMEOUT, has_committed)
+            .await
+            .context("no block was committed by all replicas")
     }
 
-    async fn until(
+    async fn wait_until(
         &self,
-        limit: Duration,
-        mut met: impl AsyncFnMut() -> bool,
+        timeout: Duration,
+        mut condition: impl AsyncFnMut() -> bool,
     ) -> anyhow::Result<()> {
-        let wait = tokio::time::timeout(limit, async {
-            while !met().await {
-                tokio::time::sleep(POLL).await;
+        let wait = tokio::time::timeout(timeout, async {
+            while !condition().await {
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         });
-        wait.await.with_context(|| format!("timed out after {limit:?}"))
+        wait.await.with_context(|| format!("timed out after {timeout:?}"))
     }
 
-    fn place(&self, id: ReplicaId) -> anyhow::Result<&Place> {
+    fn slot(&self, id: ReplicaId) -> anyhow::Result<&Slot> {
         let position = usize::try_from(id).ok().and_then(|id| id.checked_sub(1));
-        let place = position.and_then(|position| self.places.get(position));
-        place.with_context(|| format!("there is no replica {id}"))
+        let slot = position.and_then(|position| self.slots.get(position));
+        slot.with_context(|| format!("there is no replica {id}"))
     }
 
     pub fn client(&self) -> Client {
-        Client::new(self.places.clone(), self.switch.clone(), self.receipts.clone())
+        Client::new(self.slots.clone(), self.switch.clone(), self.receipts.clone())
     }
 
-    /// What replicas are connected to.
+    /// Returns the network that connects the replicas.
     pub fn switch(&self) -> &Arc<Switch> {
         &self.switch
     }
 
-    /// Records nothing from now on, or goes on recording; the engine's own threads go on all the while.
+    /// Pauses or resumes recording. The engine's threads keep running.
     pub fn pause_recording(&self, is_paused: bool) {
-        self.places.iter().for_each(|place| place.probe().pause(is_paused));
+        for slot in self.slots.iter() {
+            slot.probe().pause(is_paused);
+        }
     }
 
-    /// Stops `id`. It is off the network before anything else.
+    /// Disconnects replica `id` and then stops it.
     pub async fn stop(&self, id: ReplicaId) -> anyhow::Result<()> {
-        self.place(id)?;
+        self.slot(id)?;
         let mut threads = self.threads.lock().await;
         let replica = threads[id as usize - 1].take();
         let replica = replica.with_context(|| format!("replica {id} is not running"))?;
-        self.end(id, replica).await
+        self.stop_threads(id, replica).await
     }
 
-    async fn end(&self, id: ReplicaId, replica: Replica<Store>) -> anyhow::Result<()> {
-        let places = self.places.clone();
-        apart(move || places[id as usize - 1].stop(replica)).await?
+    async fn stop_threads(&self, id: ReplicaId, replica: Replica<Store>) -> anyhow::Result<()> {
+        let slots = self.slots.clone();
+        run_blocking(move || slots[id as usize - 1].stop(replica)).await?
     }
 
-    /// Starts `id` on what it has stored.
+    /// Starts replica `id` from its stored state.
     pub async fn restart(&self, id: ReplicaId) -> anyhow::Result<()> {
-        self.place(id)?;
+        self.slot(id)?;
         let mut threads = self.threads.lock().await;
-        let slot = &mut threads[id as usize - 1];
-        if slot.is_some() {
+        let running = &mut threads[id as usize - 1];
+        if running.is_some() {
             bail!("replica {id} is already running");
         }
-        let places = self.places.clone();
-        *slot = Some(apart(move || places[id as usize - 1].start()).await?);
+        let slots = self.slots.clone();
+        *running = Some(run_blocking(move || slots[id as usize - 1].start()).await?);
         Ok(())
     }
 
-    /// How far `id` is, whether it runs or not.
+    /// Returns a replica's progress, even if it is stopped.
     pub fn progress(&self, id: ReplicaId) -> anyhow::Result<Progress> {
-        self.place(id)?.progress()
+        self.slot(id)?.progress()
     }
 
-    /// One replica: what it stores and knows.
-    pub fn replica(&self, id: ReplicaId) -> anyhow::Result<&Place> {
-        self.place(id)
+    /// Returns a replica's state, even if it is stopped.
+    pub fn replica(&self, id: ReplicaId) -> anyhow::Result<&Slot> {
+        self.slot(id)
     }
 
-    /// What to show of the cluster now.
+    /// Returns the cluster's state for the status line.
     pub fn view(&self) -> ClusterView {
         let running: Vec<ReplicaId> = self.switch.running().collect();
-        let progress: Vec<(ReplicaId, Progress)> = (1..)
-            .zip(self.places.iter().map(|place| place.progress().unwrap_or_default()))
-            .collect();
-        let blocks = |at: &Progress| at.committed_height.map_or(0, |height| height + 1);
-        let most = progress.iter().map(|(_, at)| blocks(at)).max().unwrap_or(0);
-        let behind = |(id, at): &(ReplicaId, Progress)| {
-            (*id, running.contains(id).then(|| most - blocks(at)))
+        let replicas: Vec<(ReplicaId, Progress)> =
+            (1..).zip(self.slots.iter().map(|slot| slot.progress().unwrap_or_default())).collect();
+        let blocks = |progress: &Progress| progress.committed_height.map_or(0, |height| height + 1);
+        let highest = replicas.iter().map(|(_, progress)| blocks(progress)).max().unwrap_or(0);
+        let behind = |(id, progress): &(ReplicaId, Progress)| {
+            (*id, running.contains(id).then(|| highest - blocks(progress)))
         };
         ClusterView {
-            view: progress.iter().map(|(_, at)| at.view).max().unwrap_or(0),
-            blocks: most,
-            behind: progress.iter().map(behind).collect(),
+            view: replicas.iter().map(|(_, progress)| progress.view).max().unwrap_or(0),
+            blocks: highest,
+            behind: replicas.iter().map(behind).collect(),
         }
     }
 
-    /// An error if a replica that should run has stopped by itself.
+    /// Returns an error if a replica has stopped unexpectedly.
     pub async fn check(&self) -> anyhow::Result<()> {
         let threads = self.threads.lock().await;
-        for (place, (id, slot)) in self.places.iter().zip((1..).zip(threads.iter())) {
+        for (slot, (id, running)) in self.slots.iter().zip((1..).zip(threads.iter())) {
             let id: ReplicaId = id;
-            if slot.is_some() && !place.is_running() {
+            if running.is_some() && !slot.is_running() {
                 bail!("replica {id} has stopped unexpectedly");
             }
         }
@@ -197,22 +199,28 @@ impl Cluster {
     pub async fn shutdown(self) -> anyhow::Result<()> {
         let mut stopped = Ok(());
         let mut threads = self.threads.lock().await;
-        for (id, slot) in (1..).zip(threads.iter_mut()) {
-            if let Some(replica) = slot.take() {
-                stopped = stopped.and(self.end(id, replica).await);
+        for (id, running) in (1..).zip(threads.iter_mut()) {
+            if let Some(replica) = running.take() {
+                stopped = stopped.and(self.stop_threads(id, replica).await);
             }
         }
-        self.observing.iter().for_each(JoinHandle::abort);
-        self.places.iter().for_each(Place::observe);
+        if let Some(task) = &self.gauge_task {
+            task.abort();
+        }
+        for slot in self.slots.iter() {
+            slot.observe();
+        }
         stopped
     }
 }
 
-async fn observe(places: Arc<[Place]>) {
+async fn observe(slots: Arc<[Slot]>) {
     let mut ticks = tokio::time::interval(OBSERVE_EVERY);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        places.iter().for_each(Place::observe);
+        for slot in slots.iter() {
+            slot.observe();
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! What a cluster is started with, and the bounds that keep it small.
+//! The configuration of a cluster, and the limits on its size.
 
 use std::time::Duration;
 
@@ -12,73 +12,80 @@ use tachometer::Registry;
 /// A replica's number, from 1 to [`REPLICAS`], in the order in which replicas lead.
 pub type ReplicaId = u64;
 
-/// Four replicas bear one that fails.
+/// Four replicas tolerate one fault.
 pub const REPLICAS: u64 = 4;
 
-/// Replicas that may fail, or lie.
+/// The number of replicas that may crash or be Byzantine.
 pub const FAULTS: usize = 1;
 
-/// How much each replica's vote weighs, and how often it leads: of seven views the last replica has one, the others two.
+/// Each replica's voting power, which also determines how often it leads. The last replica leads
+/// one view in seven, and the others two each.
 ///
-/// A block is committed when three views in a row have a certificate, and a certificate needs the leader of its own view and
-/// that of the next. With equal weights and one replica of four down, there are never four leaders in a row, and nothing
-/// is committed until it is back. With these, six leaders in a row are there while the [lightest](LIGHTEST) is down.
+/// A block commits when three consecutive views have a certificate, and a certificate needs the
+/// leaders of its own view and of the next. With equal powers and one of four replicas down, there
+/// are never four consecutive live leaders, so nothing commits. With these powers, there are six
+/// while the [lightest](LIGHTEST) replica is down.
 pub const POWERS: [u64; REPLICAS as usize] = [2, 2, 2, 1];
 
-/// The replica without which the others go on committing.
+/// The replica that the others can commit without.
 pub const LIGHTEST: ReplicaId = REPLICAS;
 
-/// How long a view may take. hotstuff_rs counts in whole seconds: less would be none at all.
-pub const VIEW_TIME: Duration = Duration::from_secs(1);
+/// The timeout of a view. hotstuff_rs truncates it to whole seconds, so a shorter one would be
+/// zero.
+pub const VIEW_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Views until replicas agree on the view by vote. The time limits of an epoch's views add up, so that in a longer epoch
-/// one that fails late, after many that were quick, is waited for as if they had all been slow.
+/// The number of views after which replicas synchronize their view by voting. The timeouts within
+/// an epoch accumulate, so in a longer epoch, a view that fails after many fast ones would take as
+/// long as if they had all timed out.
 const EPOCH_VIEWS: u32 = 1;
 
-/// How often a replica tells how far it is, so that one that lacks blocks knows whom to ask.
+/// The interval at which a replica advertises its height, so that lagging replicas can choose a
+/// sync peer.
 const ADVERTISE_EVERY: Duration = Duration::from_millis(250);
 
-/// A replica that saw no new certificate for so long asks for blocks.
+/// A replica requests blocks after this time without a new certificate.
 const SYNC_AFTER: Duration = Duration::from_secs(2);
 
-/// Blocks in one answer to a replica that lacks them.
+/// The maximum number of blocks in one sync response.
 const SYNC_BLOCKS: u32 = 200;
 
-/// Most transactions in one block.
+/// The maximum number of transactions in one block.
 pub const BLOCK_TRANSACTIONS: usize = 1_024;
 
-/// Transactions that wait at a replica; more are refused, and their clients try again.
+/// The capacity of a replica's mempool. Further transactions are rejected, and their clients retry.
 pub const MEMPOOL_TRANSACTIONS: usize = 16_384;
 
 /// How long a leader without transactions waits for one before it proposes an empty block.
 pub const IDLE_BLOCK_EVERY: Duration = Duration::from_millis(20);
 
-/// Committed blocks that a replica keeps for others that lack them; older ones are removed.
+/// The number of committed blocks that a replica keeps for lagging peers. Older ones are pruned.
 pub const BLOCKS_KEPT: u64 = 10_000;
 
-/// What stored data may weigh. Nothing enforces it: it is what the use of storage is told against.
+/// The reported storage capacity. It is not enforced.
 pub const STORAGE_BYTES: u64 = 256 << 20;
 
-/// The longest time that a replica may be stopped for. Even with a block each 10 ms, others still have the blocks that it lacks.
-pub const LONGEST_STOP: Duration = Duration::from_secs(60);
+/// The maximum downtime of a replica. Even at one block per 10 ms, its peers still have the blocks
+/// that it missed.
+pub const MAX_DOWNTIME: Duration = Duration::from_secs(60);
 
-const _: () = assert!(LONGEST_STOP.as_millis() / 10 < BLOCKS_KEPT as u128);
+const _: () = assert!(MAX_DOWNTIME.as_millis() / 10 < BLOCKS_KEPT as u128);
 
-/// How to start a cluster.
+/// The configuration of a cluster.
 #[derive(Clone, Debug)]
 pub struct ClusterConfig {
-    /// Where replicas register what they measure; `None`: nothing is measured, no time stamp taken.
+    /// The registry for the replicas' metrics. With `None`, nothing is recorded and no clock is
+    /// read.
     pub metrics: Option<Registry>,
 }
 
-/// Who takes part, by number.
+/// The keys of all replicas.
 #[derive(Debug)]
 pub struct Members {
     keys: Vec<SigningKey>,
 }
 
 impl Members {
-    /// The same every time: keys that guard nothing.
+    /// Creates a fixed set of keys, which are not secret.
     pub fn new() -> Self {
         let mut keys: Vec<SigningKey> =
             (1..=REPLICAS as u8).map(|seed| SigningKey::from_bytes(&[seed; 32])).collect();
@@ -92,18 +99,18 @@ impl Members {
         self.keys[id as usize - 1].clone()
     }
 
-    /// The key by which others know `id`.
+    /// The public key of `id`.
     pub fn key(&self, id: ReplicaId) -> VerifyingKey {
         self.keys[id as usize - 1].verifying_key()
     }
 
-    /// Whose key it is; `None` for a stranger's.
+    /// Returns the replica that owns `key`, or `None` if it is unknown.
     pub fn id(&self, key: &VerifyingKey) -> Option<ReplicaId> {
         let found = self.keys.iter().position(|known| known.verifying_key() == *key);
         found.map(|position| position as ReplicaId + 1)
     }
 
-    /// The state that every replica begins with: nothing stored, all members validators.
+    /// Returns the initial state: no data, and all members as validators.
     pub fn genesis(&self) -> (AppStateUpdates, ValidatorSetState) {
         let mut updates = ValidatorSetUpdates::new();
         for (key, power) in self.keys.iter().zip(POWERS) {
@@ -115,7 +122,7 @@ impl Members {
         (AppStateUpdates::new(), state)
     }
 
-    /// What hotstuff_rs is told of `id`.
+    /// Returns the hotstuff_rs configuration of replica `id`.
     pub(crate) fn configuration(&self, id: ReplicaId) -> Configuration {
         Configuration::builder()
             .me(self.signing_key(id))
@@ -126,10 +133,11 @@ impl Members {
             .block_sync_blacklist_expiry_time(Duration::from_secs(2))
             .block_sync_trigger_min_view_difference(16)
             .block_sync_trigger_timeout(SYNC_AFTER)
-            // Its own count of what it keeps never goes down, and at the limit it drops messages.
+            // hotstuff_rs never decreases its count of buffered bytes, and drops messages at the
+            // limit.
             .progress_msg_buffer_capacity(BufferSize::new(1 << 40))
             .epoch_length(EpochLength::new(EPOCH_VIEWS))
-            .max_view_time(VIEW_TIME)
+            .max_view_time(VIEW_TIMEOUT)
             .log_events(false)
             .build()
     }
@@ -146,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn members_are_known_by_their_keys() {
+    fn keys_map_to_replica_ids() {
         let members = Members::new();
         for id in 1..=REPLICAS {
             assert_eq!(members.id(&members.key(id)), Some(id));
@@ -159,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn the_others_are_a_quorum_whoever_is_gone() {
+    fn any_three_replicas_form_a_quorum() {
         let total: u64 = POWERS.iter().sum();
         for power in POWERS {
             assert!(total - power > total * 2 / 3, "without {power} of {total}");

@@ -1,12 +1,13 @@
-//! What hotstuff_rs tells of a replica, and what follows from it.
+//! Handles the events that hotstuff_rs publishes for a replica.
 //!
-//! Events come on a thread of the replica's own, a little late, but in their order and with the time at which each happened:
-//! durations are taken between those times. Views are followed here, since what ends a view is told before the next begins:
+//! Events arrive in order on a separate thread, after a short delay. Each has the time at which it
+//! occurred, and durations are computed from those times. The event that ends a view arrives before
+//! the next view starts, so this module can classify view changes:
 //!
-//! | what ended it | counts as |
+//! | The view ends with | Reason |
 //! |---|---|
-//! | a phase certificate of the view | the regular way, no change of view |
-//! | a timeout certificate, after its own time was over | `timeout` |
+//! | a phase certificate of the view | none; this is normal progress |
+//! | a timeout certificate, after the local timeout | `timeout` |
 //! | a timeout certificate before that | `new_leader` |
 //! | a certificate of a later view | `sync` |
 
@@ -35,7 +36,7 @@ use super::store::Store;
 use crate::cpu_time;
 use crate::profiler::in_hook;
 
-/// Turns one replica's events into metrics, commits and answers.
+/// Turns one replica's events into metrics, commits and client confirmations.
 #[derive(Debug)]
 pub struct Observer {
     switch: Arc<Switch>,
@@ -44,26 +45,26 @@ pub struct Observer {
     views: Mutex<Views>,
 }
 
-/// Where the replica is. Only the thread of its events takes the lock.
+/// The replica's position in the protocol. Only its event thread takes the lock.
 #[derive(Debug, Default)]
 struct Views {
     view: u64,
     entered_at: Option<SystemTime>,
-    /// The last certificate that ends a view: which one, and whether it is one of timeouts.
+    /// The view of the last certificate that ended one, and whether it was a timeout certificate.
     ended_by: Option<(u64, bool)>,
-    /// When a message came that ended the view.
+    /// When the message that ended the view arrived.
     ended_at: Option<SystemTime>,
     timed_out_at: Option<SystemTime>,
-    /// Since when there is no proposal because a view failed.
+    /// The start of the current series of failed views.
     failed_at: Option<SystemTime>,
-    /// The last proposal: its view, its block, and when it came.
+    /// The view, block and arrival time of the last proposal.
     proposed: Option<(u64, CryptoHash, SystemTime)>,
-    vote_came_at: Option<SystemTime>,
-    timeout_vote_came_at: Option<SystemTime>,
-    asked_for_blocks_at: Option<SystemTime>,
+    vote_received_at: Option<SystemTime>,
+    timeout_vote_received_at: Option<SystemTime>,
+    sync_requested_at: Option<SystemTime>,
 }
 
-/// From `then` to `now`; `None` when the clock was set back between them.
+/// Returns the time from `then` to `now`, or `None` if `then` is unknown or the clock was set back.
 fn since(then: Option<SystemTime>, now: SystemTime) -> Option<Duration> {
     now.duration_since(then?).ok()
 }
@@ -119,7 +120,7 @@ impl Observer {
         (views.view, views.entered_at, views.timed_out_at) = (view, Some(at), None);
     }
 
-    fn advance_view_came(&self, event: &ReceiveAdvanceViewEvent) {
+    fn advance_view_received(&self, event: &ReceiveAdvanceViewEvent) {
         let certificate = &event.advance_view.progress_certificate;
         let by_timeouts = matches!(certificate, ProgressCertificate::TimeoutCertificate(_));
         let mut views = self.views.lock();
@@ -134,22 +135,22 @@ impl Observer {
         self.ledger.proposed(event.proposal.block.hash, event.timestamp);
     }
 
-    fn proposal_came(&self, event: &ReceiveProposalEvent) {
+    fn proposal_received(&self, event: &ReceiveProposalEvent) {
         let mut views = self.views.lock();
         let proposal = &event.proposal;
         views.proposed = Some((proposal.view.int(), proposal.block.hash, event.timestamp));
         if let Some(took) = since(views.failed_at.take(), event.timestamp) {
-            self.probe.view_change_over(took);
+            self.probe.view_change_finished(took);
         }
     }
 
-    fn vote_came(&self, event: &ReceivePhaseVoteEvent) {
+    fn vote_received(&self, event: &ReceivePhaseVoteEvent) {
         let Some(validator) = self.id(&event.origin) else { return };
         let vote = &event.phase_vote;
         let mut views = self.views.lock();
-        views.vote_came_at = Some(event.timestamp);
+        views.vote_received_at = Some(event.timestamp);
         self.probe.vote_received(validator, phase(vote.phase));
-        // Of a view whose proposal was not seen here, nobody can say what should be voted for.
+        // A vote can only be checked if this replica saw the view's proposal.
         if let Some((view, block, _)) = views.proposed
             && view == vote.view.int()
             && block != vote.block
@@ -161,27 +162,27 @@ impl Observer {
     fn voted(&self, event: &PhaseVoteEvent) {
         self.probe.vote_sent(phase(event.vote.phase));
         let proposed = self.views.lock().proposed;
-        let came_at = proposed.filter(|(view, ..)| *view == event.vote.view.int());
-        self.handled(MessageKind::Proposal, came_at.map(|(_, _, at)| at), event.timestamp);
+        let received_at = proposed.filter(|(view, ..)| *view == event.vote.view.int());
+        self.handled(MessageKind::Proposal, received_at.map(|(_, _, at)| at), event.timestamp);
     }
 
-    /// What began with a message that `came_at` is done.
-    fn handled(&self, kind: MessageKind, came_at: Option<SystemTime>, now: SystemTime) {
-        if let Some(took) = since(came_at, now) {
+    /// Records the processing time of a message that arrived at `received_at`.
+    fn handled(&self, kind: MessageKind, received_at: Option<SystemTime>, now: SystemTime) {
+        if let Some(took) = since(received_at, now) {
             self.probe.message_processed(kind, took);
         }
     }
 
     fn certificate_collected(&self, event: &CollectPCEvent) {
-        if let Some(took) = since(self.views.lock().vote_came_at.take(), event.timestamp) {
+        if let Some(took) = since(self.views.lock().vote_received_at.take(), event.timestamp) {
             self.probe.vote_processed(took);
             self.probe.message_processed(MessageKind::Vote, took);
         }
     }
 
-    /// Starts a replica that tells `self` of its events.
+    /// Starts a replica whose events go to this observer.
     ///
-    /// Without a probe, only the two handlers that answer clients are registered.
+    /// Without a probe, only the two handlers that confirm transactions are registered.
     pub fn start(
         self: &Arc<Self>,
         app: impl App<Store> + 'static,
@@ -189,14 +190,14 @@ impl Observer {
         store: Store,
         configuration: Configuration,
     ) -> Replica<Store> {
-        /// A handler that is given the observer too.
+        /// Binds a handler to the observer.
         fn with<E>(
             observer: &Arc<Observer>,
             handle: impl Fn(&Observer, &E) + Send + 'static,
         ) -> impl Fn(&E) + Send + 'static {
             let observer = observer.clone();
             move |event| {
-                priority::yield_to_all();
+                priority::lower_priority();
                 cpu_time::useful_work(|| handle(&observer, event));
             }
         }
@@ -222,10 +223,10 @@ impl Observer {
             return spec.build().start();
         }
         spec.on_start_view(hook(self, Self::view_started))
-            .on_receive_advance_view(hook(self, Self::advance_view_came))
+            .on_receive_advance_view(hook(self, Self::advance_view_received))
             .on_propose(hook(self, Self::proposed))
-            .on_receive_proposal(hook(self, Self::proposal_came))
-            .on_receive_phase_vote(hook(self, Self::vote_came))
+            .on_receive_proposal(hook(self, Self::proposal_received))
+            .on_receive_phase_vote(hook(self, Self::vote_received))
             .on_collect_pc(hook(self, Self::certificate_collected))
             .on_update_highest_pc(hook(self, |this, _: &UpdateHighestPCEvent| {
                 this.probe.certified();
@@ -236,18 +237,18 @@ impl Observer {
                 this.views.lock().timed_out_at.get_or_insert(event.timestamp);
             }))
             .on_receive_timeout_vote(hook(self, |this, event: &ReceiveTimeoutVoteEvent| {
-                this.views.lock().timeout_vote_came_at = Some(event.timestamp);
+                this.views.lock().timeout_vote_received_at = Some(event.timestamp);
             }))
             .on_collect_tc(hook(self, |this, event: &CollectTCEvent| {
-                let came_at = this.views.lock().timeout_vote_came_at.take();
-                this.handled(MessageKind::Timeout, came_at, event.timestamp);
+                let received_at = this.views.lock().timeout_vote_received_at.take();
+                this.handled(MessageKind::Timeout, received_at, event.timestamp);
             }))
             .on_receive_sync_request(hook(self, |this, event: &ReceiveSyncRequestEvent| {
-                this.views.lock().asked_for_blocks_at = Some(event.timestamp);
+                this.views.lock().sync_requested_at = Some(event.timestamp);
             }))
             .on_send_sync_response(hook(self, |this, event: &SendSyncResponseEvent| {
-                let came_at = this.views.lock().asked_for_blocks_at.take();
-                this.handled(MessageKind::Sync, came_at, event.timestamp);
+                let received_at = this.views.lock().sync_requested_at.take();
+                this.handled(MessageKind::Sync, received_at, event.timestamp);
             }))
             .build()
             .start()

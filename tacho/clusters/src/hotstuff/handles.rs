@@ -1,5 +1,5 @@
-//! One replica's handles: the catalogue's five bundles with the replica's number as a label, and what belongs to each
-//! member, as long as it is one.
+//! One replica's metric handles: the five bundles with a `replica` label, and the series of each
+//! current member.
 
 use parking_lot::{RwLock, RwLockReadGuard};
 use tachometer::catalogue::hotstuff2::{HotStuffMetrics, PeerMetrics, ValidatorMetrics};
@@ -7,7 +7,7 @@ use tachometer::{Registry, catalogue};
 
 use super::config::{REPLICAS, ReplicaId, STORAGE_BYTES};
 
-/// What one replica records through.
+/// The handles of one replica.
 #[derive(Debug)]
 pub struct Handles {
     pub metrics: HotStuffMetrics,
@@ -15,16 +15,17 @@ pub struct Handles {
     members: RwLock<[Option<Member>; REPLICAS as usize]>,
 }
 
-/// What one replica records about a member. Its series go when nobody holds these any more.
+/// One replica's series about a member. They expire when these handles are dropped.
 #[derive(Debug)]
 pub struct Member {
     pub validator: ValidatorMetrics,
-    /// `None` for the replica itself, which needs no network to itself.
+    /// `None` for the replica itself, which is not its own peer.
     pub peer: Option<PeerMetrics>,
 }
 
 impl Handles {
-    /// Registers all series of `replica`. Four share the process, so each says which it is.
+    /// Registers all series of `replica`. All replicas share the process, so a label distinguishes
+    /// them.
     pub fn register(registry: &Registry, replica: ReplicaId) -> Result<Self, tachometer::Error> {
         let registry = registry.scope([("replica", replica.to_string().as_str())])?;
         let metrics = HotStuffMetrics::register(&registry)?;
@@ -32,33 +33,33 @@ impl Handles {
         Ok(Self { metrics, replica, members: RwLock::default() })
     }
 
-    /// What belongs to `id`, if it is a member.
+    /// Returns the handles for `id`, if it is a member.
     pub fn member(&self, id: ReplicaId) -> Option<impl std::ops::Deref<Target = Member> + '_> {
         let position = usize::try_from(id).ok()?.checked_sub(1)?;
         RwLockReadGuard::try_map(self.members.read(), |members| members.get(position)?.as_ref())
             .ok()
     }
 
-    /// `id` takes part from now on.
+    /// Registers the series of a new member.
     pub fn add(&self, id: ReplicaId) {
         let name = id.to_string();
-        if let Some(place) = self.members.write().get_mut(id as usize - 1) {
-            place.get_or_insert_with(|| Member {
+        if let Some(slot) = self.members.write().get_mut(id as usize - 1) {
+            slot.get_or_insert_with(|| Member {
                 validator: self.metrics.validator(&name),
                 peer: (id != self.replica).then(|| self.metrics.peer(&name)),
             });
         }
     }
 
-    /// `id` takes part no more: its series go.
+    /// Lets the series of a former member expire.
     pub fn remove(&self, id: ReplicaId) {
-        if let Some(place) = self.members.write().get_mut(id as usize - 1) {
-            *place = None;
+        if let Some(slot) = self.members.write().get_mut(id as usize - 1) {
+            *slot = None;
         }
     }
 }
 
-/// The rules that come with the bundles.
+/// Returns the bundles' built-in rules.
 pub fn shipped_rules() -> anyhow::Result<Vec<tachometer::rules::RuleFile>> {
     let bundles = catalogue::hotstuff2::HotStuffMetrics::declarations();
     Ok(vec![tachometer::rules::RuleFile::of_bundles("hotstuff.yml", &bundles)?])
@@ -73,20 +74,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn series_of_a_member_come_and_go_with_it() {
+    fn member_series_follow_membership() {
         let registry = Registry::new();
         let clock = ManualClock::at(Duration::ZERO);
-        let engine =
-            Engine::builder().registry(&registry).manual(&clock).start().expect("it starts");
-        let handles = Handles::register(&registry, 1).expect("it is registered");
-        (1..=REPLICAS).for_each(|id| handles.add(id));
-        // Seen, told to leave, gone.
-        let generations = || (0..4).map(|_| engine.refresh()).last().expect("there are some");
+        let engine = Engine::builder()
+            .registry(&registry)
+            .manual(&clock)
+            .start()
+            .expect("the engine starts");
+        let handles = Handles::register(&registry, 1).expect("the metrics register");
+        for id in 1..=REPLICAS {
+            handles.add(id);
+        }
+        // A series takes several snapshots to expire.
+        let settled_snapshot = || (0..4).map(|_| engine.refresh()).last().expect("a snapshot");
         let has = |label: &str, value: &str| {
-            generations().series().any(|series| series.label(label) == Some(value))
+            settled_snapshot().series().any(|series| series.label(label) == Some(value))
         };
         assert!(has("peer", "2") && has("validator", "2"));
-        // It is no peer of itself, but it votes.
+        // A replica is not its own peer, but it does vote.
         assert!(!has("peer", "1") && has("validator", "1"));
         handles.remove(2);
         assert!(handles.member(2).is_none() && handles.member(9).is_none());

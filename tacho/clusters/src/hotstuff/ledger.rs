@@ -1,5 +1,4 @@
-//! What one replica knows of blocks beside the block tree: what is in those that are not yet final, and what to do when
-//! they are.
+//! Caches a replica's uncommitted blocks, and processes their commits.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -17,19 +16,19 @@ use super::probe::{CacheResult, Commit, Probe, SafetyViolation};
 use super::store::Store;
 use super::transaction::{TRANSACTION_BYTES, Transaction};
 
-/// Blocks that are kept until they are final; of more, the oldest are read from the store again.
+/// The capacity of the cache of uncommitted blocks. Evicted blocks are read from the store.
 const RECENT_BLOCKS: usize = 256;
 
-/// Own proposals whose commit is waited for.
+/// The number of this replica's proposals whose time to commit is tracked.
 const PROPOSALS: usize = 64;
 
-/// Which block is final at each height, as the first replica that said so has it.
+/// The committed block at each height, as reported by the first replica to commit it.
 #[derive(Debug, Default)]
 pub struct Agreement(Mutex<BTreeMap<u64, CryptoHash>>);
 
 impl Agreement {
-    /// Whether `block`, which is final at `height` for somebody, is the one that others have there.
-    pub fn is_kept(&self, height: u64, block: CryptoHash) -> bool {
+    /// Records a commit, and returns whether it matches the other replicas' block at `height`.
+    pub fn agrees(&self, height: u64, block: CryptoHash) -> bool {
         let mut blocks = self.0.lock();
         let agreed = *blocks.entry(height).or_insert(block) == block;
         while blocks.len() as u64 > BLOCKS_KEPT {
@@ -51,11 +50,11 @@ struct Blocks {
     recent: HashMap<[u8; 32], Recent>,
     order: VecDeque<[u8; 32]>,
     proposals: VecDeque<(CryptoHash, SystemTime)>,
-    /// Transactions in recent blocks.
-    open: usize,
+    /// The number of transactions in `recent`.
+    transaction_count: usize,
 }
 
-/// One replica's.
+/// One replica's mempool and block cache.
 #[derive(Debug)]
 pub struct Ledger {
     replica: ReplicaId,
@@ -83,54 +82,55 @@ impl Ledger {
         &self.mempool
     }
 
-    /// Bytes of what is kept of recent blocks.
+    /// Returns the size of the block cache in bytes.
     pub fn cache_bytes(&self) -> usize {
         let blocks = self.blocks.lock();
-        blocks.open * TRANSACTION_BYTES + blocks.recent.len() * size_of::<([u8; 32], Recent)>()
+        blocks.transaction_count * TRANSACTION_BYTES
+            + blocks.recent.len() * size_of::<([u8; 32], Recent)>()
     }
 
-    /// This replica proposed `block`.
+    /// Called when this replica has proposed `block`.
     pub fn proposed(&self, block: CryptoHash, at: SystemTime) {
         let mut blocks = self.blocks.lock();
         blocks.proposals.truncate(PROPOSALS - 1);
         blocks.proposals.push_front((block, at));
     }
 
-    /// `block` is in the block tree.
+    /// Called when `block` has been inserted into the block tree.
     pub fn inserted(&self, block: &Block, at: SystemTime) {
         let transactions = transactions(block);
         let mut blocks = self.blocks.lock();
         let hash = block.hash.bytes();
-        blocks.open += transactions.len();
+        blocks.transaction_count += transactions.len();
         blocks.order.push_back(hash);
         let recent = Recent { height: block.height.int(), inserted_at: at, transactions };
         if let Some(before) = blocks.recent.insert(hash, recent) {
-            blocks.open -= before.transactions.len();
+            blocks.transaction_count -= before.transactions.len();
         }
         while blocks.order.len() > RECENT_BLOCKS {
             let oldest = blocks.order.pop_front();
-            if let Some(gone) = oldest.and_then(|hash| blocks.recent.remove(&hash)) {
-                blocks.open -= gone.transactions.len();
+            if let Some(removed) = oldest.and_then(|hash| blocks.recent.remove(&hash)) {
+                blocks.transaction_count -= removed.transactions.len();
             }
         }
     }
 
-    /// `block` is final.
+    /// Called when `block` has been committed.
     pub fn committed(&self, block: CryptoHash, at: SystemTime) {
         let mut blocks = self.blocks.lock();
         let recent = blocks.recent.remove(&block.bytes());
-        blocks.open -= recent.as_ref().map_or(0, |recent| recent.transactions.len());
+        blocks.transaction_count -= recent.as_ref().map_or(0, |recent| recent.transactions.len());
         let proposed_at = blocks.proposals.iter().find(|(hash, _)| *hash == block);
         let since = |then: SystemTime| at.duration_since(then).ok();
         let since_proposed = proposed_at.and_then(|(_, then)| since(*then));
         drop(blocks);
         let hit = if recent.is_some() { CacheResult::Hit } else { CacheResult::Miss };
-        self.probe.cache_asked(hit);
+        self.probe.cache_lookup(hit);
         let since_inserted = recent.as_ref().and_then(|recent| since(recent.inserted_at));
         let found = recent.map(|recent| (recent.height, recent.transactions));
         let Some((height, transactions)) = found.or_else(|| self.read(&block)) else { return };
 
-        if !self.agreement.is_kept(height, block) {
+        if !self.agreement.agrees(height, block) {
             self.probe.safety_violated(SafetyViolation::ConflictingCommit);
         }
         let transactions = &transactions[..];
@@ -146,13 +146,13 @@ impl Ledger {
         }
     }
 
-    /// A block's height and transactions, from the store.
+    /// Reads a block's height and transactions from the store.
     fn read(&self, block: &CryptoHash) -> Option<(u64, Arc<[Transaction]>)> {
         let block = self.store.block(block).ok()??;
         Some((block.height.int(), transactions(&block)))
     }
 
-    /// Forgets what a replica that stops has in memory only.
+    /// Discards the volatile state, as a replica does when it stops.
     pub fn clear(&self) {
         self.mempool.clear();
         *self.blocks.lock() = Blocks::default();
@@ -160,7 +160,7 @@ impl Ledger {
 }
 
 fn transactions(block: &Block) -> Arc<[Transaction]> {
-    // What is no transaction was refused with its block.
+    // Validation has already rejected any block with an invalid transaction.
     block.data.iter().filter_map(|datum| Transaction::decode(datum.bytes())).collect()
 }
 
@@ -182,14 +182,17 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_that_contradicts_another_is_told() {
+    fn conflicting_commits_count_as_safety_violations() {
         let registry = Registry::new();
         let clock = ManualClock::at(std::time::Duration::ZERO);
-        let engine =
-            Engine::builder().registry(&registry).manual(&clock).start().expect("it starts");
+        let engine = Engine::builder()
+            .registry(&registry)
+            .manual(&clock)
+            .start()
+            .expect("the engine starts");
         let agreement = Arc::new(Agreement::default());
         let ledger = |replica| {
-            let probe = Probe::measuring(&registry, replica).expect("it is registered");
+            let probe = Probe::register(&registry, replica).expect("the metrics register");
             let store = Store::new(probe.clone());
             Ledger::new(replica, Arc::default(), agreement.clone(), store, probe)
         };
@@ -209,9 +212,10 @@ mod tests {
         commit(&one, &block(1, 7));
         commit(&two, &block(1, 8));
         assert_eq!(violations(), 1);
-        let seen = engine.refresh();
-        let blocks =
-            |replica| seen.counter_with("hotstuff_blocks_committed_total", &[("replica", replica)]);
+        let snapshot = engine.refresh();
+        let blocks = |replica| {
+            snapshot.counter_with("hotstuff_blocks_committed_total", &[("replica", replica)])
+        };
         assert_eq!((blocks("1").ok(), blocks("2").ok()), (Some(2), Some(2)));
     }
 
@@ -223,6 +227,6 @@ mod tests {
             ledger.inserted(&block(height, height), SystemTime::now());
         }
         let blocks = ledger.blocks.lock();
-        assert_eq!((blocks.recent.len(), blocks.open), (RECENT_BLOCKS, RECENT_BLOCKS));
+        assert_eq!((blocks.recent.len(), blocks.transaction_count), (RECENT_BLOCKS, RECENT_BLOCKS));
     }
 }

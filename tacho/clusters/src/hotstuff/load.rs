@@ -1,23 +1,24 @@
-//! The load on a HotStuff cluster: each client has an account, sets it again and again, and now and then asks for it.
+//! The load on a HotStuff cluster. Each client repeatedly writes its own account, and occasionally
+//! reads it.
 
 use super::client::Client;
 use super::cluster::Cluster;
 use crate::load::{Target, Work, Worker};
 
-/// A client asks for what it has set after its first transaction, and then each time after so many.
+/// A client reads its account after its first transaction, and then once per this many.
 const QUERY_EVERY: u64 = 16;
 
 impl Target for Cluster {
     fn work(&self, worker: Worker) -> Work {
-        Box::pin(put_until_over(self.client(), worker))
+        Box::pin(put_until_stopped(self.client(), worker))
     }
 }
 
-async fn put_until_over(mut client: Client, mut worker: Worker) {
+async fn put_until_stopped(mut client: Client, mut worker: Worker) {
     let account = worker.number();
     let mut done = 0;
-    while !worker.is_over() {
-        worker.turn().await;
+    while !worker.is_stopped() {
+        worker.wait_until_due().await;
         let value = (u128::from(account) << 64 | u128::from(done)).to_le_bytes();
         let result = client.put(account, value).await;
         worker.count(result.map(|confirmed| confirmed.retries));

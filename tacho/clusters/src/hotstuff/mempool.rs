@@ -1,4 +1,4 @@
-//! Transactions that wait at a replica for a block, and clients that wait for their answer.
+//! Pending transactions, and the clients that wait for their confirmation.
 
 use std::collections::VecDeque;
 use std::time::Instant;
@@ -10,16 +10,16 @@ use tokio::sync::oneshot;
 use super::config::{FAULTS, MEMPOOL_TRANSACTIONS, ReplicaId};
 use super::transaction::Transaction;
 
-/// What waits at one replica, oldest first. Of an account, at most one transaction waits: clients send the next when they
-/// have the answer.
+/// One replica's pending transactions, oldest first. Each account has at most one, because a client
+/// waits for each confirmation.
 #[derive(Debug, Default)]
 pub struct Mempool {
     waiting: Mutex<VecDeque<Transaction>>,
-    came: Condvar,
+    not_empty: Condvar,
 }
 
 impl Mempool {
-    /// Takes `transaction` in; `false` when too many wait.
+    /// Adds `transaction`. Returns `false` if the pool is full.
     pub fn offer(&self, transaction: Transaction) -> bool {
         let mut waiting = self.waiting.lock();
         if waiting.len() >= MEMPOOL_TRANSACTIONS {
@@ -27,27 +27,28 @@ impl Mempool {
         }
         waiting.push_back(transaction);
         drop(waiting);
-        self.came.notify_one();
+        self.not_empty.notify_one();
         true
     }
 
-    /// As [`Mempool::offer`], of a transaction that may wait already, and then does so once.
+    /// Like [`Mempool::offer`], but does not add a transaction that is already pending.
     pub fn offer_again(&self, transaction: Transaction) -> bool {
         let same = |other: &Transaction| {
             (other.account, other.nonce) == (transaction.account, transaction.nonce)
         };
-        let waits = self.waiting.lock().iter().any(same);
-        waits || self.offer(transaction)
+        let is_pending = self.waiting.lock().iter().any(same);
+        is_pending || self.offer(transaction)
     }
 
-    /// Waits until there is a transaction, but no longer than until `deadline`.
+    /// Waits until the pool is not empty, or until `deadline`.
     pub fn wait_until(&self, deadline: Instant) {
         let mut waiting = self.waiting.lock();
-        while waiting.is_empty() && !self.came.wait_until(&mut waiting, deadline).timed_out() {}
+        while waiting.is_empty() && !self.not_empty.wait_until(&mut waiting, deadline).timed_out() {
+        }
     }
 
-    /// Up to `limit` transactions that are `wanted`, oldest first. They stay: only a commit removes them, so that those of
-    /// a block that is given up come into another.
+    /// Returns up to `limit` transactions that are `wanted`, oldest first. They stay in the pool
+    /// until they commit, so that those of an abandoned block are proposed again.
     pub fn choose(
         &self,
         limit: usize,
@@ -57,17 +58,17 @@ impl Mempool {
         waiting.iter().filter(|transaction| wanted(transaction)).take(limit).copied().collect()
     }
 
-    /// Removes what was `committed`, and what an account asked for before.
+    /// Removes the `committed` transactions, and earlier ones of the same accounts.
     pub fn remove(&self, committed: &[Transaction]) {
         let nonces: HashMap<u64, u64> =
             committed.iter().map(|transaction| (transaction.account, transaction.nonce)).collect();
-        let is_open = |waiting: &Transaction| {
+        let is_uncommitted = |waiting: &Transaction| {
             nonces.get(&waiting.account).is_none_or(|nonce| waiting.nonce > *nonce)
         };
-        self.waiting.lock().retain(is_open);
+        self.waiting.lock().retain(is_uncommitted);
     }
 
-    /// Forgets everything, as a replica that stops does.
+    /// Discards all transactions, as a replica does when it stops.
     pub fn clear(&self) {
         self.waiting.lock().clear();
     }
@@ -81,28 +82,28 @@ impl Mempool {
     }
 }
 
-/// Clients that wait, by account. A client believes no single replica: it is answered when one more than may lie have told
-/// it that its transaction is committed.
+/// The waiting clients, by account. A single replica may be Byzantine, so a transaction is
+/// confirmed once more than [`FAULTS`] replicas have committed it.
 #[derive(Debug, Default)]
-pub struct Receipts(Mutex<HashMap<u64, Waiting>>);
+pub struct Receipts(Mutex<HashMap<u64, Waiter>>);
 
 #[derive(Debug)]
-struct Waiting {
+struct Waiter {
     nonce: u64,
-    /// One bit for each replica that told of the commit.
-    told_by: u64,
-    answer: oneshot::Sender<()>,
+    /// One bit for each replica that has reported the commit.
+    confirmed_by: u64,
+    confirmation: oneshot::Sender<()>,
 }
 
 impl Receipts {
-    /// Expects the commit of `account`'s transaction `nonce`, instead of one that was expected before.
+    /// Waits for the commit of transaction `nonce` of `account`, replacing any earlier waiter.
     pub fn expect(&self, account: u64, nonce: u64) -> oneshot::Receiver<()> {
-        let (answer, receiver) = oneshot::channel();
-        self.0.lock().insert(account, Waiting { nonce, told_by: 0, answer });
+        let (confirmation, receiver) = oneshot::channel();
+        self.0.lock().insert(account, Waiter { nonce, confirmed_by: 0, confirmation });
         receiver
     }
 
-    /// Nobody waits for `account` any more.
+    /// Removes the waiter for `account`.
     pub fn forget(&self, account: u64) {
         self.0.lock().remove(&account);
     }
@@ -115,12 +116,12 @@ impl Receipts {
             if client.nonce != transaction.nonce {
                 continue;
             }
-            client.told_by |= 1 << replica;
-            if client.told_by.count_ones() as usize > FAULTS
+            client.confirmed_by |= 1 << replica;
+            if client.confirmed_by.count_ones() as usize > FAULTS
                 && let Some(client) = waiting.remove(&transaction.account)
             {
-                // A client that gave up no longer listens.
-                let _ = client.answer.send(());
+                // The client may have timed out.
+                let _ = client.confirmation.send(());
             }
         }
     }
@@ -136,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_chosen_stays_until_it_is_committed() {
+    fn chosen_transactions_stay_until_committed() {
         let pool = Mempool::default();
         for account in 0..5 {
             assert!(pool.offer(transaction(account, 2)));
@@ -144,7 +145,7 @@ mod tests {
         let chosen = pool.choose(2, |transaction| transaction.account % 2 == 0);
         assert_eq!(chosen, [transaction(0, 2), transaction(2, 2)]);
         assert_eq!(pool.len(), 5);
-        // An older one of an account is not the one that waits.
+        // Committing an account's earlier transaction does not remove the pending one.
         pool.remove(&[transaction(0, 2), transaction(1, 1)]);
         assert_eq!(pool.choose(9, |_| true).len(), 4);
         pool.clear();
@@ -152,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_offered_again_waits_once() {
+    fn retries_are_deduplicated() {
         let pool = Mempool::default();
         for nonce in [1, 1, 2, 2] {
             assert!(pool.offer_again(transaction(7, nonce)));
@@ -161,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_pool_refuses() {
+    fn a_full_pool_rejects_transactions() {
         let pool = Mempool::default();
         assert!(
             (0..MEMPOOL_TRANSACTIONS as u64).all(|account| pool.offer(transaction(account, 1)))
@@ -171,14 +172,14 @@ mod tests {
     }
 
     #[test]
-    fn a_client_believes_two_replicas_not_one() {
+    fn confirmation_needs_two_distinct_replicas() {
         let receipts = Receipts::default();
-        let mut answer = receipts.expect(7, 3);
+        let mut confirmation = receipts.expect(7, 3);
         receipts.committed(1, &[transaction(7, 3)]);
         receipts.committed(1, &[transaction(7, 3)]);
         receipts.committed(2, &[transaction(7, 2), transaction(8, 3)]);
-        assert!(answer.try_recv().is_err());
+        assert!(confirmation.try_recv().is_err());
         receipts.committed(2, &[transaction(7, 3)]);
-        assert!(answer.try_recv().is_ok());
+        assert!(confirmation.try_recv().is_ok());
     }
 }

@@ -1,11 +1,12 @@
-//! The network in memory: each replica has an inbox, and bytes go into it as they would go over a wire.
+//! An in-memory network, in which each replica has an inbox of serialized messages.
 //!
-//! Messages are encoded by whoever sends them and decoded by whoever takes them out, so that bytes are counted as they are
-//! and not guessed. Replicas that are stopped have no inbox, replicas that are isolated reach only themselves.
+//! The sender encodes each message and the receiver decodes it, so byte counts are exact. A stopped
+//! replica has no inbox, and an isolated one can reach only itself.
 //!
-//! Two things keep hotstuff_rs 0.4 alive. Its poller asks without a pause: [`Endpoint::recv`] waits a little instead. And a
-//! replica that comes back dies of the certificate that timeout votes carry for those who are behind ("non-increasing
-//! view"): it is left out. Who is behind learns of the view by the messages that advance it, which all replicas send.
+//! There are two workarounds for hotstuff_rs 0.4. Its poller would spin, so [`Endpoint::recv`]
+//! blocks briefly. And the certificate in a timeout vote crashes a replica that rejoins
+//! ("non-increasing view"), so it is removed. Lagging replicas instead learn the view from the
+//! advance-view messages that all replicas send.
 
 use std::fmt;
 use std::sync::Arc;
@@ -29,38 +30,38 @@ use super::priority;
 use super::probe::{ConnectionError, Disconnection, MessageKind, Probe};
 use crate::clock::Stamp;
 
-/// How long [`Endpoint::recv`] waits; a replica that is to stop is waited for as long.
-const PATIENCE: Duration = Duration::from_millis(10);
+/// How long [`Endpoint::recv`] blocks. This also delays a replica's shutdown.
+const RECEIVE_TIMEOUT: Duration = Duration::from_millis(10);
 
-/// A message on its way.
+/// A message in flight.
 struct Envelope {
     origin: ReplicaId,
     kind: MessageKind,
     sent_at: Stamp,
-    /// On a slow network, not before that is it there.
+    /// The earliest delivery time, if the network is slow.
     due: Option<Instant>,
     bytes: Arc<[u8]>,
 }
 
-/// One replica's place on the network.
+/// One replica's inbox and fault flags.
 #[derive(Default)]
 struct Port {
     /// `None` while the replica is stopped.
     inbox: RwLock<Option<Sender<Envelope>>>,
     waiting: AtomicUsize,
     is_isolated: AtomicBool,
-    is_unheard: AtomicBool,
+    is_muted: AtomicBool,
     is_byzantine: AtomicBool,
     probe: Probe,
 }
 
-/// What all replicas are connected to.
+/// Connects all replicas.
 pub struct Switch {
     members: Members,
     ports: Vec<Port>,
-    /// Messages that reached their inbox.
+    /// The number of messages delivered to an inbox.
     delivered: AtomicU64,
-    /// What every message takes on its way, in milliseconds.
+    /// The latency of every message, in milliseconds.
     delay_ms: AtomicU64,
 }
 
@@ -71,7 +72,7 @@ impl fmt::Debug for Switch {
 }
 
 impl Switch {
-    /// A network for replicas that measure through `probes`, by number from 1 on.
+    /// Creates a network with one replica for each of `probes`, numbered from 1.
     pub fn new(members: Members, probes: &[Probe]) -> Self {
         let ports = probes.iter().map(|probe| Port { probe: probe.clone(), ..Port::default() });
         let (delivered, delay_ms) = (AtomicU64::new(0), AtomicU64::new(0));
@@ -86,33 +87,33 @@ impl Switch {
         &self.ports[id as usize - 1]
     }
 
-    /// Gives `id` an inbox, which all others are connected to from now on.
+    /// Creates an inbox for `id`, and connects it to all running replicas.
     pub fn connect(self: &Arc<Self>, id: ReplicaId) -> Endpoint {
         let (sender, inbox) = channel();
-        let own = self.port(id);
-        // Relaxed: a gauge, which publishes nothing else; nobody sends yet.
-        own.waiting.store(0, Ordering::Relaxed);
-        *own.inbox.write() = Some(sender);
+        let local = self.port(id);
+        // Relaxed: the count publishes nothing else, and there is no sender yet.
+        local.waiting.store(0, Ordering::Relaxed);
+        *local.inbox.write() = Some(sender);
         for peer in self.running().filter(|peer| *peer != id) {
             self.port(peer).probe.peer_connected(true);
-            own.probe.peer_connected(false);
+            local.probe.peer_connected(false);
         }
-        self.tell_peers();
+        self.update_peer_gauges();
         Endpoint { id, switch: self.clone(), inbox: Arc::new(Mutex::new(inbox)) }
     }
 
-    /// Takes the inbox of `id` away. What is in it is lost.
+    /// Removes the inbox of `id`, and discards its messages.
     pub fn disconnect(&self, id: ReplicaId) {
-        let own = self.port(id);
-        if own.inbox.write().take().is_none() {
+        let local = self.port(id);
+        if local.inbox.write().take().is_none() {
             return;
         }
         for peer in self.running() {
             self.port(peer).probe.peer_disconnected(Disconnection::Closed);
-            own.probe.peer_disconnected(Disconnection::Shutdown);
+            local.probe.peer_disconnected(Disconnection::Shutdown);
         }
-        self.tell_peers();
-        own.probe.peers_seen(0, 0);
+        self.update_peer_gauges();
+        local.probe.set_peer_counts(0, 0);
     }
 
     /// The replicas that have an inbox.
@@ -120,27 +121,31 @@ impl Switch {
         (1..=REPLICAS).filter(|id| self.port(*id).inbox.read().is_some())
     }
 
-    /// Cuts `id` off from the others, or lets it back.
+    /// Disconnects `id` from its peers, or reconnects it.
     pub fn set_isolated(&self, id: ReplicaId, is_isolated: bool) {
-        // Relaxed, here and where it is read: whether a message is lost does not hang on what happened before.
+        // Relaxed, here and in readers: message loss need not be ordered with other events.
         let was = self.port(id).is_isolated.swap(is_isolated, Ordering::Relaxed);
         if was != is_isolated {
             if is_isolated {
-                self.running().for_each(|peer| self.port(peer).probe.network_divided());
+                for peer in self.running() {
+                    self.port(peer).probe.network_partitioned();
+                }
             }
-            self.tell_peers();
+            self.update_peer_gauges();
         }
     }
 
-    /// Loses what `id` says to others, and the votes for it, or does so no longer. It hears of blocks all the while: one that missed some,
-    /// and had committed one more than the others when it was cut off, as who leads may have, would ask nobody of hotstuff_rs 0.4 for
-    /// them, and without it nobody would commit again.
-    pub fn set_unheard(&self, id: ReplicaId, is_unheard: bool) {
+    /// Starts or stops dropping the messages from `id` and the votes sent to it.
+    ///
+    /// The replica still receives blocks. Otherwise it could miss some while being one commit ahead
+    /// of its peers, as a leader can be. hotstuff_rs 0.4 would then never sync it, and the cluster
+    /// would not commit again.
+    pub fn set_muted(&self, id: ReplicaId, is_muted: bool) {
         // Relaxed: see `set_isolated`.
-        self.port(id).is_unheard.store(is_unheard, Ordering::Relaxed);
+        self.port(id).is_muted.store(is_muted, Ordering::Relaxed);
     }
 
-    /// Lets `id` vote for blocks that nobody proposed and fill its own with copies, or lets it be honest again.
+    /// Sets whether `id` votes for unproposed blocks and fills its own with duplicates.
     pub fn set_byzantine(&self, id: ReplicaId, is_byzantine: bool) {
         // Relaxed: see `set_isolated`.
         self.port(id).is_byzantine.store(is_byzantine, Ordering::Relaxed);
@@ -151,70 +156,70 @@ impl Switch {
         self.port(id).is_byzantine.load(Ordering::Relaxed)
     }
 
-    /// From now on each message between two replicas takes so long, to the millisecond; zero for no time.
+    /// Sets the latency between replicas, truncated to milliseconds.
     pub fn set_delay(&self, delay: Duration) {
         let delay_ms = u64::try_from(delay.as_millis()).unwrap_or(u64::MAX);
         // Relaxed: see `set_isolated`.
         self.delay_ms.store(delay_ms, Ordering::Relaxed);
     }
 
-    /// When a message that is sent now is there, if that takes time.
+    /// Returns the delivery time of a message that is sent now, if there is a delay.
     fn due(&self) -> Option<Instant> {
         // Relaxed: see `set_isolated`.
         let delay_ms = self.delay_ms.load(Ordering::Relaxed);
         (delay_ms > 0).then(|| Instant::now() + Duration::from_millis(delay_ms))
     }
 
-    /// Whether two replicas, neither of them stopped, reach each other.
-    fn reach(&self, a: ReplicaId, b: ReplicaId) -> bool {
+    /// Returns whether two running replicas can reach each other.
+    fn can_reach(&self, a: ReplicaId, b: ReplicaId) -> bool {
         let isolated = |id| self.port(id).is_isolated.load(Ordering::Relaxed);
         a == b || !(isolated(a) || isolated(b))
     }
 
-    /// Whether a message of this kind arrives where it is sent to, if nobody is stopped.
-    fn passes(&self, from: ReplicaId, to: ReplicaId, kind: MessageKind) -> bool {
-        let unheard = |id| self.port(id).is_unheard.load(Ordering::Relaxed);
+    /// Returns whether a message of this kind is delivered between two running replicas.
+    fn can_deliver(&self, from: ReplicaId, to: ReplicaId, kind: MessageKind) -> bool {
+        let is_muted = |id| self.port(id).is_muted.load(Ordering::Relaxed);
         let is_vote = matches!(kind, MessageKind::Vote | MessageKind::NewView);
-        from == to || self.reach(from, to) && !unheard(from) && !(is_vote && unheard(to))
+        from == to || self.can_reach(from, to) && !is_muted(from) && !(is_vote && is_muted(to))
     }
 
-    /// Lets each running replica know how many peers it has, and how many are beyond a partition.
-    fn tell_peers(&self) {
+    /// Updates each running replica's gauges of reachable and partitioned peers.
+    fn update_peer_gauges(&self) {
         let running: Vec<ReplicaId> = self.running().collect();
         for id in &running {
             let peers = running.iter().filter(|peer| *peer != id);
-            let (reached, beyond): (Vec<ReplicaId>, Vec<ReplicaId>) =
-                peers.partition(|peer| self.reach(*id, **peer));
-            self.port(*id).probe.peers_seen(reached.len(), beyond.len());
+            let (reachable, partitioned): (Vec<ReplicaId>, Vec<ReplicaId>) =
+                peers.partition(|peer| self.can_reach(*id, **peer));
+            self.port(*id).probe.set_peer_counts(reachable.len(), partitioned.len());
         }
     }
 
-    /// Messages that wait in the inbox of `id`.
+    /// Returns the number of messages in the inbox of `id`.
     pub fn waiting(&self, id: ReplicaId) -> usize {
         // Relaxed: a statistic.
         self.port(id).waiting.load(Ordering::Relaxed)
     }
 
-    /// Messages that reached their inbox, all replicas together.
+    /// Returns the number of messages delivered to all replicas.
     pub fn delivered(&self) -> u64 {
         // Relaxed: a statistic.
         self.delivered.load(Ordering::Relaxed)
     }
 
-    /// Puts `envelope` into the inbox of `to`; just before it is there, `sent` is called.
+    /// Puts `envelope` into the inbox of `to`, and calls `sent` just before.
     fn deliver(
         &self,
         to: ReplicaId,
         envelope: Envelope,
         sent: impl FnOnce(),
     ) -> Result<(), ConnectionError> {
-        if !self.passes(envelope.origin, to, envelope.kind) {
+        if !self.can_deliver(envelope.origin, to, envelope.kind) {
             return Err(ConnectionError::Network);
         }
         let port = self.port(to);
         let inbox = port.inbox.read();
         let inbox = inbox.as_ref().ok_or(ConnectionError::ConnectionRefused)?;
-        // Whoever takes it out counts it too, and must not be the first.
+        // Count the message as sent before the receiver can count it as received.
         sent();
         // Relaxed: statistics.
         port.waiting.fetch_add(1, Ordering::Relaxed);
@@ -227,7 +232,7 @@ impl Switch {
     }
 }
 
-/// One replica's end of the network. A clone is the same end.
+/// One replica's end of the network. Clones share the inbox.
 #[derive(Clone)]
 pub struct Endpoint {
     id: ReplicaId,
@@ -246,7 +251,7 @@ impl Endpoint {
         &self.switch.port(self.id).probe
     }
 
-    /// The message as it goes out, and as bytes.
+    /// Applies the workarounds and faults to a message, and serializes it.
     fn encode(&self, mut message: Message) -> (MessageKind, Arc<[u8]>) {
         let kind = kind_of(&message);
         if let Message::ProgressMessage(ProgressMessage::PacemakerMessage(
@@ -262,19 +267,19 @@ impl Endpoint {
         {
             vote.block = CryptoHash::new(vote.block.bytes().map(|byte| !byte));
         }
-        // Into memory, nothing can go wrong.
+        // Serializing to memory cannot fail.
         (kind, message.try_to_vec().unwrap_or_default().into())
     }
 
     fn transmit(&self, to: ReplicaId, kind: MessageKind, bytes: &Arc<[u8]>) {
         let probe = self.probe();
         let sent_at = probe.stamp();
-        // What a replica tells itself takes no network.
-        let is_own = to == self.id;
-        let due = if is_own { None } else { self.switch.due() };
+        // A message to the replica itself bypasses the network.
+        let is_loopback = to == self.id;
+        let due = if is_loopback { None } else { self.switch.due() };
         let envelope = Envelope { origin: self.id, kind, sent_at, due, bytes: bytes.clone() };
         let sent = || {
-            if !is_own {
+            if !is_loopback {
                 probe.message_sent(to, kind, bytes.len());
             }
         };
@@ -287,15 +292,17 @@ impl Endpoint {
 impl Network for Endpoint {
     fn init_validator_set(&mut self, validators: ValidatorSet) {
         let ids = validators.validators().filter_map(|key| self.switch.members.id(key));
-        self.probe().members_are(ids);
+        self.probe().members_initialized(ids);
     }
 
     fn update_validator_set(&mut self, updates: ValidatorSetUpdates) {
         let id = |key| self.switch.members.id(key);
-        let came = updates.inserts().filter_map(|(key, _)| id(key));
-        came.for_each(|member| self.probe().member_came(member));
-        let gone = updates.deletes().filter_map(id);
-        gone.for_each(|member| self.probe().member_went(member));
+        for member in updates.inserts().filter_map(|(key, _)| id(key)) {
+            self.probe().member_added(member);
+        }
+        for member in updates.deletes().filter_map(id) {
+            self.probe().member_removed(member);
+        }
     }
 
     fn broadcast(&mut self, message: Message) {
@@ -303,11 +310,13 @@ impl Network for Endpoint {
             &message,
             Message::ProgressMessage(ProgressMessage::BlockSyncAdvertiseMessage(_))
         ) {
-            // Only the thread that serves blocks says this, and it never rests.
-            priority::yield_to_all();
+            // Only the block sync server sends this message, and its thread busy-polls.
+            priority::lower_priority();
         }
         let (kind, bytes) = self.encode(message);
-        (1..=REPLICAS).for_each(|to| self.transmit(to, kind, &bytes));
+        for to in 1..=REPLICAS {
+            self.transmit(to, kind, &bytes);
+        }
     }
 
     fn send(&mut self, peer: VerifyingKey, message: Message) {
@@ -318,9 +327,9 @@ impl Network for Endpoint {
 
     fn recv(&mut self) -> Option<(VerifyingKey, Message)> {
         let Envelope { origin, kind, sent_at, due, bytes } =
-            self.inbox.lock().recv_timeout(PATIENCE).ok()?;
+            self.inbox.lock().recv_timeout(RECEIVE_TIMEOUT).ok()?;
         if let Some(due) = due {
-            // What comes behind it was sent later; all take as long.
+            // All messages have the same latency, so sleeping does not delay later ones.
             std::thread::sleep(due.saturating_duration_since(Instant::now()));
         }
         // Relaxed: see `Switch::deliver`.
@@ -371,41 +380,44 @@ mod tests {
 
     use super::*;
 
-    struct Wired {
+    struct TestNetwork {
         engine: Engine,
         switch: Arc<Switch>,
-        ends: Vec<Endpoint>,
+        endpoints: Vec<Endpoint>,
     }
 
-    /// All replicas connected, and members of each other's.
-    fn wired() -> Wired {
+    /// Connects all replicas, and initializes their validator sets.
+    fn test_network() -> TestNetwork {
         let registry = Registry::new();
         let clock = ManualClock::at(Duration::ZERO);
-        let engine =
-            Engine::builder().registry(&registry).manual(&clock).start().expect("it starts");
-        let probe = |id| Probe::measuring(&registry, id).expect("it is registered");
+        let engine = Engine::builder()
+            .registry(&registry)
+            .manual(&clock)
+            .start()
+            .expect("the engine starts");
+        let probe = |id| Probe::register(&registry, id).expect("the metrics register");
         let probes: Vec<Probe> = (1..=REPLICAS).map(probe).collect();
         let switch = Arc::new(Switch::new(Members::new(), &probes));
         let (_, validators) = switch.members().genesis();
-        let mut ends: Vec<Endpoint> = (1..=REPLICAS).map(|id| switch.connect(id)).collect();
-        for end in &mut ends {
-            end.init_validator_set(validators.committed_validator_set().clone());
+        let mut endpoints: Vec<Endpoint> = (1..=REPLICAS).map(|id| switch.connect(id)).collect();
+        for endpoint in &mut endpoints {
+            endpoint.init_validator_set(validators.committed_validator_set().clone());
         }
-        Wired { engine, switch, ends }
+        TestNetwork { engine, switch, endpoints }
     }
 
-    impl Wired {
+    impl TestNetwork {
         fn send(&mut self, from: ReplicaId, to: ReplicaId, message: impl Into<Message>) {
             let key = self.switch.members().key(to);
-            self.ends[from as usize - 1].send(key, message.into());
+            self.endpoints[from as usize - 1].send(key, message.into());
         }
 
         fn receive(&mut self, id: ReplicaId) -> Option<(ReplicaId, Message)> {
-            let (key, message) = self.ends[id as usize - 1].recv()?;
+            let (key, message) = self.endpoints[id as usize - 1].recv()?;
             Some((self.switch.members().id(&key).expect("a member"), message))
         }
 
-        fn seen(&self) -> Arc<Snapshot> {
+        fn snapshot(&self) -> Arc<Snapshot> {
             self.engine.refresh()
         }
     }
@@ -419,42 +431,43 @@ mod tests {
     }
 
     #[test]
-    fn messages_are_counted_on_both_sides_by_the_byte() {
-        let mut network = wired();
+    fn sender_and_receiver_count_exact_bytes() {
+        let mut network = test_network();
         network.send(1, 2, request());
         network.send(1, 1, request());
         assert_eq!((network.switch.waiting(2), network.switch.delivered()), (1, 2));
-        let sent = network.seen();
-        let count = |seen: &Snapshot, name: &str, replica: &str| {
-            seen.counter_with(name, &[("replica", replica)]).unwrap_or(0)
+        let sent = network.snapshot();
+        let count = |snapshot: &Snapshot, name: &str, replica: &str| {
+            snapshot.counter_with(name, &[("replica", replica)]).unwrap_or(0)
         };
         let bytes = Message::from(request()).try_to_vec().expect("bytes").len() as u64;
         assert_eq!(count(&sent, "hotstuff_bytes_sent_total", "1"), bytes);
         assert_eq!(count(&sent, "hotstuff_bytes_received_total", "2"), 0);
-        let (from, message) = network.receive(2).expect("it is there");
+        let (from, message) = network.receive(2).expect("the value exists");
         assert!(from == 1 && matches!(message, Message::BlockSyncMessage(_)));
-        let received = network.seen();
+        let received = network.snapshot();
         assert_eq!(count(&received, "hotstuff_bytes_received_total", "2"), bytes);
         assert_eq!(network.switch.waiting(2), 0);
         assert!(network.receive(2).is_none());
     }
 
     #[test]
-    fn what_cannot_be_reached_is_lost() {
-        let mut network = wired();
+    fn messages_to_unreachable_replicas_are_lost() {
+        let mut network = test_network();
         network.switch.set_isolated(3, true);
         network.send(1, 3, request());
         network.send(3, 3, request());
         network.switch.disconnect(2);
         network.send(1, 2, request());
-        let seen = network.seen();
-        let count = |name: &str, label| seen.counter_with(name, &[label]).expect(name);
+        let snapshot = network.snapshot();
+        let count = |name: &str, label| snapshot.counter_with(name, &[label]).expect(name);
         let failed = "hotstuff_connection_failures_total";
         assert_eq!(count("hotstuff_messages_lost_total", ("replica", "1")), 2);
         assert_eq!(count(failed, ("error", "network")), 1);
         assert_eq!(count(failed, ("error", "connection_refused")), 1);
         assert_eq!(count("hotstuff_messages_lost_total", ("replica", "3")), 0);
-        let gauge = |name: &str, id: &str| seen.gauge_with(name, &[("replica", id)]).expect(name);
+        let gauge =
+            |name: &str, id: &str| snapshot.gauge_with(name, &[("replica", id)]).expect(name);
         assert_eq!(gauge("hotstuff_active_peers", "1"), 1.0);
         assert_eq!(gauge("hotstuff_partition_affected_peers", "1"), 1.0);
         assert_eq!(gauge("hotstuff_active_peers", "3"), 0.0);
@@ -464,48 +477,48 @@ mod tests {
     }
 
     #[test]
-    fn who_is_not_heard_hears() {
-        let mut network = wired();
-        network.switch.set_unheard(3, true);
+    fn a_muted_replica_still_receives() {
+        let mut network = test_network();
+        network.switch.set_muted(3, true);
         network.send(3, 1, request());
         network.send(1, 3, request());
         assert!(network.receive(1).is_none());
         assert!(network.receive(3).is_some());
-        assert!(!network.switch.passes(1, 3, MessageKind::Vote));
-        assert!(network.switch.passes(3, 3, MessageKind::Vote));
-        network.switch.set_unheard(3, false);
+        assert!(!network.switch.can_deliver(1, 3, MessageKind::Vote));
+        assert!(network.switch.can_deliver(3, 3, MessageKind::Vote));
+        network.switch.set_muted(3, false);
         network.send(3, 1, request());
         assert!(network.receive(1).is_some());
     }
 
     #[test]
-    fn a_slow_network_takes_its_time_and_loses_nothing() {
-        let mut network = wired();
+    fn a_slow_network_delays_messages_without_loss() {
+        let mut network = test_network();
         let delay = Duration::from_millis(40);
         network.switch.set_delay(delay);
-        let began = Instant::now();
+        let start = Instant::now();
         network.send(1, 1, request());
         network.send(1, 2, request());
         network.send(3, 2, request());
-        assert!(network.receive(1).is_some(), "its own");
+        assert!(network.receive(1).is_some(), "a message to itself is not delayed");
         let from: Vec<_> = (0..2).filter_map(|_| Some(network.receive(2)?.0)).collect();
-        assert!(from == [1, 3] && began.elapsed() >= delay, "{from:?}");
-        let seen = network.seen();
-        let latency = seen
+        assert!(from == [1, 3] && start.elapsed() >= delay, "{from:?}");
+        let snapshot = network.snapshot();
+        let latency = snapshot
             .histogram_with("hotstuff_peer_latency_seconds", &[("peer", "2"), ("replica", "1")]);
-        assert!(latency.expect("it is measured").min() >= Some(40_000_000));
+        assert!(latency.expect("a latency histogram").min() >= Some(40_000_000));
         network.switch.set_delay(Duration::ZERO);
         assert!(network.switch.due().is_none());
     }
 
     #[test]
-    fn votes_are_changed_as_told_and_else_arrive_as_they_were() {
-        let mut network = wired();
+    fn only_byzantine_votes_and_timeout_votes_are_altered() {
+        let mut network = test_network();
         let block = CryptoHash::new([9; 32]);
         let (chain_id, view) = (ChainID::new(1), ViewNumber::new(5));
         let vote =
             PhaseVote { chain_id, view, block, phase: Phase::Generic, signature: signature() };
-        let sent_as = |network: &mut Wired| {
+        let sent_as = |network: &mut TestNetwork| {
             network.send(4, 1, HotStuffMessage::PhaseVote(vote.clone()));
             match network.receive(1) {
                 Some((
@@ -514,7 +527,7 @@ mod tests {
                         HotStuffMessage::PhaseVote(vote),
                     )),
                 )) => vote.block,
-                _ => panic!("no vote came"),
+                _ => panic!("expected a vote"),
             }
         };
         assert!(sent_as(&mut network) == block);
@@ -535,7 +548,7 @@ mod tests {
             )),
         )) = network.receive(2)
         else {
-            panic!("no vote came")
+            panic!("expected a vote")
         };
         assert!(vote.highest_tc.is_none() && vote.view == view);
     }

@@ -1,29 +1,30 @@
-//! Threads of hotstuff_rs that ask without a pause whether there is something to do: they may, when nobody else wants the
-//! processor.
+//! Lowers the priority of the threads of hotstuff_rs that busy-poll.
 //!
-//! Each replica has two: the one that calls event handlers and the one that serves blocks to others. On two processors
-//! eight such threads would take nearly all of both, and what is measured would be their waiting.
+//! Each replica has two: one calls event handlers, and one serves blocks to peers. At normal
+//! priority, eight such threads would occupy two cores almost completely, and a run would only
+//! measure their polling.
 
 use std::cell::Cell;
 
-/// The least weight that a thread can ask for.
+/// The nice value with the lowest priority.
 #[cfg(target_os = "linux")]
-const LEAST: i32 = 19;
+const LOWEST_PRIORITY: i32 = 19;
 
 thread_local! {
-    static YIELDS: Cell<bool> = const { Cell::new(false) };
+    static IS_LOWERED: Cell<bool> = const { Cell::new(false) };
 }
 
-/// Lets the calling thread run only in the time that others leave; for good, and only once however often it is called.
-/// Where the system does not do that for a single thread, nothing is done.
-pub fn yield_to_all() {
-    if YIELDS.replace(true) {
+/// Permanently gives the calling thread the lowest priority. Does nothing on later calls, or on
+/// systems without per-thread priorities.
+pub fn lower_priority() {
+    if IS_LOWERED.replace(true) {
         return;
     }
     #[cfg(target_os = "linux")]
     {
-        // Linux means the thread by its number, not the process. Asking for less is always allowed.
-        let _ = rustix::process::setpriority_process(Some(rustix::thread::gettid()), LEAST);
+        // On Linux, a thread ID selects only that thread. Lowering a priority needs no privileges.
+        let _ =
+            rustix::process::setpriority_process(Some(rustix::thread::gettid()), LOWEST_PRIORITY);
         let _ = rustix::thread::set_name(crate::cpu_time::POLLING_THREAD);
     }
 }

@@ -1,8 +1,11 @@
-//! The hook points: one method for each event that the `hotstuff2` catalogue counts or measures.
+//! The instrumentation hooks: one method for each event that the `hotstuff2` bundles record.
 //!
-//! This is the only file that knows how an event becomes a metric. A probe that does not measure costs its callers one
-//! branch: it hands out [`Stamp::NONE`] and no clock is read. One that measures can be paused, which costs them a load and two
-//! branches: so a comparison has a cluster with metrics and without them, and it is the same cluster.
+//! Only this module maps events to metrics. A disabled probe costs one branch, and returns
+//! [`Stamp::NONE`] without reading the clock. An enabled probe can be paused, so that one cluster
+//! can be measured with and without metrics. A paused hook costs a load and two branches.
+//!
+//! Hooks mark themselves for the [profiler](crate::profiler), unless the caller does so to include
+//! the preparation of their arguments.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -22,35 +25,35 @@ use super::transaction::Transaction;
 use crate::clock::Stamp;
 use crate::profiler::enter_hook;
 
-/// One replica's hook points. A clone is the same probe; the default does nothing.
+/// One replica's hooks. Clones share their state, and the default records nothing.
 #[derive(Clone, Debug, Default)]
 pub struct Probe {
     handles: Option<Arc<Handles>>,
-    /// By itself: what stands beside it would be written while all threads read it.
+    /// Has its own allocation, because all threads read it and adjacent fields would be written.
     is_paused: Arc<AtomicBool>,
 }
 
-/// What is read of a replica at an interval.
+/// The periodically sampled state of a replica.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Sight {
+pub struct Observation {
     pub size: Size,
     pub cache_bytes: usize,
-    /// Messages in its inbox.
+    /// The number of messages in its inbox.
     pub waiting: usize,
 }
 
-/// A block that was committed.
+/// A committed block.
 #[derive(Clone, Copy, Debug)]
 pub struct Commit<'a> {
     pub height: u64,
     pub transactions: &'a [Transaction],
-    /// Since it was inserted; `None` if it was before the replica's last start.
+    /// The time since its insertion, or `None` if that was before the replica's last start.
     pub since_inserted: Option<Duration>,
-    /// Since this replica proposed it; `None` if another did.
+    /// The time since this replica proposed it, or `None` if another replica did.
     pub since_proposed: Option<Duration>,
 }
 
-/// Nanoseconds since `started`; `None` if nothing was recorded then.
+/// Returns the nanoseconds since `started`, or `None` if the operation is not timed.
 fn elapsed_ns(started: Stamp) -> Option<u64> {
     (started != Stamp::NONE).then(|| Stamp::now().ns_since(started))
 }
@@ -60,63 +63,63 @@ fn ns(duration: Duration) -> u64 {
 }
 
 impl Probe {
-    /// A probe that measures, into `registry`.
-    pub fn measuring(registry: &Registry, replica: ReplicaId) -> Result<Self, tachometer::Error> {
+    /// Creates a probe that records into `registry`.
+    pub fn register(registry: &Registry, replica: ReplicaId) -> Result<Self, tachometer::Error> {
         let handles = Some(Arc::new(Handles::register(registry, replica)?));
         Ok(Self { handles, is_paused: Arc::default() })
     }
 
-    /// Records nothing from now on, or goes on recording. What began while it was paused is not timed, nor counted if it is
-    /// counted with its time.
+    /// Pauses or resumes recording. An operation that starts during a pause is not timed, and is
+    /// not counted if its count is recorded together with its duration.
     pub fn pause(&self, is_paused: bool) {
-        // Relaxed, here and where it is read: threads may hear of it one after the other.
+        // Relaxed, here and in `recording`: threads need not see the change at the same time.
         self.is_paused.store(is_paused, Ordering::Relaxed);
     }
 
-    /// Whether the probe has metrics, paused or not.
+    /// Returns whether the probe is enabled, even if it is paused.
     pub fn is_registered(&self) -> bool {
         self.handles.is_some()
     }
 
-    /// What events are recorded through, if they are.
+    /// Returns the handles, unless the probe is disabled or paused.
     #[inline]
     fn recording(&self) -> Option<&Handles> {
         // Relaxed: see `pause`.
         self.handles.as_deref().filter(|_| !self.is_paused.load(Ordering::Relaxed))
     }
 
-    /// Whether events are recorded; what is only needed for an event may be skipped if not.
+    /// Returns whether the probe is enabled and not paused.
     #[inline]
-    pub fn is_measuring(&self) -> bool {
+    pub fn is_recording(&self) -> bool {
         self.recording().is_some()
     }
 
-    /// Now, to hand to a later event; [`Stamp::NONE`] when nothing is measured.
+    /// Returns the current time, or [`Stamp::NONE`] if the probe is not recording.
     #[inline]
     pub fn stamp(&self) -> Stamp {
         let _section = enter_hook();
-        if self.is_measuring() { Stamp::now() } else { Stamp::NONE }
+        if self.is_recording() { Stamp::now() } else { Stamp::NONE }
     }
 
-    /// Now, if this event is one of those that are timed; else [`Stamp::NONE`].
+    /// Like [`Probe::stamp`], but only for the events that `sampler` selects.
     #[inline]
     pub fn stamp_sampled(&self, sampler: &mut Sampler) -> Stamp {
-        if self.is_measuring() && sampler.draw().is_some() { Stamp::now() } else { Stamp::NONE }
+        if self.is_recording() && sampler.draw().is_some() { Stamp::now() } else { Stamp::NONE }
     }
 
-    /// The replica's state was read.
-    pub fn observed(&self, sight: &Sight) {
+    /// Sets the gauges that are sampled periodically.
+    pub fn observed(&self, observation: &Observation) {
         let Some(handles) = self.recording() else { return };
         let metrics = &handles.metrics;
-        metrics.storage.storage_size.set(sight.size.bytes as f64);
-        metrics.storage.cache_size.set(sight.cache_bytes as f64);
-        metrics.state.state_size.set(sight.size.state_bytes as f64);
-        metrics.state.accounts.set(sight.size.accounts as f64);
-        metrics.network.message_queue_length.set(sight.waiting as f64);
+        metrics.storage.storage_size.set(observation.size.bytes as f64);
+        metrics.storage.cache_size.set(observation.cache_bytes as f64);
+        metrics.state.state_size.set(observation.size.state_bytes as f64);
+        metrics.state.accounts.set(observation.size.accounts as f64);
+        metrics.network.message_queue_length.set(observation.waiting as f64);
     }
 
-    /// So much can be stored.
-    pub fn capacity_is(&self, bytes: u64) {
+    /// Sets the storage capacity.
+    pub fn set_capacity(&self, bytes: u64) {
         if let Some(handles) = &self.handles {
             handles.metrics.storage.storage_capacity.set(bytes as f64);
         }
@@ -124,7 +127,7 @@ impl Probe {
 
     // ---- consensus ----
 
-    /// This replica proposed a block, `took` after it entered the view.
+    /// This replica proposed a block, `took` after entering the view.
     pub fn block_proposed(&self, took: Option<Duration>) {
         let _section = enter_hook();
         let Some(handles) = self.recording() else { return };
@@ -135,7 +138,7 @@ impl Probe {
         }
     }
 
-    /// A block and what is in it is final here.
+    /// This replica committed a block.
     pub fn block_committed(&self, commit: &Commit<'_>) {
         let _section = enter_hook();
         let Some(handles) = self.recording() else { return };
@@ -160,7 +163,7 @@ impl Probe {
         }
     }
 
-    /// There is a certificate with a higher view than any before.
+    /// This replica saw a certificate with a higher view than any before.
     pub fn certified(&self) {
         let _section = enter_hook();
         if let Some(handles) = self.recording() {
@@ -175,7 +178,7 @@ impl Probe {
         }
     }
 
-    /// A view was left otherwise than with its certificate.
+    /// A view ended without its phase certificate.
     pub fn view_changed(&self, reason: ViewChange) {
         let _section = enter_hook();
         if let Some(handles) = self.recording() {
@@ -183,15 +186,15 @@ impl Probe {
         }
     }
 
-    /// After views that failed there is a proposal again.
-    pub fn view_change_over(&self, took: Duration) {
+    /// The first proposal after one or more failed views arrived.
+    pub fn view_change_finished(&self, took: Duration) {
         let _section = enter_hook();
         if let Some(handles) = self.recording() {
             handles.metrics.consensus.view_change_duration.record(ns(took));
         }
     }
 
-    /// A view's time was over.
+    /// A view timed out.
     pub fn view_timed_out(&self) {
         let _section = enter_hook();
         if let Some(handles) = self.recording() {
@@ -221,7 +224,7 @@ impl Probe {
         }
     }
 
-    /// Another block is final elsewhere.
+    /// Another replica committed a different block.
     pub fn safety_violated(&self, kind: SafetyViolation) {
         let _section = enter_hook();
         if let Some(handles) = self.recording() {
@@ -229,7 +232,7 @@ impl Probe {
         }
     }
 
-    /// `validator` did what an honest one does not.
+    /// `validator` violated the protocol.
     pub fn misbehaved(&self, validator: ReplicaId, kind: ByzantineBehavior) {
         let _section = enter_hook();
         if let Some(member) = self.recording().and_then(|handles| handles.member(validator)) {
@@ -239,8 +242,8 @@ impl Probe {
 
     // ---- clients ----
 
-    /// A client whose transaction came through this replica has its answer.
-    pub fn answered(&self, submitted_at: Stamp) {
+    /// A client of this replica received its confirmation.
+    pub fn transaction_confirmed(&self, submitted_at: Stamp) {
         let _section = enter_hook();
         if let Some(handles) = self.recording()
             && let Some(took) = elapsed_ns(submitted_at)
@@ -251,24 +254,26 @@ impl Probe {
 
     // ---- network ----
 
-    /// These are the members.
-    pub fn members_are(&self, ids: impl Iterator<Item = ReplicaId>) {
-        ids.for_each(|id| self.member_came(id));
+    /// Registers the series of the initial members.
+    pub fn members_initialized(&self, ids: impl Iterator<Item = ReplicaId>) {
+        for id in ids {
+            self.member_added(id);
+        }
     }
 
-    pub fn member_came(&self, id: ReplicaId) {
+    pub fn member_added(&self, id: ReplicaId) {
         if let Some(handles) = &self.handles {
             handles.add(id);
         }
     }
 
-    pub fn member_went(&self, id: ReplicaId) {
+    pub fn member_removed(&self, id: ReplicaId) {
         if let Some(handles) = &self.handles {
             handles.remove(id);
         }
     }
 
-    /// There is a connection, which a peer opened, or this replica.
+    /// A connection was opened, either by the peer or by this replica.
     pub fn peer_connected(&self, by_peer: bool) {
         let _section = enter_hook();
         if let Some(handles) = self.recording() {
@@ -284,24 +289,24 @@ impl Probe {
         }
     }
 
-    /// So many peers are reached, and so many run but are beyond a partition.
-    pub fn peers_seen(&self, reached: usize, beyond: usize) {
+    /// Sets the numbers of reachable peers and of running peers beyond a partition.
+    pub fn set_peer_counts(&self, reachable: usize, partitioned: usize) {
         let _section = enter_hook();
         if let Some(handles) = self.recording() {
-            handles.metrics.network.active_peers.set(reached as f64);
-            handles.metrics.network.partition_affected_peers.set(beyond as f64);
+            handles.metrics.network.active_peers.set(reachable as f64);
+            handles.metrics.network.partition_affected_peers.set(partitioned as f64);
         }
     }
 
-    /// The network was divided.
-    pub fn network_divided(&self) {
+    /// The network was partitioned.
+    pub fn network_partitioned(&self) {
         let _section = enter_hook();
         if let Some(handles) = self.recording() {
             handles.metrics.network.network_partitions.inc();
         }
     }
 
-    /// A message is about to go to `to`.
+    /// A message is about to be delivered to `to`.
     pub fn message_sent(&self, to: ReplicaId, kind: MessageKind, bytes: usize) {
         let _section = enter_hook();
         if let Some(member) = self.recording().and_then(|handles| handles.member(to))
@@ -313,7 +318,7 @@ impl Probe {
         }
     }
 
-    /// A message was to go to `to`, whom it did not reach.
+    /// A message could not be delivered to `to`.
     pub fn message_lost(&self, to: ReplicaId, kind: MessageKind, error: ConnectionError) {
         let _section = enter_hook();
         let Some(handles) = self.recording() else { return };
@@ -339,7 +344,8 @@ impl Probe {
         }
     }
 
-    /// `peer` took a message of this replica out of its inbox at `taken_at`. To say so takes no time in memory.
+    /// `peer` received a message from this replica at `taken_at`. An in-memory network needs no
+    /// acknowledgement to report that.
     pub fn message_arrived(&self, peer: ReplicaId, taken_at: Stamp, sent_at: Stamp) {
         let _section = enter_hook();
         if sent_at != Stamp::NONE
@@ -360,7 +366,7 @@ impl Probe {
 
     // ---- storage ----
 
-    /// A key was looked up. One in [`ONE_READ_IN`] has a stamp.
+    /// A key was read. One read in [`ONE_READ_IN`] is timed.
     #[inline]
     pub fn key_read(&self, key: KeyType, started: Stamp) {
         let Some(handles) = self.recording() else { return };
@@ -372,7 +378,8 @@ impl Probe {
         }
     }
 
-    /// A key was set. One in [`ONE_WRITE_IN`] has a stamp; all are counted with their batch.
+    /// A key was written. One write in [`ONE_WRITE_IN`] is timed, and all are counted with their
+    /// batch.
     #[inline]
     pub fn key_written(&self, key: KeyType, started: Stamp) {
         if let Some(took) = elapsed_ns(started)
@@ -383,7 +390,8 @@ impl Probe {
         }
     }
 
-    /// A batch of `operations` was written; with what it made the store remove, `set` keys were set and `deleted` removed.
+    /// A batch of `operations` was written. `set` and `deleted` count keys, including those of
+    /// pruned blocks.
     pub fn batch_written(&self, operations: u64, set: u64, deleted: u64, started: Stamp) {
         let _section = enter_hook();
         let Some(handles) = self.recording() else { return };
@@ -396,8 +404,8 @@ impl Probe {
         group.record(&storage.storage_batch_operations, operations);
     }
 
-    /// The recent blocks were looked through for one.
-    pub fn cache_asked(&self, result: CacheResult) {
+    /// A block was looked up in the cache of recent blocks.
+    pub fn cache_lookup(&self, result: CacheResult) {
         let _section = enter_hook();
         if let Some(handles) = self.recording() {
             handles.metrics.storage.cache_requests.at(result).inc();
@@ -406,7 +414,7 @@ impl Probe {
 
     // ---- state ----
 
-    /// A block's transactions were carried out.
+    /// A block's transactions were executed.
     pub fn block_applied(&self, started: Stamp) {
         let _section = enter_hook();
         if let Some(handles) = self.recording()
@@ -418,7 +426,7 @@ impl Probe {
         }
     }
 
-    /// A transaction was checked. One in [`super::app::ONE_CHECK_IN`] has a stamp.
+    /// A transaction was validated. One in [`super::app::ONE_CHECK_IN`] is timed.
     pub fn transaction_checked(&self, validity: Validity, started: Stamp) {
         let _section = enter_hook();
         let Some(handles) = self.recording() else { return };
@@ -430,7 +438,7 @@ impl Probe {
         }
     }
 
-    /// Somebody asked for an account.
+    /// A client queried an account.
     pub fn state_queried(&self, started: Stamp) {
         let _section = enter_hook();
         if let Some(handles) = self.recording()
@@ -442,7 +450,7 @@ impl Probe {
         }
     }
 
-    /// A snapshot was taken of the store.
+    /// A snapshot of the store was taken.
     pub fn snapshot_taken(&self, started: Stamp) {
         let _section = enter_hook();
         if let Some(handles) = self.recording()
@@ -465,33 +473,36 @@ mod tests {
     fn a_paused_probe_records_nothing_and_reads_no_clock() {
         let registry = Registry::new();
         let clock = ManualClock::at(Duration::ZERO);
-        let engine =
-            Engine::builder().registry(&registry).manual(&clock).start().expect("it starts");
-        let probe = Probe::measuring(&registry, 1).expect("it is registered");
-        let seen = || {
+        let engine = Engine::builder()
+            .registry(&registry)
+            .manual(&clock)
+            .start()
+            .expect("the engine starts");
+        let probe = Probe::register(&registry, 1).expect("the metrics register");
+        let snapshot = || {
             let snapshot = engine.refresh();
             let batches = snapshot.histogram("hotstuff_storage_batch_duration_seconds");
             let certificates = snapshot.counter("hotstuff_quorum_certificates_total");
             (certificates.unwrap_or(0), batches.map_or(0, |batches| batches.count()))
         };
-        // A clone is the same probe.
+        // Clones share their state.
         let record = |started| {
             probe.clone().certified();
             probe.clone().batch_written(1, 1, 0, started);
         };
         record(probe.stamp());
-        assert_eq!(seen(), (1, 1));
+        assert_eq!(snapshot(), (1, 1));
         probe.pause(true);
         let paused = probe.stamp();
         assert_eq!(paused, Stamp::NONE);
         record(paused);
-        assert!(!probe.is_measuring());
-        assert_eq!(seen(), (1, 1));
+        assert!(!probe.is_recording());
+        assert_eq!(snapshot(), (1, 1));
         probe.pause(false);
-        // The batch began while nothing was measured: nobody knows how long it took.
+        // The batch started during the pause, so its duration is unknown.
         record(paused);
-        assert_eq!(seen(), (2, 1));
+        assert_eq!(snapshot(), (2, 1));
         record(probe.stamp());
-        assert_eq!(seen(), (3, 2));
+        assert_eq!(snapshot(), (3, 2));
     }
 }

@@ -1,4 +1,4 @@
-//! One replica: what it stores, whether it runs or not, and its threads while it does.
+//! One replica's persistent state, and the starting and stopping of its threads.
 
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::Arc;
@@ -14,14 +14,14 @@ use super::events::Observer;
 use super::ledger::{Agreement, Ledger};
 use super::mempool::Receipts;
 use super::network::Switch;
-use super::probe::{Probe, Sight};
+use super::probe::{Observation, Probe};
 use super::store::Store;
 use super::transaction::{Value, account_key, read_account};
 use crate::profiler::enter_hook;
 
-/// One replica's place.
+/// The parts of a replica that survive a restart.
 #[derive(Debug)]
-pub struct Place {
+pub struct Slot {
     id: ReplicaId,
     switch: Arc<Switch>,
     store: Store,
@@ -30,18 +30,18 @@ pub struct Place {
     is_running: Arc<AtomicBool>,
 }
 
-/// What a replica knows of itself.
+/// A replica's progress.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Progress {
     pub view: u64,
-    /// Height of the last block that is final; `None` before the first.
+    /// The height of the last committed block, or `None` before the first commit.
     pub committed_height: Option<u64>,
-    /// View of the highest certificate.
+    /// The view of the highest certificate.
     pub certified_view: u64,
 }
 
-impl Place {
-    /// A place with the state that all begin with. Nothing runs yet.
+impl Slot {
+    /// Creates a stopped replica with the genesis state.
     pub fn new(
         id: ReplicaId,
         switch: Arc<Switch>,
@@ -79,10 +79,11 @@ impl Place {
         observer.start(app, endpoint, self.store.clone(), configuration)
     }
 
-    /// Ends the replica's threads; what is stored stays. Takes until its view is over or a message comes.
+    /// Stops the replica's threads and keeps its store. Blocks until its view ends or a message
+    /// arrives.
     pub fn stop(&self, replica: Replica<Store>) -> anyhow::Result<()> {
         self.switch.disconnect(self.id);
-        // Dropped, it waits for its threads, and panics if one of them has.
+        // Dropping a replica joins its threads, and panics if one of them has panicked.
         let stopped = panic::catch_unwind(AssertUnwindSafe(|| drop(replica)));
         self.ledger.clear();
         if stopped.is_err() {
@@ -91,34 +92,35 @@ impl Place {
         Ok(())
     }
 
-    /// Whether the thread that runs the protocol is there.
+    /// Returns whether the protocol thread is alive.
     pub fn is_running(&self) -> bool {
         // Relaxed: see `Accounts::new`.
         self.is_running.load(Ordering::Relaxed)
     }
 
-    /// What the store says, whether the replica runs or not.
+    /// Reads the progress from the store, even if the replica is stopped.
     pub fn progress(&self) -> anyhow::Result<Progress> {
         let tree = BlockTreeCamera::new(self.store.clone());
         let tree = tree.snapshot();
-        let unread = |error| anyhow::anyhow!("the block tree cannot be read: {error:?}");
-        let highest = tree.highest_committed_block().map_err(unread)?;
-        let height = highest.map(|block| tree.block_height(&block).map_err(unread)).transpose()?;
+        let read_error = |error| anyhow::anyhow!("the block tree cannot be read: {error:?}");
+        let highest = tree.highest_committed_block().map_err(read_error)?;
+        let height =
+            highest.map(|block| tree.block_height(&block).map_err(read_error)).transpose()?;
         Ok(Progress {
-            view: tree.highest_view_entered().map_err(unread)?.int(),
+            view: tree.highest_view_entered().map_err(read_error)?.int(),
             committed_height: height.flatten().map(|height| height.int()),
-            certified_view: tree.highest_pc().map_err(unread)?.view.int(),
+            certified_view: tree.highest_pc().map_err(read_error)?.view.int(),
         })
     }
 
-    /// The hash of the block that is final at `height`, if there is one.
+    /// Returns the hash of the committed block at `height`, if there is one.
     pub fn block_at(&self, height: u64) -> Option<[u8; 32]> {
         use hotstuff_rs::block_tree::pluggables::KVGet;
         use hotstuff_rs::types::data_types::BlockHeight;
         Some(self.store.block_at_height(BlockHeight::new(height)).ok()??.bytes())
     }
 
-    /// An account's last nonce and value, as this replica has committed them.
+    /// Returns an account's last committed nonce and value.
     pub fn account(&self, account: u64) -> Option<(u64, Value)> {
         let started = self.probe.stamp();
         let tree = BlockTreeCamera::new(self.store.clone());
@@ -127,17 +129,17 @@ impl Place {
         read_account(&state?)
     }
 
-    /// Has others take all space but a twentieth of what this replica stores now, or give it back.
-    pub fn crowd(&self, is_full: bool) {
+    /// Lowers the reported capacity to 5 % above the store's current size, or restores it.
+    pub fn set_storage_full(&self, is_full: bool) {
         let size = self.store.size().bytes;
-        self.probe.capacity_is(if is_full { size + size / 20 } else { STORAGE_BYTES });
+        self.probe.set_capacity(if is_full { size + size / 20 } else { STORAGE_BYTES });
     }
 
-    /// Sets the gauges to what the replica has now.
+    /// Updates the gauges from the replica's current state.
     pub fn observe(&self) {
         let _section = enter_hook();
-        if self.probe.is_measuring() {
-            self.probe.observed(&Sight {
+        if self.probe.is_recording() {
+            self.probe.observed(&Observation {
                 size: self.store.size(),
                 cache_bytes: self.ledger.cache_bytes(),
                 waiting: self.switch.waiting(self.id),
@@ -146,8 +148,8 @@ impl Place {
     }
 }
 
-/// Runs what may wait for threads to end where it holds nobody up.
-pub async fn apart<T: Send + 'static>(
+/// Runs `work`, which may join threads, outside the runtime's worker threads.
+pub async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> anyhow::Result<T> {
     tokio::task::spawn_blocking(work).await.context("a replica could not be started or stopped")

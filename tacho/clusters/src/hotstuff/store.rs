@@ -1,7 +1,8 @@
-//! A replica's store: the block tree and the application's state, in memory, every operation counted, one in some timed.
+//! A replica's in-memory store for the block tree and the application's state. Every operation is
+//! counted, and a sample is timed.
 //!
-//! It outlives its replica, as a disk would: a replica that is stopped and started again finds what it had. Blocks that are
-//! deeper than [`BLOCKS_KEPT`] below the last commit are removed as commits go on, which hotstuff_rs leaves to its store.
+//! Like a disk, it survives a restart of its replica. hotstuff_rs leaves pruning to the store, so
+//! each commit removes the block that is [`BLOCKS_KEPT`] below it.
 
 use std::cell::RefCell;
 use std::num::NonZeroU32;
@@ -21,7 +22,7 @@ use crate::profiler::in_hook;
 /// One in this many reads is timed.
 pub const ONE_READ_IN: NonZeroU32 = NonZeroU32::new(32).unwrap();
 
-/// One in this many written keys is timed; batches are all timed.
+/// One written key in this many is timed. Every batch is timed.
 pub const ONE_WRITE_IN: NonZeroU32 = NonZeroU32::new(8).unwrap();
 
 thread_local! {
@@ -29,13 +30,13 @@ thread_local! {
     static WRITES: RefCell<Sampler> = RefCell::new(Sampler::one_in(ONE_WRITE_IN));
 }
 
-/// What a store holds, as figures.
+/// The size of a store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Size {
     pub bytes: u64,
-    /// Bytes of the application's committed state.
+    /// The size of the application's committed state.
     pub state_bytes: u64,
-    /// Accounts in that state.
+    /// The number of accounts in that state.
     pub accounts: u64,
 }
 
@@ -48,10 +49,10 @@ struct Entries {
 impl Entries {
     fn insert(&mut self, key: Vec<u8>, value: Vec<u8>) {
         self.remove(&key);
-        let weight = (key.len() + value.len()) as u64;
-        self.size.bytes += weight;
+        let bytes = (key.len() + value.len()) as u64;
+        self.size.bytes += bytes;
         if key.starts_with(&keys::COMMITTED_APP_STATE) {
-            self.size.state_bytes += weight;
+            self.size.state_bytes += bytes;
             self.size.accounts += 1;
         }
         self.map.insert(key, value);
@@ -59,10 +60,10 @@ impl Entries {
 
     fn remove(&mut self, key: &[u8]) {
         let Some(value) = self.map.remove(key) else { return };
-        let weight = (key.len() + value.len()) as u64;
-        self.size.bytes -= weight;
+        let bytes = (key.len() + value.len()) as u64;
+        self.size.bytes -= bytes;
         if key.starts_with(&keys::COMMITTED_APP_STATE) {
-            self.size.state_bytes -= weight;
+            self.size.state_bytes -= bytes;
             self.size.accounts -= 1;
         }
     }
@@ -74,28 +75,34 @@ impl Entries {
         value
     }
 
-    /// Removes the block at `height`, if it is there; returns how many keys that were.
+    /// Removes the block at `height`, if it exists. Returns the number of keys removed.
     fn remove_block(&mut self, height: u64) -> u64 {
         let at_height = keys::concat(&keys::BLOCK_AT_HEIGHT, &height.to_le_bytes());
         let Some(hash) = self.map.get(&at_height).cloned() else { return 0 };
         let block = keys::concat(&keys::BLOCKS, &hash);
-        let of = |field: &[u8]| keys::concat(&block, field);
-        let data = of(&keys::BLOCK_DATA);
-        let length = self.map.get(&of(&keys::BLOCK_DATA_LEN));
+        let field_key = |field: &[u8]| keys::concat(&block, field);
+        let data = field_key(&keys::BLOCK_DATA);
+        let length = self.map.get(&field_key(&keys::BLOCK_DATA_LEN));
         let length =
             length.and_then(|bytes| Some(u32::from_le_bytes(bytes.as_slice().try_into().ok()?)));
         let data = (0..length.unwrap_or(0)).map(|index| keys::concat(&data, &index.to_le_bytes()));
         let fields =
             [keys::BLOCK_HEIGHT, keys::BLOCK_JUSTIFY, keys::BLOCK_DATA_HASH, keys::BLOCK_DATA_LEN];
         let children = keys::concat(&keys::BLOCK_TO_CHILDREN, &hash);
-        let gone: Vec<Vec<u8>> =
-            fields.iter().map(|field| of(field)).chain(data).chain([children, at_height]).collect();
-        gone.iter().for_each(|key| self.remove(key));
-        gone.len() as u64
+        let removed: Vec<Vec<u8>> = fields
+            .iter()
+            .map(|field| field_key(field))
+            .chain(data)
+            .chain([children, at_height])
+            .collect();
+        for key in &removed {
+            self.remove(key);
+        }
+        removed.len() as u64
     }
 }
 
-/// A store. A clone is the same store.
+/// A key-value store. Clones share their data.
 #[derive(Clone, Debug)]
 pub struct Store {
     entries: Arc<RwLock<Entries>>,
@@ -103,7 +110,7 @@ pub struct Store {
 }
 
 impl Store {
-    /// An empty store whose operations are measured through `probe`.
+    /// Creates an empty store that records its operations through `probe`.
     pub fn new(probe: Probe) -> Self {
         Self { entries: Arc::default(), probe }
     }
@@ -165,7 +172,7 @@ impl KVStore for Store {
     }
 }
 
-/// The store at one moment: nothing is written while there is one.
+/// A consistent view of the store, which blocks writers while it exists.
 #[derive(Debug)]
 pub struct Snapshot<'a> {
     entries: RwLockReadGuard<'a, Entries>,
@@ -182,8 +189,8 @@ impl KVGet for Snapshot<'_> {
     }
 }
 
-/// What [`KVGet::block_data`] should do: in hotstuff_rs 0.4 it looks whether all parts are there, uses them up with that, and
-/// returns none of them.
+/// Replaces [`KVGet::block_data`]. In hotstuff_rs 0.4, that method consumes the parts while it
+/// checks them, and so returns no data.
 fn read_block_data(store: &impl KVGet, block: &CryptoHash) -> Result<Option<Data>, KVGetError> {
     let Some(length) = store.block_data_len(block)? else { return Ok(None) };
     let parts: Option<Vec<_>> =
@@ -192,7 +199,7 @@ fn read_block_data(store: &impl KVGet, block: &CryptoHash) -> Result<Option<Data
     Ok(Some(Data::new(parts.ok_or_else(missing)?)))
 }
 
-/// Changes that are made together, in their order; `None` removes.
+/// Changes that are applied atomically and in order. `None` deletes the key.
 #[derive(Debug)]
 pub struct Batch(Vec<(Vec<u8>, Option<Vec<u8>>)>);
 
@@ -210,13 +217,13 @@ impl WriteBatch for Batch {
     }
 }
 
-/// The height of the block whose commit sets `key`.
+/// Returns the height of the block whose commit sets `key`, if any.
 fn committed_height(key: &[u8]) -> Option<u64> {
     let height = key.strip_prefix(&keys::BLOCK_AT_HEIGHT)?;
     Some(u64::from_le_bytes(height.try_into().ok()?))
 }
 
-/// What is stored under `key`.
+/// Classifies `key` for the `key_type` label.
 fn key_type(key: &[u8]) -> KeyType {
     let Some(first) = key.first() else { return KeyType::Other };
     match [*first] {
@@ -245,7 +252,7 @@ mod tests {
 
     use super::*;
 
-    /// Stores a block of `parts` bytes, committed at `height`, as hotstuff_rs does.
+    /// Stores a block with the data `parts` as committed at `height`, as hotstuff_rs does.
     fn commit(store: &mut Store, height: u64, parts: &[&[u8]]) -> CryptoHash {
         let mut hash = [7; 32];
         hash[..8].copy_from_slice(&height.to_le_bytes());
@@ -264,32 +271,32 @@ mod tests {
     }
 
     #[test]
-    fn a_blocks_data_come_back() {
+    fn block_data_round_trips() {
         let mut store = Store::new(Probe::default());
         let hash = commit(&mut store, 0, &[b"one", b"two"]);
         let parts = |data: Option<Data>| -> Vec<Vec<u8>> {
-            data.expect("it is there").iter().map(|datum| datum.bytes().clone()).collect()
+            data.expect("the value exists").iter().map(|datum| datum.bytes().clone()).collect()
         };
-        let data = store.block_data(&hash).expect("it can be read");
+        let data = store.block_data(&hash).expect("the read succeeds");
         assert_eq!(parts(data), [b"one", b"two"]);
-        let data = store.snapshot().block_data(&hash).expect("it can be read");
+        let data = store.snapshot().block_data(&hash).expect("the read succeeds");
         assert_eq!(parts(data), [b"one", b"two"]);
         assert!(store.block_data(&CryptoHash::new([1; 32])).expect("no error").is_none());
     }
 
     #[test]
-    fn old_blocks_go_with_all_their_keys() {
+    fn pruning_removes_all_keys_of_a_block() {
         let mut store = Store::new(Probe::default());
         commit(&mut store, 0, &[b"one", b"two"]);
-        let one = store.size().bytes;
+        let block_bytes = store.size().bytes;
         commit(&mut store, BLOCKS_KEPT - 1, &[b"one", b"two"]);
-        assert_eq!(store.size().bytes, 2 * one);
+        assert_eq!(store.size().bytes, 2 * block_bytes);
         commit(&mut store, BLOCKS_KEPT, &[b"one", b"two"]);
-        assert_eq!(store.size().bytes, 2 * one);
+        assert_eq!(store.size().bytes, 2 * block_bytes);
     }
 
     #[test]
-    fn the_size_is_what_is_stored() {
+    fn size_tracks_writes_and_deletes() {
         let mut store = Store::new(Probe::default());
         let account = keys::concat(&keys::COMMITTED_APP_STATE, b"a");
         let write = |store: &mut Store, value: Option<&[u8]>| {

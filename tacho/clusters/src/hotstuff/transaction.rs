@@ -1,4 +1,4 @@
-//! What clients ask for: an account's next value, under a number that is used once.
+//! Transactions, which set an account's value, and their encoding.
 
 use hotstuff_rs::types::crypto_primitives::{CryptoHasher, Digest};
 use hotstuff_rs::types::data_types::CryptoHash;
@@ -6,46 +6,47 @@ use hotstuff_rs::types::data_types::{Data, Datum};
 
 use crate::clock::Stamp;
 
-/// What an account holds.
+/// The value of an account.
 pub type Value = [u8; 16];
 
-/// Sets `account` to `value`. Of two transactions of an account the one with the higher `nonce` comes later; one that
-/// comes again changes nothing.
+/// Sets `account` to `value`. An account's transactions are ordered by `nonce`, and a repeated one
+/// has no effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transaction {
     pub account: u64,
     pub nonce: u64,
     pub value: Value,
-    /// When its client asked for it first; [`Stamp::NONE`] when nothing is measured.
+    /// When the client first submitted it, or [`Stamp::NONE`] if it is not timed.
     pub submitted_at: Stamp,
 }
 
-/// Bytes of a transaction without the checksum that follows.
-const BODY: usize = 40;
+/// The encoded size of a transaction without its trailing checksum.
+const BODY_BYTES: usize = 40;
 
-/// Bytes of a transaction.
-pub const TRANSACTION_BYTES: usize = BODY + 4;
+/// The encoded size of a transaction.
+pub const TRANSACTION_BYTES: usize = BODY_BYTES + 4;
 
 impl Transaction {
-    /// As it stands in a block.
+    /// Encodes the transaction for a block.
     pub fn encode(&self) -> [u8; TRANSACTION_BYTES] {
         let mut bytes = [0; TRANSACTION_BYTES];
         bytes[..8].copy_from_slice(&self.account.to_le_bytes());
         bytes[8..16].copy_from_slice(&self.nonce.to_le_bytes());
         bytes[16..32].copy_from_slice(&self.value);
-        bytes[32..BODY].copy_from_slice(&self.submitted_at.to_bits().to_le_bytes());
-        let checksum = crc32fast::hash(&bytes[..BODY]);
-        bytes[BODY..].copy_from_slice(&checksum.to_le_bytes());
+        bytes[32..BODY_BYTES].copy_from_slice(&self.submitted_at.to_bits().to_le_bytes());
+        let checksum = crc32fast::hash(&bytes[..BODY_BYTES]);
+        bytes[BODY_BYTES..].copy_from_slice(&checksum.to_le_bytes());
         bytes
     }
 
-    /// The inverse of [`Transaction::encode`]; `None` for anything else.
+    /// The inverse of [`Transaction::encode`]. Returns `None` for invalid input.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
-        let (body, checksum) = bytes.split_at_checked(BODY)?;
+        let (body, checksum) = bytes.split_at_checked(BODY_BYTES)?;
         if checksum != crc32fast::hash(body).to_le_bytes() {
             return None;
         }
-        let number = |at: usize| Some(u64::from_le_bytes(body[at..at + 8].try_into().ok()?));
+        let number =
+            |offset: usize| Some(u64::from_le_bytes(body[offset..offset + 8].try_into().ok()?));
         Some(Self {
             account: number(0)?,
             nonce: number(8)?,
@@ -60,18 +61,18 @@ pub fn account_key(account: u64) -> [u8; 8] {
     account.to_le_bytes()
 }
 
-/// What an account's state holds: the last nonce and the value.
+/// Encodes an account's state: the last nonce and the value.
 pub fn account_state(transaction: &Transaction) -> Vec<u8> {
     [transaction.nonce.to_le_bytes().as_slice(), &transaction.value].concat()
 }
 
-/// The nonce and the value of a state that [`account_state`] made.
+/// The inverse of [`account_state`].
 pub fn read_account(state: &[u8]) -> Option<(u64, Value)> {
     let (nonce, value) = state.split_first_chunk()?;
     Some((u64::from_le_bytes(*nonce), value.try_into().ok()?))
 }
 
-/// A block's transactions as hotstuff_rs carries them, and their hash.
+/// Returns the block data for `transactions`, and its hash.
 pub fn block_data(transactions: &[Transaction]) -> (Data, CryptoHash) {
     let data = Data::new(
         transactions.iter().map(|transaction| Datum::new(transaction.encode().to_vec())).collect(),
@@ -95,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_transaction_survives_the_block_and_nothing_else_is_one() {
+    fn transactions_round_trip_and_corruption_is_rejected() {
         let transaction = Transaction {
             account: 7,
             nonce: 9,
@@ -104,10 +105,10 @@ mod tests {
         };
         let bytes = transaction.encode();
         assert_eq!(Transaction::decode(&bytes), Some(transaction));
-        for at in 0..bytes.len() {
+        for offset in 0..bytes.len() {
             let mut damaged = bytes;
-            damaged[at] ^= 1;
-            assert_eq!(Transaction::decode(&damaged), None, "byte {at}");
+            damaged[offset] ^= 1;
+            assert_eq!(Transaction::decode(&damaged), None, "byte {offset}");
         }
         assert_eq!(Transaction::decode(&bytes[1..]), None);
         assert_eq!(Transaction::decode(&[]), None);
@@ -116,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn the_hash_tells_how_bytes_are_divided() {
+    fn the_hash_depends_on_part_boundaries() {
         let data = |parts: &[&[u8]]| {
             Data::new(parts.iter().map(|part| Datum::new(part.to_vec())).collect())
         };

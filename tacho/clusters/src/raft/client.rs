@@ -1,9 +1,8 @@
-//! A client of the cluster: writes through the leader, wherever it is.
+//! A client that finds the leader and writes through it.
 //!
-//! A write that is refused or gets no answer is tried again at whoever leads then, until a
-//! deadline. An attempt without an answer may have been committed all the same; trying again is
-//! harmless because a command says what the value is to be. An `Ok` is given only for a command
-//! that the leader has applied: it is never lost.
+//! A write that is rejected or times out is retried at the current leader until a deadline. An
+//! attempt that timed out may still have been committed, but commands are idempotent. `Ok` means
+//! that the leader has applied the command, so it cannot be lost.
 
 use std::fmt;
 use std::num::NonZeroU32;
@@ -18,35 +17,35 @@ use tachometer::Sampler;
 use super::router::{Endpoint, Router};
 use super::types::{Command, Value};
 use crate::clock::Stamp;
-use crate::load::GivenUp;
+use crate::load::TimedOut;
 use crate::profiler::{enter_hook, in_hook};
 
-/// After this a write is given up.
+/// A write fails if it is not acknowledged within this time.
 const DEADLINE: Duration = Duration::from_secs(10);
 
-/// How long an attempt may go without an answer, once or twice: see [`Client::attempt`].
-const PATIENCE: Duration = Duration::from_secs(1);
+/// An attempt times out after one to two times this duration. See [`Client::attempt`].
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How long to wait before another attempt.
-const PAUSE: Duration = Duration::from_millis(5);
+/// The delay before a retry.
+const RETRY_DELAY: Duration = Duration::from_millis(5);
 
 /// A write that was acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Written {
     pub revision: u64,
-    /// Attempts before the one that succeeded.
+    /// The number of failed attempts.
     pub retries: u64,
 }
 
-/// One client with one write under way at a time.
+/// A client with at most one write in flight.
 pub struct Client {
     router: Arc<Router>,
     leader: Option<Arc<Endpoint>>,
     /// Selects the commands to timestamp; `None` if the cluster has no probe.
-    commands: Option<Sampler>,
-    patience: Pin<Box<Sleep>>,
+    sampler: Option<Sampler>,
+    timer: Pin<Box<Sleep>>,
     attempts: u64,
-    patience_started_at_attempt: u64,
+    attempt_at_last_expiry: u64,
 }
 
 impl fmt::Debug for Client {
@@ -58,14 +57,14 @@ impl fmt::Debug for Client {
 impl Client {
     /// Creates a client that times one command in `sample_every`, or none.
     pub fn new(router: Arc<Router>, sample_every: Option<NonZeroU32>) -> Self {
-        let patience = Box::pin(tokio::time::sleep(PATIENCE));
+        let timer = Box::pin(tokio::time::sleep(ATTEMPT_TIMEOUT));
         Self {
             router,
             leader: None,
-            commands: sample_every.map(Sampler::one_in),
-            patience,
+            sampler: sample_every.map(Sampler::one_in),
+            timer,
             attempts: 0,
-            patience_started_at_attempt: 0,
+            attempt_at_last_expiry: 0,
         }
     }
 
@@ -74,9 +73,9 @@ impl Client {
         (self.router, self.leader) = (router, None);
     }
 
-    /// Stores `value` under `key`; returns when it is committed and applied.
-    pub async fn put(&mut self, key: u64, value: Value) -> Result<Written, GivenUp> {
-        let is_timed = in_hook(|| self.commands.as_mut().and_then(Sampler::draw).is_some());
+    /// Stores `value` under `key`, and waits until the write is committed and applied.
+    pub async fn put(&mut self, key: u64, value: Value) -> Result<Written, TimedOut> {
+        let is_timed = in_hook(|| self.sampler.as_mut().and_then(Sampler::draw).is_some());
         let mut first_proposed_at = Stamp::NONE;
         let mut deadline = None;
         let mut retries = 0;
@@ -93,44 +92,45 @@ impl Client {
             }
             self.leader = None;
             if *deadline.get_or_insert_with(|| Instant::now() + DEADLINE) <= Instant::now() {
-                return Err(GivenUp { within: DEADLINE, retries });
+                return Err(TimedOut { timeout: DEADLINE, retries });
             }
             retries += 1;
-            tokio::time::sleep(PAUSE).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 
-    /// One attempt at the current leader; `None` when there is none or it does not answer `Ok`.
+    /// Sends the write to the current leader. Returns `None` if there is no leader, or if the write
+    /// is rejected or times out.
     ///
-    /// One timer serves all writes: when it ends it gives up the attempt that was already under
-    /// way when it began, and begins again otherwise. Nothing is armed or read per write.
+    /// All writes share one timer, so that a write needs no timer operation or clock read. An
+    /// attempt times out if it is in flight at two consecutive expirations.
     async fn attempt(
         &mut self,
         key: u64,
         value: Value,
         is_timed: bool,
-        first: &mut Stamp,
+        first_proposed_at: &mut Stamp,
     ) -> Option<u64> {
         if self.leader.is_none() {
             self.leader = self.router.leader_endpoint();
         }
         let leader = self.leader.as_ref()?;
         let proposed_at = in_hook(|| if is_timed { leader.probe.stamp() } else { Stamp::NONE });
-        if *first == Stamp::NONE {
-            *first = proposed_at;
+        if *first_proposed_at == Stamp::NONE {
+            *first_proposed_at = proposed_at;
         }
         self.attempts += 1;
-        let mut answer = leader.proposals.propose(Command { proposed_at, key, value });
+        let mut response = leader.proposals.propose(Command { proposed_at, key, value });
         loop {
             tokio::select! {
                 biased;
-                answer = &mut answer => return answer.ok()?.ok(),
-                () = self.patience.as_mut() => {
-                    self.patience.as_mut().reset(Instant::now() + PATIENCE);
-                    if self.patience_started_at_attempt == self.attempts {
+                response = &mut response => return response.ok()?.ok(),
+                () = self.timer.as_mut() => {
+                    self.timer.as_mut().reset(Instant::now() + ATTEMPT_TIMEOUT);
+                    if self.attempt_at_last_expiry == self.attempts {
                         return None;
                     }
-                    self.patience_started_at_attempt = self.attempts;
+                    self.attempt_at_last_expiry = self.attempts;
                 }
             }
         }

@@ -1,4 +1,4 @@
-//! Three nodes, their storage, and what can be done to them: kill, restart, isolate, observe.
+//! One Raft group of three nodes, which can be stopped, restarted, isolated and inspected.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,10 +17,10 @@ use super::router::Router;
 use super::state_machine::State;
 use super::types::{NodeId, RaftMetrics};
 
-/// How often a condition on nodes is looked at while it is waited for.
-const POLL: Duration = Duration::from_millis(5);
+/// The polling interval while waiting for a leader.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// One node's place: what it stores, whether it runs or not.
+/// A node's storage and probe, which survive restarts, and the node itself while it runs.
 #[derive(Debug)]
 struct Slot {
     storage: Storage,
@@ -37,17 +37,17 @@ pub struct Cluster {
     folder: Option<TempDir>,
 }
 
-/// What is shown of the cluster while it runs.
+/// The cluster's state for the status line.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterView {
     pub leader: Option<NodeId>,
     pub term: u64,
-    /// Entries that each follower lacks; `None` for a node that is down.
+    /// Each follower's lag in entries, or `None` if it is stopped.
     pub followers: Vec<(NodeId, Option<u64>)>,
 }
 
 impl Cluster {
-    /// Starts all nodes, makes them a cluster and waits for its first leader.
+    /// Starts all nodes, initializes the membership and waits for the first leader.
     pub async fn start(config: ClusterConfig) -> anyhow::Result<Self> {
         let folder = match config.log {
             LogKind::Disk => Some(temporary_folder(config.parent_folder.as_deref())?),
@@ -60,7 +60,7 @@ impl Cluster {
             };
             let probe = match &config.metrics {
                 Some(registry) => {
-                    NodeProbe::measuring(registry, &config.name(), id, config.sample_every)?
+                    NodeProbe::register(registry, &config.name(), id, config.sample_every)?
                 }
                 None => NodeProbe::off(),
             };
@@ -70,15 +70,15 @@ impl Cluster {
         let slots = Mutex::new(slots.context("the nodes' metrics cannot be registered")?);
         let router = Arc::new(Router::new(NODES));
         let cluster = Self { config: Arc::new(config), router, slots, folder };
-        if let Err(error) = cluster.form().await {
-            // The first error is the one to tell.
+        if let Err(error) = cluster.initialize().await {
+            // The first error is the one to report.
             let _ = cluster.shutdown().await;
             return Err(error);
         }
         Ok(cluster)
     }
 
-    async fn form(&self) -> anyhow::Result<()> {
+    async fn initialize(&self) -> anyhow::Result<()> {
         for id in 1..=NODES {
             self.restart(id).await?;
         }
@@ -86,7 +86,7 @@ impl Cluster {
         let first = self.router.endpoint(self.config.group % NODES + 1);
         let first = first.context("the first node has stopped")?;
         first.raft.initialize(members).await.context("the cluster cannot be formed")?;
-        self.wait_for_leader(self.config.election_limit()).await?;
+        self.wait_for_leader(self.config.election_timeout()).await?;
         Ok(())
     }
 
@@ -94,7 +94,7 @@ impl Cluster {
         &self.config
     }
 
-    /// What nodes and clients reach each other through.
+    /// Returns the router that connects nodes and clients.
     pub fn router(&self) -> Arc<Router> {
         self.router.clone()
     }
@@ -104,38 +104,40 @@ impl Cluster {
         Client::new(self.router.clone(), sample_every)
     }
 
-    /// Records nothing of entries and calls from now on, or goes on recording; the engine's own threads go on all the while.
+    /// Pauses or resumes the hooks for entries and RPCs. The engine's threads keep running.
     pub fn pause_recording(&self, is_paused: bool) {
         let running = (1..=NODES).filter_map(|id| self.router.endpoint(id));
-        running.for_each(|endpoint| endpoint.probe.hooks.pause(is_paused));
+        for endpoint in running {
+            endpoint.probe.hooks.pause(is_paused);
+        }
     }
 
-    /// The node that leads and runs, if there is one.
+    /// Returns the leader, if it is running.
     pub fn leader(&self) -> Option<NodeId> {
         self.router.leader_endpoint().map(|leader| leader.node)
     }
 
-    /// Waits until a running node leads.
-    pub async fn wait_for_leader(&self, limit: Duration) -> anyhow::Result<NodeId> {
-        let found = tokio::time::timeout(limit, async {
+    /// Waits until a running node is the leader.
+    pub async fn wait_for_leader(&self, timeout: Duration) -> anyhow::Result<NodeId> {
+        let found = tokio::time::timeout(timeout, async {
             loop {
                 if let Some(leader) = self.leader() {
                     return leader;
                 }
-                tokio::time::sleep(POLL).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
             }
         });
-        found.await.with_context(|| format!("no leader was elected within {limit:?}"))
+        found.await.with_context(|| format!("no leader was elected within {timeout:?}"))
     }
 
-    /// Shuts `id` down. It is off the network before anything else.
+    /// Disconnects node `id` and then shuts it down.
     pub async fn kill(&self, id: NodeId) -> anyhow::Result<()> {
         let node = self.slots.lock().await.get_mut(&id).and_then(|slot| slot.node.take());
         let node = node.with_context(|| format!("node {id} is not running"))?;
         node.stop().await.with_context(|| format!("node {id} did not stop cleanly"))
     }
 
-    /// Starts `id` on what it has stored.
+    /// Starts node `id` from its stored state.
     pub async fn restart(&self, id: NodeId) -> anyhow::Result<()> {
         let mut slots = self.slots.lock().await;
         let slot = slots.get_mut(&id).with_context(|| format!("there is no node {id}"))?;
@@ -148,46 +150,47 @@ impl Cluster {
         Ok(())
     }
 
-    /// Cuts `id` off from the other nodes, or lets it back.
+    /// Disconnects node `id` from its peers, or reconnects it.
     pub fn set_isolated(&self, id: NodeId, is_isolated: bool) {
         self.router.set_isolated(id, is_isolated);
     }
 
-    /// Asks `id` for a snapshot now.
+    /// Requests a Raft snapshot on node `id`.
     pub async fn take_snapshot(&self, id: NodeId, trigger: SnapshotTrigger) -> anyhow::Result<()> {
         let slots = self.slots.lock().await;
         let node = slots.get(&id).and_then(|slot| slot.node.as_ref());
         node.with_context(|| format!("node {id} is not running"))?.take_snapshot(trigger).await
     }
 
-    /// The state of `id`, copied; `None` when it is not running.
+    /// Returns a copy of a node's state, or `None` if it is stopped.
     pub async fn state(&self, id: NodeId) -> Option<State> {
         let slots = self.slots.lock().await;
-        Some(slots.get(&id)?.node.as_ref()?.state().look(State::clone))
+        Some(slots.get(&id)?.node.as_ref()?.state().with(State::clone))
     }
 
-    /// openraft's own metrics of `id`; `None` when it is not running.
+    /// Returns openraft's metrics of a node, or `None` if it is stopped.
     pub async fn metrics(&self, id: NodeId) -> Option<RaftMetrics> {
         Some(self.slots.lock().await.get(&id)?.node.as_ref()?.metrics())
     }
 
-    /// The hook points of `id`, whether it runs or not.
+    /// Returns a node's probe, even if the node is stopped.
     pub async fn probe(&self, id: NodeId) -> Option<NodeProbe> {
         self.slots.lock().await.get(&id).map(|slot| slot.probe.clone())
     }
 
-    /// Where `id` keeps log and snapshot, if on disk.
+    /// Returns the directory of a node's log and snapshot, if they are on disk.
     pub fn node_folder(&self, id: NodeId) -> Option<PathBuf> {
         self.folder.as_ref().map(|folder| node_folder(folder.path(), id))
     }
 
-    /// What to show of the cluster now.
+    /// Returns the cluster's state for the status line.
     pub async fn view(&self) -> ClusterView {
         let (term, leader) = self.router.leader().unwrap_or_default();
         let slots = self.slots.lock().await;
-        let leading = slots.get(&leader).and_then(|slot| slot.node.as_ref()).map(Node::metrics);
-        let last = leading.as_ref().and_then(|seen| seen.last_log_index).unwrap_or(0);
-        let replication = leading.as_ref().and_then(|seen| seen.replication.as_ref());
+        let leader_metrics =
+            slots.get(&leader).and_then(|slot| slot.node.as_ref()).map(Node::metrics);
+        let last = leader_metrics.as_ref().and_then(|metrics| metrics.last_log_index).unwrap_or(0);
+        let replication = leader_metrics.as_ref().and_then(|metrics| metrics.replication.as_ref());
         let lag = |id: &NodeId| {
             let matched = replication?.get(id)?.map_or(0, |matched| matched.index);
             Some(last.saturating_sub(matched))
@@ -195,10 +198,10 @@ impl Cluster {
         let followers = slots.iter().filter(|(id, _)| **id != leader);
         let followers =
             followers.map(|(id, slot)| (*id, slot.node.as_ref().and_then(|_| lag(id)))).collect();
-        ClusterView { leader: leading.map(|_| leader), term, followers }
+        ClusterView { leader: leader_metrics.map(|_| leader), term, followers }
     }
 
-    /// An error if a node that should run has stopped by itself.
+    /// Returns an error if a node has stopped unexpectedly.
     pub async fn check(&self) -> anyhow::Result<()> {
         for (id, slot) in self.slots.lock().await.iter() {
             let Some(node) = &slot.node else { continue };
@@ -209,15 +212,17 @@ impl Cluster {
         Ok(())
     }
 
-    /// Like [`shutdown`](Self::shutdown), but also ends the group's series.
+    /// Like [`shutdown`](Self::shutdown), but also unregisters the group's series.
     pub async fn remove(mut self) -> anyhow::Result<()> {
         let probes: Vec<_> = self.slots.get_mut().values().map(|slot| slot.probe.clone()).collect();
         let stopped = self.shutdown().await;
-        probes.iter().for_each(NodeProbe::unregister);
+        for probe in probes {
+            probe.unregister();
+        }
         stopped
     }
 
-    /// Stops all nodes and removes what they stored.
+    /// Stops all nodes and deletes their data.
     pub async fn shutdown(self) -> anyhow::Result<()> {
         let mut stopped = Ok(());
         for (id, slot) in self.slots.into_inner() {

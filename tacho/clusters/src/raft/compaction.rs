@@ -1,6 +1,7 @@
-//! Asks for a snapshot when a node's log has become too heavy, after which openraft purges it.
+//! Requests a snapshot when a node's log grows too large, after which openraft purges the log.
 //!
-//! openraft's metrics channel is read, never waited on: it changes with every entry.
+//! This polls openraft's metrics channel, because waiting on it would wake the task for every
+//! entry.
 
 use std::fmt;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use super::types::{Raft, RaftMetrics};
 /// The number of heartbeat intervals between two checks of a node's log.
 const HEARTBEATS: u32 = 2;
 
-/// Looks at one node's log.
+/// Monitors the size of one node's log.
 pub struct Compaction {
     pub config: Arc<ClusterConfig>,
     pub raft: Raft,
@@ -29,25 +30,25 @@ impl fmt::Debug for Compaction {
 }
 
 impl Compaction {
-    /// Looks until the task is aborted.
+    /// Runs until the task is aborted.
     pub async fn run(self) {
         let mut ticks = tokio::time::interval(self.config.heartbeat * HEARTBEATS);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let metrics = self.raft.metrics();
         loop {
             ticks.tick().await;
-            let is_too_heavy = self.is_log_too_heavy(&metrics.borrow());
-            if is_too_heavy {
-                // An error means that the node is stopping, and then so does this task.
+            let is_too_large = self.is_log_too_large(&metrics.borrow());
+            if is_too_large {
+                // An error means that the node is stopping, and this task will be aborted.
                 let _ = self.raft.take_snapshot(SnapshotTrigger::Size).await;
             }
         }
     }
 
-    fn is_log_too_heavy(&self, seen: &RaftMetrics) -> bool {
+    fn is_log_too_large(&self, metrics: &RaftMetrics) -> bool {
         let [applied, snapshot] =
-            [seen.last_applied, seen.snapshot].map(|id| id.map_or(0, |id| id.index));
+            [metrics.last_applied, metrics.snapshot].map(|id| id.map_or(0, |id| id.index));
         applied.saturating_sub(snapshot) > ENTRIES_KEPT_BEHIND_SNAPSHOT
-            && self.log.look(|log| log.bytes()) > self.config.snapshot_after_bytes
+            && self.log.with(|log| log.bytes()) > self.config.snapshot_after_bytes
     }
 }

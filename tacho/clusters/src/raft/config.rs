@@ -1,4 +1,4 @@
-//! What a cluster is started with, and the bounds that keep it small.
+//! The configuration of a cluster, and the limits on its size.
 
 use std::fmt;
 use std::num::NonZeroU32;
@@ -13,32 +13,33 @@ use tachometer::limits::DEFAULT_SAMPLE_EVERY;
 /// Nodes are numbered from 1 to this.
 pub const NODES: u64 = 3;
 
-/// A snapshot is taken when this many entries were committed since the last one …
+/// A snapshot is taken after this many committed entries.
 pub const SNAPSHOT_AFTER_ENTRIES: u64 = 50_000;
 
-/// … or when the entries kept weigh this much, whichever comes first.
+/// A snapshot is also taken when the log's entries exceed this size.
 pub const SNAPSHOT_AFTER_BYTES: u64 = 64 << 20;
 
-/// Entries kept behind a snapshot, so that a follower that is a little late needs none.
+/// The number of entries kept after a snapshot, so that a follower with little lag needs no
+/// snapshot.
 pub const ENTRIES_KEPT_BEHIND_SNAPSHOT: u64 = 1_000;
 
-/// Most entries in one `append_entries` call.
+/// The maximum number of entries in one `append_entries` call.
 pub const ENTRIES_PER_CALL: u64 = 1_000;
 
-/// Most commands in one entry.
+/// The maximum number of commands in one entry.
 pub const COMMANDS_PER_ENTRY: usize = 256;
 
 /// The heartbeat interval of a single group.
 pub const HEARTBEAT: Duration = Duration::from_millis(50);
 
-/// How long a leader may take to be there before a run is called broken.
-pub const ELECTION_LIMIT: Duration = Duration::from_secs(10);
+/// A run fails if no leader is elected within this time.
+pub const ELECTION_TIMEOUT: Duration = Duration::from_secs(10);
 
-// What a snapshot leaves in the log must weigh less than what calls for the next snapshot.
+// The entries that remain after a snapshot must not trigger the next one.
 const _: () =
     assert!(ENTRIES_KEPT_BEHIND_SNAPSHOT * (COMMANDS_PER_ENTRY as u64) * 64 < SNAPSHOT_AFTER_BYTES);
 
-/// Where the log is kept.
+/// Where the log is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum, serde::Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum LogKind {
@@ -57,7 +58,7 @@ impl fmt::Display for LogKind {
     }
 }
 
-/// How to start a cluster.
+/// The configuration of a cluster.
 #[derive(Clone, Debug)]
 pub struct ClusterConfig {
     /// The group's number, which determines its name and its first leader.
@@ -65,9 +66,9 @@ pub struct ClusterConfig {
     /// Election timeouts are three to six times as long.
     pub heartbeat: Duration,
     pub log: LogKind,
-    /// Where the run's temporary folder is made; the system's choice when `None`.
+    /// The parent of the run's temporary directory, or `None` for the system's default.
     pub parent_folder: Option<PathBuf>,
-    /// Where nodes register what they measure; `None`: nothing is measured, no time stamp taken.
+    /// The registry for the nodes' metrics. With `None`, nothing is recorded and no clock is read.
     pub metrics: Option<Registry>,
     /// One in this many commands is timed from its proposal to its commit.
     pub sample_every: NonZeroU32,
@@ -94,12 +95,12 @@ impl ClusterConfig {
         format!("demo/{}", self.group)
     }
 
-    /// [`ELECTION_LIMIT`], scaled to the heartbeat interval.
-    pub fn election_limit(&self) -> Duration {
-        ELECTION_LIMIT.mul_f64(self.heartbeat.div_duration_f64(HEARTBEAT))
+    /// [`ELECTION_TIMEOUT`], scaled to the heartbeat interval.
+    pub fn election_timeout(&self) -> Duration {
+        ELECTION_TIMEOUT.mul_f64(self.heartbeat.div_duration_f64(HEARTBEAT))
     }
 
-    /// The same as openraft wants it.
+    /// Converts this to openraft's configuration.
     pub(crate) fn openraft(&self) -> anyhow::Result<Arc<openraft::Config>> {
         let heartbeat = u64::try_from(self.heartbeat.as_millis())?;
         let config = openraft::Config {

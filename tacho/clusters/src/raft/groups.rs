@@ -16,8 +16,8 @@ use super::cluster::Cluster;
 use super::config::{ClusterConfig, LogKind};
 use super::nodes::Nodes;
 use super::types::NodeId;
-use crate::course::Course;
-use crate::timeline::{Happening, Timeline};
+use crate::context::RunContext;
+use crate::timeline::{Event, Timeline};
 
 /// The maximum number of groups.
 pub const MAX_GROUPS: u64 = 10_000;
@@ -39,7 +39,7 @@ const MIN_SNAPSHOT_ENTRIES: u64 = 100;
 const CONCURRENCY: usize = 32;
 
 /// The interval at which a removal checks whether clients still use the group.
-const POLL: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The current groups. This handle is shared with the clients.
 #[derive(Clone, Debug, Default)]
@@ -132,18 +132,20 @@ impl Groups {
         let created = Arc::new(self.start_group(state.next_group).await?);
         state.next_group += 1;
         self.members.0.write().push_back(created.clone());
-        state.isolated.iter().for_each(|node| created.set_isolated(*node, true));
+        for node in &state.isolated {
+            created.set_isolated(*node, true);
+        }
         for node in &state.stopped {
             created.kill(*node).await?;
         }
-        timeline.add(Happening::GroupCreated { group: created.config().name() });
+        timeline.add(Event::GroupCreated { group: created.config().name() });
 
         let oldest = self.members.0.write().remove(1).context("there is no group to remove")?;
         // A write that is in flight may be waiting for a node to restart.
         drop(state);
         let group = oldest.config().name();
         unused(oldest).await.remove().await.with_context(|| format!("group {group}"))?;
-        timeline.add(Happening::GroupRemoved { group });
+        timeline.add(Event::GroupRemoved { group });
         Ok(())
     }
 
@@ -189,7 +191,9 @@ impl Nodes for Groups {
         } else {
             state.isolated.remove(&node);
         }
-        self.members.all().iter().for_each(|group| group.set_isolated(node, is_isolated));
+        for group in self.members.all() {
+            group.set_isolated(node, is_isolated);
+        }
     }
 
     async fn take_snapshots(&self) {
@@ -200,10 +204,10 @@ impl Nodes for Groups {
 }
 
 /// Replaces one group at a regular interval until the run ends.
-pub async fn replace_groups(groups: Arc<Groups>, course: Course) -> anyhow::Result<()> {
-    let mut beats = course.beats(REPLACE_EVERY);
-    while beats.next().await {
-        groups.replace_one(&course.timeline).await?;
+pub async fn replace_groups(groups: Arc<Groups>, context: RunContext) -> anyhow::Result<()> {
+    let mut ticker = context.ticker(REPLACE_EVERY);
+    while ticker.next().await {
+        groups.replace_one(&context.timeline).await?;
     }
     Ok(())
 }
@@ -215,7 +219,7 @@ async fn unused(mut group: Arc<Cluster>) -> Cluster {
             Ok(group) => return group,
             Err(shared) => group = shared,
         }
-        tokio::time::sleep(POLL).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -228,7 +232,8 @@ where
     let mut running: JoinSet<_> = waiting.by_ref().take(CONCURRENCY).collect();
     let mut result = Ok(());
     while let Some(finished) = running.join_next().await {
-        result = result.and(finished.context("a task of a group panicked").and_then(|own| own));
+        result =
+            result.and(finished.context("a task of a group panicked").and_then(|result| result));
         if let Some(next) = waiting.next() {
             running.spawn(next);
         }

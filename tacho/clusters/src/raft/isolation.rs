@@ -1,37 +1,38 @@
-//! Followers that are cut off: one at a time loses its peers for a while, and then has them back.
+//! Injects network partitions, in which one follower at a time is disconnected from its peers.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::config::NODES;
 use super::nodes::Nodes;
-use crate::course::Course;
-use crate::timeline::Happening;
+use crate::context::RunContext;
+use crate::timeline::Event;
 
-/// The shortest time that a follower is cut off for: less is a network's everyday life.
+/// The minimum duration of a partition. Shorter outages are normal in a network.
 pub const SHORTEST: Duration = Duration::from_secs(1);
 
-/// After each `span`, cuts a follower off for as long, until the run is over; then nobody is cut off.
+/// Alternately disconnects and reconnects a follower, once every `span`. Leaves all nodes connected
+/// when the run ends.
 pub async fn isolate_followers(
     cluster: Arc<impl Nodes>,
     span: Duration,
-    course: Course,
+    context: RunContext,
 ) -> anyhow::Result<()> {
-    let timeline = &course.timeline;
-    let mut beats = course.beats(span);
+    let timeline = &context.timeline;
+    let mut ticker = context.ticker(span);
     let mut isolated = None;
-    while beats.next().await {
+    while ticker.next().await {
         isolated = match isolated {
             Some(node) => {
                 cluster.isolate(node, false).await;
-                timeline.add(Happening::FollowerBack { node });
+                timeline.add(Event::FollowerReconnected { node });
                 None
             }
             None => {
                 let leader = cluster.elected().await?;
                 let node = leader % NODES + 1;
                 cluster.isolate(node, true).await;
-                timeline.add(Happening::FollowerIsolated { node });
+                timeline.add(Event::FollowerIsolated { node });
                 Some(node)
             }
         };

@@ -1,4 +1,4 @@
-//! Leaders that die: shuts the leader down at an interval and starts it again a little later.
+//! Injects leader failures, by shutting the leader down periodically and then restarting it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,11 +6,11 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::nodes::Nodes;
-use crate::course::Course;
-use crate::timeline::{Happening, Timeline};
+use crate::context::RunContext;
+use crate::timeline::{Event, Timeline};
 
 /// How long a killed node stays down.
-pub const DOWN: Duration = Duration::from_secs(1);
+pub const DOWNTIME: Duration = Duration::from_secs(1);
 
 /// The shortest interval that leaves time for an election and a restart.
 pub const SHORTEST_INTERVAL: Duration = Duration::from_secs(2);
@@ -19,28 +19,28 @@ pub const SHORTEST_INTERVAL: Duration = Duration::from_secs(2);
 pub async fn kill_leaders(
     cluster: Arc<impl Nodes>,
     interval: Duration,
-    course: Course,
+    context: RunContext,
 ) -> anyhow::Result<()> {
-    let mut beats = course.beats(interval);
-    while beats.next().await {
-        kill_leader(&*cluster, &course.timeline).await?;
+    let mut ticker = context.ticker(interval);
+    while ticker.next().await {
+        kill_leader(&*cluster, &context.timeline).await?;
     }
     Ok(())
 }
 
-/// Kills the leader, waits for the next one, and starts the old one again.
+/// Kills the leader, waits for a new one, and restarts the old one.
 pub async fn kill_leader(cluster: &impl Nodes, timeline: &Timeline) -> anyhow::Result<()> {
     let killed = cluster.elected().await?;
     let started = Instant::now();
     cluster.kill(killed).await?;
-    timeline.add(Happening::LeaderKilled { node: killed });
+    timeline.add(Event::LeaderKilled { node: killed });
 
     let leader = cluster.elected().await?;
     let took = started.elapsed();
-    timeline.add(Happening::LeaderElected { node: leader, took });
+    timeline.add(Event::LeaderElected { node: leader, took });
 
-    tokio::time::sleep_until(started + DOWN).await;
+    tokio::time::sleep_until(started + DOWNTIME).await;
     cluster.restart(killed).await?;
-    timeline.add(Happening::NodeRestarted { node: killed });
+    timeline.add(Event::NodeRestarted { node: killed });
     Ok(())
 }

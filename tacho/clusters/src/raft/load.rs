@@ -1,4 +1,4 @@
-//! The load on a Raft cluster: each client writes to keys of its own, one after the other.
+//! The load on a Raft cluster. Each client writes to its own keys in sequence.
 
 use super::client::Client;
 use super::cluster::Cluster;
@@ -7,21 +7,21 @@ use super::types::Value;
 pub use crate::load::{Load, Totals};
 use crate::load::{Target, Work, Worker};
 
-/// Clients write to this many keys in turn; the state and its snapshots stay this small.
+/// The number of distinct keys, which bounds the size of the state and its snapshots.
 const KEYS: u64 = 16_384;
 
 impl Target for Cluster {
     fn work(&self, worker: Worker) -> Work {
-        Box::pin(write_until_over(self.client(), worker))
+        Box::pin(write_until_stopped(self.client(), worker))
     }
 }
 
-async fn write_until_over(mut client: Client, mut worker: Worker) {
-    let (own, clients) = (worker.number(), worker.clients());
+async fn write_until_stopped(mut client: Client, mut worker: Worker) {
+    let (index, clients) = (worker.number(), worker.clients());
     let mut writes = 0;
-    while !worker.is_over() {
-        worker.turn().await;
-        let result = client.put((own + writes * clients) % KEYS, value(own, writes)).await;
+    while !worker.is_stopped() {
+        worker.wait_until_due().await;
+        let result = client.put((index + writes * clients) % KEYS, value(index, writes)).await;
         worker.count(result.map(|written| written.retries));
         writes += 1;
     }
@@ -35,22 +35,22 @@ impl Target for Groups {
 
 /// Writes to the groups in turn. Together they hold about as many keys as a single group does.
 async fn write_to_each_group(members: Members, mut worker: Worker) {
-    let (own, clients) = (worker.number(), worker.clients());
+    let (index, clients) = (worker.number(), worker.clients());
     let mut client = members.nth(0).client();
     let keys = KEYS.div_ceil(members.count() as u64);
     let mut writes = 0;
-    while !worker.is_over() {
-        worker.turn().await;
-        // Holding the group delays its removal until the write is answered.
-        let group = members.nth(own * members.count() as u64 / clients + writes);
+    while !worker.is_stopped() {
+        worker.wait_until_due().await;
+        // Holding the group delays its removal until the write completes.
+        let group = members.nth(index * members.count() as u64 / clients + writes);
         client.switch_to(group.router());
-        let result = client.put((own + writes * clients) % keys, value(own, writes)).await;
+        let result = client.put((index + writes * clients) % keys, value(index, writes)).await;
         worker.count(result.map(|written| written.retries));
         writes += 1;
     }
 }
 
-/// Tells in every value who wrote it and when.
+/// Returns a value that identifies its client and its write.
 fn value(client: u64, write: u64) -> Value {
     (u128::from(client) << 64 | u128::from(write)).to_le_bytes()
 }

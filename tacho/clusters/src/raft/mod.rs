@@ -1,17 +1,17 @@
-//! A real openraft cluster in one process: what the `raft` catalogue is driven by.
+//! An in-process openraft cluster that exercises the `raft` bundle.
 //!
-//! The way of one write:
+//! The path of a write:
 //!
 //! ```text
 //! client ─► proposals ─► openraft ─► log ──► network ─► openraft ─► log
 //! (retries)  (batches)    (leader)   (disk)  (router)   (follower)  (disk)
-//!                            └─► state_machine ─► answer to the client
+//!                            └─► state_machine ─► response to the client
 //! ```
 //!
-//! `load` writes as fast as the cluster takes it, `kills` takes leaders down meanwhile.
-//! `cluster` starts, kills, restarts and isolates nodes; `node` puts one node together and wraps its
-//! log, state machine, network and `Raft` with the library's adapter for openraft, which records what
-//! happens in them; `probe` tells the adapter what it cannot know of this cluster's entries.
+//! `load` runs the clients, while `kills` and `isolation` inject faults. `cluster` starts, stops
+//! and isolates nodes. `node` assembles one node, and wraps its log, state machine, network and
+//! `Raft` in the openraft adapter, which records the metrics. `probe` describes this cluster's
+//! entries to the adapter, and `boundary` marks the adapter's code for the profiler.
 //!
 //! A `cluster` is one Raft group. `groups` runs many of them on the same three nodes, and `nodes`
 //! lets faults act on either.

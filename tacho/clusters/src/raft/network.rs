@@ -1,9 +1,9 @@
-//! Calls between nodes: through channels of one process.
+//! RPCs between nodes, over in-process channels.
 //!
-//! A [`Link`] is one node's way to one peer. It reaches the peer's `Raft` handle, which is itself a
-//! channel to the peer's task. openraft bounds every call's time by dropping it.
+//! A [`Link`] calls the peer's `Raft` handle, which is a channel to the peer's task. openraft
+//! enforces an RPC's timeout by dropping its future.
 
-#![allow(clippy::result_large_err, reason = "the errors are openraft's own")]
+#![allow(clippy::result_large_err, reason = "the error types are openraft's")]
 
 use std::future::Future;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ use super::router::{Endpoint, Router};
 use super::types::{NodeId, Snapshot, Types, Vote};
 use crate::profiler::attribute;
 
-/// How long a leader waits before it calls a peer again that could not be reached.
+/// The delay before a leader retries an unreachable peer.
 const BACKOFF: Duration = Duration::from_millis(100);
 
 pub(super) type CallError<E> = RPCError<NodeId, (), E>;
@@ -43,7 +43,7 @@ impl RaftNetworkFactory<Types> for Network {
     }
 }
 
-/// One node's way to one peer.
+/// One node's connection to one peer.
 #[derive(Debug)]
 pub struct Link {
     peer: NodeId,
@@ -51,12 +51,16 @@ pub struct Link {
 }
 
 impl Link {
-    /// The way there. To openraft all that bars it is "unreachable": at others it would call again at once.
-    fn reach(&self) -> Result<Arc<Endpoint>, Unreachable> {
+    /// Returns the peer's endpoint. Every failure is reported as `Unreachable`, because openraft
+    /// retries other errors without a backoff.
+    fn endpoint(&self) -> Result<Arc<Endpoint>, Unreachable> {
         self.local.router.peer(self.local.node, self.peer)
     }
 
-    fn answered<T, E: std::error::Error>(&self, response: Result<T, E>) -> Result<T, CallError<E>> {
+    fn map_remote_error<T, E: std::error::Error>(
+        &self,
+        response: Result<T, E>,
+    ) -> Result<T, CallError<E>> {
         response.map_err(|error| RPCError::RemoteError(RemoteError::new(self.peer, error)))
     }
 }
@@ -68,7 +72,7 @@ impl RaftNetwork<Types> for Link {
         _: RPCOption,
     ) -> Result<AppendEntriesResponse<NodeId>, CallError<RaftError<NodeId>>> {
         // The hook encloses openraft's own call, whose time the profiler's control run subtracts.
-        self.answered(attribute(true, self.reach()?.raft.append_entries(request)).await)
+        self.map_remote_error(attribute(true, self.endpoint()?.raft.append_entries(request)).await)
     }
 
     async fn vote(
@@ -76,17 +80,17 @@ impl RaftNetwork<Types> for Link {
         request: VoteRequest<NodeId>,
         _: RPCOption,
     ) -> Result<VoteResponse<NodeId>, CallError<RaftError<NodeId>>> {
-        self.answered(self.reach()?.raft.vote(request).await)
+        self.map_remote_error(self.endpoint()?.raft.vote(request).await)
     }
 
-    /// Not called: [`Link::full_snapshot`] sends a snapshot whole.
+    /// Never called, because [`Link::full_snapshot`] sends a snapshot in one piece.
     async fn install_snapshot(
         &mut self,
         request: InstallSnapshotRequest<Types>,
         _: RPCOption,
     ) -> Result<InstallSnapshotResponse<NodeId>, CallError<RaftError<NodeId, InstallSnapshotError>>>
     {
-        self.answered(self.reach()?.raft.install_snapshot(request).await)
+        self.map_remote_error(self.endpoint()?.raft.install_snapshot(request).await)
     }
 
     async fn full_snapshot(
@@ -96,10 +100,10 @@ impl RaftNetwork<Types> for Link {
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         option: RPCOption,
     ) -> Result<SnapshotResponse<NodeId>, StreamingError<Types, Fatal<NodeId>>> {
-        let limit = option.hard_ttl();
-        let sent = tokio::time::timeout(limit, self.send_snapshot(vote, snapshot));
+        let timeout = option.hard_ttl();
+        let sent = tokio::time::timeout(timeout, self.send_snapshot(vote, snapshot));
         tokio::select! {
-            sent = sent => sent.unwrap_or_else(|_| Err(self.timed_out(limit))),
+            sent = sent => sent.unwrap_or_else(|_| Err(self.timed_out(timeout))),
             closed = cancel => Err(StreamingError::Closed(closed)),
         }
     }
@@ -115,7 +119,7 @@ impl Link {
         vote: Vote,
         snapshot: Snapshot,
     ) -> Result<SnapshotResponse<NodeId>, StreamingError<Types, Fatal<NodeId>>> {
-        let result = self.reach()?.raft.install_full_snapshot(vote, snapshot).await;
+        let result = self.endpoint()?.raft.install_full_snapshot(vote, snapshot).await;
         result.map_err(|error| StreamingError::RemoteError(RemoteError::new(self.peer, error)))
     }
 

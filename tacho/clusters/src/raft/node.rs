@@ -1,4 +1,4 @@
-//! One running node: openraft with its log, state machine, network and lanes, each with its hook points.
+//! One running node: openraft with its log, state machine, network and proposal lanes.
 
 use std::fmt;
 use std::io;
@@ -22,7 +22,7 @@ use super::snapshots::Snapshots;
 use super::state_machine::{StateHandle, StateMachine};
 use super::types::{NodeId, Raft, RaftMetrics};
 
-/// What of a node outlives a restart.
+/// The state of a node that survives a restart.
 #[derive(Clone, Debug)]
 pub enum Storage {
     Memory { entries: Arc<Mutex<Entries>>, snapshots: Arc<Snapshots> },
@@ -34,7 +34,7 @@ impl Storage {
         Self::Memory { entries: Arc::default(), snapshots: Arc::default() }
     }
 
-    /// Reads back what is there. Blocks on the disk.
+    /// Loads the stored state. Blocks on disk I/O.
     fn open(self) -> Result<(OpenLog, Arc<Snapshots>), RecoveryError> {
         match self {
             Self::Memory { entries, snapshots } => Ok((OpenLog::in_memory(entries), snapshots)),
@@ -64,10 +64,10 @@ impl fmt::Debug for Node {
 }
 
 impl Node {
-    /// Starts node `id` on what `storage` holds and connects it.
+    /// Starts node `id` from `storage`, and connects it to the router.
     ///
-    /// The box has what a node runs compiled here: the code of a plain future is compiled where it is awaited, which may be in a crate that
-    /// is not optimized.
+    /// The future is boxed so that the node's code is compiled in this crate. An unboxed future is
+    /// compiled where it is awaited, which may be a less optimized crate.
     pub fn start(
         id: NodeId,
         config: Arc<ClusterConfig>,
@@ -108,13 +108,13 @@ impl Node {
         })
     }
 
-    /// Takes the node off the network and ends all its tasks and threads.
+    /// Disconnects the node, and stops all its tasks and threads.
     pub async fn stop(self) -> io::Result<()> {
         self.router.disconnect(self.id);
         self.raft.shutdown().await.map_err(io::Error::other)?;
         self.lanes.stop().await;
         self.compaction.abort();
-        // Aborted or, should it have panicked, already reported: either way it is gone.
+        // The task was either aborted, or its panic has already been reported.
         let _ = self.compaction.await;
         let log = self.log;
         tokio::task::spawn_blocking(move || log.close()).await.map_err(io::Error::other)
@@ -128,7 +128,7 @@ impl Node {
         self.raft.metrics().borrow().clone()
     }
 
-    /// Asks for a snapshot now.
+    /// Requests a Raft snapshot.
     pub async fn take_snapshot(&self, trigger: SnapshotTrigger) -> anyhow::Result<()> {
         Ok(self.raft.take_snapshot(trigger).await?)
     }

@@ -19,13 +19,13 @@ pub trait Nodes: Send + Sync + 'static {
     /// Disconnects a node from its peers, or reconnects it.
     fn isolate(&self, node: NodeId, is_isolated: bool) -> impl Future<Output = ()> + Send;
 
-    /// Asks every running replica for a Raft snapshot.
+    /// Requests a Raft snapshot on every running replica.
     fn take_snapshots(&self) -> impl Future<Output = ()> + Send;
 }
 
 impl Nodes for Cluster {
     async fn elected(&self) -> anyhow::Result<NodeId> {
-        self.wait_for_leader(self.config().election_limit()).await
+        self.wait_for_leader(self.config().election_timeout()).await
     }
 
     async fn kill(&self, node: NodeId) -> anyhow::Result<()> {
@@ -42,7 +42,7 @@ impl Nodes for Cluster {
 
     async fn take_snapshots(&self) {
         for node in 1..=NODES {
-            // A node that is down takes its next snapshot when it is back.
+            // A stopped node skips this snapshot.
             let _ = self.take_snapshot(node, SnapshotTrigger::Time).await;
         }
     }

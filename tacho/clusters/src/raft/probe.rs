@@ -1,10 +1,11 @@
-//! What a node records: the library's adapter for openraft, told what this cluster's entries carry, and what a client waits
-//! for, which the catalogue has no row for.
+//! A node's instrumentation: the openraft adapter, and a histogram of client latency, which the
+//! `raft` bundle does not have.
 //!
-//! A probe that does not measure costs its callers one branch: it hands out [`Stamp::NONE`] and no clock is read.
+//! A disabled probe costs one branch. It returns [`Stamp::NONE`] without reading the clock.
 //!
-//! Each command is stamped where it is proposed, and timed to its commit and to its answer. With `sample_every` above one, only one
-//! command in that many is, and counts as that many.
+//! Each command is timestamped when it is proposed, and timed to its commit and to its response. If
+//! `sample_every` is above one, only one command in that many is timed, and it is recorded with
+//! that weight.
 
 use std::any::type_name;
 use std::error::Error;
@@ -21,10 +22,11 @@ use super::router::Isolated;
 use super::types::{Batch, Entry, NodeId, Types, commands_of, payload_bytes};
 use crate::clock::Stamp;
 
-/// What the adapter cannot know of this cluster: an entry carries many commands, of which some have a stamp.
+/// Describes this cluster's entries to the adapter. An entry holds many commands, some of which are
+/// timestamped.
 #[derive(Clone, Copy, Debug)]
 pub struct Commands {
-    /// One in this many has a stamp.
+    /// One command in this many is timestamped.
     sample_every: NonZeroU32,
 }
 
@@ -61,27 +63,28 @@ impl Contents<Types> for Commands {
     }
 }
 
-/// One node's hook points. A clone is the same probe.
+/// One node's instrumentation. Clones share their state.
 #[derive(Clone, Debug)]
 pub struct NodeProbe {
-    /// What its network, log, state machine and `Raft` record through.
+    /// The hooks for its network, log, state machine and `Raft`.
     pub hooks: Probe<Types, Commands>,
-    /// A client's write, from its first proposal to its answer, and how many writes one that is timed stands for.
+    /// The latency of a write from its first proposal to its response, and the weight of each
+    /// observation.
     writes: Option<(Histogram, u64)>,
     /// The scope that holds all series of this replica.
     scope: Option<Registry>,
 }
 
 impl NodeProbe {
-    /// A probe that measures, into `registry`. Of the commands that it is told of, one in
-    /// `sample_every` has a stamp.
-    pub fn measuring(
+    /// Creates a probe that records into `registry`. Clients must timestamp one command in
+    /// `sample_every`.
+    pub fn register(
         registry: &Registry,
         group: &str,
         node: NodeId,
         sample_every: NonZeroU32,
     ) -> Result<Self, tachometer::Error> {
-        // Three replicas share the process, so each says which it is.
+        // All replicas share the process, so a label distinguishes them.
         let replica = node.to_string();
         let registry = registry.scope([("group", group), ("replica", &replica)])?;
         let help = "A client's write, from its first proposal to its response.";
@@ -94,31 +97,31 @@ impl NodeProbe {
         })
     }
 
-    /// A probe that does nothing.
+    /// Creates a probe that records nothing.
     pub fn off() -> Self {
         Self { hooks: Probe::off(), writes: None, scope: None }
     }
 
-    /// Ends all series of this replica.
+    /// Unregisters all series of this replica.
     pub fn unregister(&self) {
         if let Some(scope) = &self.scope {
             scope.unregister();
         }
     }
 
-    /// Whether events are recorded; what is only needed for an event may be skipped if not.
+    /// Returns whether the probe is enabled and not paused.
     #[inline]
-    pub fn is_measuring(&self) -> bool {
+    pub fn is_recording(&self) -> bool {
         self.hooks.is_on()
     }
 
-    /// Now, to hand to a later event; [`Stamp::NONE`] when nothing is measured.
+    /// Returns the current time, or [`Stamp::NONE`] if the probe is not recording.
     #[inline]
     pub fn stamp(&self) -> Stamp {
-        if self.is_measuring() { Stamp::now() } else { Stamp::NONE }
+        if self.is_recording() { Stamp::now() } else { Stamp::NONE }
     }
 
-    /// A client that proposed here has its answer, retries included. Called for commands with a stamp.
+    /// Records the latency of a timestamped write, including its retries.
     #[inline]
     pub fn write_finished(&self, first_proposed_at: Stamp) {
         if let Some((writes, weight)) = &self.writes {

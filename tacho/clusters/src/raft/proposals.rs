@@ -1,12 +1,13 @@
-//! Turns what many clients propose into log entries of many commands.
+//! Batches the proposals of many clients into log entries.
 //!
-//! A node has a queue of proposals and a few lanes. A lane takes all that waits, proposes it as one
-//! entry, waits until it is applied, and answers. While all lanes wait, proposals pile up: the
-//! busier the log, the larger the batches. The queue needs no bound of its own: each client has
-//! one write under way.
+//! A node has one queue of proposals and several tasks, called lanes. A lane drains the queue,
+//! proposes the commands as one entry, waits until it is applied, and responds to the clients.
+//! Proposals accumulate while all lanes are waiting, so a busier log gets larger batches. The queue
+//! needs no limit, because each client has one write in flight.
 //!
-//! Two lanes keep the leader's log busy while the followers write; with more, each batch is smaller
-//! and a log on disk, which takes a fixed number of batches a second, takes fewer writes.
+//! Two lanes keep the leader's log busy while the followers write. More lanes make batches smaller,
+//! which lowers the throughput of a log on disk, because it syncs a fixed number of batches per
+//! second.
 
 use std::sync::Arc;
 
@@ -19,37 +20,37 @@ use super::router::Router;
 use super::types::{Command, Raft};
 use crate::profiler::attribute;
 
-/// Entries that a node proposes at the same time.
+/// The number of entries that a node proposes concurrently.
 const LANES: usize = 2;
 
-/// Why a proposal was not committed, or not known to be.
+/// Why a proposal was not acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
-    /// This node does not lead.
+pub enum ProposalError {
+    /// This node is not the leader.
     NotLeader,
     /// The node is shutting down; the command may still be committed.
     Stopped,
 }
 
-/// The revision that the command made, or why there is none.
-pub type Answer = Result<u64, Refusal>;
+/// The revision that the command created, or the reason for its failure.
+pub type Response = Result<u64, ProposalError>;
 
 #[derive(Debug)]
 struct Proposal {
     command: Command,
-    answer: oneshot::Sender<Answer>,
+    response: oneshot::Sender<Response>,
 }
 
-/// The way into a node's queue.
+/// The sending end of a node's queue.
 #[derive(Clone, Debug)]
 pub struct ProposalSender(mpsc::UnboundedSender<Proposal>);
 
 impl ProposalSender {
-    /// Proposes `command`. A node that is gone drops the answer's sender.
-    pub fn propose(&self, command: Command) -> oneshot::Receiver<Answer> {
-        let (answer, receiver) = oneshot::channel();
-        // A closed queue drops the proposal and with it the answer's sender.
-        let _ = self.0.send(Proposal { command, answer });
+    /// Proposes `command`. The receiver is closed if the node has stopped.
+    pub fn propose(&self, command: Command) -> oneshot::Receiver<Response> {
+        let (response, receiver) = oneshot::channel();
+        // A closed queue drops the proposal, which closes the receiver.
+        let _ = self.0.send(Proposal { command, response });
         receiver
     }
 }
@@ -63,7 +64,7 @@ pub struct Lanes {
 }
 
 impl Lanes {
-    /// Starts the lanes of the node that `raft` is the handle of.
+    /// Starts the lanes that propose to `raft`.
     pub fn start(raft: &Raft, router: &Arc<Router>) -> (ProposalSender, Self) {
         let (sender, receiver) = mpsc::unbounded_channel();
         let queue: Queue = Arc::new(Mutex::new(receiver));
@@ -74,51 +75,52 @@ impl Lanes {
         (ProposalSender(sender), Self { tasks })
     }
 
-    /// Ends the lanes. What still waits is answered by dropping it.
+    /// Stops the lanes and drops the pending proposals.
     pub async fn stop(mut self) {
         self.tasks.shutdown().await;
     }
 }
 
 async fn run_lane(raft: Raft, queue: Queue, router: Arc<Router>) {
-    let mut waiting = Vec::with_capacity(COMMANDS_PER_ENTRY);
+    let mut pending = Vec::with_capacity(COMMANDS_PER_ENTRY);
     loop {
-        if !take_waiting(&queue, &mut waiting).await {
+        if !take_pending(&queue, &mut pending).await {
             return;
         }
         if let Some(delay) = router.proposal_delay() {
             tokio::time::sleep(delay).await;
         }
-        let batch = waiting.iter().map(|proposal| proposal.command).collect();
+        let batch = pending.iter().map(|proposal| proposal.command).collect();
         // The hook encloses openraft's own call, whose time the profiler's control run subtracts.
-        let answer = match attribute(true, raft.client_write(batch)).await {
+        let response = match attribute(true, raft.client_write(batch)).await {
             Ok(response) => Ok(response.data),
             Err(RaftError::APIError(ClientWriteError::ForwardToLeader(_))) => {
-                Err(Refusal::NotLeader)
+                Err(ProposalError::NotLeader)
             }
-            // No membership change is proposed here, so any other error is the node's end.
+            // Lanes never propose membership changes, so any other error means that the node has
+            // stopped.
             Err(RaftError::APIError(ClientWriteError::ChangeMembershipError(_)))
-            | Err(RaftError::Fatal(_)) => Err(Refusal::Stopped),
+            | Err(RaftError::Fatal(_)) => Err(ProposalError::Stopped),
         };
-        for (position, proposal) in waiting.drain(..).enumerate() {
-            // A client that gave up no longer listens.
-            let _ = proposal.answer.send(answer.map(|first| first + position as u64));
+        for (position, proposal) in pending.drain(..).enumerate() {
+            // The client may have timed out.
+            let _ = proposal.response.send(response.map(|first| first + position as u64));
         }
     }
 }
 
-/// Takes what waits, at least one proposal; `false` when no more will come.
-async fn take_waiting(queue: &Queue, waiting: &mut Vec<Proposal>) -> bool {
+/// Takes at least one pending proposal. Returns `false` if the queue is closed.
+async fn take_pending(queue: &Queue, pending: &mut Vec<Proposal>) -> bool {
     let mut queue = queue.lock().await;
-    if queue.recv_many(waiting, COMMANDS_PER_ENTRY).await == 0 {
+    if queue.recv_many(pending, COMMANDS_PER_ENTRY).await == 0 {
         return false;
     }
-    // Clients that the other lane has just answered are about to write again: let them.
+    // Let the clients that the other lane has just responded to send their next writes.
     tokio::task::yield_now().await;
-    while waiting.len() < COMMANDS_PER_ENTRY
+    while pending.len() < COMMANDS_PER_ENTRY
         && let Ok(proposal) = queue.try_recv()
     {
-        waiting.push(proposal);
+        pending.push(proposal);
     }
     true
 }

@@ -1,7 +1,7 @@
-//! The switchboard of the cluster: which nodes can be reached, and who leads.
+//! Tracks which nodes are reachable, and which is the leader.
 //!
-//! Nodes call each other and clients call nodes through it, so to take a node out of here is what
-//! pulling its plug is elsewhere. Isolation cuts a node off from its peers, not from clients.
+//! All calls from peers and clients go through the router, so disconnecting a node simulates a
+//! crash. An isolated node is unreachable for its peers, but not for clients.
 
 use std::fmt;
 use std::io;
@@ -16,7 +16,7 @@ use super::probe::NodeProbe;
 use super::proposals::ProposalSender;
 use super::types::{NodeId, Raft};
 
-/// Why a peer that runs cannot be reached.
+/// The error for a running peer that is unreachable.
 #[derive(Debug)]
 pub struct Isolated;
 
@@ -28,7 +28,7 @@ impl fmt::Display for Isolated {
 
 impl std::error::Error for Isolated {}
 
-/// How a running node is reached.
+/// The handles of a running node.
 #[derive(Clone)]
 pub struct Endpoint {
     pub node: NodeId,
@@ -49,11 +49,10 @@ struct Port {
     is_isolated: AtomicBool,
 }
 
-/// All nodes' ports.
+/// Routes calls to the nodes.
 pub struct Router {
     ports: Box<[Port]>,
-    /// Term and node of the last leader that any node has heard of, packed so that a later leader
-    /// is a larger number: see [`pack`].
+    /// The term and ID of the latest leader that any node has seen, encoded by [`pack`].
     leader: AtomicU64,
     proposal_delay_ms: AtomicU64,
 }
@@ -65,7 +64,7 @@ impl fmt::Debug for Router {
 }
 
 impl Router {
-    /// Ports for nodes 1 to `nodes`, none of them running.
+    /// Creates a router for nodes 1 to `nodes`, all disconnected.
     pub fn new(nodes: u64) -> Self {
         let ports = (0..=nodes).map(|_| Port::default()).collect();
         Self { ports, leader: AtomicU64::new(0), proposal_delay_ms: AtomicU64::new(0) }
@@ -83,10 +82,10 @@ impl Router {
         }
     }
 
-    /// Cuts `node` off from its peers, or lets it back.
+    /// Disconnects `node` from its peers, or reconnects it.
     pub fn set_isolated(&self, node: NodeId, is_isolated: bool) {
         if let Some(port) = self.port(node) {
-            // Relaxed: a switch that publishes nothing; the next calls see it.
+            // Relaxed: the flag publishes nothing else.
             port.is_isolated.store(is_isolated, Ordering::Relaxed);
         }
     }
@@ -105,36 +104,36 @@ impl Router {
         (millis > 0).then(|| Duration::from_millis(millis))
     }
 
-    /// `to`, as its peer `from` reaches it.
+    /// Returns the endpoint of `to` for a call from its peer `from`.
     pub fn peer(&self, from: NodeId, to: NodeId) -> Result<Arc<Endpoint>, Unreachable> {
         // Relaxed: see `set_isolated`.
-        let is_cut = |port: &Port| port.is_isolated.load(Ordering::Relaxed);
-        if [from, to].into_iter().filter_map(|node| self.port(node)).any(is_cut) {
+        let is_isolated = |port: &Port| port.is_isolated.load(Ordering::Relaxed);
+        if [from, to].into_iter().filter_map(|node| self.port(node)).any(is_isolated) {
             return Err(Unreachable::new(&Isolated));
         }
         self.endpoint(to)
             .ok_or_else(|| Unreachable::new(&io::Error::from(io::ErrorKind::ConnectionRefused)))
     }
 
-    /// `node`, as a client reaches it; `None` when it is not running.
+    /// Returns the endpoint of `node` for a client, or `None` if it is stopped.
     pub fn endpoint(&self, node: NodeId) -> Option<Arc<Endpoint>> {
         self.port(node)?.endpoint.read().clone()
     }
 
-    /// A node has learned of a leader. Older news than what is known is ignored.
+    /// Records a leader, unless a later one is already known.
     pub fn leader_elected(&self, term: u64, leader: NodeId) {
-        // Relaxed: a hint; who acts on an old one is refused and asks again.
+        // Relaxed: this is a hint. A client that uses a stale one is rejected and retries.
         self.leader.fetch_max(pack(term, leader), Ordering::Relaxed);
     }
 
-    /// Term and id of the leader, if there was one yet. It may be down.
+    /// Returns the term and ID of the latest leader, if any. That node may be stopped.
     pub fn leader(&self) -> Option<(u64, NodeId)> {
         // Relaxed: see `leader_elected`.
         let packed = self.leader.load(Ordering::Relaxed);
         (packed != 0).then_some((packed >> NODE_BITS, packed & ((1 << NODE_BITS) - 1)))
     }
 
-    /// The way to the leader, if it is running.
+    /// Returns the leader's endpoint, if it is running.
     pub fn leader_endpoint(&self) -> Option<Arc<Endpoint>> {
         self.endpoint(self.leader()?.1)
     }
@@ -146,7 +145,7 @@ impl Router {
 
 const NODE_BITS: u32 = 8;
 
-/// openraft orders leaders by term and then by node, and so do these numbers.
+/// Encodes a leader so that the numbers have openraft's order: by term, and then by node.
 fn pack(term: u64, leader: NodeId) -> u64 {
     term << NODE_BITS | leader
 }

@@ -1,7 +1,7 @@
-//! The state that the log builds: a map from keys to values, and how often it was written.
+//! The replicated state machine: a key-value map and a revision counter.
 //!
-//! openraft's state machine task applies entries; a snapshot is built from a copy that is taken
-//! between two calls of `apply` and encoded outside the lock.
+//! openraft's state machine task applies entries. A snapshot is built from a copy that is taken
+//! between two calls of `apply`, and is encoded outside the lock.
 
 use std::io::{self, Cursor};
 use std::sync::Arc;
@@ -12,31 +12,31 @@ use openraft::{AnyError, EntryPayload, OptionalSend, RaftSnapshotBuilder, Storag
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use super::snapshots::{Kept, Snapshots};
+use super::snapshots::{Snapshots, StoredSnapshot};
 use super::types::{
     Batch, Entry, LogId, Membership, Snapshot, SnapshotMeta, StorageError, Types, Value,
 };
 
-/// What all nodes agree on.
+/// The replicated state.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct State {
     pub applied: Option<LogId>,
     pub membership: Membership,
-    /// Commands applied since the cluster began.
+    /// The number of commands applied since the cluster was created.
     pub revision: u64,
     pub values: HashMap<u64, Value>,
 }
 
-/// Looks at the state of a running node.
+/// Gives read access to the state of a running node.
 #[derive(Clone, Debug)]
 pub struct StateHandle {
     state: Arc<Mutex<State>>,
 }
 
 impl StateHandle {
-    /// Looks at the state; the node waits while `look` runs.
-    pub fn look<T>(&self, look: impl FnOnce(&State) -> T) -> T {
-        look(&self.state.lock())
+    /// Calls `read` with the state. The node is blocked until it returns.
+    pub fn with<T>(&self, read: impl FnOnce(&State) -> T) -> T {
+        read(&self.state.lock())
     }
 }
 
@@ -48,10 +48,10 @@ pub struct StateMachine {
 }
 
 impl StateMachine {
-    /// The state as the latest snapshot has it.
+    /// Restores the state from the latest snapshot.
     pub fn restored(snapshots: Arc<Snapshots>) -> io::Result<Self> {
         let state = match snapshots.latest() {
-            Some(kept) => decode(&kept.meta, &kept.state)?,
+            Some(stored) => decode(&stored.meta, &stored.state)?,
             None => State::default(),
         };
         Ok(Self { handle: StateHandle { state: Arc::new(Mutex::new(state)) }, snapshots })
@@ -76,7 +76,7 @@ impl RaftStateMachine<Types> for StateMachine {
     type SnapshotBuilder = Builder;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, Membership), StorageError> {
-        Ok(self.handle.look(|state| (state.applied, state.membership.clone())))
+        Ok(self.handle.with(|state| (state.applied, state.membership.clone())))
     }
 
     async fn apply<I>(&mut self, entries: I) -> Result<Vec<u64>, StorageError>
@@ -102,7 +102,7 @@ impl RaftStateMachine<Types> for StateMachine {
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder {
-        Builder { state: self.handle.look(State::clone), snapshots: self.snapshots.clone() }
+        Builder { state: self.handle.with(State::clone), snapshots: self.snapshots.clone() }
     }
 
     async fn begin_receiving_snapshot(&mut self) -> Result<Box<Cursor<Vec<u8>>>, StorageError> {
@@ -119,14 +119,14 @@ impl RaftStateMachine<Types> for StateMachine {
             |error| StorageIOError::write_snapshot(Some(meta.signature()), AnyError::new(&error));
         let state = decode(meta, &bytes).map_err(failed)?;
         let snapshots = self.snapshots.clone();
-        let kept = Kept { meta: meta.clone(), state: bytes.into() };
-        blocking(move || snapshots.save(kept)).await.map_err(failed)?;
+        let stored = StoredSnapshot { meta: meta.clone(), state: bytes.into() };
+        blocking(move || snapshots.save(stored)).await.map_err(failed)?;
         *self.handle.state.lock() = state;
         Ok(())
     }
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, StorageError> {
-        Ok(self.snapshots.latest().map(|kept| kept.to_snapshot()))
+        Ok(self.snapshots.latest().map(|stored| stored.to_snapshot()))
     }
 }
 
@@ -142,13 +142,13 @@ impl RaftSnapshotBuilder<Types> for Builder {
         let state = std::mem::take(&mut self.state);
         let snapshots = self.snapshots.clone();
         let built = blocking(move || {
-            let kept = Kept { meta: meta(&state), state: encode(&state)?.into() };
-            snapshots.save(kept.clone())?;
-            Ok(kept)
+            let stored = StoredSnapshot { meta: meta(&state), state: encode(&state)?.into() };
+            snapshots.save(stored.clone())?;
+            Ok(stored)
         });
         let failed = |error| StorageIOError::write_snapshot(None, AnyError::new(&error));
-        let kept = built.await.map_err(failed)?;
-        Ok(kept.to_snapshot())
+        let stored = built.await.map_err(failed)?;
+        Ok(stored.to_snapshot())
     }
 }
 
@@ -170,7 +170,7 @@ fn decode(meta: &SnapshotMeta, bytes: &[u8]) -> io::Result<State> {
     Ok(State { applied, membership, ..state })
 }
 
-/// Runs what waits for the disk or the processor where no task waits behind it.
+/// Runs blocking or CPU-intensive work outside the runtime's worker threads.
 async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {

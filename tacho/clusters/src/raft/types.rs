@@ -1,8 +1,8 @@
-//! The types that openraft is instantiated with, and what one log entry carries.
+//! openraft's type parameters, and the contents of a log entry.
 //!
-//! openraft 0.9 waits for each append to be durable before it takes the next proposal, so an entry
-//! carries a [`Batch`] of commands: that is what makes group commit possible. A batch is shared,
-//! never copied: log, replication and state machine hold the same allocation.
+//! openraft 0.9 waits for each append to be durable before it accepts the next proposal. To allow
+//! group commit, each entry therefore holds a [`Batch`] of commands. The log, replication and the
+//! state machine share one allocation per batch.
 
 use std::io::Cursor;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use super::probe::Commands;
 use crate::clock::Stamp;
 
 openraft::declare_raft_types!(
-    /// One command batch per entry; an applied entry answers with its first command's revision.
+    /// Each entry holds one batch. Applying it returns the revision of its first command.
     pub Types: D = Batch, R = u64, NodeId = u64, Node = ()
 );
 
@@ -33,10 +33,10 @@ pub type RaftMetrics = openraft::RaftMetrics<NodeId, ()>;
 /// The bytes stored under one key.
 pub type Value = [u8; 16];
 
-/// "Store `value` under `key`": applying it twice does the same as once, so a client may retry.
+/// Stores `value` under `key`. This is idempotent, so clients may retry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Command {
-    /// When the client proposed it; [`Stamp::NONE`] when this one is not measured.
+    /// When the client proposed it, or [`Stamp::NONE`] if it is not timed.
     pub proposed_at: Stamp,
     pub key: u64,
     #[serde(with = "serde_bytes")]
@@ -59,7 +59,7 @@ impl FromIterator<Command> for Batch {
     }
 }
 
-/// The commands in `entry`: none in blank and membership entries.
+/// Returns the commands in `entry`. Blank and membership entries have none.
 pub fn commands_of(entry: &Entry) -> &[Command] {
     match &entry.payload {
         openraft::EntryPayload::Normal(batch) => batch.commands(),
@@ -67,7 +67,7 @@ pub fn commands_of(entry: &Entry) -> &[Command] {
     }
 }
 
-/// What `entry` weighs: its fixed part and its commands, not counting any encoding.
+/// Returns the unencoded size of the entry's ID and commands.
 pub fn payload_bytes(entry: &Entry) -> u64 {
     (size_of::<LogId>() + size_of_val(commands_of(entry))) as u64
 }

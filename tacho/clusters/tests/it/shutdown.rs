@@ -1,5 +1,5 @@
-//! A cluster that was shut down leaves neither threads nor files. Alone in its process, because it
-//! counts the process's threads.
+//! A cluster leaves no threads or files after shutdown. The test counts the threads of the process,
+//! so it runs in a separate one.
 #![cfg(target_os = "linux")]
 
 use std::fs;
@@ -18,7 +18,7 @@ fn log_threads() -> usize {
 }
 
 #[test]
-fn nothing_is_left_behind() {
+fn shutdown_leaves_no_threads_or_files() {
     own_process(start_and_shut_down);
 }
 

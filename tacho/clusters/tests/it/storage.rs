@@ -1,4 +1,4 @@
-//! Log and state machine alone: openraft's own storage tests, and what a restart finds on disk.
+//! Tests the log and the state machine with openraft's storage suite, and tests recovery from disk.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -27,7 +27,7 @@ fn machine(snapshots: Snapshots) -> StateMachine {
     StateMachine::restored(Arc::new(snapshots)).expect("an empty state")
 }
 
-/// With all that a node records around it.
+/// An in-memory log and state machine, wrapped in the adapter.
 struct InMemory;
 
 type Log = ProbedLog<Types, LogStore, Commands>;
@@ -35,7 +35,7 @@ type Machine = ProbedStateMachine<Types, StateMachine, Commands>;
 
 impl StoreBuilder<Types, Log, Machine> for InMemory {
     async fn build(&self) -> Result<((), Log, Machine), StorageError> {
-        let probe = NodeProbe::measuring(&Registry::new(), "demo/0", 1, DEFAULT_SAMPLE_EVERY);
+        let probe = NodeProbe::register(&Registry::new(), "demo/0", 1, DEFAULT_SAMPLE_EVERY);
         let hooks = probe.expect("an empty registry").hooks;
         let log = hooks.log(attached(OpenLog::in_memory(Arc::default())));
         Ok(((), log, hooks.state_machine(machine(Snapshots::default()))))
@@ -92,7 +92,7 @@ fn segments(folder: &Path) -> Vec<PathBuf> {
 }
 
 #[tokio::test]
-async fn a_restart_finds_what_was_written() {
+async fn the_log_survives_a_restart() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut log = open(folder.path()).expect("an empty log");
     log.save_vote(&Vote::new_committed(3, 2)).await.expect("saved");
@@ -111,10 +111,10 @@ async fn a_restart_finds_what_was_written() {
     assert_eq!(state.last_log_id, Some(log_id(8)));
 }
 
-/// Whatever the length at which a crash cut the last write, the entries before it are found, and
-/// the log goes on after them.
+/// Wherever a crash interrupted the last write, the earlier entries are recovered and appends
+/// continue after them.
 #[tokio::test]
-async fn a_torn_tail_is_cut_off() {
+async fn a_torn_write_is_truncated() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut log = open(folder.path()).expect("an empty log");
     log.blocking_append((0..3).map(entry)).await.expect("appended");
@@ -139,7 +139,7 @@ async fn a_torn_tail_is_cut_off() {
 }
 
 #[tokio::test]
-async fn segments_follow_each_other_and_go_when_purged() {
+async fn segments_roll_over_and_are_deleted_when_purged() {
     const ENTRIES: u64 = 5_000;
     let folder = tempfile::tempdir().expect("a folder");
     let mut log = open(folder.path()).expect("an empty log");
@@ -159,12 +159,12 @@ async fn segments_follow_each_other_and_go_when_purged() {
 }
 
 #[tokio::test]
-async fn damage_before_the_tail_is_an_error() {
+async fn corruption_in_a_closed_segment_is_an_error() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut log = open(folder.path()).expect("an empty log");
     log.blocking_append((0..3).map(entry)).await.expect("appended");
     drop(log);
-    // Opening begins another segment, so the damaged one is no longer the last.
+    // Opening starts another segment, so the corrupt one is no longer the last.
     drop(open(folder.path()).expect("the log"));
     let path = segments(folder.path()).remove(0);
     let mut bytes = fs::read(&path).expect("the segment");

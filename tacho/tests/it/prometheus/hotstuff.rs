@@ -3,7 +3,7 @@
 
 use tacho::hotstuff::cluster::Cluster;
 use tacho::hotstuff::config::{ClusterConfig, LIGHTEST, REPLICAS, ReplicaId};
-use tacho::hotstuff::trouble::{HEAVIER, Trouble};
+use tacho::hotstuff::fault::{CRITICAL, Fault};
 use tacho::load::Load;
 use tachometer::catalogue::hotstuff2::HotStuffMetrics;
 
@@ -30,8 +30,8 @@ const SILENT_ALERTS: Silent = &[
     ("HotStuffStorageErrors", "the store is memory, and does not fail"),
 ];
 
-async fn set(cluster: &Cluster, trouble: Trouble, is_on: bool) {
-    trouble.set(cluster, is_on).await.expect("the cluster runs");
+async fn set(cluster: &Cluster, fault: Fault, is_on: bool) {
+    fault.set(cluster, is_on).await.expect("the cluster runs");
 }
 
 /// Waits until `replica` passes the current highest block. Starting a fault before the previous one
@@ -59,14 +59,14 @@ async fn every_panel_has_data_and_every_alert_a_fault() {
     let prometheus = Prometheus::of("hotstuff", INTERVAL, address);
     let (server, bundles) = (prometheus.address, HotStuffMetrics::declarations());
 
-    set(&cluster, Trouble::Crowd, true).await;
-    set(&cluster, Trouble::Lie, true).await;
+    set(&cluster, Fault::FillStorage, true).await;
+    set(&cluster, Fault::Byzantine, true).await;
     fire(server, &["HotStuffByzantineBehavior", "HotStuffTransactionsRefused"]).await;
-    set(&cluster, Trouble::Lie, false).await;
-    set(&cluster, Trouble::Isolate, true).await;
+    set(&cluster, Fault::Byzantine, false).await;
+    set(&cluster, Fault::Isolate, true).await;
     fire(server, &["HotStuffPartitioned", "HotStuffMessageLoss", "HotStuffStorageFull"]).await;
-    set(&cluster, Trouble::Isolate, false).await;
-    set(&cluster, Trouble::Crowd, false).await;
+    set(&cluster, Fault::Isolate, false).await;
+    set(&cluster, Fault::FillStorage, false).await;
     caught_up(&cluster, LIGHTEST).await;
 
     // Each time, it loses three connections.
@@ -75,7 +75,7 @@ async fn every_panel_has_data_and_every_alert_a_fault() {
         cluster.restart(LIGHTEST).await.expect("the replica starts");
         caught_up(&cluster, LIGHTEST).await;
     }
-    set(&cluster, Trouble::Halt, true).await;
+    set(&cluster, Fault::HaltCommits, true).await;
     fire(
         server,
         &[
@@ -87,11 +87,11 @@ async fn every_panel_has_data_and_every_alert_a_fault() {
         ],
     )
     .await;
-    set(&cluster, Trouble::Halt, false).await;
-    caught_up(&cluster, HEAVIER).await;
-    set(&cluster, Trouble::Slow, true).await;
+    set(&cluster, Fault::HaltCommits, false).await;
+    caught_up(&cluster, CRITICAL).await;
+    set(&cluster, Fault::SlowNetwork, true).await;
     fire(server, &["HotStuffPeerLatencyHigh"]).await;
-    set(&cluster, Trouble::Slow, false).await;
+    set(&cluster, Fault::SlowNetwork, false).await;
     panels_return_data(server, &bundles, SILENT_PANELS).await;
     load.stop().await;
     cluster.check().await.expect("all replicas run");

@@ -1,4 +1,4 @@
-//! The entries of one log in memory, without a hole, and the vote that goes with them.
+//! The in-memory part of a log: its consecutive entries and its vote.
 
 use std::collections::VecDeque;
 use std::ops::{Bound, RangeBounds};
@@ -15,7 +15,7 @@ pub struct Entries {
 }
 
 impl Entries {
-    /// Puts a log together again from what was found on the disk.
+    /// Rebuilds a log from the recovered records.
     pub(super) fn restored(
         list: VecDeque<Entry>,
         purged: Option<LogId>,
@@ -38,7 +38,7 @@ impl Entries {
         self.purged
     }
 
-    /// The last entry, or the last purged one when there is none.
+    /// The last entry, or the last purged one if the log is empty.
     pub fn last(&self) -> Option<LogId> {
         self.list.back().map(|entry| entry.log_id).or(self.purged)
     }
@@ -51,7 +51,7 @@ impl Entries {
         self.list.is_empty()
     }
 
-    /// What the entries weigh, by [`payload_bytes`].
+    /// The total size of the entries, according to [`payload_bytes`].
     pub fn bytes(&self) -> u64 {
         self.bytes
     }
@@ -61,7 +61,7 @@ impl Entries {
         self.list.get(usize::try_from(index.checked_sub(first)?).ok()?)
     }
 
-    /// The entries whose index is in `range`, as far as they exist.
+    /// Returns the existing entries whose index is in `range`.
     pub fn range(&self, range: impl RangeBounds<u64>) -> Vec<Entry> {
         let Some(first) = self.list.front().map(|entry| entry.log_id.index) else {
             return Vec::new();
@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn ranges_are_clipped_to_what_exists() {
+    fn ranges_are_clipped_to_existing_entries() {
         let entries = filled(5..10);
         assert_eq!(indexes(&entries.range(..)), [5, 6, 7, 8, 9]);
         assert_eq!(indexes(&entries.range(0..7)), [5, 6]);
@@ -141,13 +141,13 @@ mod tests {
     }
 
     #[test]
-    fn purge_and_truncate_keep_the_weight_and_the_ends() {
+    fn purge_and_truncate_update_the_size_and_bounds() {
         let mut entries = filled(1..11);
-        let one = entries.bytes() / 10;
+        let entry_bytes = entries.bytes() / 10;
         assert_eq!(entries.purge(log_id(1, 4)), 4);
         entries.truncate(9);
         assert_eq!(indexes(&entries.range(..)), [5, 6, 7, 8]);
-        assert_eq!(entries.bytes(), 4 * one);
+        assert_eq!(entries.bytes(), 4 * entry_bytes);
         assert_eq!(entries.last(), Some(log_id(1, 8)));
         assert_eq!(entries.entry(4), None);
         assert_eq!(entries.entry(8).map(|entry| entry.log_id.index), Some(8));

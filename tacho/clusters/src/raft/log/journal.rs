@@ -1,8 +1,8 @@
-//! The journal: records appended to the last of a row of segment files.
+//! The journal, which appends records to the last of a sequence of segment files.
 //!
-//! Guarantees: what [`Journal::commit`] returned from is on the disk, in order; a segment is
-//! removed only when all its entries are purged and a later segment's first record, synced before
-//! the removal, holds vote and purged position.
+//! When [`Journal::commit`] returns, its records are on disk, in order. A segment is deleted only
+//! when all its entries are purged, and a later segment's first record, which holds the vote and
+//! the purged position, has been synced.
 
 use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
@@ -14,7 +14,7 @@ use super::super::types::{Entry, LogId, Vote};
 use super::record::{self, RecordRef};
 use super::segment;
 
-/// A new segment is begun when the last one has this size.
+/// A new segment is started when the last one reaches this size.
 const SEGMENT_BYTES: u64 = 16 << 20;
 
 /// A segment that is no longer written.
@@ -25,7 +25,7 @@ pub struct ClosedSegment {
     pub last_index: Option<u64>,
 }
 
-/// The writing end of a journal. Only the writer's thread holds it.
+/// The writing end of a journal. Only the writer thread holds it.
 #[derive(Debug)]
 pub struct Journal {
     folder: PathBuf,
@@ -39,15 +39,15 @@ pub struct Journal {
 }
 
 impl Journal {
-    /// Begins segment `number` after those in `closed`.
-    pub fn begin(
+    /// Starts segment `number`, which follows those in `closed`.
+    pub fn create(
         folder: PathBuf,
         closed: VecDeque<ClosedSegment>,
         number: u64,
         vote: Option<Vote>,
         purged: Option<LogId>,
     ) -> io::Result<Self> {
-        let active = begin_segment(&folder, number, vote, purged)?;
+        let active = create_segment(&folder, number, vote, purged)?;
         Ok(Self {
             folder,
             closed,
@@ -81,13 +81,13 @@ impl Journal {
         self.add(RecordRef::Truncate(from))
     }
 
-    /// Not synced by itself: entries that a crash brings back are purged again.
+    /// Needs no sync, because entries that reappear after a crash are purged again.
     pub fn purge(&mut self, upto: LogId) -> io::Result<()> {
         self.purged = self.purged.max(Some(upto));
         self.add(RecordRef::Purge(upto))
     }
 
-    /// Writes what was added since the last commit and waits until it is on the disk.
+    /// Writes the records added since the last commit, and syncs them if necessary.
     pub fn commit(&mut self) -> io::Result<()> {
         self.active.append(&self.pending)?;
         self.pending.clear();
@@ -108,14 +108,14 @@ impl Journal {
     fn roll(&mut self) -> io::Result<()> {
         self.active.sync()?;
         let number = self.active_segment.number + 1;
-        let active = begin_segment(&self.folder, number, self.vote, self.purged)?;
+        let active = create_segment(&self.folder, number, self.vote, self.purged)?;
         self.closed.push_back(self.active_segment);
         self.active = active;
         self.active_segment = ClosedSegment { number, last_index: None };
         Ok(())
     }
 
-    /// Removes segments from the oldest on, as long as all their entries are purged.
+    /// Deletes the oldest segments whose entries are all purged.
     fn remove_purged(&mut self) -> io::Result<()> {
         let Some(purged) = self.purged else { return Ok(()) };
         let is_purged = |segment: &mut ClosedSegment| segment.last_index <= Some(purged.index);
@@ -126,8 +126,8 @@ impl Journal {
     }
 }
 
-/// Creates a segment whose first record is on the disk when this returns.
-fn begin_segment(
+/// Creates a segment, and syncs its first record.
+fn create_segment(
     folder: &Path,
     number: u64,
     vote: Option<Vote>,

@@ -1,9 +1,9 @@
-//! A node's log: openraft's storage trait over entries in memory and, for `--log disk`, a journal.
+//! Implements openraft's log storage with entries in memory and, for `--log disk`, a journal.
 //!
-//! All entries that are not purged are held in memory, where reads find them. A log on disk also
-//! hands every change to a writer, one thread per node, and acknowledges it once it is synced.
+//! Reads are served from memory, which holds all entries that are not purged. A log on disk also
+//! sends every change to the node's writer thread, and acknowledges it once it is synced.
 //!
-//! openraft's own task is the only one that changes the log; replication tasks only read.
+//! Only openraft's core task changes the log. Replication tasks only read it.
 
 mod entries;
 mod journal;
@@ -30,7 +30,7 @@ use super::router::Router;
 use super::types::{Entry, LogId, StorageError, Types, Vote};
 use crate::profiler::in_hook;
 
-/// A log that is open but has no node yet.
+/// An open log that is not yet attached to a node.
 #[derive(Debug)]
 pub struct OpenLog {
     entries: Arc<Mutex<Entries>>,
@@ -38,19 +38,20 @@ pub struct OpenLog {
 }
 
 impl OpenLog {
-    /// A log that lives in `entries` only.
+    /// Creates a log that is stored only in `entries`.
     pub fn in_memory(entries: Arc<Mutex<Entries>>) -> Self {
         Self { entries, writer: None }
     }
 
-    /// Reads the journal in `folder` back, or begins one. Blocks on the disk.
+    /// Recovers or creates the journal in `folder`. Blocks on disk I/O.
     pub fn on_disk(folder: &Path) -> Result<Self, RecoveryError> {
         let (entries, journal) = recovery::open(folder)?;
         let writer = Writer::start(journal)?;
         Ok(Self { entries: Arc::new(Mutex::new(entries)), writer: Some(Arc::new(writer)) })
     }
 
-    /// Gives the log to a node, which tells `router` who leads. Appends that go to the disk are timed by `timer`.
+    /// Attaches the log to a node. It reports leaders to `router`, and times appends to disk with
+    /// `timer`.
     pub fn attach(self, router: Arc<Router>, timer: AppendTimer) -> LogStore {
         let reader = LogReader { entries: self.entries };
         LogStore { reader, writer: self.writer, router, timer }
@@ -67,20 +68,21 @@ pub struct LogStore {
 }
 
 impl LogStore {
-    /// What stays in hand when openraft owns the store: to close the log and to look at it.
+    /// Returns a handle for inspecting and closing the log after openraft has taken the store.
     pub fn handle(&self) -> LogHandle {
         LogHandle { reader: self.reader.clone(), writer: self.writer.clone() }
     }
 
-    /// A committed vote is how a node learns who leads, exactly: openraft saves it before it acts on it.
-    fn tell_leader(&self, vote: &Vote) {
+    /// Reports the leader of a committed vote. This is never late, because openraft saves a vote
+    /// before it acts on it.
+    fn report_leader(&self, vote: &Vote) {
         if vote.is_committed() {
             self.router.leader_elected(vote.leader_id().term, vote.leader_id().node_id);
         }
     }
 }
 
-/// A running node's log, seen from outside.
+/// A handle to a running node's log.
 #[derive(Clone, Debug)]
 pub struct LogHandle {
     reader: LogReader,
@@ -88,16 +90,16 @@ pub struct LogHandle {
 }
 
 impl LogHandle {
-    /// Ends the writer's thread once it has written what it was given. Blocks on the disk.
+    /// Stops the writer thread after its pending jobs. Blocks on disk I/O.
     pub fn close(&self) {
         if let Some(writer) = &self.writer {
             writer.close();
         }
     }
 
-    /// Looks at the entries; the node waits while `look` runs.
-    pub fn look<T>(&self, look: impl FnOnce(&Entries) -> T) -> T {
-        look(&self.reader.entries.lock())
+    /// Calls `read` with the entries. The node is blocked until it returns.
+    pub fn with<T>(&self, read: impl FnOnce(&Entries) -> T) -> T {
+        read(&self.reader.entries.lock())
     }
 }
 
@@ -143,14 +145,14 @@ impl RaftLogStorage<Types> for LogStore {
             saved.map_err(|error| StorageIOError::write_vote(AnyError::new(&error)))?;
         }
         self.reader.entries.lock().set_vote(*vote);
-        self.tell_leader(vote);
+        self.report_leader(vote);
         Ok(())
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
         let vote = self.reader.entries.lock().vote();
         if let Some(vote) = &vote {
-            self.tell_leader(vote);
+            self.report_leader(vote);
         }
         Ok(vote)
     }

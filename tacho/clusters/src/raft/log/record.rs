@@ -10,20 +10,21 @@ use super::super::types::{Entry, LogId, Vote};
 /// One change to the log. Replaying all changes in order gives the log.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Record {
-    /// The first record of every segment: all that older segments would be needed for, but entries.
+    /// The first record of every segment. It holds all state other than entries, so that older
+    /// segments can be deleted.
     State {
         vote: Option<Vote>,
         purged: Option<LogId>,
     },
     Entry(Entry),
     Vote(Vote),
-    /// Entries from this index on are gone.
+    /// Removes the entries from this index on.
     Truncate(u64),
-    /// Entries up to this one are gone.
+    /// Removes the entries up to and including this one.
     Purge(LogId),
 }
 
-/// The same record, borrowed for writing; the encoding is the same.
+/// A borrowed [`Record`] for writing, with the same encoding.
 #[derive(Clone, Copy, Debug, Serialize)]
 pub enum RecordRef<'a> {
     State { vote: Option<Vote>, purged: Option<LogId> },
@@ -33,16 +34,16 @@ pub enum RecordRef<'a> {
     Purge(LogId),
 }
 
-/// A record this long is taken for damage: a full batch of commands needs less than 16 KiB.
+/// A longer record counts as corrupt. A full batch of commands needs less than 16 KiB.
 const PAYLOAD_LIMIT: usize = 1 << 20;
 
-/// Appends `record` to `buffer` in its form on the disk.
+/// Encodes `record` and appends it to `buffer`.
 pub fn encode(record: RecordRef<'_>, buffer: &mut Vec<u8>) -> Result<(), CodecError> {
     tachometer_log::push(buffer, |buffer| postcard::to_io(&record, buffer).map(drop))
 }
 
-/// Calls `each` with the records of a segment until one is not whole or is refused; returns where
-/// the last good one ends.
+/// Calls `each` with the records of a segment, until one is incomplete or `each` rejects it.
+/// Returns the offset after the last accepted record.
 pub fn decode(segment: &[u8], mut each: impl FnMut(Record) -> Result<(), &'static str>) -> u64 {
     let whole = 0..segment.len() as u64;
     tachometer_log::scan(segment, whole, Checksum::Payload, PAYLOAD_LIMIT, |payload| {
@@ -91,9 +92,9 @@ pub(super) mod tests {
         (records, end as usize)
     }
 
-    /// Logs of other versions are read, and theirs read ours.
+    /// Other versions must be able to exchange logs with this one.
     #[test]
-    fn the_format_is_what_it_was() {
+    fn the_encoding_is_stable() {
         let mut bytes = Vec::new();
         encode(RecordRef::State { vote: None, purged: None }, &mut bytes).unwrap();
         encode(RecordRef::Truncate(7), &mut bytes).unwrap();
@@ -103,7 +104,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn what_was_encoded_is_read_back() {
+    fn records_round_trip() {
         let entry = entry(3, 7, 5);
         let bytes = encoded(&entry);
         let expected = [
@@ -117,7 +118,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn a_record_cut_or_changed_anywhere_is_not_read() {
+    fn truncated_or_corrupt_records_are_rejected() {
         let mut bytes = Vec::new();
         encode(RecordRef::Entry(&entry(1, 1, 3)), &mut bytes).unwrap();
         for end in 0..bytes.len() {

@@ -1,8 +1,9 @@
-//! Reads a journal back after a restart.
+//! Recovers a journal after a restart.
 //!
-//! Segments are synced before the next one begins, so only the last one may end in the middle of a
-//! record: the write that a crash interrupted, which nobody was told of. That tail is cut off.
-//! Damage anywhere else is an error; a node must not start without entries that it acknowledged.
+//! Each segment is synced before the next one starts, so only the last can end in a partial record.
+//! That write was interrupted by a crash and never acknowledged, so it is truncated. Corruption
+//! anywhere else is an error, because a node must not start without entries that it has
+//! acknowledged.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -18,11 +19,11 @@ use super::journal::{ClosedSegment, Journal};
 use super::record::{self, Record};
 use super::segment;
 
-/// Why a journal could not be read back.
+/// Why a journal could not be recovered.
 #[derive(Debug)]
 pub enum RecoveryError {
     Io(io::Error),
-    /// A segment that was complete no longer is.
+    /// A closed segment is corrupt.
     Damaged {
         segment: PathBuf,
         offset: usize,
@@ -43,7 +44,7 @@ impl From<io::Error> for RecoveryError {
 impl fmt::Display for RecoveryError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Io(error) => write!(f, "the log cannot be read back: {error}"),
+            Self::Io(error) => write!(f, "the log cannot be recovered: {error}"),
             Self::Damaged { segment, offset } => {
                 let segment = segment.display();
                 write!(f, "log segment {segment} is damaged at byte {offset}")
@@ -65,7 +66,7 @@ impl std::error::Error for RecoveryError {
     }
 }
 
-/// Reads the log in `folder` back, or begins one, and opens its journal for writing.
+/// Recovers or creates the log in `folder`, and opens its journal for writing.
 pub fn open(folder: &Path) -> Result<(Entries, Journal), RecoveryError> {
     fs::create_dir_all(folder)?;
     let numbers = segment::list(folder)?;
@@ -86,11 +87,11 @@ pub fn open(folder: &Path) -> Result<(Entries, Journal), RecoveryError> {
     }
     let next = numbers.last().map_or(1, |last| last + 1);
     let Replay { list, vote, purged } = replay.finish(folder)?;
-    let journal = Journal::begin(folder.to_path_buf(), closed, next, vote, purged)?;
+    let journal = Journal::create(folder.to_path_buf(), closed, next, vote, purged)?;
     Ok((Entries::restored(list, purged, vote), journal))
 }
 
-/// The log as the records so far tell it.
+/// The log's state after the records replayed so far.
 #[derive(Default)]
 struct Replay {
     list: VecDeque<Entry>,
@@ -99,15 +100,15 @@ struct Replay {
 }
 
 impl Replay {
-    /// Replays a segment; returns how much of it is intact and its highest index.
+    /// Replays a segment. Returns the length of its intact part and its highest index.
     fn segment(&mut self, path: &Path, bytes: &[u8]) -> Result<(u64, Option<u64>), RecoveryError> {
         let (mut last_index, mut hole) = (None, None);
         let intact = record::decode(bytes, |record| {
             if let Record::Entry(entry) = &record {
                 let index = entry.log_id.index;
                 last_index = last_index.max(Some(index));
-                // The first entry of all may be any: those before it may be in segments that are
-                // gone. Whether it is early enough, `finish` checks.
+                // The first entry can have any index, because earlier segments may have been
+                // deleted. `finish` checks it against the purged position.
                 if self.list.back().is_some_and(|last| last.log_id.index + 1 != index) {
                     hole = Some(index);
                     return Err("entries are missing before this one");

@@ -1,4 +1,4 @@
-//! Segment files: `<number>.log` in a node's folder, numbered in the order of writing.
+//! Segment files, named `<number>.log` in a node's directory and numbered in the order of writing.
 
 use std::fs;
 use std::io;
@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 const EXTENSION: &str = "log";
 
-/// Where segment `number` of `folder` is.
+/// Returns the path of segment `number`.
 pub fn path(folder: &Path, number: u64) -> PathBuf {
     folder.join(format!("{number:08}.{EXTENSION}"))
 }

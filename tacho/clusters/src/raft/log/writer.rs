@@ -1,7 +1,7 @@
-//! The writer: one thread per node that owns the journal and commits in groups.
+//! The thread that owns a node's journal and performs group commits.
 //!
-//! It takes all jobs that wait, writes them with one call, syncs once, and only then tells those
-//! who wait. After an error it writes no more: every later job fails with the same message, and
+//! It takes all pending jobs, writes them with one call, syncs once, and then notifies their
+//! waiters. After an error it stops writing: every later job fails with the same message, and
 //! openraft stops the node.
 
 use std::fmt;
@@ -18,7 +18,7 @@ use super::super::types::{Entry, LogId, Types, Vote};
 use super::journal::Journal;
 use crate::profiler::in_hook;
 
-/// Most jobs that are committed together; openraft never has more than a few waiting.
+/// The maximum number of jobs in one commit. openraft never has more than a few pending.
 const JOBS_PER_COMMIT: usize = 64;
 
 enum Change {
@@ -30,7 +30,7 @@ enum Change {
 
 #[allow(
     clippy::large_enum_variant,
-    reason = "nearly all are appends; a box would be an allocation for each"
+    reason = "nearly all waiters are appends, and boxing would allocate for each"
 )]
 enum Waiter {
     Append(Appending, LogFlushed<Types>),
@@ -38,7 +38,7 @@ enum Waiter {
 }
 
 impl Waiter {
-    fn tell(self, result: io::Result<()>) {
+    fn notify(self, result: io::Result<()>) {
         match self {
             Self::Append(appending, done) => {
                 if result.is_ok() {
@@ -46,7 +46,7 @@ impl Waiter {
                 }
                 done.log_io_completed(result);
             }
-            // Nobody waits any more when the node is being shut down.
+            // The receiver is dropped when the node shuts down.
             Self::Other(done) => {
                 let _ = done.send(result);
             }
@@ -56,7 +56,7 @@ impl Waiter {
 
 type Job = (Change, Waiter);
 
-/// The way to the writer's thread.
+/// A handle to the writer thread.
 pub struct Writer {
     jobs: Mutex<Option<Sender<Job>>>,
     thread: Mutex<Option<JoinHandle<()>>>,
@@ -77,16 +77,16 @@ impl Writer {
         Ok(Self { jobs: Mutex::new(Some(sender)), thread: Mutex::new(Some(thread)) })
     }
 
-    /// Writes what was submitted before, then ends the thread. Later jobs fail.
+    /// Completes the submitted jobs, and then stops the thread. Later jobs fail.
     pub fn close(&self) {
         self.jobs.lock().take();
         if let Some(thread) = self.thread.lock().take() {
-            // The thread never panics by itself; a panic in a waiter's code was reported there.
+            // Only a waiter's callback can panic, and that panic has already been reported.
             let _ = thread.join();
         }
     }
 
-    /// `done` hears of it when the entries are durable.
+    /// Appends `entries`, and notifies `done` when they are durable.
     pub fn append(&self, entries: Vec<Entry>, appending: Appending, done: LogFlushed<Types>) {
         self.submit((Change::Append(entries), Waiter::Append(appending, done)));
     }
@@ -115,7 +115,7 @@ impl Writer {
             None => Some(job),
         };
         if let Some((_, waiter)) = refused {
-            waiter.tell(Err(closed()));
+            waiter.notify(Err(closed()));
         }
     }
 }
@@ -147,7 +147,7 @@ fn write_until_closed(mut journal: Journal, jobs: &Receiver<Job>) {
             failed = written.and_then(|()| journal.commit()).err().map(|error| error.to_string());
         }
         for waiter in waiters.drain(..) {
-            waiter.tell(failed.clone().map_or(Ok(()), |message| Err(io::Error::other(message))));
+            waiter.notify(failed.clone().map_or(Ok(()), |message| Err(io::Error::other(message))));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! How long a run goes on, for what happens beside its load.
+//! Lets background tasks, such as fault injection, follow the lifetime of a run.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,40 +9,40 @@ use tokio::time::{Instant, Interval, MissedTickBehavior};
 
 use crate::timeline::Timeline;
 
-/// A run, for what goes on beside it.
+/// A background task's view of the run.
 #[derive(Clone, Debug)]
-pub struct Course {
+pub struct RunContext {
     pub timeline: Arc<Timeline>,
     /// Changes when the run is over.
     pub stopped: watch::Receiver<bool>,
 }
 
-impl Course {
-    /// Moments `every` so long, the first of them after as long. One that is late puts off those after it.
-    pub fn beats(&self, every: Duration) -> Beats {
-        let mut ticks = tokio::time::interval_at(Instant::now() + every, every);
+impl RunContext {
+    /// Returns a ticker that first fires after one `period`. A late tick delays the following ones.
+    pub fn ticker(&self, period: Duration) -> Ticker {
+        let mut ticks = tokio::time::interval_at(Instant::now() + period, period);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        Beats { ticks, stopped: self.stopped.clone() }
+        Ticker { ticks, stopped: self.stopped.clone() }
     }
 }
 
-/// Moments at which something is done to the system, as long as the run goes on.
+/// Ticks at a fixed period until the run ends.
 #[derive(Debug)]
-pub struct Beats {
+pub struct Ticker {
     ticks: Interval,
     stopped: watch::Receiver<bool>,
 }
 
-impl Beats {
-    /// Waits for the next one; false when the run is over.
+impl Ticker {
+    /// Waits for the next tick. Returns `false` if the run has ended.
     pub async fn next(&mut self) -> bool {
         tokio::select! {
-            // An error means that the run is over just as well.
+            // A dropped sender also ends the run.
             _ = self.stopped.changed() => false,
             _ = self.ticks.tick() => true,
         }
     }
 }
 
-/// What goes on beside the load.
+/// The background tasks of a run.
 pub type Tasks = JoinSet<anyhow::Result<()>>;

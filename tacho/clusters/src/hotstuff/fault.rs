@@ -1,0 +1,111 @@
+//! Injects faults into a replica or the network, alternating between equal periods with and without
+//! the fault.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::cluster::Cluster;
+use super::config::{LIGHTEST, MAX_DOWNTIME, ReplicaId};
+use crate::context::RunContext;
+use crate::timeline::Event;
+
+/// The minimum duration of a fault: the time that two views take to fail.
+pub const SHORTEST: Duration = Duration::from_secs(2);
+
+/// The maximum duration of a fault.
+pub const LONGEST: Duration = MAX_DOWNTIME;
+
+/// The latency of a slow network. A proposal and its votes together exceed the view timeout.
+pub const SLOW_NETWORK_DELAY: Duration = Duration::from_millis(700);
+
+/// A replica without which the others change views, but cannot commit. See
+/// [`POWERS`](super::config::POWERS).
+pub const CRITICAL: ReplicaId = 1;
+
+/// A fault. Unless noted, it affects the [lightest](LIGHTEST) replica.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fault {
+    /// The replica is stopped, and later restarted from its stored state.
+    Stop,
+    /// The replica keeps running, but cannot reach its peers.
+    Isolate,
+    /// The replica votes for blocks that were never proposed, and fills its own with duplicate
+    /// transactions.
+    Byzantine,
+    /// The replica's disk is nearly full.
+    FillStorage,
+    /// All messages between replicas are delayed by [`SLOW_NETWORK_DELAY`].
+    SlowNetwork,
+    /// The outgoing messages of the [critical](CRITICAL) replica are dropped.
+    HaltCommits,
+}
+
+impl Fault {
+    /// Starts or ends the fault.
+    pub async fn set(self, cluster: &Cluster, is_on: bool) -> anyhow::Result<Event> {
+        let replica = LIGHTEST;
+        Ok(match self {
+            Self::Stop if is_on => {
+                cluster.stop(replica).await?;
+                Event::ReplicaStopped { replica }
+            }
+            Self::Stop => {
+                cluster.restart(replica).await?;
+                Event::ReplicaRestarted { replica }
+            }
+            Self::HaltCommits => {
+                let replica = CRITICAL;
+                cluster.switch().set_muted(replica, is_on);
+                if is_on {
+                    Event::ReplicaMuted { replica }
+                } else {
+                    Event::ReplicaUnmuted { replica }
+                }
+            }
+            Self::Isolate => {
+                cluster.switch().set_isolated(replica, is_on);
+                if is_on {
+                    Event::ReplicaIsolated { replica }
+                } else {
+                    Event::ReplicaReconnected { replica }
+                }
+            }
+            Self::Byzantine => {
+                cluster.switch().set_byzantine(replica, is_on);
+                if is_on {
+                    Event::ReplicaByzantine { replica }
+                } else {
+                    Event::ReplicaHonest { replica }
+                }
+            }
+            Self::FillStorage => {
+                cluster.replica(replica)?.set_storage_full(is_on);
+                if is_on { Event::StorageFull { replica } } else { Event::StorageFree { replica } }
+            }
+            Self::SlowNetwork => {
+                cluster.switch().set_delay(if is_on { SLOW_NETWORK_DELAY } else { Duration::ZERO });
+                if is_on { Event::NetworkSlow } else { Event::NetworkFast }
+            }
+        })
+    }
+}
+
+/// Alternately starts and ends `fault`, once every `span`. When the run ends, any fault other than
+/// [`Fault::Stop`] is ended.
+pub async fn inject(
+    fault: Fault,
+    cluster: Arc<Cluster>,
+    span: Duration,
+    context: RunContext,
+) -> anyhow::Result<()> {
+    let mut ticker = context.ticker(span);
+    let mut is_on = false;
+    while ticker.next().await {
+        is_on = !is_on;
+        context.timeline.add(fault.set(&cluster, is_on).await?);
+    }
+    if is_on && fault != Fault::Stop {
+        fault.set(&cluster, false).await?;
+    }
+    Ok(())
+}
