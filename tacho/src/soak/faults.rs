@@ -8,7 +8,7 @@ use std::time::Duration;
 use tachometer::testing::Random;
 
 use crate::raft::cluster::Cluster;
-use crate::raft::config::{ELECTION_LIMIT, NODES};
+use crate::raft::config::{ELECTION_TIMEOUT, NODES};
 use crate::raft::kills;
 use crate::system::RunContext;
 use crate::timeline::Event;
@@ -69,7 +69,7 @@ pub async fn inject_faults(
         match fault.kind {
             FaultKind::KillLeader => kills::kill_leader(&*cluster, &timeline).await?,
             FaultKind::Isolate { follower, lasts } => {
-                let leader = cluster.wait_for_leader(ELECTION_LIMIT).await?;
+                let leader = cluster.wait_for_leader(ELECTION_TIMEOUT).await?;
                 let node = (leader - 1 + follower) % NODES + 1;
                 cluster.set_isolated(node, true);
                 timeline.add(Event::FollowerIsolated { node });
