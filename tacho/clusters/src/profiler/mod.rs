@@ -226,7 +226,7 @@ pub(crate) mod tests {
         const SAMPLES: u64 = 400;
         test_support::own_process(|| {
             let profiler = Profiler::start().unwrap();
-            let (start, mut hook_time, mut reads) = (thread_time(), Duration::ZERO, 0);
+            let (start, mut hook_time, mut reads) = (thread_time(), Duration::ZERO, 0_u64);
             while profiler.counts().samples < SAMPLES {
                 // The period varies, so that it cannot lock to the scheduler's tick.
                 let span = Duration::from_micros(20 + reads * 37 % 101);
@@ -235,7 +235,7 @@ pub(crate) mod tests {
                 hook_time += thread_time() - entered;
                 spin(3 * span);
                 // Sleeping inside a hook takes no CPU time, and so must not attract samples.
-                if reads % 100 == 0 {
+                if reads.is_multiple_of(100) {
                     in_hook(|| std::thread::sleep(Duration::from_millis(20)));
                 }
                 Stamp::now();
