@@ -13,12 +13,14 @@ use crate::raft::config::LogKind;
 use crate::report::shown;
 use crate::system::Words;
 use crate::text::{grouped, rate, short};
-use crate::timeline::{Moment, as_seconds};
+use crate::timeline::{TimedEvent, as_seconds};
 
 /// One distribution over the whole run, with values in the recorded unit.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Distribution {
     pub name: String,
+    /// One operation in this many is timed, and counts as this many.
+    pub one_in: NonZeroU32,
     pub unit: Unit,
     pub count: u64,
     pub p50: u64,
@@ -34,6 +36,7 @@ impl Distribution {
         match self.name.as_str() {
             "commands a commit" => "commands per commit",
             "transactions a block" => "transactions per block",
+            name if self.one_in == NonZeroU32::MIN => name.trim_end_matches(", sampled"),
             name => name,
         }
     }
@@ -45,6 +48,7 @@ impl Serialize for Distribution {
         let value = |value| value as f64 / self.unit.divisor() as f64;
         let mut map = serializer.serialize_map(None)?;
         map.serialize_entry("name", &self.name)?;
+        map.serialize_entry("one_in", &self.one_in)?;
         map.serialize_entry("unit", self.unit.suffix().unwrap_or("count"))?;
         map.serialize_entry("count", &self.count)?;
         let values = [self.p50, self.p90, self.p99, self.p999, self.max];
@@ -103,7 +107,7 @@ pub struct Summary {
     pub distributions: Vec<Distribution>,
     /// The cost of measuring. Empty without metrics.
     pub engine: Vec<Fact>,
-    pub events: Vec<Moment>,
+    pub events: Vec<TimedEvent>,
     /// The number of events dropped at the limit.
     pub events_not_kept: u64,
 }
@@ -158,12 +162,16 @@ pub fn write_facts(
 }
 
 /// Writes the events, if any, and the number that were dropped.
-pub fn write_events(f: &mut fmt::Formatter<'_>, events: &[Moment], not_kept: u64) -> fmt::Result {
+pub fn write_events(
+    f: &mut fmt::Formatter<'_>,
+    events: &[TimedEvent],
+    dropped: u64,
+) -> fmt::Result {
     if !events.is_empty() {
         writeln!(f, "\nevents")?;
     }
-    events.iter().try_for_each(|moment| writeln!(f, "{moment}"))?;
-    match not_kept {
+    events.iter().try_for_each(|entry| writeln!(f, "{entry}"))?;
+    match dropped {
         0 => Ok(()),
         more => writeln!(f, "  and {} more", grouped(more)),
     }
@@ -196,12 +204,13 @@ mod tests {
     use super::*;
     use crate::cli::Cli;
     use crate::system::Flags;
-    use crate::timeline::Happening;
+    use crate::timeline::Event;
 
     fn summary() -> Summary {
         let totals = Totals { acknowledged: 1_234_567, failed: 0, retried: 12 };
         let row = Distribution {
             name: "proposal to commit".to_owned(),
+            one_in: NonZeroU32::MIN,
             unit: Unit::Nanoseconds,
             count: 1_234_000,
             p50: 101_000,
@@ -210,10 +219,8 @@ mod tests {
             p999: 1_500_000,
             max: 612_000_000,
         };
-        let killed = Moment {
-            at: Duration::from_millis(1_500),
-            happening: Happening::LeaderKilled { node: 2 },
-        };
+        let killed =
+            TimedEvent { at: Duration::from_millis(1_500), event: Event::LeaderKilled { node: 2 } };
         let setup = Flags::setup(&Cli::parse_from(["tacho"]).raft);
         Summary {
             metrics: true,
@@ -253,6 +260,15 @@ events
         assert!(summary.to_string().contains("commands per commit"), "{summary}");
         let json = serde_json::to_value(summary).unwrap();
         assert_eq!(json["distributions"][0]["name"], "commands a commit");
+    }
+
+    #[test]
+    fn only_sampled_rows_are_titled_as_sampled() {
+        let mut summary = summary();
+        summary.distributions[0].name = "apply, sampled".to_owned();
+        assert!(!summary.to_string().contains("sampled"), "{summary}");
+        summary.distributions[0].one_in = NonZeroU32::new(32).unwrap();
+        assert!(summary.to_string().contains("apply, sampled"), "{summary}");
     }
 
     #[test]

@@ -5,15 +5,18 @@ use std::sync::Arc;
 
 use tachometer::Registry;
 
-use super::{Course, Flags, Sampled, System, Tasks, Words};
+use super::{Flags, RunContext, Sampled, System, Tasks, Words};
 use crate::cli::{HotStuffArgs, RunArgs};
 use crate::hotstuff::cluster::Cluster;
 use crate::hotstuff::config::{ClusterConfig, REPLICAS};
-use crate::hotstuff::trouble::{self, Trouble};
+use crate::hotstuff::fault::{self, Fault};
 use crate::hotstuff::{app, handles, store};
 use crate::report::Row;
 use crate::summary::Setup;
 use crate::text::grouped;
+
+/// The name of the only row whose latency is sampled.
+const STORE_READ: &str = "read from the store, sampled";
 
 /// The rows of the summary, in display order.
 const ROWS: &[Row] = &[
@@ -28,7 +31,7 @@ const ROWS: &[Row] = &[
     ("message to a peer", "hotstuff_peer_latency_seconds", &[]),
     ("applying a block", "hotstuff_state_transition_duration_seconds", &[]),
     ("write to the store", "hotstuff_storage_batch_duration_seconds", &[]),
-    ("read from the store, sampled", "hotstuff_storage_read_duration_seconds", &[]),
+    (STORE_READ, "hotstuff_storage_read_duration_seconds", &[]),
 ];
 
 impl Flags for HotStuffArgs {
@@ -66,25 +69,25 @@ impl System for Cluster {
 
     fn sampled(_: NonZeroU32) -> Vec<Sampled> {
         vec![
-            Sampled { latency: "storage read", one_in: store::ONE_READ_IN },
-            Sampled { latency: "storage write", one_in: store::ONE_WRITE_IN },
-            Sampled { latency: "transaction validation", one_in: app::ONE_CHECK_IN },
+            Sampled { latency: "storage read", one_in: store::ONE_READ_IN, row: Some(STORE_READ) },
+            Sampled { latency: "storage write", one_in: store::ONE_WRITE_IN, row: None },
+            Sampled { latency: "transaction validation", one_in: app::ONE_CHECK_IN, row: None },
         ]
     }
 
-    fn disturb(self: &Arc<Self>, args: &HotStuffArgs, course: &Course) -> Tasks {
+    fn disturb(self: &Arc<Self>, args: &HotStuffArgs, context: &RunContext) -> Tasks {
         let mut tasks = Tasks::new();
         let wanted = [
-            (Trouble::Stop, args.stop_replica),
-            (Trouble::Isolate, args.isolate_replica),
-            (Trouble::Lie, args.byzantine_replica),
-            (Trouble::Crowd, args.crowd_storage),
-            (Trouble::Slow, args.slow_network),
-            (Trouble::Halt, args.halt_commits),
+            (Fault::Stop, args.stop_replica),
+            (Fault::Isolate, args.isolate_replica),
+            (Fault::Byzantine, args.byzantine_replica),
+            (Fault::FillStorage, args.crowd_storage),
+            (Fault::SlowNetwork, args.slow_network),
+            (Fault::HaltCommits, args.halt_commits),
         ];
-        for (trouble, span) in wanted {
+        for (fault, span) in wanted {
             let Some(span) = span else { continue };
-            tasks.spawn(trouble::make(trouble, self.clone(), span, course.clone()));
+            tasks.spawn(fault::inject(fault, self.clone(), span, context.clone()));
         }
         tasks
     }

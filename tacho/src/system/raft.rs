@@ -7,7 +7,7 @@ use std::time::Duration;
 use tachometer::Registry;
 use tachometer::facade::openraft::SAMPLE_EVERY;
 
-use super::{Course, Flags, Sampled, System, Tasks, Words};
+use super::{Flags, RunContext, Sampled, System, Tasks, Words};
 use crate::alerts;
 use crate::cli::{RaftArgs, RunArgs};
 use crate::raft::cluster::Cluster;
@@ -19,13 +19,20 @@ use crate::report::Row;
 use crate::summary::Setup;
 use crate::text::grouped;
 
+// The names of rows whose latencies can be sampled.
+const COMMIT: &str = "proposal to commit, sampled";
+const CLIENT_WRITE: &str = "client write, sampled";
+const LOG_APPEND: &str = "log append, sampled";
+const APPLY: &str = "apply, sampled";
+const APPEND_ENTRIES: &str = "append_entries call, sampled";
+
 /// The rows of the summary, in display order.
 const ROWS: &[Row] = &[
-    ("client write, sampled", "tacho_write_duration_seconds", &[]),
-    ("proposal to commit, sampled", "raft_commit_latency_seconds", &[]),
-    ("apply, sampled", "raft_apply_duration_seconds", &[]),
-    ("log append, sampled", "raft_log_append_duration_seconds", &[]),
-    ("append_entries call, sampled", "raft_rpc_duration_seconds", &[("rpc", "append_entries")]),
+    (CLIENT_WRITE, "tacho_write_duration_seconds", &[]),
+    (COMMIT, "raft_commit_latency_seconds", &[]),
+    (APPLY, "raft_apply_duration_seconds", &[]),
+    (LOG_APPEND, "raft_log_append_duration_seconds", &[]),
+    (APPEND_ENTRIES, "raft_rpc_duration_seconds", &[("rpc", "append_entries")]),
     ("vote call", "raft_rpc_duration_seconds", &[("rpc", "vote")]),
     ("install_snapshot call", "raft_rpc_duration_seconds", &[("rpc", "install_snapshot")]),
     ("election", "raft_election_duration_seconds", &[]),
@@ -73,16 +80,16 @@ impl System for Cluster {
 
     fn sampled(sample_every: NonZeroU32) -> Vec<Sampled> {
         vec![
-            Sampled { latency: "commit", one_in: sample_every },
-            Sampled { latency: "client write", one_in: sample_every },
-            Sampled { latency: "log append", one_in: SAMPLE_EVERY },
-            Sampled { latency: "apply", one_in: SAMPLE_EVERY },
-            Sampled { latency: "append_entries", one_in: SAMPLE_EVERY },
+            Sampled { latency: "commit", one_in: sample_every, row: Some(COMMIT) },
+            Sampled { latency: "client write", one_in: sample_every, row: Some(CLIENT_WRITE) },
+            Sampled { latency: "log append", one_in: SAMPLE_EVERY, row: Some(LOG_APPEND) },
+            Sampled { latency: "apply", one_in: SAMPLE_EVERY, row: Some(APPLY) },
+            Sampled { latency: "append_entries", one_in: SAMPLE_EVERY, row: Some(APPEND_ENTRIES) },
         ]
     }
 
-    fn disturb(self: &Arc<Self>, args: &RaftArgs, course: &Course) -> Tasks {
-        faults(self, args, course)
+    fn disturb(self: &Arc<Self>, args: &RaftArgs, context: &RunContext) -> Tasks {
+        faults(self, args, context)
     }
 
     fn pause(&self, is_paused: bool) {
@@ -126,9 +133,9 @@ impl System for Groups {
         Cluster::sampled(sample_every)
     }
 
-    fn disturb(self: &Arc<Self>, args: &RaftArgs, course: &Course) -> Tasks {
-        let mut tasks = faults(self, args, course);
-        tasks.spawn(groups::replace_groups(self.clone(), course.clone()));
+    fn disturb(self: &Arc<Self>, args: &RaftArgs, context: &RunContext) -> Tasks {
+        let mut tasks = faults(self, args, context);
+        tasks.spawn(groups::replace_groups(self.clone(), context.clone()));
         tasks
     }
 
@@ -163,16 +170,16 @@ fn config(args: &RaftArgs, metrics: Option<&Registry>, sample_every: NonZeroU32)
 }
 
 /// Starts the faults that the flags request.
-fn faults(nodes: &Arc<impl Nodes>, args: &RaftArgs, course: &Course) -> Tasks {
+fn faults(nodes: &Arc<impl Nodes>, args: &RaftArgs, context: &RunContext) -> Tasks {
     let mut tasks = Tasks::new();
     if let Some(interval) = args.kill_leader_every {
-        tasks.spawn(kills::kill_leaders(nodes.clone(), interval, course.clone()));
+        tasks.spawn(kills::kill_leaders(nodes.clone(), interval, context.clone()));
     }
     if let Some(span) = args.isolate_follower {
-        tasks.spawn(isolation::isolate_followers(nodes.clone(), span, course.clone()));
+        tasks.spawn(isolation::isolate_followers(nodes.clone(), span, context.clone()));
     }
     if let Some(interval) = args.snapshot_every {
-        tasks.spawn(take_snapshots(nodes.clone(), interval, course.clone()));
+        tasks.spawn(take_snapshots(nodes.clone(), interval, context.clone()));
     }
     tasks
 }
@@ -180,10 +187,10 @@ fn faults(nodes: &Arc<impl Nodes>, args: &RaftArgs, course: &Course) -> Tasks {
 async fn take_snapshots(
     nodes: Arc<impl Nodes>,
     interval: Duration,
-    course: Course,
+    context: RunContext,
 ) -> anyhow::Result<()> {
-    let mut beats = course.beats(interval);
-    while beats.next().await {
+    let mut ticker = context.ticker(interval);
+    while ticker.next().await {
         nodes.take_snapshots().await;
     }
     Ok(())
