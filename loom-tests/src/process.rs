@@ -9,7 +9,7 @@ use tachometer_kernel::slots::{Class, Range, Slots};
 use tachometer_kernel::sync::barrier::Mode;
 
 /// The bytes of a histogram's head and of one block of buckets.
-pub const ONE_BLOCK: usize = 48 + 72;
+pub const ONE_BLOCK: usize = 88 + 16;
 
 /// For counters and gauges.
 pub const SCALARS: Settings =

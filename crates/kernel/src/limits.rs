@@ -14,6 +14,8 @@ pub const MAX_SHARDS: usize = 16_384;
 pub const MAX_SCALARS: usize = if cfg!(tachometer_loom) { 4 } else { 1 << 22 };
 /// The most histograms in a process, over all registries. Fewer if address space is short.
 pub const MAX_HISTOGRAMS: usize = if cfg!(tachometer_loom) { 4 } else { 1 << 18 };
+/// With this many histograms, a thread's pool is too small for a burst that fills its journal, so journals are read between cuts.
+pub const MANY_HISTOGRAMS: usize = 128;
 /// The most values of a batch that are certain to be in the same snapshot.
 pub const BATCH_VALUES: usize = 4_096;
 /// The most stuck threads that a snapshot names.

@@ -9,11 +9,12 @@ use crate::staging::Staging;
 use crate::storage::Cells;
 use crate::storage::arena::{Arena, Plan};
 use crate::storage::layout::{
-    Extent, GAUGE_GATE, HISTOGRAM_GATE, JOURNAL, JOURNAL_BYTES, SCALAR_GATE, cell, mark,
+    Extent, GAUGE_GATE, HISTOGRAM_GATE, JOURNAL, JOURNAL_BYTES, SCALAR_GATE, cell, head, mark,
 };
 use crate::sync::weaken::{Site, order};
 use crate::sync::{AtomicPtr, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use std::ops::Range;
+use std::sync::atomic::AtomicBool;
 
 /// The stamp of an empty bank.
 pub(crate) const FREE: u64 = 0;
@@ -34,6 +35,8 @@ pub(crate) struct Shard {
     stamps: [AtomicU64; 2],
     /// The bytes of each journal that were made resident for the current owner.
     prefaulted_journal: AtomicUsize,
+    /// Whether the current owner was prepared explicitly, so that its memory stays resident. Relaxed: either value is correct.
+    is_prepared: AtomicBool,
     pub(crate) staging: Staging,
 }
 
@@ -63,6 +66,7 @@ impl Shard {
     /// Passes the shard to the next thread, which continues in the same banks.
     pub(crate) fn release(&self) {
         self.prefaulted_journal.store(0, Ordering::Relaxed);
+        self.is_prepared.store(false, Ordering::Relaxed);
         self.owner.store(NOBODY, order(Site::HandOver, Ordering::Release));
     }
 
@@ -99,6 +103,21 @@ impl Shard {
             }
             bank.prefault(JOURNAL + done..JOURNAL + journal_bytes);
         }
+    }
+
+    /// Makes the links of the first `histograms` and the first `bytes` of the pools resident. From now on, the owner keeps whatever it
+    /// has used.
+    pub(crate) fn prefault_pools(&self, histograms: usize, bytes: usize) {
+        self.is_prepared.store(true, Ordering::Relaxed);
+        let start = self.arena.plan.pool_start();
+        for bank in self.arena.banks {
+            bank.prefault(head(0)..head(histograms.min(self.arena.histograms())));
+            bank.prefault(start..start + bytes.min(self.arena.pool()));
+        }
+    }
+
+    pub(crate) fn is_prepared(&self) -> bool {
+        self.is_prepared.load(Ordering::Relaxed)
     }
 
     /// The bytes at the start of each journal that should stay resident.
@@ -141,6 +160,7 @@ impl Shards {
             owner: AtomicU32::new(thread),
             stamps: [FREE; 2].map(AtomicU64::new),
             prefaulted_journal: AtomicUsize::new(0),
+            is_prepared: AtomicBool::new(false),
         })?;
         loop {
             shard.next = self.iter().next();

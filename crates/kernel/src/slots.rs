@@ -4,9 +4,10 @@
 //! be reused after the next complete cut, which has drained it everywhere.
 
 use crate::bank::buckets::most_bytes;
-use crate::domain::domain;
+use crate::domain::{busy_pool_bytes, domain};
 use crate::floats;
 use crate::histogram::Shape;
+pub use crate::limits::MANY_HISTOGRAMS;
 use crate::record::prepare_thread;
 use crate::shared::Shared;
 use crate::storage::layout::Extent;
@@ -18,8 +19,6 @@ use std::sync::atomic::Ordering;
 pub const SINK: usize = 0;
 /// The slot of a histogram whose values nobody reads.
 pub const NOWHERE: usize = 1;
-/// With this many histograms, a thread's pool is too small for a burst that fills its journal, so journals are read between cuts.
-pub const MANY_HISTOGRAMS: usize = 128;
 /// The part of each journal that a registering thread makes resident: room for 16 values of each histogram.
 const JOURNAL_BYTES_PER_HISTOGRAM: usize = 128;
 
@@ -103,7 +102,8 @@ impl Slots {
     pub fn prepare_for(&self, Range { class, slot, len }: Range) {
         // A thread that adds one series to a large process should not pay for all the others.
         let journal_bytes = self.used.histograms * JOURNAL_BYTES_PER_HISTOGRAM;
-        prepare_thread(if class == Class::Scalar { slot..slot + len } else { 0..0 }, journal_bytes);
+        let scalars = if class == Class::Scalar { slot..slot + len } else { 0..0 };
+        prepare_thread().inspect(|shard| shard.prefault(scalars, journal_bytes));
     }
 
     /// Allocates `len` neighbouring counters, the first of which is a [float cell](Slots::allot_sums).
@@ -172,7 +172,10 @@ impl Slots {
         let shared = domain().create_shared().ok_or(Full::NoMemory)?;
         domain().opens_worst_case.store(true, Ordering::Relaxed);
         let is_open = domain().open_slots(shared, self.used, self.worst_bytes);
-        if is_open && prepare_thread(0..self.used.scalars, usize::MAX) {
+        if is_open && let Some(shard) = prepare_thread() {
+            let histograms = self.used.histograms;
+            shard.prefault(0..self.used.scalars, domain().journal_bytes());
+            shard.prefault_pools(histograms, busy_pool_bytes(histograms));
             return Ok(());
         }
         match crate::sizes::max_shards() {

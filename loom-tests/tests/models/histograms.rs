@@ -29,7 +29,8 @@ fn prefix(process: &Process, series: Series, values: &[Weighted]) -> usize {
     if let Some(counts) = process.cutter.counts(series.slot as usize) {
         let values = || values[..len].iter().map(|(value, _)| *value);
         let extremes = counts.extremes();
-        assert_eq!((Some(!extremes.not_min), Some(extremes.max)), (values().min(), values().max()));
+        let found = (Some(!extremes.not_min), Some(extremes.max));
+        assert_eq!(found, (values().min(), values().max()), "wrong extremes");
     }
     len
 }
@@ -113,7 +114,7 @@ fn shared_block() {
 /// The second exemplar overwrites the first if they are in the same epoch.
 fn exemplars(cut: fn(&mut Process) -> tachometer_kernel::cut::Cut) {
     let (mut process, [series]) =
-        Process::new(Settings { pool: ONE_BLOCK, ..JOURNAL }, [Histogram]);
+        Process::new(Settings { pool: 2 * ONE_BLOCK, ..JOURNAL }, [Histogram]);
     let thread = Thread::new(&mut process, Warm).spawn(move || {
         for id in [4, 5] {
             let traced = Traced::new(id.into(), [id; 16], [id; 8]);
@@ -152,5 +153,5 @@ models! {
 canaries! {
     canary_journal_head: JournalHead, RACE, 2, polled(SHORT, false);
     canary_journal_tail: JournalTail, RACE, 2, polled(&[(4, 2), (5, 2)], false);
-    canary_block_publish: BlockPublish, "not a prefix", 1, shared_block();
+    canary_block_publish: BlockPublish, "wrong extremes", 1, shared_block();
 }

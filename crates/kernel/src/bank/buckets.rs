@@ -1,35 +1,53 @@
 //! Dense buckets, which take a bounded amount of memory however many values are recorded.
 //!
-//! A histogram's head has a directory with one *block* for each position of a value's highest bit. A block has the buckets, the sum
-//! and the extremes of its values. It also describes its own layout, so the fast path is the same for every precision.
+//! A histogram's head has its extremes, and a directory with one entry for each position of a value's highest bit. An entry has the sum
+//! of its values and the *layout* of its *block* of counts, so the fast path is the same for every precision.
+//!
+//! A thread's own counts have 32 bits, so that more of them fit in the CPU's caches. A count never wraps or moves: a value that does
+//! not fit is refused, and goes to a shared bank, whose counts have 64 bits. So a cut that peeks never sees a count fall.
 
 use super::Read;
-use super::pool::{Pool, acquire, follow, publish};
+use super::pool::{MAX, MIN, Pool, acquire, follow, publish};
 use crate::histogram::{Extremes, Shape};
 use crate::storage::Cells;
-use crate::storage::layout::{DIRECTORY, HEAD_BYTES, POOL_UNIT, POSITIONS, head};
+use crate::storage::layout::{
+    DIRECTORY, EMPTY, ENTRY_BYTES, HEAD_BYTES, NARROW_BYTES, POOL_UNIT, POSITIONS, head,
+};
 use crate::sync::Ordering;
 
-/// The smallest value of this epoch, and the number of values from it to the largest. The fast path accepts only those, so one
-/// comparison tells it that the block exists, that the value belongs there, and that the extremes do not change.
-const LOWEST: usize = 0;
-const WIDTH: usize = 8;
-/// The width of a bucket, as a power of two.
-const SHIFT: usize = 16;
-/// The index of the first bucket, were the buckets to begin at the value zero.
-const FIRST: usize = 24;
-/// The sum of the values, modulo 2⁶⁴.
-const SUM: usize = 32;
-const MAX: usize = 40;
-/// The complement of the smallest value, so that zero means that there is none.
-const NOT_MIN: usize = 48;
-const BUCKETS: usize = if cfg!(tachometer_loom) { 56 } else { 64 };
+/// Entry: the [`Layout`] of its block.
+const LAYOUT: usize = 0;
+/// Entry: the sum of its values, modulo 2⁶⁴.
+const SUM: usize = 8;
 
-/// A different number below 64 for each position of the highest bit.
+/// Where the counts of a block are, or zero if there is no block.
+///
+/// The low six bits are the width of a bucket, as a power of two. From bit 8 on follows the link at which the block would begin if its
+/// buckets began at the value zero.
+#[derive(Clone, Copy, Debug)]
+struct Layout(u64);
+
+impl Layout {
+    /// Set for counts of 64 bits.
+    const WIDE: u64 = 1 << 6;
+
+    #[inline(always)]
+    fn shift(self) -> u32 {
+        (self.0 % 64) as u32
+    }
+
+    /// The offset in the bank of count number `index`, if counts have `bytes` each.
+    #[inline(always)]
+    fn offset(self, index: u64, bytes: usize) -> usize {
+        EMPTY + (self.0 >> 8) as usize + bytes * index as usize
+    }
+}
+
+/// The offset of a different entry for each position of the highest bit.
 ///
 /// CPUs without `lzcnt` execute it as `bsr`, which gives other numbers that work just as well. `bsr` is slow on many AMD CPUs.
 #[inline(always)]
-fn directory_entry(value: u64) -> usize {
+fn entry_offset(value: u64) -> usize {
     let index: u64;
     #[cfg(all(target_arch = "x86_64", not(any(miri, tachometer_loom))))]
     // SAFETY: the instruction exists in one of its two meanings, and writes only a register and the flags.
@@ -40,7 +58,7 @@ fn directory_entry(value: u64) -> usize {
     {
         index = (value | 1).ilog2().into();
     }
-    DIRECTORY + 8 * index as usize
+    DIRECTORY + ENTRY_BYTES * index as usize
 }
 
 /// The head of a histogram in the calling thread's own bank. It is empty if the histogram has none.
@@ -49,84 +67,85 @@ pub(crate) fn own_head(bank: Cells, slot: usize) -> Cells {
     follow(bank, bank.read_own(head(slot)))
 }
 
-/// The link to the block for `value` in [`own_head`], or zero.
+/// Records a value in the calling thread's own bank, if [`own_head`] has a block for it whose count has room.
 #[inline(always)]
-pub(crate) fn own_block(head: Cells, value: u64) -> u64 {
-    head.read_own(directory_entry(value))
-}
-
-/// Records a value that lies within the extremes of [`own_block`]. Returns `false` for any other.
-#[inline(always)]
-pub(crate) fn try_record(bank: Cells, link: u64, value: u64, n: u64) -> bool {
-    let block = follow(bank, link);
-    if value.wrapping_sub(block.read_own(LOWEST)) >= block.read_own(WIDTH) {
+pub(crate) fn try_record(bank: Cells, head: Cells, value: u64, n: u64) -> bool {
+    let entry = head.at(entry_offset(value));
+    let layout = Layout(entry.read_own(LAYOUT));
+    let Ok(n @ 1..) = u32::try_from(n) else { return false };
+    if layout.0 == 0
+        || !bank.try_bump_narrow(layout.offset(value >> layout.shift(), NARROW_BYTES), n)
+    {
         return false;
     }
-    let index = (value >> block.read_own(SHIFT)) - block.read_own(FIRST);
-    block.bump(BUCKETS + 8 * index as usize, n);
-    block.bump(SUM, value.wrapping_mul(n));
+    entry.bump(SUM, value.wrapping_mul(n.into()));
+    if value < head.read_own(MIN) {
+        head.store(MIN, value);
+    }
+    if value > head.read_own(MAX) {
+        head.store(MAX, value);
+    }
     true
 }
 
-/// Records a value in the calling thread's own bank. Returns `false` if the pool has no room.
+/// Records a value in the calling thread's own bank. Returns `false` if the pool or the count has no room.
 pub(crate) fn record(pool: Pool<'_>, slot: usize, shape: Shape, value: u64, n: u64) -> bool {
-    let Some(link) = block_for(pool, slot, shape, value) else { return false };
-    let block = follow(pool.bank, link);
-    let (max, not_min) = (block.load(MAX).max(value), block.load(NOT_MIN).max(!value));
-    block.store(MAX, max);
-    block.store(NOT_MIN, not_min);
-    block.store(LOWEST, !not_min);
-    block.store(WIDTH, max - !not_min + 1);
-    try_record(pool.bank, link, value, n)
+    block_for(pool, slot, shape, value, false)
+        .is_some_and(|(head, _)| try_record(pool.bank, head, value, n))
 }
 
 /// Records a value in a shared bank. Returns `false` if the pool has no room.
 pub(crate) fn record_shared(pool: Pool<'_>, slot: usize, shape: Shape, value: u64, n: u64) -> bool {
-    let Some(link) = block_for(pool, slot, shape, value) else { return false };
-    let block = follow(pool.bank, link);
-    let index = (value >> block.load(SHIFT)) - block.load(FIRST);
-    block.word(BUCKETS + 8 * index as usize).fetch_add(n, Ordering::Relaxed);
-    block.word(SUM).fetch_add(value.wrapping_mul(n), Ordering::Relaxed);
-    for (extreme, value) in [(MAX, value), (NOT_MIN, !value)] {
-        if block.load(extreme) < value {
-            block.word(extreme).fetch_max(value, Ordering::Relaxed);
-        }
+    let Some((head, layout)) = block_for(pool, slot, shape, value, true) else { return false };
+    pool.bank.word(layout.offset(value >> layout.shift(), 8)).fetch_add(n, Ordering::Relaxed);
+    head.word(entry_offset(value) + SUM).fetch_add(value.wrapping_mul(n), Ordering::Relaxed);
+    if value < head.load(MIN) {
+        head.word(MIN).fetch_min(value, Ordering::Relaxed);
+    }
+    if value > head.load(MAX) {
+        head.word(MAX).fetch_max(value, Ordering::Relaxed);
     }
     true
 }
 
-fn block_for(pool: Pool<'_>, slot: usize, shape: Shape, value: u64) -> Option<u64> {
-    let entry = pool.head(slot)?.word(directory_entry(value));
-    let link = acquire(entry);
-    if link != 0 {
-        return Some(link);
-    }
-    let shift = shape.octave(value);
-    let first = value.checked_ilog2().filter(|&position| position > 0);
-    let first = first.map_or(0, |position| 1 << (position - shift));
-    let link = pool.allocate(block_bytes(first))?;
-    let block = follow(pool.bank, link);
-    block.store(SHIFT, shift.into());
-    block.store(FIRST, first);
-    Some(publish(entry, link))
+/// The head of a histogram and the layout of the block for `value`, which are allocated if necessary.
+fn block_for(
+    pool: Pool<'_>,
+    slot: usize,
+    shape: Shape,
+    value: u64,
+    is_wide: bool,
+) -> Option<(Cells, Layout)> {
+    let head = pool.head(slot)?;
+    let word = head.word(entry_offset(value) + LAYOUT);
+    let layout = match acquire(word) {
+        0 => {
+            let (bytes, flag) = if is_wide { (8, Layout::WIDE) } else { (NARROW_BYTES, 0) };
+            let shift = shape.octave(value);
+            let indices = indices((value | 1).ilog2(), shift);
+            let link = pool.allocate(bytes * (indices.end - indices.start) as usize)?;
+            // A pool begins further into its bank than any block is long, so this is positive.
+            let base = link - bytes as u64 * indices.start;
+            publish(word, base << 8 | flag | u64::from(shift))
+        }
+        layout => layout,
+    };
+    Some((head, Layout(layout)))
 }
 
-/// The number of buckets of a block. The first block has the values 0 and 1.
-fn buckets(first: u64) -> usize {
-    first.max(2) as usize
+/// What `value >> shift` can be for values whose highest bit is at `position`. The first block has the values 0 and 1.
+fn indices(position: u32, shift: u32) -> std::ops::Range<u64> {
+    if position == 0 { 0..2 } else { 1 << (position - shift)..2 << (position - shift) }
 }
 
-fn block_bytes(first: u64) -> usize {
-    (BUCKETS + 8 * buckets(first)).next_multiple_of(POOL_UNIT)
-}
-
-/// The most bytes of a pool that one histogram needs.
+/// The most bytes of a shared pool that one histogram needs.
 pub(crate) fn most_bytes(shape: Shape) -> usize {
     if cfg!(tachometer_loom) {
         // A model sizes its pools for the values that it records.
         return POOL_UNIT;
     }
-    let block = |position: usize| block_bytes(1 << position.min(shape.half_bits() as usize));
+    let counts = |position: usize| 1usize << position.clamp(1, shape.half_bits() as usize);
+    let block = |position| (8 * counts(position)).next_multiple_of(POOL_UNIT);
     HEAD_BYTES + (0..POSITIONS).map(block).sum::<usize>()
 }
 
@@ -137,6 +156,7 @@ pub(crate) struct Block<'a> {
     pub(crate) lowest: u64,
     pub(crate) buckets: &'a [u64],
     pub(crate) sum: u64,
+    /// Those of all blocks of the histogram.
     pub(crate) extremes: Extremes,
 }
 
@@ -147,27 +167,39 @@ pub(crate) fn read(
     scratch: &mut Vec<u64>,
     mut each: impl FnMut(Block<'_>),
 ) -> (u64, u64) {
+    let (bank, drains) = (pool.bank, how == Read::Drain);
+    let get = |cells: Cells, at| if drains { cells.take(at) } else { cells.load(at) };
     let (mut blocks, mut values) = (0, 0u64);
     for (slot, head) in pool.heads() {
-        let links = (0..POSITIONS).map(|at| acquire(head.word(DIRECTORY + 8 * at)));
-        for block in links.filter(|link| *link != 0).map(|link| follow(pool.bank, link)) {
+        let (min, max) = (head.load(MIN), get(head, MAX));
+        if drains {
+            head.store(MIN, u64::MAX);
+        }
+        for position in 0..POSITIONS as u32 {
+            let entry = head.at(entry_offset(1 << position));
+            let layout = Layout(acquire(entry.word(LAYOUT)));
+            if layout.0 == 0 {
+                continue;
+            }
             blocks += 1;
-            let get = |at| if how == Read::Drain { block.take(at) } else { block.load(at) };
-            let (shift, first) = (block.load(SHIFT), block.load(FIRST));
-            let extremes = Extremes { max: get(MAX), not_min: get(NOT_MIN) };
-            let used = match how {
-                Read::Peek => first..first + buckets(first) as u64,
-                Read::Drain if extremes.is_empty() => continue,
-                Read::Drain => {
-                    block.take(WIDTH);
-                    !extremes.not_min >> shift..(extremes.max >> shift) + 1
-                }
-            };
+            let (shift, mut used) = (layout.shift(), indices(position, layout.shift()));
+            // The extremes of a bank that is being written can lag behind its counts.
+            if drains {
+                used = used.start.max(min >> shift)..(used.end - 1).min(max >> shift) + 1;
+            }
+            if used.is_empty() {
+                continue;
+            }
             let lowest = used.start << shift;
             scratch.clear();
-            scratch.extend(used.map(|index| get(BUCKETS + 8 * (index - first) as usize)));
+            scratch.extend(used.map(|index| match layout.0 & Layout::WIDE {
+                0 if drains => bank.take_narrow(layout.offset(index, NARROW_BYTES)),
+                0 => bank.load_narrow(layout.offset(index, NARROW_BYTES)),
+                _ => get(bank, layout.offset(index, 8)),
+            }));
             values = scratch.iter().fold(values, |sum, count| sum.saturating_add(*count));
-            each(Block { slot, lowest, buckets: scratch, sum: get(SUM), extremes });
+            let extremes = Extremes::new(min, max);
+            each(Block { slot, lowest, buckets: scratch, sum: get(entry, SUM), extremes });
         }
     }
     (blocks, values)

@@ -17,6 +17,9 @@ const NEXT: usize = 0;
 const SLOT: usize = 8;
 /// Head: the link to its newest exemplar.
 pub(super) const EXEMPLARS: usize = 16;
+/// Head: the smallest and the largest value in its blocks. Without values, they are `u64::MAX` and zero.
+pub(super) const MIN: usize = 24;
+pub(super) const MAX: usize = 32;
 
 /// The part that `link` leads to.
 #[inline(always)]
@@ -64,6 +67,7 @@ impl Pool<'_> {
                 let link = self.allocate(HEAD_BYTES)?;
                 let head = follow(self.bank, link);
                 head.store(SLOT, slot as u64);
+                head.store(MIN, u64::MAX);
                 let release = order(Site::BlockPublish, Ordering::Release);
                 let _ =
                     self.bank.word(FIRST_HEAD).fetch_update(release, Ordering::Relaxed, |next| {

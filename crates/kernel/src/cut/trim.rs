@@ -47,12 +47,14 @@ impl Trimmer {
         used.is_large |= journal_bytes > KEPT_JOURNAL_BYTES || pool_bytes > 0;
     }
 
-    /// Trims the free banks that have been idle: everything if their thread has ended, and otherwise their histogram storage.
+    /// Trims the free banks that have been idle: everything if their thread has ended, and otherwise their histogram storage, unless
+    /// the thread was prepared.
     pub(super) fn trim(&mut self, cut: u64) {
         self.banks.retain(|_, used| {
             let Stamped { shard, index } = used.bank;
             let is_owned = shard.is_owned();
-            let is_due = cut - used.cut >= IDLE_CUTS && (used.is_large || !is_owned);
+            let is_due =
+                cut - used.cut >= IDLE_CUTS && (used.is_large && !shard.is_prepared() || !is_owned);
             if !(is_due && shard.take_bank(index, TRIMMING)) {
                 return true;
             }

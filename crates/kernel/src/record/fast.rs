@@ -31,8 +31,9 @@ fn enter_with<const GATE: usize>(slot: impl FnOnce() -> u32) -> Option<(Cells, u
     bank.store(STATE, UPDATING);
     barrier::light();
     // Every state but zero is above every gate.
-    let slot = u64::from(slot()) + state;
-    if bank.is_above::<GATE>(slot) {
+    let slot = u64::from(slot());
+    if bank.is_above::<GATE>(slot + state) {
+        // The sum has the same value, but would make the update's addresses wait for the state that the last update stored.
         return Some((bank, slot as usize));
     }
     leave(bank, state);
@@ -123,16 +124,9 @@ pub(super) fn record(bank: Cells, slot: usize, value: u64, n: u64, state: u64) {
 
 #[inline(always)]
 fn record_quickly(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
-    if bank.read_own(FIRST_HEAD) != 0 {
-        let block = buckets::own_block(buckets::own_head(bank, slot), value);
-        if buckets::try_record(bank, block, value, n) {
-            return true;
-        }
-        if block != 0 {
-            return false;
-        }
-    }
-    n == 1 && journal::try_append(bank, slot, value)
+    bank.read_own(FIRST_HEAD) != 0
+        && buckets::try_record(bank, buckets::own_head(bank, slot), value, n)
+        || n == 1 && journal::try_append(bank, slot, value)
 }
 
 /// `extern "C"` tells the compiler that it does not unwind, so a caller need not keep its group in memory.
@@ -166,10 +160,7 @@ pub fn record_all(slot: u32, values: &[u64]) {
 pub(super) fn record_batch(bank: Cells, slot: usize, values: &[u64]) {
     let mut head = buckets::own_head(bank, slot);
     for &value in values {
-        let block = buckets::own_block(head, value);
-        if !(buckets::try_record(bank, block, value, 1)
-            || block == 0 && journal::try_append(bank, slot, value))
-        {
+        if !(buckets::try_record(bank, head, value, 1) || journal::try_append(bank, slot, value)) {
             write(Update::Record { slot: slot as u32, value, n: 1 });
             head = buckets::own_head(bank, slot);
         }

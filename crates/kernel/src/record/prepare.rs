@@ -3,23 +3,20 @@
 use super::fork;
 use super::local::{LOCAL, Ownership};
 use crate::platform;
+use crate::shard::Shard;
 use crate::sync::barrier;
-use std::ops::Range;
 
-/// Gives the calling thread a shard, and makes the cells of `scalars` and the start of its journals resident.
-///
-/// Returns `false` if there is no shard for it.
-pub(crate) fn prepare_thread(scalars: Range<usize>, journal_bytes: usize) -> bool {
+/// Gives the calling thread a shard, if there is one for it.
+pub(crate) fn prepare_thread() -> Option<&'static Shard> {
     if !cfg!(tachometer_loom) {
         barrier::prepare();
         platform::thread::prepare_exit_hooks();
         fork::watch();
     }
-    let shard = LOCAL.with(|local| {
+    LOCAL.with(|local| {
         if let Ownership::Wanted(_) = local.ownership.get() {
             local.ownership.set(Ownership::Wanted(0));
         }
         local.exclusively(|| local.shard())
-    });
-    shard.inspect(|shard| shard.prefault(scalars, journal_bytes)).is_some()
+    })
 }

@@ -5,7 +5,7 @@ use crate::platform::memory;
 use std::cell::Cell;
 use std::ops::Range;
 use std::ptr::NonNull;
-use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU8, AtomicU32, AtomicU64, Ordering};
 
 /// A position in an arena, whose words are addressed by byte offsets from it.
 ///
@@ -155,6 +155,35 @@ impl Cells {
             );
         }
         true
+    }
+
+    #[inline(always)]
+    fn narrow(self, offset: usize) -> &'static AtomicU32 {
+        debug_assert!(offset.is_multiple_of(4));
+        // SAFETY: the type's invariant, for half the alignment.
+        unsafe { self.0.add(offset).cast().as_ref() }
+    }
+
+    /// Like [`Cells::bump`], for a count of 32 bits. Returns `false` without an effect if the sum does not fit.
+    #[inline(always)]
+    pub(crate) fn try_bump_narrow(self, offset: usize, n: u32) -> bool {
+        let count = self.narrow(offset);
+        let sum = count.load(Ordering::Relaxed).checked_add(n);
+        sum.inspect(|sum| count.store(*sum, Ordering::Relaxed)).is_some()
+    }
+
+    /// Like [`Cells::load`], for a count of 32 bits.
+    pub(crate) fn load_narrow(self, offset: usize) -> u64 {
+        self.narrow(offset).load(Ordering::Relaxed).into()
+    }
+
+    /// Like [`Cells::take`], for a count of 32 bits.
+    pub(crate) fn take_narrow(self, offset: usize) -> u64 {
+        let count = self.load_narrow(offset);
+        if count != 0 {
+            self.narrow(offset).store(0, Ordering::Relaxed);
+        }
+        count
     }
 
     /// Sets one byte. Marks are read as words.

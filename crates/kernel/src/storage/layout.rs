@@ -56,11 +56,15 @@ pub(crate) const DEFERRED: u64 = 2;
 /// The positions that a value's highest bit can have.
 pub(crate) const POSITIONS: usize = if MODEL { 3 } else { 64 };
 /// A head in the pool has this many bytes before its directory.
-pub(crate) const DIRECTORY: usize = if MODEL { 24 } else { 64 };
-pub(crate) const HEAD_BYTES: usize = DIRECTORY + 8 * POSITIONS;
+pub(crate) const DIRECTORY: usize = if MODEL { 40 } else { 64 };
+/// The size of one entry of the directory.
+pub(crate) const ENTRY_BYTES: usize = 16;
+pub(crate) const HEAD_BYTES: usize = DIRECTORY + ENTRY_BYTES * POSITIONS;
+/// The size of a bucket's count in a thread's own bank. A model has only whole words.
+pub(crate) const NARROW_BYTES: usize = if MODEL { 8 } else { 4 };
 /// Allocations from the pool are multiples of this.
 pub(crate) const POOL_UNIT: usize = if MODEL { 8 } else { 64 };
-/// Links are relative to this offset. It looks like a head without blocks, and like a block that accepts no value.
+/// Links are relative to this offset. It looks like a head without blocks.
 pub(crate) const EMPTY: usize = if MODEL { 96 } else { 128 };
 
 /// Scalars that share a mark: one cache line of cells.

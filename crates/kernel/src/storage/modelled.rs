@@ -69,6 +69,19 @@ impl Cells {
         unsafe { self.word(offset).unsync_load() }
     }
 
+    pub(crate) fn try_bump_narrow(self, offset: usize, n: u32) -> bool {
+        let sum = (self.read_own(offset) as u32).checked_add(n);
+        sum.inspect(|sum| self.store(offset, (*sum).into())).is_some()
+    }
+
+    pub(crate) fn load_narrow(self, offset: usize) -> u64 {
+        self.load(offset)
+    }
+
+    pub(crate) fn take_narrow(self, offset: usize) -> u64 {
+        self.take(offset)
+    }
+
     pub(crate) fn set_mark(self, offset: usize) {
         self.store(offset, 1);
     }

@@ -72,13 +72,14 @@ fn slots_that_are_not_open_are_ignored() {
 #[test]
 fn a_full_journal_overflows_into_buckets() {
     fresh(|| {
-        let (slot, room) = (histogram(), JOURNAL_BYTES as u64 / 8 - 1);
+        // With the two reserved ones, there are three histograms.
+        let (slot, room) = (histogram(), 3 * 512 - 1);
         record::record_all(slot, &vec![3; room as usize]);
         let bank = own_bank();
         assert_eq!((bank.load(POOL_USED), bank.load(STATE)), (0, 0));
         record::record_all(slot, &[2, 3, 2, 900]);
         assert!(bank.load(POOL_USED) > 0);
-        assert_eq!(locks::cutter().poll(), room as f64 / (room + 1) as f64);
+        assert_eq!(locks::cutter().poll(), 8.0 * room as f64 / JOURNAL_BYTES as f64);
         cut();
         assert_eq!(summary(slot), (room + 4, u128::from(room) * 3 + 907));
         assert_eq!((bank.load(JOURNAL_HEAD), statistic(Statistic::OverflowRecords)), (0, 0));
@@ -98,6 +99,20 @@ fn a_value_goes_to_its_block_if_that_exists() {
         record::record_all(slot, &[1; BATCH_VALUES + 1]);
         cut();
         assert_eq!(summary(slot), (9 + 4_097, 4_550 + u128::from(u64::MAX) + 4_097));
+    });
+}
+
+#[test]
+fn a_full_count_overflows_into_the_shared_bank() {
+    fresh(|| {
+        let (slot, most) = (histogram(), u64::from(u32::MAX));
+        with_full_journal(|| {
+            update(Update::Record { slot, value: 600, n: most });
+            observe(slot, 601);
+        });
+        assert_eq!(statistic(Statistic::OverflowRecords), 1);
+        cut();
+        assert_eq!(summary(slot), (most + 1, u128::from(most) * 600 + 601));
     });
 }
 
@@ -122,10 +137,11 @@ fn only_a_hot_pool_is_kept() {
 #[test]
 fn a_full_pool_overflows_into_the_shared_bank_and_grows() {
     fresh(|| {
-        let slot = allot(Class::Histogram(3), 1);
-        let burst = || with_full_journal(|| (10..50).for_each(|bit| observe(slot, 1 << bit)));
+        let slot = allot(Class::Histogram(3), 8);
+        let fill = |slot| (10..50).for_each(|bit| observe(slot, 1 << bit));
+        let burst = || with_full_journal(|| (slot..slot + 8).for_each(fill));
         let open = own_shard().arena.pool();
-        assert_eq!(open, (256 << 10) + 512 * 64);
+        assert_eq!(open, (256 << 10) + (512 + (10 << 10)) * 64);
         burst();
         let overflowed = statistic(Statistic::OverflowRecords);
         assert!(overflowed > 0);
@@ -133,7 +149,7 @@ fn a_full_pool_overflows_into_the_shared_bank_and_grows() {
         assert_eq!(own_shard().arena.pool(), 2 * open);
         burst();
         cut();
-        assert_eq!(summary(slot), (80, 2 * ((1 << 50) - (1 << 10))));
+        assert_eq!(summary(slot + 7), (80, 2 * ((1 << 50) - (1 << 10))));
         assert_eq!(own_shard().arena.pool(), 2 * open);
         assert_eq!(statistic(Statistic::OverflowRecords), overflowed);
     });

@@ -104,7 +104,7 @@ fn preparing_a_thread_opens_the_worst_case() {
         let wanted = worst + worst / 4;
         let open = domain().shared().unwrap().arena.pool();
         assert_eq!(open, (wanted + wanted / 4).next_multiple_of(1 << 16));
-        assert_eq!(own_shard().prefaulted_journal(), JOURNAL_BYTES);
+        assert_eq!(own_shard().prefaulted_journal(), 102 * 4_096);
 
         sizes::configure(None, 1);
         Worker::new().run(|| {
