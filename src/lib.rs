@@ -30,8 +30,9 @@
 //! Declare a [`Counter`], [`UpDownCounter`], [`Gauge`] or [`Histogram`] as a `static`, which
 //! registers itself in [`Registry::global`] on first use, or create one from a [`Registry`].
 //! Handles can be cloned and sent to other threads. A [`Timer`] measures a duration, [`group`] puts
-//! several updates into the same snapshot, [`EnumFamily`] and [`Family`] provide labelled series,
-//! and [`bundle!`] declares a struct of handles. [`catalogue`] contains ready-made bundles.
+//! several updates into the same snapshot, [`EnumFamily`], [`Family`] and [`TypedFamily`] provide
+//! labelled series, and [`bundle!`] declares a struct of handles. [`catalogue`] contains ready-made
+//! bundles.
 //!
 //! Recording returns no errors and does not panic. After [`prepare_thread`], updating an existing
 //! series takes no lock, does not allocate and makes no system call. These cases take a slow path:
@@ -168,11 +169,12 @@ pub use tachometer_engine::HdrInterval;
 pub use tachometer_engine::{
     Buckets, Budget, BundleField, Clock, Collector, Counter, CounterRef, Definition, Delta, Engine,
     EngineBuilder, EnumFamily, EnumLabels, Error, Exemplar, Family, Gauge, GaugeRef, Group,
-    Histogram, HistogramRef, HistogramSnapshot, Kind, LabelEnum, Lookup, ManualClock, Metric,
-    MetricBuilder, Mode, Moment, Precision, ProcessSettings, Registry, RegistrySettings, Rejected,
-    SampledTimer, Sampler, SeriesView, Snapshot, Stamp, StateSet, Straggler, Summary,
-    SummarySettings, Timer, Unit, Unregister, UpDownCounter, UpDownCounterRef, Value, WeakRegistry,
-    barrier_mode, bundle, group, labels, prepare_thread,
+    Histogram, HistogramRef, HistogramSnapshot, Kind, LabelEnum, LabelSet, LabelValue, Lookup,
+    ManualClock, Metric, MetricBuilder, Mode, Moment, Precision, ProcessSettings, Registry,
+    RegistrySettings, Rejected, SampledTimer, Sampler, SeriesView, Snapshot, Stamp, StateSet,
+    Straggler, Summary, SummarySettings, Timer, TypedFamily, TypedLabels, Unit, Unregister,
+    UpDownCounter, UpDownCounterRef, Value, WeakRegistry, barrier_mode, bundle, group, labels,
+    prepare_thread,
 };
 #[doc(inline)]
 pub use tachometer_engine::{

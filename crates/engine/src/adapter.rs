@@ -8,7 +8,7 @@
 
 pub use crate::aggregate::losses::ADAPTER_REFUSALS;
 pub use crate::record::builder::register_slot;
-pub use crate::record::family::dynamic::record_duration_with_exemplar;
+pub use crate::record::family::lookup::record_duration_with_exemplar;
 pub use crate::record::lease::{Lease, LeasedBuckets};
 pub use crate::record::manual_time::wall_time;
 pub use crate::registry::attached::attached;

@@ -3,6 +3,8 @@
 use super::family::Metric;
 use super::family::dynamic::Family;
 use super::family::enums::{EnumFamily, EnumLabels, LabelEnum};
+use super::family::typed::TypedFamily;
+use super::family::typed_labels::TypedLabels;
 use super::handle::HandleSlot;
 use super::state_set::{StateSet, states};
 use crate::registry::HeldSlot;
@@ -292,6 +294,25 @@ impl MetricBuilder<'_> {
     /// `N`.
     pub fn keyed_family<M: Metric, const N: usize>(self) -> Result<Family<M, N>, Error> {
         Ok(Family::from_members(self.members(M::KIND, N)?))
+    }
+
+    /// Registers a family whose labels have the types `L`.
+    ///
+    /// # Errors
+    /// Returns the errors of [`MetricBuilder::counter`], or an error if the family is already registered with labels of other types.
+    pub fn typed_family<M: Metric, L: TypedLabels>(
+        mut self,
+        keys: L::Names<'_>,
+    ) -> Result<TypedFamily<M, L>, Error> {
+        self.keys = keys.as_ref().iter().map(|key| (*key).to_owned()).collect();
+        self.keyed_typed_family()
+    }
+
+    pub(crate) fn keyed_typed_family<M: Metric, L: TypedLabels>(
+        mut self,
+    ) -> Result<TypedFamily<M, L>, Error> {
+        self.options.encodings = L::ENCODINGS;
+        Ok(TypedFamily::from_members(self.members(M::KIND, L::ENCODINGS.len())?))
     }
 
     /// What all families with `width` keys have in common, compiled once.

@@ -8,7 +8,9 @@ use super::family::{Metric, dynamic::Family, enums::EnumFamily};
 use super::state_set::StateSet;
 use crate::adapter::declare_bundle;
 use crate::declare::{Bundle, Label};
-use crate::{Counter, Error, Gauge, Histogram, Kind, Registry, UpDownCounter};
+use crate::{
+    Counter, Error, Gauge, Histogram, Kind, Registry, TypedFamily, TypedLabels, UpDownCounter,
+};
 use std::any::Any;
 use std::cell::LazyCell;
 
@@ -107,6 +109,22 @@ impl<M: Metric, const N: usize> BundleField for Family<M, N> {
     }
     fn forget(&self, label: &str, value: &str) {
         Family::forget(self, label, value);
+    }
+}
+
+impl<M: Metric, L: TypedLabels> BundleField for TypedFamily<M, L> {
+    const KIND: Kind = M::KIND;
+    fn labels(keys: &[String]) -> Vec<Label> {
+        Family::<M, 0>::labels(keys)
+    }
+    fn register(metric: MetricBuilder<'_>) -> Result<Self, Error> {
+        metric.keyed_typed_family()
+    }
+    fn unregister_field(&self) {
+        self.unregister();
+    }
+    fn forget(&self, label: &str, value: &str) {
+        TypedFamily::forget(self, label, value);
     }
 }
 

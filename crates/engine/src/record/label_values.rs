@@ -4,22 +4,27 @@
 //! update that keeps the lookup's table alive. It could also return a different string each time.
 //! It is therefore called once for each value, before the lookup begins.
 
+use crate::registry::members::key::Packed;
+
 /// The number of values that are converted without an allocation.
 const INLINE: usize = 8;
 
-/// Calls `then` with the text of each value.
+/// Calls `then` with each value, packed.
 #[inline(always)]
-pub(crate) fn with_text<T>(values: &[impl AsRef<str>], then: impl FnOnce(&[&str]) -> T) -> T {
+pub(crate) fn with_packed<T>(
+    values: &[impl AsRef<str>],
+    then: impl FnOnce(&[Packed<'_>]) -> T,
+) -> T {
     let (mut inline, spilled);
-    let text = if values.len() <= INLINE {
-        inline = [""; INLINE];
-        for (text, value) in inline.iter_mut().zip(values) {
-            *text = value.as_ref();
+    let packed = if values.len() <= INLINE {
+        inline = [Packed::text(""); INLINE];
+        for (packed, value) in inline.iter_mut().zip(values) {
+            *packed = Packed::text(value.as_ref());
         }
         &inline[..values.len()]
     } else {
-        spilled = Vec::from_iter(values.iter().map(AsRef::as_ref));
+        spilled = Vec::from_iter(values.iter().map(|value| Packed::text(value.as_ref())));
         &spilled[..]
     };
-    then(text)
+    then(packed)
 }

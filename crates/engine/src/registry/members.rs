@@ -6,6 +6,7 @@
 //!
 //! A full family says so in a flag, so that a flood of label values reaches the overflow series without a lock.
 
+pub(crate) mod encoding;
 mod hold;
 pub(crate) mod key;
 mod overflow;
@@ -22,8 +23,8 @@ use super::expiry::Idle;
 use super::held::{Allotted, Flag, Life};
 use super::scope::Scope;
 use super::{Definition, HeldSlot};
-use crate::limits::MAX_LABEL_VALUE_BYTES;
-use key::{is_key, nth_value};
+use encoding::Encoding;
+use key::{Field, Packed, has_value, is_key};
 use once_cell::race::OnceBox;
 use overflow::Filter;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
@@ -45,6 +46,8 @@ pub(crate) struct Members {
     definition: Arc<Definition>,
     /// Shared between the scopes of a metric.
     keys: Arc<[String]>,
+    /// For each of `keys`, or empty if all labels are strings.
+    encodings: &'static [Encoding],
     /// Its constant labels, interned.
     scope: Labels,
     pub(crate) scale: DurationScale,
@@ -83,7 +86,7 @@ pub(crate) struct Members {
 #[derive(Debug)]
 pub(crate) struct Member {
     hash: u64,
-    key: Arc<[u8]>,
+    key: Arc<[Field]>,
     pub(crate) lease: Lease,
     /// The owner of its slots. The reference is weak, because a series can expire only if it has no
     /// holders.
@@ -161,7 +164,7 @@ impl Members {
         &'a self,
         inside: &'a impl Inside,
         hash: u64,
-        values: &[&str],
+        values: &[Packed<'_>],
     ) -> Option<&'a Member> {
         self.table.get(
             inside,
@@ -172,7 +175,7 @@ impl Members {
     }
 
     /// The slot in which `access` can update the series of `values`, or `None` if the series must be created first.
-    pub(crate) fn claim(&self, access: &Access, hash: u64, values: &[&str]) -> Option<u32> {
+    pub(crate) fn claim(&self, access: &Access, hash: u64, values: &[Packed<'_>]) -> Option<u32> {
         // Before the lookup, which then finds the member that made the family full.
         let is_full = self.is_full.load(Ordering::Acquire);
         if let Some(member) = self.get(access, hash, values) {
@@ -187,27 +190,31 @@ impl Members {
     }
 
     /// The slot of `values` for one update. They join the family if there is room. `None` if the family has ended.
-    pub(crate) fn resolve(&self, values: &[&str]) -> Option<HeldSlot> {
+    pub(crate) fn resolve(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
         self.keep(values, None)
     }
 
     /// A place in the series of `values` that keeps it from expiring; the overflow series if the family is full.
-    pub(crate) fn handle(&self, values: &[&str]) -> Option<HeldSlot> {
+    pub(crate) fn handle(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
         self.keep(values, Some(false))
     }
 
     /// As [`Members::handle`]; the series goes with the last such place.
-    pub(crate) fn own(&self, values: &[&str]) -> Option<HeldSlot> {
+    pub(crate) fn own(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
         self.keep(values, Some(true))
     }
 
-    fn may_join(&self, values: &[&str]) -> bool {
+    fn may_join(&self, values: &[Packed<'_>]) -> bool {
         !self.refused
             && values.len() == self.keys.len()
-            && values.iter().all(|value| value.len() <= MAX_LABEL_VALUE_BYTES)
+            && values.iter().enumerate().all(|(nth, value)| self.encoding(nth).admits(*value))
     }
 
-    fn keep(&self, values: &[&str], handle: Option<bool>) -> Option<HeldSlot> {
+    fn encoding(&self, nth: usize) -> Encoding {
+        Encoding::nth(self.encodings, nth)
+    }
+
+    fn keep(&self, values: &[Packed<'_>], handle: Option<bool>) -> Option<HeldSlot> {
         let joined = self.may_join(values).then(|| self.join(values, handle)).flatten();
         if joined.is_some() || self.has_ended() {
             return joined;
@@ -223,8 +230,8 @@ impl Members {
     }
 
     /// The labels of a member apart from the constant ones, in the canonical form: see [`checked_labels`](super::checked_labels).
-    fn own_labels<'a>(&'a self, values: &[&'a str]) -> Vec<(&'a str, &'a str)> {
-        let all = self.keys.iter().map(String::as_str).zip(values.iter().copied());
+    fn own_labels<'a>(&'a self, texts: &'a [impl AsRef<str>]) -> Vec<(&'a str, &'a str)> {
+        let all = self.keys.iter().map(String::as_str).zip(texts.iter().map(AsRef::as_ref));
         let mut own: Vec<_> = all.filter(|(_, value)| !value.is_empty()).collect();
         own.sort_unstable();
         own
@@ -237,10 +244,11 @@ impl Members {
     /// Lets the members go whose label `key` is `value`, as soon as nobody has a handle of them or records in them.
     pub(crate) fn forget(&self, key: &str, value: &str) {
         let Some(nth) = self.keys.iter().position(|own| own == key) else { return };
+        let Some(value) = self.encoding(nth).parse(value) else { return };
         let _setup = locks::setup();
         let mut tenants = self.lock();
         for tenant in &mut tenants.all {
-            if nth_value(&tenant.member.key, nth) == Some(value.as_bytes()) {
+            if has_value(&tenant.member.key, nth, value) {
                 tenant.forgotten = true;
                 // From now on, the flag tells that the gauge was set again.
                 tenant.member.is_touched.store(false, Ordering::Relaxed);
@@ -259,7 +267,7 @@ impl Members {
 
     /// The member of `values`, which joins now if there is room and comes back if it was leaving. For a `handle`, it is said
     /// whether the member belongs to it.
-    fn join(&self, values: &[&str], handle: Option<bool>) -> Option<HeldSlot> {
+    fn join(&self, values: &[Packed<'_>], handle: Option<bool>) -> Option<HeldSlot> {
         let (had_handle, owned) = (handle.is_some(), handle == Some(true));
         let registry = self.home.registry.upgrade()?;
         let mut slots = locks::setup();
@@ -285,7 +293,8 @@ impl Members {
             tenant.owned |= owned;
             return Some(tenant.bound.clone());
         }
-        let labels = state.labels.intern_in(&self.scope, &self.own_labels(values));
+        let texts = values.iter().enumerate().map(|(nth, value)| self.encoding(nth).format(*value));
+        let labels = state.labels.intern_in(&self.scope, &self.own_labels(&Vec::from_iter(texts)));
         state.evict(&self.definition.name, &labels);
         let registered = state.families[&self.definition.name].live(&labels);
         let is_adopted = registered.is_some();

@@ -13,7 +13,7 @@ use crate::record::float::bounds::Bounds;
 use crate::record::float::cells::{BucketCells, accumulate};
 use crate::record::gauge;
 use crate::registry::held::{NO_DETAIL, retire_detail};
-use crate::registry::members::key::{hash_of, key_of, values_of};
+use crate::registry::members::key::{Field, Packed, bytes_of, hash_of, key_of, values_of};
 use crate::tell::{Level, tell};
 use std::any::Any;
 use std::fmt;
@@ -58,7 +58,7 @@ pub struct Series {
     /// See [`next_birth`].
     pub(super) birth: u64,
     hash: u64,
-    pub(super) key: Box<[u8]>,
+    pub(super) key: Box<[Field]>,
     pub(super) common: Arc<Common>,
     /// The values of a series for which no slots were available.
     locked: Option<Box<Mutex<Vec<u64>>>>,
@@ -108,7 +108,7 @@ impl std::panic::RefUnwindSafe for Series {}
 
 impl Series {
     /// Creates a series. This cannot fail: if the process is short of slots, its words are kept behind a mutex.
-    pub(super) fn new(common: &Arc<Common>, values: &[&str]) -> Series {
+    pub(super) fn new(common: &Arc<Common>, values: &[Packed<'_>]) -> Series {
         let (of, words) = (&common.of, common.of.words());
         let mut slots = locks::setup();
         let fits = words <= usize::from(u16::MAX);
@@ -148,10 +148,7 @@ impl Series {
 
     /// Compares the label values of two series, in the order in which they were given.
     pub fn cmp_labels(&self, other: &Series) -> std::cmp::Ordering {
-        // Each value ends in 0xFF, which must sort before every byte of a text.
-        let differing = self.key.iter().zip(&other.key).find(|(own, other)| own != other);
-        let by_length = self.key.len().cmp(&other.key.len());
-        differing.map_or(by_length, |(own, other)| own.wrapping_add(1).cmp(&other.wrapping_add(1)))
+        bytes_of(&self.key).cmp(bytes_of(&other.key))
     }
 
     /// Returns the attachment that its metric was [created](super::Metric::series_of) with.

@@ -2,9 +2,10 @@
 
 use super::cells::Series;
 use super::inclusion::View;
+use crate::LabelSet;
 use crate::record::float::bounds::Bounds;
-use crate::record::label_values::with_text;
-use crate::registry::members::key::{hash_of, is_key};
+use crate::record::label_values::with_packed;
+use crate::registry::members::key::{Packed, hash_of, is_key};
 use std::any::Any;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -123,7 +124,7 @@ impl Metric {
     ) -> Arc<Series> {
         locks::reclaim_if_due();
         let common = Common::new(of, Box::new(attachment));
-        with_text(values, |values| Arc::new(Series::new(&common, values)))
+        with_packed(values, |values| Arc::new(Series::new(&common, values)))
     }
 
     /// Returns the series that exist now, in no particular order.
@@ -162,25 +163,46 @@ impl SeriesMap {
     /// Returns the series of `values`, if it exists. This takes no lock.
     #[inline]
     pub fn get(&self, values: &[impl AsRef<str>]) -> Option<Arc<Series>> {
-        with_text(values, |values| match Entry::try_enter() {
-            Some(entry) => self.find(&entry, values),
-            None => self.find_slowly(values),
+        // A lookup of a fixed number of values keeps them in registers.
+        match values {
+            [a] => self.get_array([a.as_ref()]),
+            [a, b] => self.get_array([a.as_ref(), b.as_ref()]),
+            [a, b, c] => self.get_array([a.as_ref(), b.as_ref(), c.as_ref()]),
+            _ => self.get_slice(values),
+        }
+    }
+
+    #[inline]
+    fn get_array<const N: usize>(&self, texts: [&str; N]) -> Option<Arc<Series>> {
+        let LabelSet { hash, values } = LabelSet::new(texts);
+        match Entry::try_enter() {
+            Some(entry) => self.find(&entry, hash, &values),
+            None => self.get_slice(&texts),
+        }
+    }
+
+    #[inline(never)]
+    fn get_slice(&self, values: &[impl AsRef<str>]) -> Option<Arc<Series>> {
+        with_packed(values, |values| match Entry::try_enter() {
+            Some(entry) => self.find(&entry, hash_of(values), values),
+            None => self.find(&Access::enter(), hash_of(values), values),
         })
     }
 
     #[inline(always)]
-    fn find(&self, inside: &impl Inside, values: &[&str]) -> Option<Arc<Series>> {
-        self.table.share(inside, hash_of(values), |series| is_key(&series.key, values))
-    }
-
-    #[cold]
-    #[inline(never)]
-    fn find_slowly(&self, values: &[&str]) -> Option<Arc<Series>> {
-        self.find(&Access::enter(), values)
+    fn find(&self, inside: &impl Inside, hash: u64, values: &[Packed<'_>]) -> Option<Arc<Series>> {
+        self.table.share(
+            inside,
+            hash,
+            #[inline(always)]
+            |series| is_key(&series.key, values),
+        )
     }
 
     fn find_locked(&self, values: &[&str]) -> Option<Arc<Series>> {
-        self.table.find(hash_of(values), |series| is_key(&series.key, values))
+        with_packed(values, |values| {
+            self.table.find(hash_of(values), |series| is_key(&series.key, values))
+        })
     }
 
     /// Returns the series of `values`, and creates it if necessary.
@@ -188,7 +210,7 @@ impl SeriesMap {
         locks::reclaim_if_due();
         let views = self.common.views();
         self.find_locked(values).unwrap_or_else(|| {
-            let series = Arc::new(Series::new(&self.common, values));
+            let series = Arc::new(with_packed(values, |values| Series::new(&self.common, values)));
             // Register it first, so that a snapshot that has an update of the series also has the
             // series.
             for view in views.list.iter() {

@@ -37,6 +37,7 @@ mod safety;
 mod shapes;
 mod stragglers;
 mod summaries;
+mod typed;
 mod unregister;
 
 use test_support::counting::Counting;

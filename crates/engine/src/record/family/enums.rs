@@ -127,8 +127,30 @@ impl<A: LabelEnum, B: LabelEnum, C: LabelEnum> EnumLabels for (A, B, C) {
 ///     EnumFamily::new("requests_total", "Requests by outcome.");
 /// REQUESTS.at(Outcome::Ok).inc();
 /// ```
+///
+/// With `impl` in place of `enum`, it makes a label of an enum that exists already. That must be `Copy`, and every variant must be
+/// listed.
+///
+/// ```
+/// #[derive(Clone, Copy)]
+/// enum Kind { Vote = 3, Append = 7 }
+/// tachometer::labels! { impl Kind("kind") { Vote = "vote", Append = "append" } }
+/// ```
 #[macro_export]
 macro_rules! labels {
+    ($(impl $name:ident($label:literal) { $($variant:ident = $value:literal),+ $(,)? })+) => {$(
+        impl $crate::LabelEnum for $name {
+            const NAME: &'static str = $label;
+            const VALUES: &'static [&'static str] = &[$($value),+];
+            const ALL: &'static [Self] = &[$(Self::$variant),+];
+            #[inline(always)]
+            fn index(self) -> usize {
+                #[allow(non_camel_case_types, clippy::all)]
+                enum Position { $($variant),+ }
+                match self { $(Self::$variant => Position::$variant as usize),+ }
+            }
+        }
+    )+};
     ($($(#[$meta:meta])* $vis:vis enum $name:ident($label:literal) {
         $($(#[$variant_meta:meta])* $variant:ident = $value:literal),+ $(,)?
     })+) => {$(

@@ -2,10 +2,15 @@
 //!
 //! [`EnumFamily`] takes its label values from Rust enums and finds a series by index, without hashing. [`Family`] takes values
 //! that are known only at run time, and finds an existing series in a shared table without locking or allocating. It limits the
-//! number of series and can expire idle ones.
+//! number of series and can expire idle ones. [`TypedFamily`] does the same for labels that are not all strings.
 
+mod declared;
 pub(crate) mod dynamic;
 pub(crate) mod enums;
+pub(crate) mod label_set;
+pub(crate) mod lookup;
+pub(crate) mod typed;
+pub(crate) mod typed_labels;
 
 use super::counter::{Counter, CounterRef};
 use super::gauge::{Gauge, GaugeRef};

@@ -3,7 +3,7 @@
 use super::bounds::Bounds;
 use super::handles::{FloatCounter, FloatHistogram};
 use crate::Kind;
-use crate::record::label_values::with_text;
+use crate::record::label_values::with_packed;
 use crate::registry::HeldSlot;
 use crate::registry::members::Members;
 use std::fmt;
@@ -89,14 +89,14 @@ impl<M: FloatMetric> FloatFamily<M> {
     /// Finding an existing series takes no lock. In a hot loop, keep the handle. The series does not expire while a handle exists.
     #[inline]
     pub fn at(&self, values: &[impl AsRef<str>]) -> M {
-        M::of_series(Series(with_text(values, |values| self.members.hold(values)), self.bounds))
+        M::of_series(Series(with_packed(values, |values| self.members.hold(values)), self.bounds))
     }
 
     /// Removes a series, and returns whether it existed; see [`Family::remove`](crate::Family::remove).
     ///
     /// The next snapshot shows its final value. Its handles keep working, but are not exported after that.
     pub fn remove(&self, values: &[impl AsRef<str>]) -> bool {
-        with_text(values, |values| self.members.remove(values))
+        with_packed(values, |values| self.members.remove(values))
     }
 
     /// Removes all series whose label `label` has the value `value`; see [`Family::forget`](crate::Family::forget).

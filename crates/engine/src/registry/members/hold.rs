@@ -3,6 +3,7 @@
 //! The lookup marks the member as used inside an update, so the sweep after the next cut keeps it. From then on, sweeps see the holder.
 //! An update through a handle that is dropped again in between is therefore in a cut before the series can expire.
 
+use super::key::Packed;
 use super::{Member, Members, hash_of};
 use crate::registry::HeldSlot;
 use std::sync::atomic::Ordering;
@@ -12,14 +13,19 @@ use tachometer_kernel::sync::held::Busy;
 impl Members {
     /// The series of `values`, which is created if necessary, or else the overflow series.
     #[inline]
-    pub(crate) fn hold(&self, values: &[&str]) -> HeldSlot {
+    pub(crate) fn hold(&self, values: &[Packed<'_>]) -> HeldSlot {
         let hash = hash_of(values);
         let held = Entry::try_enter().and_then(|entry| self.hold_existing(&entry, hash, values));
         held.unwrap_or_else(|| self.hold_slowly(hash, values))
     }
 
     #[inline(always)]
-    fn hold_existing(&self, inside: &impl Inside, hash: u64, values: &[&str]) -> Option<HeldSlot> {
+    fn hold_existing(
+        &self,
+        inside: &impl Inside,
+        hash: u64,
+        values: &[Packed<'_>],
+    ) -> Option<HeldSlot> {
         let member = self.keep_existing(inside, hash, values)?;
         member.touch();
         member.life.upgrade().map(HeldSlot::of)
@@ -31,14 +37,14 @@ impl Members {
         &'a self,
         inside: &'a impl Inside,
         hash: u64,
-        values: &[&str],
+        values: &[Packed<'_>],
     ) -> Option<&'a Member> {
         self.get(inside, hash, values).filter(|member| member.lease.claim().is_some())
     }
 
     #[cold]
     #[inline(never)]
-    fn hold_slowly(&self, hash: u64, values: &[&str]) -> HeldSlot {
+    fn hold_slowly(&self, hash: u64, values: &[Packed<'_>]) -> HeldSlot {
         let access = Access::enter();
         if let Some(held) = self.hold_existing(&access, hash, values) {
             return held;
@@ -58,10 +64,9 @@ impl Members {
 
     /// Creates the series of `values` for an update that follows later, such as that of a timer.
     #[inline]
-    pub(crate) fn reserve(&self, values: &[&str]) -> Reservation {
+    pub(crate) fn reserve(&self, hash: u64, values: &[Packed<'_>]) -> Reservation {
         // Relaxed: a stale count only keeps the later update from creating a series that has expired.
         let removals = self.removals.load(Ordering::Relaxed);
-        let hash = hash_of(values);
         let exists = Entry::try_enter()
             .is_some_and(|entry| self.keep_existing(&entry, hash, values).is_some())
             || self.reserve_slowly(hash, values);
@@ -70,7 +75,7 @@ impl Members {
 
     #[cold]
     #[inline(never)]
-    fn reserve_slowly(&self, hash: u64, values: &[&str]) -> bool {
+    fn reserve_slowly(&self, hash: u64, values: &[Packed<'_>]) -> bool {
         if self.keep_existing(&Access::enter(), hash, values).is_some() {
             return true;
         }

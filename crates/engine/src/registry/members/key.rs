@@ -1,29 +1,203 @@
-//! The key of a member: its label values, each followed by 0xFF. UTF-8 has no such byte, so different values have different keys.
+//! Keys: label values in a form that is quick to hash and to compare.
+//!
+//! A key has one 16-byte *field* for each value, whose first byte says what it holds:
+//!
+//! | First byte | Rest of the field |
+//! |---|---|
+//! | 0 to 15 | A text of that length, padded with zeros. |
+//! | [`LONG`] | The length and the hash of a longer text. The text follows in further fields. |
+//! | [`NUMBER`] | An integer, or the index of an enum's variant. |
+//!
+//! A lookup [packs](Packed) each value into two registers. Hashing it is then one multiplication, and checking it two comparisons.
 
 use foldhash::fast::{FixedState, RandomState};
 use std::collections::HashMap;
+use std::fmt;
 use std::hash::{BuildHasher, Hasher};
 use std::sync::Arc;
 
-const SEPARATOR: u8 = 0xFF;
+const FIELD_BYTES: usize = 16;
+pub(crate) type Field = [u8; FIELD_BYTES];
+
+const LONG: u8 = 0xFF;
+const NUMBER: u8 = 0xFE;
+
+/// Nothing is secret in a hash, so fixed seeds are enough. No field begins with the low byte of the second one, so that factor of the
+/// hash is never zero.
+const SEEDS: [u64; 2] = [0xD1B5_4A32_D192_ED03, 0x9E37_79B9_7F4A_7C9D];
+
+/// A label value and its field.
+#[derive(Clone, Copy)]
+pub struct Packed<'a> {
+    /// The field, as little-endian words.
+    words: [u64; 2],
+    /// Empty for a number.
+    text: &'a str,
+}
+
+impl<'a> Packed<'a> {
+    /// Reads a short text from both ends, with loads that may overlap.
+    #[inline(always)]
+    pub(crate) fn text(text: &'a str) -> Self {
+        let (bytes, len) = (text.as_bytes(), text.len());
+        let (head, tail) = if len >= FIELD_BYTES {
+            return Packed { words: [(len as u64) << 8 | u64::from(LONG), hash_long(bytes)], text };
+        } else if let (Some(&first), Some(&last)) = (bytes.first_chunk::<8>(), bytes.last_chunk()) {
+            (u64::from_le_bytes(first), u64::from_le_bytes(last) >> (8 * (15 - len)))
+        } else if let (Some(&first), Some(&last)) = (bytes.first_chunk::<4>(), bytes.last_chunk()) {
+            let word = |bytes| u64::from(u32::from_le_bytes(bytes));
+            (word(first) | word(last) << (8 * (len - 4)), 0)
+        } else if len > 0 {
+            let byte = |at: usize| u64::from(bytes[at]) << (8 * at);
+            (byte(0) | byte(len / 2) | byte(len - 1), 0)
+        } else {
+            (0, 0)
+        };
+        Packed { words: [head << 8 | len as u64, tail], text }
+    }
+
+    #[inline(always)]
+    pub(crate) const fn number(number: u64) -> Self {
+        Packed { words: [NUMBER as u64, number], text: "" }
+    }
+
+    /// The text of a value that was packed as one.
+    pub(super) fn as_text(self) -> &'a str {
+        self.text
+    }
+
+    /// The number of a value that was packed as one.
+    pub(super) fn as_number(self) -> u64 {
+        self.words[1]
+    }
+
+    #[inline(always)]
+    fn is_long(self) -> bool {
+        self.text.len() >= FIELD_BYTES
+    }
+}
+
+impl fmt::Debug for Packed<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.words[0] as u8 {
+            NUMBER => self.as_number().fmt(f),
+            _ => self.text.fmt(f),
+        }
+    }
+}
+
+#[inline(never)]
+fn hash_long(text: &[u8]) -> u64 {
+    let mut hasher = FixedState::with_seed(SEEDS[0]).build_hasher();
+    hasher.write(text);
+    hasher.finish()
+}
+
+#[inline(always)]
+fn words_of(field: &Field) -> [u64; 2] {
+    let (words, _) = field.as_chunks();
+    [u64::from_le_bytes(words[0]), u64::from_le_bytes(words[1])]
+}
+
+/// The hash of `values`.
+#[inline(always)]
+pub(crate) fn hash_of(values: &[Packed<'_>]) -> u64 {
+    let mut hash = SEEDS[0];
+    for &Packed { words: [head, tail], .. } in values {
+        let product = u128::from(head ^ SEEDS[1]) * u128::from(tail ^ hash);
+        hash = product as u64 ^ (product >> 64) as u64;
+    }
+    hash
+}
+
+/// The key of `values`.
+pub(crate) fn key_of(values: &[Packed<'_>]) -> Box<[Field]> {
+    let mut key = Vec::with_capacity(values.len());
+    for value in values {
+        let [head, tail] = value.words.map(u128::from);
+        key.push((tail << 64 | head).to_le_bytes());
+        if value.is_long() {
+            let (start, text) = (key.len(), value.text.as_bytes());
+            key.resize(start + text.len().div_ceil(FIELD_BYTES), [0; FIELD_BYTES]);
+            key[start..].as_flattened_mut()[..text.len()].copy_from_slice(text);
+        }
+    }
+    key.into()
+}
+
+/// Whether `key` is that of `values`.
+#[inline(always)]
+pub(crate) fn is_key(mut key: &[Field], values: &[Packed<'_>]) -> bool {
+    for value in values {
+        let Some((field, rest)) = key.split_first() else { return false };
+        let [head, tail] = words_of(field);
+        if head != value.words[0] || tail != value.words[1] {
+            return false;
+        }
+        key = rest;
+        if value.is_long() {
+            let Some(rest) = strip_text(key, value.text) else { return false };
+            key = rest;
+        }
+    }
+    key.is_empty()
+}
+
+/// The fields after `text`, if `fields` begin with it.
+#[inline(never)]
+fn strip_text<'a>(fields: &'a [Field], text: &str) -> Option<&'a [Field]> {
+    let (own, rest) = fields.split_at_checked(text.len().div_ceil(FIELD_BYTES))?;
+    own.as_flattened().starts_with(text.as_bytes()).then_some(rest)
+}
+
+/// The key and the text of each value in `key`.
+fn parts_of(mut key: &[Field]) -> impl Iterator<Item = (&[Field], &[u8])> {
+    std::iter::from_fn(move || {
+        let (field, after) = key.split_first()?;
+        let (text, more_fields) = match field[0] {
+            NUMBER => (&[][..], 0),
+            LONG => {
+                let len = (words_of(field)[0] >> 8) as usize;
+                (&after.as_flattened()[..len], len.div_ceil(FIELD_BYTES))
+            }
+            len => (&field[1..][..usize::from(len)], 0),
+        };
+        Some((key.split_off(..=more_fields)?, text))
+    })
+}
+
+/// The bytes of the values in a key that was made of texts.
+pub(crate) fn bytes_of(key: &[Field]) -> impl Iterator<Item = &[u8]> {
+    parts_of(key).map(|(_, text)| text)
+}
+
+/// The values in a key that was made of texts.
+pub(crate) fn values_of(key: &[Field]) -> impl Iterator<Item = &str> {
+    bytes_of(key).map(|text| str::from_utf8(text).expect("it was a text"))
+}
+
+/// Whether the value at position `nth` of `key` is `value`.
+pub(super) fn has_value(key: &[Field], nth: usize, value: Packed<'_>) -> bool {
+    parts_of(key).nth(nth).is_some_and(|(part, _)| is_key(part, &[value]))
+}
 
 /// [`RecentKeys`] starts again when it has this many keys.
 const MOST_RECENT: usize = 448;
 /// It does not keep longer keys.
-const MOST_RECENT_BYTES: usize = 128;
+const MOST_RECENT_FIELDS: usize = 12;
 
 /// The keys of the latest members, by hash. The same label values tend to occur in many families and scopes, which then share a key.
 #[derive(Debug, Default)]
-pub(in crate::registry) struct RecentKeys(HashMap<u64, Arc<[u8]>, RandomState>);
+pub(in crate::registry) struct RecentKeys(HashMap<u64, Arc<[Field]>, RandomState>);
 
 impl RecentKeys {
     /// The key of `values`, whose hash is `hash`.
-    pub(super) fn share(&mut self, hash: u64, values: &[&str]) -> Arc<[u8]> {
+    pub(super) fn share(&mut self, hash: u64, values: &[Packed<'_>]) -> Arc<[Field]> {
         if let Some(known) = self.0.get(&hash).filter(|known| is_key(known, values)) {
             return known.clone();
         }
-        let key: Arc<[u8]> = key_of(values).into();
-        if key.len() <= MOST_RECENT_BYTES {
+        let key: Arc<[Field]> = key_of(values).into();
+        if key.len() <= MOST_RECENT_FIELDS {
             if self.0.len() == MOST_RECENT {
                 self.0.clear();
             }
@@ -33,108 +207,78 @@ impl RecentKeys {
     }
 }
 
-/// The key of `values`.
-pub(crate) fn key_of(values: &[&str]) -> Box<[u8]> {
-    let mut key = Vec::with_capacity(values.iter().map(|value| value.len() + 1).sum());
-    for value in values {
-        key.extend_from_slice(value.as_bytes());
-        key.push(SEPARATOR);
-    }
-    key.into()
-}
-
-/// The values that a key was made of.
-pub(crate) fn values_of(key: &[u8]) -> impl Iterator<Item = &str> {
-    let values = key.split_inclusive(|&byte| byte == SEPARATOR);
-    values.map(|value| str::from_utf8(&value[..value.len() - 1]).expect("it was a text"))
-}
-
-/// The value of the label at `nth`, out of a member's key.
-pub(super) fn nth_value(key: &[u8], nth: usize) -> Option<&[u8]> {
-    // Each value ends with a byte that no text has.
-    key.split(|&byte| byte == SEPARATOR).nth(nth)
-}
-
-/// Whether `key` is that of `values`.
-#[inline(always)]
-pub(crate) fn is_key(mut key: &[u8], values: &[&str]) -> bool {
-    for value in values {
-        let value = value.as_bytes();
-        match key.split_at_checked(value.len()) {
-            Some((own, [SEPARATOR, rest @ ..])) if is_same(own, value) => key = rest,
-            _ => return false,
-        }
-    }
-    key.is_empty()
-}
-
-/// Whether two texts of the same length are equal: up to sixteen bytes without a call, by their first and last bytes, which
-/// may overlap.
-#[inline(always)]
-fn is_same(a: &[u8], b: &[u8]) -> bool {
-    #[inline(always)]
-    fn has_same_ends<const N: usize>(a: &[u8], b: &[u8]) -> bool {
-        a[..N] == b[..N] && a[a.len() - N..] == b[a.len() - N..a.len()]
-    }
-    match a.len() {
-        17.. => a == b,
-        8.. => has_same_ends::<8>(a, b),
-        4.. => has_same_ends::<4>(a, b),
-        _ => a.iter().eq(b),
-    }
-}
-
-/// Nothing is secret in it, and tables are bounded: one seed is enough.
-const HASHER: FixedState = FixedState::with_seed(0x7461_6368_6F6D_6574);
-
-/// The hash of `values`. Each goes in with its length, as `write` has it: no separator is needed.
-#[inline(always)]
-pub(crate) fn hash_of(values: &[&str]) -> u64 {
-    let mut hasher = HASHER.build_hasher();
-    values.iter().for_each(|value| hasher.write(value.as_bytes()));
-    hasher.finish()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::collections::BTreeSet;
 
-    #[test]
-    fn keys_tell_values_apart_where_joining_would_not() {
-        assert!(is_key(&key_of(&["ab", "c"]), &["ab", "c"]));
-        assert!(!is_key(&key_of(&["ab", "c"]), &["a", "bc"]));
-        assert!(!is_key(&key_of(&["a", ""]), &["a"]));
-        assert!(!is_key(&key_of(&["a"]), &["a", ""]));
+    fn packed<'a>(texts: &[&'a str]) -> Vec<Packed<'a>> {
+        texts.iter().map(|text| Packed::text(text)).collect()
     }
 
     #[test]
-    fn short_and_long_texts_are_compared_to_their_last_byte() {
-        for length in 0..40 {
-            let text = vec![b'x'; length];
-            assert!(is_same(&text, &text.clone()));
-            for at in 0..length {
-                let mut other = text.clone();
-                other[at] = b'y';
-                assert!(!is_same(&text, &other), "byte {at} of {length}");
+    fn keys_tell_values_apart_where_joining_or_padding_would_not() {
+        let lists: [&[&str]; 7] =
+            [&["ab", "c"], &["a", "bc"], &["a", ""], &["a"], &["a\0"], &[""], &[]];
+        for (stored, asked) in lists.iter().flat_map(|one| lists.map(|other| (*one, other))) {
+            assert_eq!(is_key(&key_of(&packed(stored)), &packed(asked)), stored == asked);
+        }
+        assert!(!is_key(&key_of(&[Packed::number(0)]), &packed(&[""])));
+    }
+
+    #[test]
+    fn a_key_has_every_byte_of_texts_of_any_length() {
+        let letters: String = ('0'..='z').collect();
+        for len in 0..letters.len() {
+            let texts = [&letters[..len], "é", &letters[len..]];
+            let (values, key) = (packed(&texts), key_of(&packed(&texts)));
+            assert!(is_key(&key, &values) && values_of(&key).eq(texts), "{len}");
+            assert!((0..3).all(|nth| has_value(&key, nth, values[nth])), "{len}");
+            assert!(!has_value(&key, 0, values[1]) && !has_value(&key, 3, values[0]));
+            for at in 0..len {
+                let mut other = texts[0].to_owned();
+                other.replace_range(at..=at, "!");
+                let other = packed(&[&other, texts[1], texts[2]]);
+                assert!(!is_key(&key, &other), "byte {at} of {len}");
+                assert_ne!(hash_of(&other), hash_of(&values), "byte {at} of {len}");
             }
         }
     }
 
     #[test]
-    fn recent_keys_are_shared_only_if_they_are_equal() {
-        let mut recent = RecentKeys::default();
-        assert!(Arc::ptr_eq(&recent.share(7, &["a"]), &recent.share(7, &["a"])));
-        assert!(is_key(&recent.share(7, &["b"]), &["b"]));
-        for hash in 0..3 * MOST_RECENT as u64 {
-            recent.share(hash, &["c"]);
-            assert!(recent.0.len() <= MOST_RECENT);
+    fn long_texts_with_the_same_hash_are_told_apart() {
+        let stored = Packed::text("a text of more than 15 bytes");
+        let colliding = Packed { text: "a text of more than 15 byteS", ..stored };
+        assert!(!is_key(&key_of(&[stored]), &[colliding]));
+    }
+
+    #[test]
+    fn similar_values_spread_over_a_table() {
+        // 1,000 random hashes take about 887 of 4,096 places.
+        let check = |what: &str, hash: &dyn Fn(u64) -> u64| {
+            let places: BTreeSet<_> = (0..1_000).map(|n| hash(n) % 4_096).collect();
+            assert!(places.len() > 750, "{what}: {}", places.len());
+        };
+        for prefix in ["", "n", "node", "region-", "orders/part-", "a long prefix of a label "] {
+            check(prefix, &|n| hash_of(&packed(&[&format!("{prefix}{n}")])));
+            check(prefix, &|n| hash_of(&packed(&[&format!("{prefix}{n}"), "append"])));
+            check(prefix, &|n| hash_of(&packed(&["append", &format!("{prefix}{n}")])));
+        }
+        for shift in [0, 8, 12, 32, 48] {
+            let what = format!("shifted by {shift}");
+            check(&what, &|n| hash_of(&[Packed::number(n << shift)]));
+            check(&what, &|n| hash_of(&[(n / 4) << shift, n % 4].map(Packed::number)));
         }
     }
 
     #[test]
-    fn a_label_is_found_in_a_members_key() {
-        let key = key_of(&["a", "", "bc"]);
-        let values: Vec<_> = (0..3).map(|nth| nth_value(&key, nth).unwrap()).collect();
-        assert_eq!(values, [&b"a"[..], b"", b"bc"]);
+    fn recent_keys_are_shared_only_if_they_are_equal() {
+        let (mut recent, [a, b]) = (RecentKeys::default(), ["a", "b"].map(Packed::text));
+        assert!(Arc::ptr_eq(&recent.share(7, &[a]), &recent.share(7, &[a])));
+        assert!(is_key(&recent.share(7, &[b]), &[b]));
+        for hash in 0..3 * MOST_RECENT as u64 {
+            recent.share(hash, &[a]);
+            assert!(recent.0.len() <= MOST_RECENT);
+        }
     }
 }

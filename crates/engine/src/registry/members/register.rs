@@ -1,5 +1,6 @@
 //! How a family with dynamic labels begins: registered, found as it is, or refused.
 
+use super::encoding::Encoding;
 use super::{Members, NONE};
 use crate::adapter::configured_buckets;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_FAMILY_LIMIT};
@@ -28,6 +29,8 @@ pub(crate) struct Options {
     pub(crate) buckets: Buckets,
     pub(crate) limit: Option<usize>,
     pub(crate) expire_after: Option<Duration>,
+    /// For each label of a typed family.
+    pub(crate) encodings: &'static [Encoding],
 }
 
 impl Options {
@@ -37,6 +40,7 @@ impl Options {
         buckets: Buckets::Auto,
         limit: None,
         expire_after: None,
+        encodings: &[],
     };
 
     /// What the metric `name` is in `registry`.
@@ -87,6 +91,7 @@ impl Members {
         definition.check()?;
         // The names and their number, once for all members; "overflow" is the family's own.
         registry.own_labels(keys.iter().chain([&"overflow"]).map(|key| (*key, "")), definition)?;
+        keys.iter().zip(options.encodings).try_for_each(|(key, encoding)| encoding.check(key))?;
         let mut slots = locks::setup();
         let mut state = registry.inner.lock();
         let scope = state.labels.intern(registry.scope.clone());
@@ -94,12 +99,13 @@ impl Members {
         state.check(definition)?;
         let family = state.families.get(&definition.name);
         if let Some(found) = family.and_then(|family| family.dynamic.get(&Key::of(&scope))) {
-            if *found.keys == *keys {
+            let is_same = |nth| found.encoding(nth) == Encoding::nth(options.encodings, nth);
+            if *found.keys == *keys && (0..keys.len()).all(is_same) {
                 found.warn_of_other_options(options);
                 return Ok(found.clone());
             }
-            let existing = format!("{definition} with labels {:?}", found.keys);
-            let refused = format!("{definition} with labels {keys:?}");
+            let existing = describe(definition, &found.keys, found.encodings);
+            let refused = describe(definition, &owned(keys), options.encodings);
             return Err(Error::Conflict { existing, refused });
         }
         let allotted = Allotted::new(&mut slots, definition, 1)?;
@@ -171,6 +177,7 @@ impl Members {
             table: Table::new(),
             definition: definition.clone(),
             keys,
+            encodings: options.encodings,
             scope,
             scale: DurationScale::of(&definition),
             limit: options.limit.unwrap_or(DEFAULT_FAMILY_LIMIT),
@@ -190,6 +197,13 @@ impl Members {
             is_pinned: AtomicBool::new(false),
             refused: false,
         }
+    }
+}
+
+fn describe(definition: &Definition, keys: &[String], encodings: &[Encoding]) -> String {
+    match encodings {
+        [] => format!("{definition} with labels {keys:?}"),
+        _ => format!("{definition} with labels {keys:?} of the types {encodings:?}"),
     }
 }
 

@@ -3,7 +3,7 @@
 //! A member leaves the lookup table at once, and its series then [ends](crate::registry::end) like any other. An update that has
 //! already found the member is in the next cut, and so in the series' final value.
 
-use super::key::is_key;
+use super::key::{Packed, is_key};
 use super::{Members, Tenant, hash_of};
 use crate::registry::end::Removed;
 use crate::registry::held::Flag;
@@ -15,7 +15,7 @@ use std::sync::atomic::Ordering;
 
 impl Members {
     /// Removes the member of `values`. Returns `false` if there is none.
-    pub(crate) fn remove(&self, values: &[&str]) -> bool {
+    pub(crate) fn remove(&self, values: &[Packed<'_>]) -> bool {
         let Some(registry) = self.home.registry.upgrade() else { return false };
         registry.unregister(|tables, removed| {
             self.take(values).map(|tenant| tenant.end(tables, removed)).is_some()
@@ -74,8 +74,11 @@ impl Members {
     pub(in crate::registry) fn dismiss(&self, life: &Arc<Life>) {
         for labels in life.labels().filter(|all| self.scope.iter().all(|it| all.contains(it))) {
             let value = |key: &String| labels.get(key).unwrap_or_default();
-            let values: Vec<&str> = self.keys.iter().map(value).collect();
-            if self.scope.len() + self.own_labels(&values).len() == labels.len() {
+            let texts: Vec<&str> = self.keys.iter().map(value).collect();
+            let values = texts.iter().enumerate().map(|(nth, text)| self.encoding(nth).parse(text));
+            if self.scope.len() + self.own_labels(&texts).len() == labels.len()
+                && let Some(values) = values.collect::<Option<Vec<_>>>()
+            {
                 self.take(&values);
             }
         }
@@ -88,7 +91,7 @@ impl Members {
         std::sync::atomic::fence(Ordering::Release);
     }
 
-    fn take(&self, values: &[&str]) -> Option<Tenant> {
+    fn take(&self, values: &[Packed<'_>]) -> Option<Tenant> {
         let mut tenants = self.lock();
         let member = self.table.find(hash_of(values), |member| is_key(&member.key, values))?;
         self.is_full.store(false, Ordering::Relaxed);

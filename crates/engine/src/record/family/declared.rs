@@ -1,0 +1,154 @@
+//! The declaration of a family with run-time labels, which is registered on first use.
+
+use super::Metric;
+use crate::Error;
+use crate::record::handle::HandleSlot;
+use crate::record::ignored::{IgnoredSetters, Setter};
+use crate::registry::members::encoding::Encoding;
+use crate::registry::members::{Members, Options};
+use crate::registry::{Definition, HeldSlot, Kind, Registry};
+use once_cell::race::OnceBox;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::{fmt, mem};
+use tachometer_kernel::sync::held::Busy;
+
+/// What [`Family`](crate::Family) and [`TypedFamily`](crate::TypedFamily) share. `K` is the array of label names.
+pub(super) struct Declared<K> {
+    members: OnceBox<Arc<Members>>,
+    /// Where an ignored setter moves `members`, so that the next use takes the slow path and logs a warning.
+    parked: OnceBox<Arc<Members>>,
+    /// Whether `members` is set. A `const fn` cannot ask the cell.
+    is_bound: AtomicBool,
+    ignored: IgnoredSetters,
+    name: &'static str,
+    help: &'static str,
+    keys: K,
+    kind: Kind,
+    pub(super) options: Options,
+}
+
+impl<K: AsRef<[&'static str]>> Declared<K> {
+    pub(super) const fn new(
+        kind: Kind,
+        name: &'static str,
+        help: &'static str,
+        keys: K,
+        encodings: &'static [Encoding],
+    ) -> Self {
+        Declared {
+            members: OnceBox::new(),
+            parked: OnceBox::new(),
+            is_bound: AtomicBool::new(false),
+            ignored: IgnoredSetters::NONE,
+            name,
+            help,
+            keys,
+            kind,
+            options: Options { encodings, ..Options::DEFAULT },
+        }
+    }
+
+    /// A family that is registered already. `keys` are placeholders.
+    pub(super) fn from_members(members: Arc<Members>, keys: K) -> Self {
+        let mut family = Self::new(members.definition().kind, "", "", keys, &[]);
+        family.is_bound = AtomicBool::new(true);
+        // The cell is fresh: this cannot fail.
+        let _ = family.members.set(Box::new(members));
+        family
+    }
+
+    /// Whether `setter` can still take effect. If not, the family's next use logs a warning.
+    #[track_caller]
+    pub(super) const fn accepts(&mut self, setter: Setter) -> bool {
+        if mem::replace(&mut self.is_bound, AtomicBool::new(false)).into_inner() {
+            let members = mem::replace(&mut self.members, OnceBox::new());
+            // A `const fn` cannot drop. The cell is empty unless an earlier setter was ignored and logged.
+            mem::forget(mem::replace(&mut self.parked, members));
+        } else if self.ignored.is_empty() {
+            return true;
+        }
+        self.ignored.add(setter);
+        false
+    }
+
+    pub(super) fn register(&self) -> Result<(), Error> {
+        // A family that came from a registry or from `clone` has no name of its own.
+        if !self.name.is_empty() || self.registered().is_none() {
+            let (registry, definition) = (Registry::global(), self.definition());
+            Members::register(registry, Vec::new(), &definition, self.keys.as_ref(), self.options)?;
+        }
+        self.members();
+        Ok(())
+    }
+
+    fn definition(&self) -> Definition {
+        self.options.definition(Registry::global(), self.kind, self.name, self.help)
+    }
+
+    #[inline(always)]
+    pub(super) fn members(&self) -> &Arc<Members> {
+        match self.members.get() {
+            Some(members) => members,
+            None => self.bind(),
+        }
+    }
+
+    fn registered(&self) -> Option<&Arc<Members>> {
+        self.members.get().or_else(|| self.parked.get())
+    }
+
+    /// The members, for a record. `None` if the family is not registered and the thread is already inside the engine, as it is when a
+    /// global allocator records during a registration.
+    #[inline(always)]
+    pub(super) fn members_for_record(&self) -> Option<&Members> {
+        self.members.get().or_else(|| self.bind_for_record()).map(|members| &**members)
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn bind_for_record(&self) -> Option<&Arc<Members>> {
+        Busy::begin().map(|_busy| self.bind()).or_else(|| self.registered())
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn bind(&self) -> &Arc<Members> {
+        self.members.get_or_init(|| {
+            // Relaxed: read only with exclusive access.
+            self.is_bound.store(true, Ordering::Relaxed);
+            Box::new(match self.parked.get() {
+                Some(members) => {
+                    self.ignored.warn(members.name());
+                    members.clone()
+                }
+                None => {
+                    Members::register_static(&self.definition(), self.keys.as_ref(), self.options)
+                }
+            })
+        })
+    }
+
+    /// A handle for the slot that `join` returns. Inside the engine, where `join` would wait for this thread's own locks, a handle
+    /// for the overflow series.
+    pub(super) fn handle_from<M: Metric>(
+        &self,
+        join: impl FnOnce(&Members) -> Option<HeldSlot>,
+    ) -> M {
+        M::handle(match (Busy::begin(), self.registered()) {
+            (Some(_busy), _) => {
+                let held = join(self.members());
+                self.members().settle();
+                held.map_or_else(|| HandleSlot::discarding(M::KIND), HandleSlot::bound)
+            }
+            (None, Some(members)) if !members.has_ended() => {
+                HandleSlot::bound(members.overflow().clone())
+            }
+            (None, _) => HandleSlot::discarding(M::KIND),
+        })
+    }
+
+    pub(super) fn debug(&self, name: &str, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct(name).field("name", &self.name).field("keys", &self.keys.as_ref()).finish()
+    }
+}

@@ -1,0 +1,203 @@
+//! Updates of a series that is found by its label values.
+
+use super::Metric;
+use super::label_set::LabelSet;
+use crate::registry::Kind;
+use crate::registry::members::key::Packed;
+use crate::registry::members::{Members, Reservation};
+use crate::{Counter, Gauge, Histogram, UpDownCounter};
+use std::fmt;
+use std::marker::PhantomData;
+use std::time::Duration;
+use tachometer_kernel::record::{Access, Entry, GaugeChange, Traced, Update};
+use tachometer_kernel::sync::held::Busy;
+
+/// A series of a [`Family`](crate::Family) or a [`TypedFamily`](crate::TypedFamily), identified by its label values. The lookup
+/// happens when the series is updated.
+#[derive(Clone, Copy)]
+#[must_use = "the series is not looked up until a value is recorded"]
+pub struct Lookup<'a, M: Metric, const N: usize> {
+    /// `None` discards the update.
+    members: Option<&'a Members>,
+    /// Plain data, so no code of the application runs during the lookup.
+    labels: LabelSet<'a, N>,
+    metric: PhantomData<fn() -> M>,
+}
+
+impl<M: Metric, const N: usize> fmt::Debug for Lookup<'_, M, N> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (family, values) = (self.members.map_or("", Members::name), &self.labels.values);
+        f.debug_struct("Lookup").field("family", &family).field("values", values).finish()
+    }
+}
+
+impl<'a, M: Metric, const N: usize> Lookup<'a, M, N> {
+    #[inline(always)]
+    pub(super) fn new(members: Option<&'a Members>, labels: LabelSet<'a, N>) -> Self {
+        Lookup { members, labels, metric: PhantomData }
+    }
+
+    #[inline(always)]
+    fn apply(self, update: impl Fn(u32) -> Update) {
+        if let Some(members) = self.members {
+            self.apply_to(members, Reservation::NONE, update);
+        }
+    }
+
+    #[inline(always)]
+    fn apply_to(self, members: &Members, reserved: Reservation, update: impl Fn(u32) -> Update) {
+        let LabelSet { hash, values } = self.labels;
+        if let Some(entry) = Entry::try_enter()
+            && let Some(member) = members.get(&entry, hash, &values)
+            && entry.try_apply(update(member.lease.peek(&entry)))
+        {
+            if M::KIND == Kind::Gauge {
+                member.touch();
+            }
+            return;
+        }
+        // Only these copies have their address taken, so the fast path can keep the originals in registers.
+        let (values, update) = (values, update);
+        apply_slowly(members, hash, &values, reserved, &update);
+    }
+}
+
+/// Updates the series of `values` by the general path, and creates it if necessary.
+#[cold]
+#[inline(never)]
+fn apply_slowly(
+    members: &Members,
+    hash: u64,
+    values: &[Packed<'_>],
+    reserved: Reservation,
+    update: &dyn Fn(u32) -> Update,
+) {
+    let access = Access::enter();
+    if reserved.is_made()
+        && members.get(&access, hash, values).is_none()
+        && !members.may_create(reserved)
+    {
+        return;
+    }
+    if let Some(slot) = members.claim(&access, hash, values) {
+        return access.apply(update(slot));
+    }
+    if members.has_ended() {
+        return;
+    }
+    let Some(_busy) = Busy::begin() else {
+        // As in `bind_for_record`.
+        return access.apply(update(members.overflow().slot() as u32));
+    };
+    drop(access);
+    let Some(held) = members.resolve(values) else { return };
+    Access::enter().apply(update(held.slot() as u32));
+    members.settle();
+}
+
+impl<const N: usize> Lookup<'_, Counter, N> {
+    /// Adds one.
+    #[inline(always)]
+    pub fn inc(self) {
+        self.add(1);
+    }
+
+    /// Adds `n`.
+    #[inline(always)]
+    pub fn add(self, n: u64) {
+        self.apply(move |slot| Update::Add { slot, n });
+    }
+}
+
+impl<const N: usize> Lookup<'_, UpDownCounter, N> {
+    /// Adds one.
+    #[inline(always)]
+    pub fn inc(self) {
+        self.add(1);
+    }
+
+    /// Subtracts one.
+    #[inline(always)]
+    pub fn dec(self) {
+        self.add(-1);
+    }
+
+    /// Adds `n`, which may be negative.
+    #[inline(always)]
+    pub fn add(self, n: i64) {
+        self.apply(move |slot| Update::Add { slot, n: n as u64 });
+    }
+}
+
+impl<const N: usize> Lookup<'_, Histogram, N> {
+    /// Records `value`, in the histogram's recorded unit.
+    #[inline(always)]
+    pub fn record(self, value: u64) {
+        self.record_n(value, 1);
+    }
+
+    /// Records `value` `n` times.
+    #[inline(always)]
+    pub fn record_n(self, value: u64, n: u64) {
+        self.apply(move |slot| Update::Record { slot, value, n });
+    }
+
+    /// Records `value` with an exemplar; see [`Histogram::record_with_exemplar`].
+    pub fn record_with_exemplar(self, value: u64, trace_id: [u8; 16], span_id: [u8; 8]) {
+        let traced = Traced::new(value, trace_id, span_id);
+        self.apply(move |slot| Update::Traced { slot, traced });
+    }
+
+    /// Records a duration; see [`Histogram::record_duration`].
+    #[inline(always)]
+    pub fn record_duration(self, duration: Duration) {
+        self.record_reserved(duration, Reservation::NONE);
+    }
+
+    /// Creates the series for a duration that is recorded later.
+    #[inline]
+    pub(crate) fn reserve(&self) -> Reservation {
+        let LabelSet { hash, values } = &self.labels;
+        self.members.map_or(Reservation::NONE, |members| members.reserve(*hash, values))
+    }
+
+    /// Records a duration, unless the series was removed after it was `reserved`.
+    #[inline(always)]
+    pub(crate) fn record_reserved(self, duration: Duration, reserved: Reservation) {
+        let Some(members) = self.members else { return };
+        let (offset, value) = (members.scale.slot(0), members.scale.value(duration));
+        self.apply_to(members, reserved, move |slot| Update::Record {
+            slot: slot + offset,
+            value,
+            n: 1,
+        });
+    }
+}
+
+/// Records a duration in a series of a family, with the IDs of a trace and a span as its exemplar.
+pub fn record_duration_with_exemplar<const N: usize>(
+    series: Lookup<'_, Histogram, N>,
+    duration: Duration,
+    (trace, span): ([u8; 16], [u8; 8]),
+) {
+    let Some(members) = series.members else { return };
+    let traced = Traced::new(members.scale.value(duration), trace, span);
+    series.apply_to(members, Reservation::NONE, |slot| Update::Traced {
+        slot: members.scale.slot(slot),
+        traced,
+    });
+}
+
+impl<const N: usize> Lookup<'_, Gauge, N> {
+    /// Sets the value.
+    #[inline(always)]
+    pub fn set(self, value: f64) {
+        self.apply(move |slot| Update::Gauge { slot, change: GaugeChange::Set(value.to_bits()) });
+    }
+
+    /// Adds `value`, which may be negative.
+    #[inline]
+    pub fn add(self, value: f64) {
+        self.apply(move |slot| Update::Gauge { slot, change: GaugeChange::Add(value) });
+    }
+}

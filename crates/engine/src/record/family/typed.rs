@@ -1,0 +1,159 @@
+//! Families whose labels are integers, booleans, enums and strings.
+
+use super::Metric;
+use super::declared::Declared;
+use super::typed_labels::{Target, TypedLabels};
+use crate::record::ignored::Setter;
+use crate::registry::members::Members;
+use crate::registry::{Buckets, Precision};
+use crate::{Error, Unit};
+use std::fmt;
+use std::marker::PhantomData;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// A family whose labels have the types `L`: one [`LabelValue`](crate::LabelValue), or a tuple of up to six.
+///
+/// A value is formatted only when its series is created. In all other respects this is a [`Family`](crate::Family), with the same
+/// limit, overflow series and expiry.
+///
+/// ```
+/// use tachometer::{Counter, TypedFamily};
+/// tachometer::labels! { enum Kind("kind") { Vote = "vote", Append = "append" } }
+/// static SENT: TypedFamily<Counter, (u64, Kind)> =
+///     TypedFamily::new("sent_total", "Messages by peer and kind.", ["peer", "kind"]);
+/// SENT.at((2, Kind::Vote)).inc();
+///
+/// static READS: TypedFamily<Counter, (&str, bool)> =
+///     TypedFamily::new("reads_total", "Reads by table.", ["table", "cached"]);
+/// let table = String::from("orders");
+/// READS.at((&table, true)).inc();
+/// ```
+///
+/// Values of the wrong type, or in the wrong order, do not compile:
+///
+/// ```compile_fail,E0308
+/// # use tachometer::{Counter, TypedFamily};
+/// static SENT: TypedFamily<Counter, (u64, bool)> = TypedFamily::new("sent_total", "Messages.", ["peer", "ok"]);
+/// SENT.at((true, 2)).inc();
+/// ```
+pub struct TypedFamily<M: Metric, L: TypedLabels> {
+    declared: Declared<L::Names<'static>>,
+    metric: PhantomData<fn() -> M>,
+}
+
+impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
+    /// Creates a family for use in a `static`. It registers itself in [`Registry::global`](crate::Registry::global) on first use.
+    /// `keys` has the name of each label.
+    pub const fn new(name: &'static str, help: &'static str, keys: L::Names<'static>) -> Self {
+        let declared = Declared::new(M::KIND, name, help, keys, L::ENCODINGS);
+        TypedFamily { declared, metric: PhantomData }
+    }
+
+    pub(crate) fn from_members(members: Arc<Members>) -> Self {
+        let declared = Declared::from_members(members, Default::default());
+        TypedFamily { declared, metric: PhantomData }
+    }
+
+    /// Sets the unit; see [`Family::unit`](crate::Family::unit).
+    #[track_caller]
+    pub const fn unit(mut self, unit: Unit) -> Self {
+        if self.declared.accepts(Setter::Unit) {
+            self.declared.options.unit = unit;
+        }
+        self
+    }
+
+    /// Sets the precision of the family's histograms; see [`Family::precision`](crate::Family::precision).
+    #[track_caller]
+    pub const fn precision(mut self, precision: Precision) -> Self {
+        if self.declared.accepts(Setter::Precision) {
+            self.declared.options.precision = Some(precision);
+        }
+        self
+    }
+
+    /// Sets the histogram bucket bounds; see [`Family::buckets`](crate::Family::buckets).
+    #[track_caller]
+    pub const fn buckets(mut self, buckets: Buckets) -> Self {
+        if self.declared.accepts(Setter::Buckets) {
+            self.declared.options.buckets = buckets;
+        }
+        self
+    }
+
+    /// Sets the maximum number of series; see [`Family::limit`](crate::Family::limit).
+    #[track_caller]
+    pub const fn limit(mut self, series: usize) -> Self {
+        if self.declared.accepts(Setter::Limit) {
+            self.declared.options.limit = Some(series);
+        }
+        self
+    }
+
+    /// Removes series that have been idle for the given time; see [`Family::expire_after`](crate::Family::expire_after).
+    #[track_caller]
+    pub const fn expire_after(mut self, idle: Duration) -> Self {
+        if self.declared.accepts(Setter::ExpireAfter) {
+            self.declared.options.expire_after = Some(idle);
+        }
+        self
+    }
+
+    /// Registers a `static` family immediately.
+    ///
+    /// # Errors
+    /// Returns an error if the name is invalid, or is already registered with a different definition or with labels of other types.
+    pub fn register(&self) -> Result<(), Error> {
+        self.declared.register()
+    }
+
+    /// Selects the series with the label values `values`, for an immediate update. Returns a [`Lookup`](crate::Lookup).
+    #[inline(always)]
+    pub fn at<'a>(&'a self, values: L::Values<'a>) -> L::Lookup<'a, M> {
+        L::lookup::<M>(Target(self.declared.members_for_record()), values)
+    }
+
+    /// Returns an owned handle to a series. The series does not expire while a handle exists.
+    pub fn handle(&self, values: L::Values<'_>) -> M {
+        L::with_packed(values, |values| self.declared.handle_from(|members| members.handle(values)))
+    }
+
+    /// Returns a handle that owns a series; see [`Family::member`](crate::Family::member).
+    pub fn member(&self, values: L::Values<'_>) -> M {
+        L::with_packed(values, |values| self.declared.handle_from(|members| members.own(values)))
+    }
+
+    /// Removes all series whose label `label` is exported as `value`; see [`Family::forget`](crate::Family::forget).
+    pub fn forget(&self, label: &str, value: &str) {
+        self.declared.members().forget(label, value);
+    }
+
+    /// Removes a series, and returns whether it existed; see [`Family::remove`](crate::Family::remove).
+    pub fn remove(&self, values: L::Values<'_>) -> bool {
+        L::with_packed(values, |values| self.declared.members().remove(values))
+    }
+
+    /// Removes every series except the overflow series. The family stays registered.
+    pub fn clear(&self) {
+        self.declared.members().clear();
+    }
+
+    /// Unregisters the family and all of its series; see [`Family::unregister`](crate::Family::unregister).
+    pub fn unregister(&self) {
+        self.declared.members().unregister();
+    }
+}
+
+impl<M: Metric, L: TypedLabels> Clone for TypedFamily<M, L> {
+    /// Returns another handle to the same family. Registers a `static` first if necessary.
+    fn clone(&self) -> Self {
+        Self::from_members(self.declared.members().clone())
+    }
+}
+
+impl<M: Metric, L: TypedLabels> fmt::Debug for TypedFamily<M, L> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.declared.debug("TypedFamily", f)
+    }
+}

@@ -1,0 +1,72 @@
+//! Converts between the text of a label value and its form in a [key](super::key). Updates of existing series do not need this.
+
+use super::key::Packed;
+use crate::Error;
+use crate::limits::MAX_LABEL_VALUE_BYTES;
+use std::borrow::Cow;
+use std::collections::BTreeSet;
+
+/// How the values of one label are stored in keys.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Encoding {
+    /// As they are.
+    Text,
+    /// As a `u64`.
+    Unsigned,
+    /// As the bits of an `i64`.
+    Signed,
+    /// As an index into these texts.
+    OneOf(&'static [&'static str]),
+}
+
+impl Encoding {
+    /// The encoding of the label at `nth`. A family of strings has no `encodings`.
+    pub(super) fn nth(encodings: &[Encoding], nth: usize) -> Encoding {
+        encodings.get(nth).copied().unwrap_or(Encoding::Text)
+    }
+
+    /// Checks that different values of the label `key` have different texts.
+    pub(super) fn check(self, key: &str) -> Result<(), Error> {
+        let Encoding::OneOf(texts) = self else { return Ok(()) };
+        let mut seen = BTreeSet::new();
+        match texts.iter().find(|text| !seen.insert(**text)) {
+            Some(text) => Err(Error::InvalidSetting {
+                setting: "labels",
+                reason: format!(
+                    "two variants of the label {key:?} are called {text:?}; rename one of them"
+                ),
+            }),
+            None => Ok(()),
+        }
+    }
+
+    /// Whether a series can have `value`.
+    pub(super) fn admits(self, value: Packed<'_>) -> bool {
+        let text = match self {
+            Encoding::OneOf(texts) => texts.get(value.as_number() as usize).copied(),
+            _ => Some(value.as_text()),
+        };
+        text.is_some_and(|text| text.len() <= MAX_LABEL_VALUE_BYTES)
+    }
+
+    /// The text of a value that it [admits](Encoding::admits).
+    pub(super) fn format(self, value: Packed<'_>) -> Cow<'_, str> {
+        match self {
+            Encoding::Text => value.as_text().into(),
+            Encoding::Unsigned => value.as_number().to_string().into(),
+            Encoding::Signed => value.as_number().cast_signed().to_string().into(),
+            Encoding::OneOf(texts) => texts[value.as_number() as usize].into(),
+        }
+    }
+
+    /// The value that is [formatted](Encoding::format) as `text`, if there is one.
+    pub(super) fn parse(self, text: &str) -> Option<Packed<'_>> {
+        let number = match self {
+            Encoding::Text => return Some(Packed::text(text)),
+            Encoding::Unsigned => text.parse().ok()?,
+            Encoding::Signed => text.parse::<i64>().ok()?.cast_unsigned(),
+            Encoding::OneOf(texts) => texts.iter().position(|known| *known == text)? as u64,
+        };
+        Some(Packed::number(number)).filter(|value| self.format(*value) == text)
+    }
+}

@@ -1,0 +1,182 @@
+//! Families with typed labels, and label sets that are hashed once.
+
+use std::time::Duration;
+use tachometer::{
+    Counter, Engine, Error, Family, Gauge, Histogram, LabelEnum, LabelSet, ManualClock, Registry,
+    TypedFamily, TypedLabels, Unit, bundle, group, labels,
+};
+use test_support::counting::allocations;
+use test_support::{by_hand, by_hand_with, own_process, page_of};
+
+labels! { enum Kind("kind") { Vote = "vote", Append = "append" } }
+
+#[derive(Clone, Copy)]
+enum Existing {
+    Low = 7,
+    High = 3,
+}
+labels! { impl Existing("level") { High = "high", Low = "low" } }
+
+fn counters<L: TypedLabels>(registry: &Registry, keys: L::Names<'_>) -> TypedFamily<Counter, L> {
+    registry.metric("sent_total", "Messages.").typed_family(keys).unwrap()
+}
+
+fn lines(engine: &Engine) -> Vec<String> {
+    page_of(engine).lines().filter(|line| !line.starts_with('#')).map(str::to_owned).collect()
+}
+
+#[test]
+fn each_type_is_exported_as_its_text() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    type All = (u64, i8, bool, Kind, Existing, &'static str);
+    let sent = counters::<All>(&registry, ["a", "b", "c", "d", "e", "f"]);
+    let long = String::from("a value of more than 15 bytes");
+    for _ in 0..2 {
+        sent.at((u64::MAX, i8::MIN, true, Kind::Append, Existing::Low, &long)).inc();
+        sent.at((0, 5, false, Kind::Vote, Existing::High, "")).add(10);
+    }
+    assert_eq!(
+        lines(&engine),
+        [
+            r#"sent_total{a="0",b="5",c="false",d="vote",e="high"} 20"#,
+            r#"sent_total{a="18446744073709551615",b="-128",c="true",d="append",e="low",f="a value of more than 15 bytes"} 2"#,
+        ]
+    );
+}
+
+#[test]
+fn updating_an_existing_series_does_not_allocate() {
+    own_process(|| {
+        static LATENCY: TypedFamily<Histogram, (u64, Kind, &str)> =
+            TypedFamily::new("latency_seconds", "Latency.", ["peer", "kind", "zone"])
+                .unit(Unit::Nanoseconds);
+        let engine = by_hand(Registry::global());
+        drop(LATENCY.handle((2, Kind::Vote, "north")));
+        tachometer::prepare_thread().unwrap();
+        for _ in 0..2 {
+            let series = || LATENCY.at((2, Kind::Vote, "north"));
+            let record = || {
+                series().record(5);
+                series().time(|| ());
+                let _group = group();
+                series().record(7);
+            };
+            assert_eq!(allocations(record), 0);
+            engine.refresh();
+        }
+        assert_eq!(engine.refresh().histogram("latency_seconds").unwrap().count(), 6);
+    });
+}
+
+#[test]
+fn series_are_removed_by_value_by_text_and_by_expiry() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    let engine = by_hand_with(&registry, &clock);
+    let metric = registry.metric("sent_total", "Messages.").expire_after(Duration::from_secs(60));
+    let sent: TypedFamily<Counter, (i32, Kind)> = metric.typed_family(["peer", "kind"]).unwrap();
+    let settle = || {
+        (0..5).for_each(|_| drop(engine.refresh()));
+        lines(&engine)
+    };
+    for values in [(-1, Kind::Vote), (1, Kind::Vote), (2, Kind::Append), (3, Kind::Vote)] {
+        sent.at(values).inc();
+    }
+    drop(sent.member((4, Kind::Vote)));
+    assert!(sent.remove((3, Kind::Vote)) && !sent.remove((1, Kind::Append)));
+    for (label, value) in [("peer", "-1"), ("kind", "append"), ("peer", "+1"), ("kind", "0")] {
+        sent.forget(label, value);
+    }
+    assert_eq!(settle(), [r#"sent_total{kind="vote",peer="1"} 1"#]);
+    clock.advance(Duration::from_secs(61));
+    assert_eq!(settle(), [""; 0]);
+}
+
+#[test]
+fn a_series_that_was_registered_by_its_text_is_shared_until_it_ends() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let plain = registry.metric("sent_total", "Messages.").label("peer", "7").counter().unwrap();
+    let sent = counters::<u16>(&registry, ["peer"]);
+    plain.inc();
+    sent.at(7).add(2);
+    assert_eq!(lines(&engine), [r#"sent_total{peer="7"} 3"#]);
+    plain.unregister();
+    engine.refresh();
+    sent.at(7).add(4);
+    assert_eq!(lines(&engine), [r#"sent_total{peer="7"} 4"#]);
+}
+
+#[derive(Clone, Copy)]
+struct Index<const DISTINCT: bool>(usize);
+
+impl<const DISTINCT: bool> LabelEnum for Index<DISTINCT> {
+    const NAME: &'static str = "index";
+    const VALUES: &'static [&'static str] = &["a", if DISTINCT { "b" } else { "a" }];
+    const ALL: &'static [Self] = &[Index(0), Index(1)];
+    fn index(self) -> usize {
+        self.0
+    }
+}
+
+#[test]
+fn values_without_room_or_without_a_text_go_to_the_overflow_series() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let metric = registry.metric("sent_total", "Messages.").limit(1);
+    let sent: TypedFamily<Counter, Index<true>> = metric.typed_family(["index"]).unwrap();
+    [(2, 1), (1, 2), (0, 4)].into_iter().for_each(|(index, n)| sent.at(Index(index)).add(n));
+    assert_eq!(lines(&engine), [r#"sent_total{index="b"} 2"#, r#"sent_total{overflow="true"} 5"#]);
+}
+
+#[test]
+fn ambiguous_or_conflicting_types_are_refused() {
+    let registry = Registry::new();
+    let metric = || registry.metric("sent_total", "Messages.");
+    let error = metric().typed_family::<Counter, Index<false>>(["peer"]).unwrap_err();
+    assert!(error.to_string().contains(r#"two variants of the label "peer" are called "a""#));
+
+    counters::<u64>(&registry, ["peer"]).at(1).inc();
+    counters::<u8>(&registry, ["peer"]).at(1).inc();
+    let signed = metric().typed_family::<Counter, i64>(["peer"]);
+    assert!(matches!(signed, Err(Error::Conflict { .. })));
+    assert!(matches!(metric().family::<Counter, 1>(["peer"]), Err(Error::Conflict { .. })));
+    assert_eq!(lines(&by_hand(&registry)), [r#"sent_total{peer="1"} 2"#]);
+}
+
+#[test]
+fn a_bundle_can_have_a_typed_family() {
+    bundle! {
+        struct Peers("peer_") {
+            /// Entries that a peer lacks.
+            lag: TypedFamily<Gauge, (u64, bool)> = "lag", keys(["peer", "voter"]);
+        }
+    }
+    let registry = Registry::new();
+    let (engine, peers) = (by_hand(&registry), Peers::register(&registry).unwrap());
+    peers.lag.at((1, true)).set(3.0);
+    peers.lag.at((2, false)).set(4.0);
+    peers.forget("voter", "false");
+    (0..5).for_each(|_| drop(engine.refresh()));
+    assert_eq!(lines(&engine), [r#"peer_lag{peer="1",voter="true"} 3"#]);
+}
+
+#[test]
+fn a_label_set_selects_the_same_series_as_its_values() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let [sent, lost] = ["sent_total", "lost_total"].map(|name| -> Family<Counter, 2> {
+        registry.metric(name, "Messages.").family(["peer", "kind"]).unwrap()
+    });
+    for len in 1..40 {
+        let peer = "p".repeat(len);
+        let labels = LabelSet::new([&peer, "vote"]);
+        sent.at([&peer, "vote"]).inc();
+        sent.at_set(&labels).add(2);
+        lost.at_set(&labels).add(4);
+        lost.handle([&peer, "vote"]).add(8);
+        let (now, labels) = (engine.refresh(), [("peer", &*peer), ("kind", "vote")]);
+        let totals = ["sent_total", "lost_total"].map(|name| now.counter_with(name, &labels));
+        assert_eq!(totals, [Ok(3), Ok(12)]);
+    }
+}
