@@ -6,7 +6,7 @@ use crate::limits::{MANY_HISTOGRAMS, MAX_HISTOGRAMS};
 use crate::shard::{Shard, Shards};
 use crate::shared::{Guests, Shared, Statistic};
 use crate::sizes;
-use crate::storage::layout::{Extent, JOURNAL_BYTES};
+use crate::storage::layout::Extent;
 use crate::sync::{AtomicPtr, AtomicU64, AtomicUsize, Ordering, fence};
 use crossbeam_utils::CachePadded;
 use std::ptr::null_mut;
@@ -17,9 +17,6 @@ const POOL_BYTES: usize = 256 << 10;
 const POOL_BYTES_PER_HISTOGRAM: usize = 512;
 /// The head and the blocks of a histogram whose values span five decades, at the default precision.
 const BUSY_HISTOGRAM_BYTES: usize = 10 << 10;
-/// A thread takes buckets once its journal holds this much for each histogram, which is about what buckets would take. With
-/// [`MANY_HISTOGRAMS`], that is the whole journal.
-const JOURNAL_BYTES_PER_HISTOGRAM: usize = JOURNAL_BYTES.div_ceil(MANY_HISTOGRAMS);
 /// The most that the shared pools have open in advance, unless a thread was prepared explicitly. A later `mlockall` makes it resident.
 const SHARED_POOL_BYTES: usize = 16 << 20;
 
@@ -32,8 +29,6 @@ pub(crate) struct Domain {
     /// The slots that arenas should have open.
     scalars: AtomicUsize,
     histograms: AtomicUsize,
-    /// See [`Domain::journal_bytes`]. Relaxed: any value is correct.
-    journal_bytes: std::sync::atomic::AtomicUsize,
     /// Whether the shared pools must have room for every bucket of every histogram.
     pub(crate) opens_worst_case: AtomicBool,
     /// Whether any thread has made an update.
@@ -51,7 +46,6 @@ macro_rules! empty_domain {
             shared: AtomicPtr::new(null_mut()),
             scalars: AtomicUsize::new(0),
             histograms: AtomicUsize::new(0),
-            journal_bytes: std::sync::atomic::AtomicUsize::new(0),
             opens_worst_case: AtomicBool::new(false),
             has_recorded: AtomicBool::new(false),
             figures: [const { AtomicU8::new(0) }; MAX_HISTOGRAMS],
@@ -146,8 +140,6 @@ impl Domain {
         if !(shared.arena.open_pool(pool) && shared.arena.open_slots(wanted)) {
             return false;
         }
-        let journal_bytes = needed.histograms * JOURNAL_BYTES_PER_HISTOGRAM;
-        self.journal_bytes.store(journal_bytes.min(JOURNAL_BYTES), Ordering::Relaxed);
         if wanted != open {
             shared.gauges.prefault(8 * open.scalars..8 * wanted.scalars);
             // Release: a thread that opens these slots in its shard may also use them in the shared storage.
@@ -157,15 +149,6 @@ impl Domain {
             self.shards.iter().for_each(|shard| open_shard(shard, wanted));
         }
         true
-    }
-
-    /// How much of its journal a thread fills before it takes buckets.
-    pub(crate) fn journal_bytes(&self) -> usize {
-        if cfg!(tachometer_loom) {
-            JOURNAL_BYTES
-        } else {
-            self.journal_bytes.load(Ordering::Relaxed)
-        }
     }
 
     /// The shape of a histogram whose slot is open. The route that leads a thread to the slot also publishes this.

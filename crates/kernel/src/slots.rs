@@ -161,9 +161,7 @@ impl Slots {
             return Err(Full::NoMemory);
         }
         (self.used, self.worst_bytes) = (used, worst_bytes);
-        if self.has_many_histograms() {
-            self.watchers.drain(..).filter_map(|wake| wake.upgrade()).for_each(|wake| wake());
-        }
+        self.wake_watchers();
         Ok(Range { class, slot, len })
     }
 
@@ -171,10 +169,11 @@ impl Slots {
     pub fn prepare_thread(&mut self) -> Result<(), Full> {
         let shared = domain().create_shared().ok_or(Full::NoMemory)?;
         domain().opens_worst_case.store(true, Ordering::Relaxed);
+        self.wake_watchers();
         let is_open = domain().open_slots(shared, self.used, self.worst_bytes);
         if is_open && let Some(shard) = prepare_thread() {
             let histograms = self.used.histograms;
-            shard.prefault(0..self.used.scalars, domain().journal_bytes());
+            shard.prefault(0..self.used.scalars, usize::MAX);
             shard.prefault_pools(histograms, busy_pool_bytes(histograms));
             return Ok(());
         }
@@ -186,12 +185,20 @@ impl Slots {
         }
     }
 
-    /// Whether there are [`MANY_HISTOGRAMS`].
-    pub fn has_many_histograms(&self) -> bool {
-        self.used.histograms >= MANY_HISTOGRAMS
+    /// Whether journals should be read between cuts even while they are quiet, so that a burst does not fill them. That holds with
+    /// [`MANY_HISTOGRAMS`], and with any histogram once a thread was [prepared](Slots::prepare_thread).
+    pub fn needs_polls(&self) -> bool {
+        let is_prepared = domain().opens_worst_case.load(Ordering::Relaxed);
+        self.used.histograms >= if is_prepared { 1 } else { MANY_HISTOGRAMS }
     }
 
-    /// Has `wake` called once, if it still exists, by the first registration after which there are [`MANY_HISTOGRAMS`].
+    fn wake_watchers(&mut self) {
+        if self.needs_polls() {
+            self.watchers.drain(..).filter_map(|wake| wake.upgrade()).for_each(|wake| wake());
+        }
+    }
+
+    /// Has `wake` called once, if it still exists, when the process begins to [need polls](Slots::needs_polls).
     pub fn watch_histograms(&mut self, wake: Weak<dyn Fn() + Send + Sync>) {
         self.watchers.retain(|wake| wake.strong_count() > 0);
         self.watchers.push(wake);

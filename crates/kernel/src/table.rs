@@ -1,7 +1,9 @@
 //! A hash table that updates read without a lock, an allocation or a store: the series of a family by their labels.
 //!
-//! It uses open addressing and is at most half full. Writers take a mutex and release each entry, and each larger array, when it is
-//! complete. Readers are [inside an update](Inside), so what a writer removes is dropped only after a cut has waited for them.
+//! It uses open addressing and is at most a quarter full, because each further probe costs a mispredicted branch and a cache line.
+//!
+//! Writers take a mutex and release each entry, and each larger array, when it is complete.
+//! Readers are [inside an update](Inside), so what a writer removes is dropped only after a cut has waited for them.
 
 use crate::record::Inside;
 use crate::retired::drop_later;
@@ -113,9 +115,9 @@ impl<V: Hashed> Table<V> {
     /// Adds an entry whose key the table does not have.
     pub fn insert(&self, entry: Arc<V>) {
         let mut used = lock(&self.used);
-        if 2 * (*used + 1) > self.array().len() {
+        if 4 * (*used + 1) > self.array().len() {
             *used = self.entries().count();
-            self.rebuild((3 * (*used + 1)).next_power_of_two());
+            self.rebuild((5 * (*used + 1)).next_power_of_two());
         }
         place(self.array(), entry.hash(), Arc::into_raw(entry).cast_mut());
         *used += 1;
@@ -161,7 +163,7 @@ fn place<V>(array: &[AtomicPtr<V>], hash: u64, entry: *mut V) {
     let (before, from) = array.split_at(hash as usize % array.len());
     let empty = from.iter().chain(before).find(|place| place.load(Ordering::Relaxed).is_null());
     let release = order(Site::TablePublish, Ordering::Release);
-    empty.expect("the array is at most half full").store(entry, release);
+    empty.expect("the array is at most a quarter full").store(entry, release);
 }
 
 /// An array that readers may still be using. It does not own its entries.

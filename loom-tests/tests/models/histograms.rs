@@ -30,7 +30,7 @@ fn prefix(process: &Process, series: Series, values: &[Weighted]) -> usize {
         let values = || values[..len].iter().map(|(value, _)| *value);
         let extremes = counts.extremes();
         let found = (Some(!extremes.not_min), Some(extremes.max));
-        assert_eq!(found, (values().min(), values().max()), "wrong extremes");
+        assert_eq!(found, (values().min(), values().max()), "not a prefix: wrong extremes");
     }
     len
 }
@@ -153,5 +153,5 @@ models! {
 canaries! {
     canary_journal_head: JournalHead, RACE, 2, polled(SHORT, false);
     canary_journal_tail: JournalTail, RACE, 2, polled(&[(4, 2), (5, 2)], false);
-    canary_block_publish: BlockPublish, "wrong extremes", 1, shared_block();
+    canary_block_publish: BlockPublish, "not a prefix", 1, shared_block();
 }

@@ -9,6 +9,8 @@ const SHORTEST_POLL: Duration = Duration::from_millis(5);
 const LONGEST_POLL: Duration = Duration::from_millis(100);
 /// Journals are read about when they are this full.
 const TARGET_FILL: f64 = 0.25;
+/// They are read between snapshots if this much of a journal was written in the previous interval.
+const BUSY_FILL: f64 = 0.75;
 
 /// Wakes the aggregator's thread.
 #[derive(Debug, Default)]
@@ -20,7 +22,7 @@ pub(super) struct Alarm {
 #[derive(Debug, Default)]
 struct State {
     is_stopping: bool,
-    /// The process has so many histograms that journals must be read between snapshots.
+    /// Journals must be read between snapshots even while they are quiet.
     polls: bool,
 }
 
@@ -44,6 +46,8 @@ pub(super) struct Sleeper {
     alarm: Arc<Alarm>,
     /// The time between two reads of the journals.
     period: Duration,
+    /// [`Cutter::journals_read`](tachometer_kernel::cut::Cutter::journals_read) when the previous sleep began.
+    journals_read: f64,
     _watcher: Arc<dyn Fn() + Send + Sync>,
 }
 
@@ -57,23 +61,25 @@ impl Sleeper {
             }
         });
         let mut slots = locks::setup();
-        match slots.has_many_histograms() {
+        match slots.needs_polls() {
             true => watcher(),
             false => slots.watch_histograms(Arc::downgrade(&watcher)),
         }
-        Sleeper { alarm, period: SHORTEST_POLL, _watcher: watcher }
+        Sleeper { alarm, period: SHORTEST_POLL, journals_read: 0.0, _watcher: watcher }
     }
 
     /// Sleeps until `due`, or for ever if that is `None`. Returns `true` if the engine is stopping.
     pub(super) fn sleep_until(&mut self, due: Option<Instant>) -> bool {
         const LONG: Duration = Duration::from_secs(86_400);
+        let before = std::mem::replace(&mut self.journals_read, locks::cutter().journals_read());
+        let is_busy = self.journals_read - before >= BUSY_FILL;
         loop {
             let left = due.map_or(LONG, |due| due.saturating_duration_since(Instant::now()));
             let state = self.alarm.lock();
             if state.is_stopping || left.is_zero() {
                 return state.is_stopping;
             }
-            let polls = state.polls && self.period < left;
+            let polls = (state.polls || is_busy) && self.period < left;
             drop(self.alarm.changed.wait_timeout(state, if polls { self.period } else { left }));
             if polls {
                 let _working = Working::begin(Work::Cuts);

@@ -161,7 +161,7 @@ impl SeriesMap {
     }
 
     /// Returns the series of `values`, if it exists. This takes no lock.
-    #[inline]
+    #[inline(always)]
     pub fn get(&self, values: &[impl AsRef<str>]) -> Option<Arc<Series>> {
         // A lookup of a fixed number of values keeps them in registers.
         match values {

@@ -3,8 +3,8 @@
 //! A histogram's head has its extremes, and a directory with one entry for each position of a value's highest bit. An entry has the sum
 //! of its values and the *layout* of its *block* of counts, so the fast path is the same for every precision.
 //!
-//! A thread's own counts have 32 bits, so that more of them fit in the CPU's caches. A count never wraps or moves: a value that does
-//! not fit is refused, and goes to a shared bank, whose counts have 64 bits. So a cut that peeks never sees a count fall.
+//! A thread's own counts have 32 bits, so that more of them fit in the CPU's caches. A count never wraps or moves: from 2³¹ on, it
+//! refuses values. They go to a shared bank, whose counts have 64 bits. So a cut that peeks never sees a count fall.
 
 use super::Read;
 use super::pool::{MAX, MIN, Pool, acquire, follow, publish};
@@ -22,7 +22,7 @@ const SUM: usize = 8;
 
 /// Where the counts of a block are, or zero if there is no block.
 ///
-/// The low six bits are the width of a bucket, as a power of two. From bit 8 on follows the link at which the block would begin if its
+/// The low six bits are the width of a bucket, as a power of two. From bit 8 on follows the offset at which the block would begin if its
 /// buckets began at the value zero.
 #[derive(Clone, Copy, Debug)]
 struct Layout(u64);
@@ -39,7 +39,7 @@ impl Layout {
     /// The offset in the bank of count number `index`, if counts have `bytes` each.
     #[inline(always)]
     fn offset(self, index: u64, bytes: usize) -> usize {
-        EMPTY + (self.0 >> 8) as usize + bytes * index as usize
+        (self.0 >> 8) as usize + bytes * index as usize
     }
 }
 
@@ -72,7 +72,7 @@ pub(crate) fn own_head(bank: Cells, slot: usize) -> Cells {
 pub(crate) fn try_record(bank: Cells, head: Cells, value: u64, n: u64) -> bool {
     let entry = head.at(entry_offset(value));
     let layout = Layout(entry.read_own(LAYOUT));
-    let Ok(n @ 1..) = u32::try_from(n) else { return false };
+    let Ok(n @ 1..=0x8000_0000) = u32::try_from(n) else { return false };
     if layout.0 == 0
         || !bank.try_bump_narrow(layout.offset(value >> layout.shift(), NARROW_BYTES), n)
     {
@@ -125,7 +125,7 @@ fn block_for(
             let indices = indices((value | 1).ilog2(), shift);
             let link = pool.allocate(bytes * (indices.end - indices.start) as usize)?;
             // A pool begins further into its bank than any block is long, so this is positive.
-            let base = link - bytes as u64 * indices.start;
+            let base = EMPTY as u64 + link - bytes as u64 * indices.start;
             publish(word, base << 8 | flag | u64::from(shift))
         }
         layout => layout,

@@ -23,20 +23,22 @@ pub(crate) fn try_append(bank: Cells, slot: usize, value: u64) -> bool {
     if head >= bank.read_own(JOURNAL_END) || value >> (u64::BITS - SLOT_BITS) != 0 {
         return false;
     }
+    // The aggregator had the next line last, so it is not in this CPU's cache.
+    bank.prefetch_for_write::<{ JOURNAL + 64 }>(head as usize);
     bank.store(JOURNAL + head as usize, value << SLOT_BITS | slot as u64);
     bank.word(JOURNAL_HEAD).store(head + 8, order(Site::JournalHead, Ordering::Release));
     true
 }
 
-/// Appends any entry. Returns `false` if the unread entries would then take `capacity` bytes, which is at most the size of the ring.
-pub(crate) fn append(bank: Cells, capacity: usize, slot: usize, value: u64, n: u64) -> bool {
+/// Appends any entry. Returns `false` if the ring is full.
+pub(crate) fn append(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
     let is_short = n == 1 && value >> (u64::BITS - SLOT_BITS) == 0;
     let (short, long) = ([value << SLOT_BITS | slot as u64], [LONG | slot as u64, value, n]);
     let words: &[u64] = if is_short { &short } else { &long };
     let tail = bank.word(JOURNAL_TAIL).load(order(Site::JournalTail, Ordering::Acquire)) as usize;
     let mut head = bank.load(JOURNAL_HEAD) as usize % JOURNAL_BYTES;
-    let unread = (head + JOURNAL_BYTES - tail) % JOURNAL_BYTES;
-    let Some(left) = capacity.checked_sub(unread + 8 * words.len() + 8) else { return false };
+    let free = (tail + JOURNAL_BYTES - head - 8) % JOURNAL_BYTES;
+    let Some(left) = free.checked_sub(8 * words.len()) else { return false };
     for &word in words {
         bank.store(JOURNAL + head, word);
         head = (head + 8) % JOURNAL_BYTES;

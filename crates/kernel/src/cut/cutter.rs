@@ -27,6 +27,10 @@ const MOST_TURNS: u32 = if cfg!(tachometer_loom) { 3 } else { 64 };
 const TORN_TURNS: u32 = 16;
 /// A pool is kept for the next epoch if its blocks had this many values on average.
 const HOT_VALUES: u64 = 64;
+/// A larger pool does not stay in the CPU's cache, so its thread is faster with the journal.
+const CACHED_POOL_BYTES: usize = 64 << 10;
+/// Such a pool is kept only if it had this many values, which would fill the journal sixteen times.
+const SATURATED_VALUES: u64 = 1 << 20;
 
 /// The outcome of a cut.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -72,6 +76,8 @@ pub struct Cutter {
     /// By parity: whether a shared bank could not be drained, and whether that was because of a guest.
     undrained: [Option<bool>; 2],
     retired: Retired,
+    /// The bytes that were read from all journals.
+    journal_bytes: u64,
     /// Ranges that were reset and can be allocated again.
     pub(crate) recycled: Vec<Range>,
 }
@@ -97,6 +103,7 @@ impl Cutter {
             trimmer: Trimmer::new(),
             undrained: [None; 2],
             retired: Retired::new(),
+            journal_bytes: 0,
             recycled: Vec::new(),
         }
     }
@@ -257,7 +264,8 @@ impl Cutter {
         if pool.take_exhausted() {
             pool.arena.open_pool(2 * pool.arena.pool());
         }
-        if values <= HOT_VALUES * blocks {
+        let prefers_journal = pool.used() > CACHED_POOL_BYTES && values < SATURATED_VALUES;
+        if values <= HOT_VALUES * blocks || prefers_journal {
             pool.clear();
         }
         bank.shard.free_bank(bank.index);
@@ -265,6 +273,7 @@ impl Cutter {
 
     fn read_journal(&mut self, bank: Stamped) -> usize {
         let bytes = self.histograms.read_journal(bank.cells());
+        self.journal_bytes += bytes as u64;
         let written = journal::written(bank.cells()).max(bytes);
         self.trimmer.note(bank, self.histograms.version, written, pool(bank).used());
         bytes
@@ -310,6 +319,11 @@ impl Cutter {
         self.histograms.roll_back();
         let banks = Stamped::up_to(domain().epoch.load().number());
         banks.map(|bank| self.read_journal(bank)).max().unwrap_or(0) as f64 / JOURNAL_BYTES as f64
+    }
+
+    /// How much cuts and polls have read so far, in full journals.
+    pub fn journals_read(&self) -> f64 {
+        self.journal_bytes as f64 / JOURNAL_BYTES as f64
     }
 
     /// The total of a counter, or the bits of a gauge.

@@ -205,8 +205,7 @@ impl Target {
         }
         let is_recorded = self.pool_for(slot).is_some_and(|pool| {
             buckets::try_record(pool.bank, buckets::own_head(pool.bank, index), value, n)
-                || pool.arena.plan.has_journal
-                    && journal::append(pool.bank, domain().journal_bytes(), index, value, n)
+                || pool.arena.plan.has_journal && journal::append(pool.bank, index, value, n)
                 || buckets::record(pool, index, domain().shape(index), value, n)
         });
         if !is_recorded {

@@ -159,11 +159,24 @@ pub fn record_all(slot: u32, values: &[u64]) {
 
 pub(super) fn record_batch(bank: Cells, slot: usize, values: &[u64]) {
     let mut head = buckets::own_head(bank, slot);
-    for &value in values {
-        if !(buckets::try_record(bank, head, value, 1) || journal::try_append(bank, slot, value)) {
-            write(Update::Record { slot: slot as u32, value, n: 1 });
-            head = buckets::own_head(bank, slot);
-        }
+    // The compiler does not unroll this loop by itself.
+    let (fours, rest) = values.as_chunks::<4>();
+    for &[a, b, c, d] in fours {
+        record_in_batch(bank, slot, &mut head, a);
+        record_in_batch(bank, slot, &mut head, b);
+        record_in_batch(bank, slot, &mut head, c);
+        record_in_batch(bank, slot, &mut head, d);
+    }
+    for &value in rest {
+        record_in_batch(bank, slot, &mut head, value);
+    }
+}
+
+#[inline(always)]
+fn record_in_batch(bank: Cells, slot: usize, head: &mut Cells, value: u64) {
+    if !(buckets::try_record(bank, *head, value, 1) || journal::try_append(bank, slot, value)) {
+        write(Update::Record { slot: slot as u32, value, n: 1 });
+        *head = buckets::own_head(bank, slot);
     }
 }
 

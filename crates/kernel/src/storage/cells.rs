@@ -164,12 +164,17 @@ impl Cells {
         unsafe { self.0.add(offset).cast().as_ref() }
     }
 
-    /// Like [`Cells::bump`], for a count of 32 bits. Returns `false` without an effect if the sum does not fit.
+    /// Like [`Cells::bump`], for a count of 32 bits and an `n` of at most 2³¹. Returns `false` without an effect if the count has
+    /// reached 2³¹, so it never wraps.
     #[inline(always)]
     pub(crate) fn try_bump_narrow(self, offset: usize, n: u32) -> bool {
         let count = self.narrow(offset);
-        let sum = count.load(Ordering::Relaxed).checked_add(n);
-        sum.inspect(|sum| count.store(*sum, Ordering::Relaxed)).is_some()
+        // SAFETY: as in `read_own`.
+        let has_room = unsafe { count.as_ptr().read() } < 1 << 31;
+        if has_room {
+            count.store(count.load(Ordering::Relaxed).wrapping_add(n), Ordering::Relaxed);
+        }
+        has_room
     }
 
     /// Like [`Cells::load`], for a count of 32 bits.
@@ -184,6 +189,24 @@ impl Cells {
             self.narrow(offset).store(0, Ordering::Relaxed);
         }
         count
+    }
+
+    /// Requests the cache line at `START + offset`, which the thread will soon write. Does nothing except on x86-64.
+    #[inline(always)]
+    pub(crate) fn prefetch_for_write<const START: usize>(self, offset: usize) {
+        #[cfg(all(target_arch = "x86_64", not(miri)))]
+        // SAFETY: the instruction accepts any address and changes nothing. CPUs that do not implement it skip it.
+        unsafe {
+            std::arch::asm!(
+                "prefetchw [{bank} + {offset} + {start}]",
+                bank = in(reg) self.0.as_ptr(),
+                offset = in(reg) offset,
+                start = const START,
+                options(nostack, readonly, preserves_flags),
+            );
+        }
+        #[cfg(not(all(target_arch = "x86_64", not(miri))))]
+        let _ = offset;
     }
 
     /// Sets one byte. Marks are read as words.

@@ -70,9 +70,14 @@ impl Cells {
     }
 
     pub(crate) fn try_bump_narrow(self, offset: usize, n: u32) -> bool {
-        let sum = (self.read_own(offset) as u32).checked_add(n);
-        sum.inspect(|sum| self.store(offset, (*sum).into())).is_some()
+        let has_room = self.read_own(offset) < 1 << 31;
+        if has_room {
+            self.bump(offset, n.into());
+        }
+        has_room
     }
+
+    pub(crate) fn prefetch_for_write<const START: usize>(self, _: usize) {}
 
     pub(crate) fn load_narrow(self, offset: usize) -> u64 {
         self.load(offset)

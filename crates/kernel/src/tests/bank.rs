@@ -38,7 +38,7 @@ fn journal_entries_wrap_around_at_any_word() {
         bank.store(JOURNAL_TAIL, start as u64);
         for (slot, value, n) in written {
             let is_appended = n == 1 && journal::try_append(bank, slot, value);
-            assert!(is_appended || journal::append(bank, JOURNAL_BYTES, slot, value, n));
+            assert!(is_appended || journal::append(bank, slot, value, n));
         }
         assert_eq!(entries(bank), (written.to_vec(), 88));
         assert_eq!(journal::written(bank), (start + 88) % JOURNAL_BYTES);
@@ -49,7 +49,7 @@ fn journal_entries_wrap_around_at_any_word() {
 #[test]
 fn the_fast_path_appends_values_of_up_to_44_bits() {
     let (bank, most) = (pool(0).bank, (1 << 44) - 1);
-    assert!(!journal::try_append(bank, 1, 0) && journal::append(bank, JOURNAL_BYTES, 1, 0, 1));
+    assert!(!journal::try_append(bank, 1, 0) && journal::append(bank, 1, 0, 1));
     assert!(journal::try_append(bank, 2, most) && !journal::try_append(bank, 3, most + 1));
     assert_eq!(entries(bank), (vec![(1, 0, 1), (2, most, 1)], 16));
 }
@@ -60,11 +60,11 @@ fn a_full_journal_keeps_one_word_free() {
     for (head, tail) in [(64, 104), (JOURNAL_BYTES - 40, 0), (JOURNAL_BYTES - 24, 16)] {
         bank.store(JOURNAL_HEAD, head as u64);
         bank.store(JOURNAL_TAIL, tail as u64);
-        assert!(journal::append(bank, JOURNAL_BYTES, 1, 1, 1));
+        assert!(journal::append(bank, 1, 1, 1));
         assert!(journal::try_append(bank, 1, 2) && journal::try_append(bank, 1, 3));
-        assert!(!journal::append(bank, JOURNAL_BYTES, 1, 4, 2));
-        assert!(journal::try_append(bank, 1, 4) || journal::append(bank, JOURNAL_BYTES, 1, 4, 1));
-        assert!(!journal::try_append(bank, 1, 5) && !journal::append(bank, JOURNAL_BYTES, 1, 5, 1));
+        assert!(!journal::append(bank, 1, 4, 2));
+        assert!(journal::try_append(bank, 1, 4) || journal::append(bank, 1, 4, 1));
+        assert!(!journal::try_append(bank, 1, 5) && !journal::append(bank, 1, 5, 1));
         bank.store(JOURNAL_TAIL, head as u64);
         assert_eq!(entries(bank).0, [1, 2, 3, 4].map(|value| (1, value, 1)));
     }
@@ -152,12 +152,12 @@ fn the_fast_path_accepts_the_values_of_existing_blocks() {
 
 #[test]
 fn a_narrow_count_refuses_what_does_not_fit() {
-    let (pool, shape, most) = (pool(1 << 16), Shape::COMMON, u64::from(u32::MAX));
+    let (pool, shape, most) = (pool(1 << 16), Shape::COMMON, 1 << 31);
     let record = |value, n| buckets::record(pool, 3, shape, value, n);
-    assert!(!record(100, most + 1) && record(101, most - 1) && !record(101, 2));
-    assert!(record(101, 1) && !record(101, 1) && record(102, 1));
+    assert!(!record(100, most + 1) && record(101, most - 1) && record(101, most));
+    assert!(!record(101, 1) && record(102, 1));
     let mut expected = Counts::new(shape);
-    expected.record_n(101, most);
+    expected.record_n(101, u32::MAX.into());
     expected.record_n(102, 1);
     assert_eq!(counts(pool, shape, Read::Drain).0, expected);
 }

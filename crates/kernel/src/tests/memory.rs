@@ -145,7 +145,7 @@ fn the_shared_pool_opens_on_demand_and_counts_what_it_loses() {
 #[test]
 fn an_idle_bank_returns_its_histogram_storage() {
     fresh(|| {
-        let slot = allot(Class::Histogram(2), 8);
+        let slot = histogram();
         let (kept, returned) = (JOURNAL + (16 << 10) - 8, JOURNAL + JOURNAL_BYTES - (64 << 10));
         let pool = own_shard().arena.plan.pool_start() + (128 << 10);
         // Values for the journal, values for the pool, and whether that is worth trimming.
@@ -178,19 +178,17 @@ fn a_prepared_thread_has_its_histogram_storage_resident_and_keeps_it() {
             let banks = own_shard().arena.banks;
             offsets.step_by(4_096).all(|at| banks.iter().all(|bank| is_resident(*bank, at)))
         };
-        let (journal, buckets) = (JOURNAL..JOURNAL + 42 * 4_096, pool..pool + (420 << 10));
+        let (journal, buckets) = (JOURNAL..JOURNAL + JOURNAL_BYTES, pool..pool + (420 << 10));
         assert!(resident(journal.clone()) && resident(buckets.clone()));
-        // Enough values over five decades to fill the journal, and then to need every block.
-        let values: Vec<u64> = (10..27).map(|bit| 1 << bit).collect();
-        for slot in (0..40).flat_map(|_| first..first + 40) {
-            record::record_all(slot, &values);
-        }
+        let five_decades = Vec::from_iter((10..27).map(|bit| 1u64 << bit));
+        with_full_journal(|| {
+            (first..first + 40).for_each(|it| record::record_all(it, &five_decades))
+        });
         let bank = own_bank();
         assert!((380 << 10..420 << 10).contains(&bank.load(POOL_USED)));
-        assert!(bank.load(JOURNAL_HEAD) < 42 * 4_096);
         (0..4).for_each(|_| _ = cut());
         assert!(resident(journal) && resident(buckets));
-        assert_eq!((summary(first).0, statistic(Statistic::OverflowRecords)), (40 * 17, 0));
+        assert_eq!((summary(first).0, statistic(Statistic::OverflowRecords)), (17, 0));
     });
 }
 

@@ -72,15 +72,15 @@ fn slots_that_are_not_open_are_ignored() {
 #[test]
 fn a_full_journal_overflows_into_buckets() {
     fresh(|| {
-        // With the two reserved ones, there are three histograms.
-        let (slot, room) = (histogram(), 3 * 512 - 1);
+        let (slot, room) = (histogram(), JOURNAL_BYTES as u64 / 8 - 1);
         record::record_all(slot, &vec![3; room as usize]);
         let bank = own_bank();
         assert_eq!((bank.load(POOL_USED), bank.load(STATE)), (0, 0));
         record::record_all(slot, &[2, 3, 2, 900]);
         assert!(bank.load(POOL_USED) > 0);
-        assert_eq!(locks::cutter().poll(), 8.0 * room as f64 / JOURNAL_BYTES as f64);
+        assert_eq!(locks::cutter().poll(), room as f64 / (room + 1) as f64);
         cut();
+        assert_eq!(locks::cutter().journals_read(), room as f64 / (room + 1) as f64);
         assert_eq!(summary(slot), (room + 4, u128::from(room) * 3 + 907));
         assert_eq!((bank.load(JOURNAL_HEAD), statistic(Statistic::OverflowRecords)), (0, 0));
     });
@@ -105,7 +105,7 @@ fn a_value_goes_to_its_block_if_that_exists() {
 #[test]
 fn a_full_count_overflows_into_the_shared_bank() {
     fresh(|| {
-        let (slot, most) = (histogram(), u64::from(u32::MAX));
+        let (slot, most) = (histogram(), 1 << 31);
         with_full_journal(|| {
             update(Update::Record { slot, value: 600, n: most });
             observe(slot, 601);
@@ -131,6 +131,21 @@ fn only_a_hot_pool_is_kept() {
             assert_eq!(bank.load(POOL_USED) > 0, is_kept);
         }
         assert_eq!(summary(slot), (3 * 129, 111 * 129));
+    });
+}
+
+#[test]
+fn a_large_pool_is_kept_only_for_more_values_than_the_journal_can_take() {
+    fresh(|| {
+        let slot = allot(Class::Histogram(3), 1);
+        for (n, is_kept) in [(1 << 15, true), (1 << 14, false)] {
+            let record = |bit: u32| _ = update(Update::Record { slot, value: 1 << bit, n });
+            with_full_journal(|| (10..42).for_each(record));
+            let bank = own_bank();
+            cut();
+            assert_eq!(bank.load(POOL_USED) > 0, is_kept);
+        }
+        assert_eq!(summary(slot).0, 3 << 19);
     });
 }
 

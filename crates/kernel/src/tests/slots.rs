@@ -104,7 +104,7 @@ fn preparing_a_thread_opens_the_worst_case() {
         let wanted = worst + worst / 4;
         let open = domain().shared().unwrap().arena.pool();
         assert_eq!(open, (wanted + wanted / 4).next_multiple_of(1 << 16));
-        assert_eq!(own_shard().prefaulted_journal(), 102 * 4_096);
+        assert_eq!(own_shard().prefaulted_journal(), JOURNAL_BYTES);
 
         sizes::configure(None, 1);
         Worker::new().run(|| {
@@ -129,8 +129,18 @@ fn watchers_are_woken_once_by_many_histograms() {
         for (len, woken) in [(MANY_HISTOGRAMS - 3, 0), (1, 2), (1, 2)] {
             allot(Class::Histogram(1), len);
             assert_eq!(WOKEN.load(Ordering::Relaxed), woken);
-            assert_eq!(locks::setup().has_many_histograms(), woken > 0);
+            assert_eq!(locks::setup().needs_polls(), woken > 0);
         }
+    });
+}
+
+#[test]
+fn a_prepared_thread_needs_polls_once_there_is_a_histogram() {
+    fresh(|| {
+        locks::setup().prepare_thread().unwrap();
+        assert!(!locks::setup().needs_polls());
+        histogram();
+        assert!(locks::setup().needs_polls());
     });
 }
 

@@ -122,8 +122,8 @@ fn half_written_extremes_are_fitted_to_the_buckets() {
         with_full_journal(|| observe(slot, 601));
         let (bank, start) = (own_bank(), own_shard().arena.plan.pool_start());
         begin_update();
-        let minimum = (start..start + 4_096).step_by(8).find(|&at| bank.load(at) == !601);
-        bank.store(minimum.unwrap(), 0);
+        let minimum = (start..start + 4_096).step_by(8).find(|&at| bank.load(at) == 601);
+        bank.store(minimum.unwrap(), u64::MAX);
         cut();
         let extremes = locks::cutter().counts(slot as usize).unwrap().extremes();
         assert_eq!((!extremes.not_min, extremes.max), (600, 601));
