@@ -97,7 +97,7 @@
 //! A handle takes 24 bytes, or 40 for a histogram. A shard holds only the changes since the last
 //! snapshot, in two buffers. Each buffer has 8 bytes per counter and a journal of up to 512 KiB for
 //! histogram values. If the journal fills up, the thread counts values in buckets instead, which
-//! take about 1 KiB per histogram and power-of-two range at the default precision. Only the pages
+//! take 512 bytes per histogram and power-of-two range at the default precision. Only the pages
 //! that a thread has used take memory. Within a few snapshots, the engine releases the memory of
 //! exited threads and the histogram storage of idle threads.
 //!
