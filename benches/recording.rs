@@ -6,7 +6,8 @@ use std::hint::black_box;
 use std::num::NonZeroU32;
 use std::sync::atomic::{AtomicU64, Ordering, compiler_fence};
 use tachometer::{
-    Counter, EnumFamily, Family, Gauge, Histogram, Registry, Unit, UpDownCounter, group, labels,
+    Counter, EnumFamily, Family, Gauge, Histogram, LabelSet, Registry, TypedFamily, Unit,
+    UpDownCounter, group, labels,
 };
 
 labels! { enum Outcome("outcome") { Ok = "ok", Failed = "failed" } }
@@ -18,6 +19,8 @@ static LATENCY: Histogram =
     Histogram::new("latency_seconds", "A histogram.").unit(Unit::Nanoseconds);
 static BY_ENUM: EnumFamily<Counter, Outcome> = EnumFamily::new("by_enum_total", "By an enum.");
 static BY_NAME: Family<Counter, 2> = Family::new("by_name_total", "By names.", ["peer", "kind"]);
+static BY_TYPES: TypedFamily<Counter, (u64, Outcome)> =
+    TypedFamily::new("by_types_total", "By an integer and an enum.", ["peer", "outcome"]);
 
 fn handles(c: &mut Criterion) {
     c.bench_function("counter static", |b| b.iter(|| black_box(&COUNTER).inc()));
@@ -61,6 +64,13 @@ fn groups_and_families(c: &mut Criterion) {
     });
     c.bench_function("family by two strings", |b| {
         b.iter(|| black_box(&BY_NAME).at(black_box(["peer-2", "append"])).inc());
+    });
+    let labels = LabelSet::new(["peer-2", "append"]);
+    c.bench_function("family by a label set", |b| {
+        b.iter(|| black_box(&BY_NAME).at_set(black_box(&labels)).inc());
+    });
+    c.bench_function("family by an integer and an enum", |b| {
+        b.iter(|| black_box(&BY_TYPES).at((black_box(2), black_box(Outcome::Failed))).inc());
     });
 }
 

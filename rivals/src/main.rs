@@ -7,10 +7,12 @@
 mod harness;
 
 mod announced;
+mod atomic_histogram;
 mod baseline;
 mod contatori;
 mod facade;
 mod fast_telemetry;
+mod fastmetrics;
 mod hdrhistogram;
 mod measured;
 mod metrics;
@@ -26,7 +28,7 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use bench_workloads::application::{self, Nothing, PlainStruct, Register, register};
-use bench_workloads::fresh;
+use bench_workloads::{fresh, shapes};
 use harness::report::{self, Cell, Row, Run};
 use harness::workload::WORKLOADS;
 use harness::{Rival, machine, measure};
@@ -47,7 +49,9 @@ fn rivals() -> Vec<Box<dyn Rival>> {
         Box::new(baseline::HistogramMut),
         Box::new(contatori::Contatori),
         Box::new(fast_telemetry::FastTelemetry),
+        Box::new(fastmetrics::FastMetrics),
         Box::new(hdrhistogram::Recorder),
+        Box::new(atomic_histogram::Atomic),
         Box::new(measured::Measured),
         Box::new(metrics::Metrics),
         Box::new(metriken::Metriken),
@@ -68,6 +72,7 @@ usage: cargo run --release -- [OPTIONS]
 
   --application    measure a consensus step inside an application, each case in a fresh process,
                    instead of tight loops and scrapes; takes --rounds (default 3) and --only
+  --shapes         measure five shapes of application, with the same options as --application
   --quick          3 rounds with short laps: does everything run? Not for results.
   --rounds N       rounds, of which the table shows the median (default 7)
   --lap-ms N       length of a lap in milliseconds (default 100)
@@ -76,8 +81,12 @@ usage: cargo run --release -- [OPTIONS]
   --json FILE      write machine, versions and every sample to FILE
 ";
 
+/// A workload that runs each case in a fresh process.
+type FreshWorkload = fn(&Options) -> std::io::Result<()>;
+
 struct Options {
-    application: bool,
+    /// Runs instead of the tight loops and scrapes.
+    workload: Option<FreshWorkload>,
     quick: bool,
     rounds: Option<usize>,
     lap: Duration,
@@ -88,7 +97,7 @@ struct Options {
 
 impl Options {
     fn rounds(&self) -> usize {
-        self.rounds.unwrap_or(if self.application { 3 } else { 7 })
+        self.rounds.unwrap_or(if self.workload.is_some() { 3 } else { 7 })
     }
 
     fn wants(&self, row: &str) -> bool {
@@ -99,7 +108,7 @@ impl Options {
 
 fn options(mut arguments: impl Iterator<Item = String>) -> Result<Options, String> {
     let mut options = Options {
-        application: false,
+        workload: None,
         quick: false,
         rounds: None,
         lap: Duration::from_millis(100),
@@ -114,7 +123,8 @@ fn options(mut arguments: impl Iterator<Item = String>) -> Result<Options, Strin
             _ => Err(format!("{text} is not a positive number")),
         };
         match argument.as_str() {
-            "--application" => options.application = true,
+            "--application" => options.workload = Some(run_application_workload),
+            "--shapes" => options.workload = Some(run_shapes),
             "--exact" => options.exact = true,
             "--quick" => {
                 options.quick = true;
@@ -128,8 +138,10 @@ fn options(mut arguments: impl Iterator<Item = String>) -> Result<Options, Strin
             other => return Err(format!("unknown option {other}")),
         }
     }
-    if options.application && (options.quick || options.json.is_some()) {
-        return Err("--application cannot be combined with --quick or --json".to_owned());
+    if options.workload.is_some() && (options.quick || options.json.is_some()) {
+        return Err(
+            "--application and --shapes cannot be combined with --quick or --json".to_owned()
+        );
     }
     Ok(options)
 }
@@ -146,8 +158,8 @@ fn main() -> ExitCode {
             return ExitCode::FAILURE;
         }
     };
-    if options.application {
-        return match run_application_workload(&options) {
+    if let Some(run) = options.workload {
+        return match run(&options) {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => {
                 eprintln!("{error}");
@@ -190,6 +202,17 @@ fn run_application_workload(options: &Options) -> std::io::Result<()> {
     match fresh::case() {
         Some(case) => application::measure_case(&case, &libraries),
         None => application::table(&libraries, options.rounds()),
+    }
+}
+
+/// Prints the table of the shapes, or measures one case of it in a child process.
+fn run_shapes(options: &Options) -> std::io::Result<()> {
+    let mut libraries: Vec<(&str, shapes::Register)> = vec![("nothing", shapes::Nothing::register)];
+    let wanted = rivals().into_iter().filter(|rival| options.wants(rival.name()));
+    libraries.extend(wanted.filter_map(|rival| Some((rival.name(), rival.shapes()?))));
+    match fresh::case() {
+        Some(case) => shapes::measure_case(&case, &libraries),
+        None => shapes::table(&libraries, options.rounds()),
     }
 }
 

@@ -6,10 +6,11 @@
 use std::sync::Arc;
 
 use bench_workloads::application::{Group, Library, Register, register};
+use bench_workloads::shapes::{self, Handles};
 use prometheus::core::Collector;
 use prometheus::{
-    Encoder, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, Opts,
-    ProtobufEncoder, Registry, TextEncoder,
+    Encoder, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
+    IntGaugeVec, Opts, ProtobufEncoder, Registry, TextEncoder,
 };
 
 use crate::harness::workload::{
@@ -101,6 +102,61 @@ impl Rival for Shared {
 
     fn application(&self) -> Option<Register> {
         Some(register::<Self>)
+    }
+
+    fn shapes(&self) -> Option<shapes::Register> {
+        Some(shapes::register::<Vectors>)
+    }
+}
+
+struct Vectors(Handles<IntCounterVec, HistogramVec, IntGaugeVec>);
+
+impl shapes::Library for Vectors {
+    type Handles = Handles<IntCounter, Histogram, IntGauge>;
+
+    fn start() -> Self {
+        let options = |name: &str| Opts::new(name, workload::HELP);
+        let counter = |name| IntCounterVec::new(options(name), &shapes::LABELS).expect("valid");
+        let histogram = |name| {
+            let options = HistogramOpts::from(options(name)).buckets(shapes::bounds_seconds());
+            HistogramVec::new(options, &shapes::LABELS).expect("valid")
+        };
+        let gauge = IntGaugeVec::new(options(shapes::GAUGE), &shapes::LABELS).expect("valid");
+        Self((shapes::COUNTERS.map(counter), shapes::HISTOGRAMS.map(histogram), gauge))
+    }
+
+    fn handles(&self, labels: [&'static str; 2]) -> Self::Handles {
+        let (counters, histograms, gauge) = &self.0;
+        (
+            counters.each_ref().map(|vector| vector.with_label_values(&labels)),
+            histograms.each_ref().map(|vector| vector.with_label_values(&labels)),
+            gauge.with_label_values(&labels),
+        )
+    }
+
+    #[inline]
+    fn record((counters, histograms, gauge): &Self::Handles, [first, second]: [u64; 2]) {
+        for counter in counters {
+            counter.inc();
+        }
+        histograms[0].observe(first as f64 * 1e-9);
+        histograms[1].observe(second as f64 * 1e-9);
+        gauge.set(first as i64);
+    }
+
+    #[inline]
+    fn look_up_and_record(&self, labels: [&'static str; 2], [first, second]: [u64; 2]) {
+        let (counters, histograms, gauge) = &self.0;
+        for counter in counters {
+            counter.with_label_values(&labels).inc();
+        }
+        histograms[0].with_label_values(&labels).observe(first as f64 * 1e-9);
+        histograms[1].with_label_values(&labels).observe(second as f64 * 1e-9);
+        gauge.with_label_values(&labels).set(first as i64);
+    }
+
+    fn observations(&self, groups: &[Self::Handles]) -> u64 {
+        groups.iter().flat_map(|group| &group.1).map(Histogram::get_sample_count).sum()
     }
 }
 

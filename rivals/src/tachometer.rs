@@ -11,6 +11,7 @@ use ::tachometer::{
     OtlpEncoder, ProtobufEncoder, Registry, TextEncoder, Unit,
 };
 use bench_workloads::application::{self, Register, register};
+use bench_workloads::shapes;
 
 use crate::harness::workload::{
     self, COUNTER_FAMILIES, HISTOGRAM_FAMILIES, LABEL_NAMES, bounds_seconds, label_pair,
@@ -94,6 +95,10 @@ impl Rival for Tachometer {
 
     fn application(&self) -> Option<Register> {
         Some(register::<application::Tachometer>)
+    }
+
+    fn shapes(&self) -> Option<shapes::Register> {
+        Some(shapes::register::<shapes::Tachometer>)
     }
 }
 

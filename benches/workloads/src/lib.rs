@@ -4,4 +4,7 @@
 
 pub mod application;
 pub mod fresh;
+mod report;
 pub mod scrape;
+pub mod shapes;
+mod system;

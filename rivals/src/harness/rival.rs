@@ -4,6 +4,7 @@
 //! no row depends on one lucky memory layout.
 
 use bench_workloads::application::Register;
+use bench_workloads::shapes;
 
 use super::Lap;
 
@@ -57,6 +58,11 @@ pub trait Rival {
 
     /// Counters, histograms and gauges inside an application.
     fn application(&self) -> Option<Register> {
+        None
+    }
+
+    /// Labelled counters, histograms and gauges in each shape of application.
+    fn shapes(&self) -> Option<shapes::Register> {
         None
     }
 }

@@ -8,17 +8,16 @@
 //! target.
 
 mod library;
-mod report;
-mod system;
 
 use std::hint::black_box;
+use std::io;
 use std::time::{Duration, Instant};
 
+use crate::report::{self, Columns, Figures};
+use crate::system::{Usage, ticks};
 pub use library::{
     Group, HISTOGRAMS, Library, Metrics, Nothing, PlainStruct, Register, Tachometer, register,
 };
-pub use report::{Figures, measure_case, table};
-use system::{Usage, ticks};
 
 /// How many groups an application has, and how much other work it does.
 #[derive(Clone, Copy, Debug)]
@@ -35,6 +34,18 @@ pub const SCENARIOS: [Scenario; 3] = [
     Scenario { name: "warm", groups: 1, work_kib: 0 },
     Scenario { name: "cold", groups: 1, work_kib: 2048 },
     Scenario { name: "1000-groups", groups: 1000, work_kib: 16 },
+];
+
+/// The first step and three quantiles of all steps, the recording thread's page faults, the growth
+/// of peak resident memory, and the other threads' share of one core.
+const COLUMNS: Columns = [
+    ("first_ns", 0),
+    ("p50_ns", 0),
+    ("p99_ns", 0),
+    ("p99.9_ns", 0),
+    ("page_faults", 0),
+    ("MiB", 1),
+    ("background_%", 1),
 ];
 
 /// A measurement ends after this time or after [`MAX_STEPS`].
@@ -115,6 +126,22 @@ struct Run {
     ns_per_tick: f64,
 }
 
+/// Prints the median of `rounds` interleaved rounds for each scenario and library.
+///
+/// The executable must pass its [`fresh::case`](crate::fresh::case) to [`measure_case`].
+pub fn table(libraries: &[(&str, Register)], rounds: usize) -> io::Result<()> {
+    let libraries = Vec::from_iter(libraries.iter().map(|(name, _)| *name));
+    report::table(&COLUMNS, &SCENARIOS.map(|scenario| scenario.name), &libraries, rounds)
+}
+
+/// Measures the case for which [`table`] started this process, and prints its figures.
+pub fn measure_case(case: &str, libraries: &[(&str, Register)]) -> io::Result<()> {
+    let scenarios = SCENARIOS.map(|scenario| (scenario.name, scenario));
+    report::measure_case(case, &scenarios, libraries, |scenario, register| {
+        Some(measure(scenario, register))
+    })
+}
+
 /// Measures one library in one scenario. Memory and page faults are only valid in a fresh process.
 ///
 /// # Panics
@@ -155,7 +182,7 @@ fn measure(scenario: Scenario, register: Register) -> Figures {
 pub struct XorShift(pub u64);
 
 impl XorShift {
-    fn next(&mut self) -> u64 {
+    pub(crate) fn next(&mut self) -> u64 {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;

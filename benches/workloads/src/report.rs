@@ -1,27 +1,18 @@
 //! Runs each library and scenario in a fresh process and prints the table.
 
-use std::fmt;
 use std::io;
 use std::str::FromStr;
 
-use super::{Register, SCENARIOS, measure};
 use crate::fresh;
 
-/// Heading and decimal places of each column.
-const COLUMNS: [(&str, usize); 7] = [
-    ("first_ns", 0),
-    ("p50_ns", 0),
-    ("p99_ns", 0),
-    ("p99.9_ns", 0),
-    ("page_faults", 0),
-    ("MiB", 1),
-    ("background_%", 1),
-];
+const WIDTH: usize = 7;
 
-/// One measurement: the first step and three quantiles of all steps, the recording thread's page
-/// faults, the growth of peak resident memory, and the other threads' share of one core.
+/// Heading and decimal places of each column.
+pub(crate) type Columns = [(&'static str, usize); WIDTH];
+
+/// One measurement, with a figure for each column.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Figures(pub(super) [f64; COLUMNS.len()]);
+pub(crate) struct Figures(pub(crate) [f64; WIDTH]);
 
 impl Figures {
     /// The median of each column. Of an even number of rounds, the higher middle value.
@@ -32,14 +23,11 @@ impl Figures {
             values[values.len() / 2]
         }))
     }
-}
 
-impl fmt::Display for Figures {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for (value, (_, decimals)) in self.0.iter().zip(COLUMNS) {
-            write!(f, " {value:>12.decimals$}")?;
-        }
-        Ok(())
+    fn format(&self, columns: &Columns) -> String {
+        let cell =
+            |(value, (_, decimals)): (&f64, &(&str, usize))| format!(" {value:>12.decimals$}");
+        self.0.iter().zip(columns).map(cell).collect()
     }
 }
 
@@ -57,19 +45,30 @@ impl FromStr for Figures {
 /// individual rounds.
 ///
 /// The executable must pass its [`fresh::case`] to [`measure_case`].
-pub fn table(libraries: &[(&str, Register)], rounds: usize) -> io::Result<()> {
-    let headings: String = COLUMNS.iter().map(|(heading, _)| format!(" {heading:>12}")).collect();
-    println!("{:<12}{:<28}{headings}", "scenario", "library");
+pub(crate) fn table(
+    columns: &Columns,
+    scenarios: &[&str],
+    libraries: &[&str],
+    rounds: usize,
+) -> io::Result<()> {
+    let headings: String = columns.iter().map(|(heading, _)| format!(" {heading:>12}")).collect();
+    println!("{:<14}{:<28}{headings}", "scenario", "library");
     let mut individual = Vec::new();
-    for scenario in SCENARIOS.map(|scenario| scenario.name) {
+    for scenario in scenarios {
         let mut results = vec![Vec::new(); libraries.len()];
         for _ in 0..rounds {
-            for ((library, _), results) in libraries.iter().zip(&mut results) {
-                results.push(fresh::output(&format!("{scenario}/{library}"))?.parse()?);
+            for (library, results) in libraries.iter().zip(&mut results) {
+                let output = fresh::output(&format!("{scenario}/{library}"))?;
+                if !output.is_empty() {
+                    results.push(output.parse()?);
+                }
             }
         }
-        for ((library, _), results) in libraries.iter().zip(&results) {
-            let row = |figures: &Figures| format!("{scenario:<12}{library:<28}{figures}");
+        for (library, results) in libraries.iter().zip(&results).filter(|(_, all)| !all.is_empty())
+        {
+            let row = |figures: &Figures| {
+                format!("{scenario:<14}{library:<28}{}", figures.format(columns))
+            };
             println!("{}", row(&Figures::median(results)));
             individual.extend(results.iter().map(row));
         }
@@ -84,14 +83,21 @@ pub fn table(libraries: &[(&str, Register)], rounds: usize) -> io::Result<()> {
     Ok(())
 }
 
-/// Measures the case for which [`table`] started this process, and prints its figures.
-pub fn measure_case(case: &str, libraries: &[(&str, Register)]) -> io::Result<()> {
+/// Measures the case for which [`table`] started this process, and prints its figures. A case without figures gets no row.
+pub(crate) fn measure_case<S: Copy, L: Copy>(
+    case: &str,
+    scenarios: &[(&str, S)],
+    libraries: &[(&str, L)],
+    measure: impl FnOnce(S, L) -> Option<Figures>,
+) -> io::Result<()> {
     let found = case.split_once('/').and_then(|(scenario, library)| {
-        let scenario = SCENARIOS.into_iter().find(|known| known.name == scenario)?;
+        let scenario = scenarios.iter().find(|(known, _)| *known == scenario)?.1;
         Some((scenario, libraries.iter().find(|(known, _)| *known == library)?.1))
     });
-    let (scenario, register) = found.ok_or(io::Error::other(format!("unknown case {case:?}")))?;
-    println!("{}", measure(scenario, register));
+    let (scenario, library) = found.ok_or(io::Error::other(format!("unknown case {case:?}")))?;
+    if let Some(figures) = measure(scenario, library) {
+        println!("{}", figures.format(&[("", 3); WIDTH]));
+    }
     Ok(())
 }
 
@@ -104,7 +110,7 @@ mod tests {
         let rounds = ["1 9 5 0 0 0.5 3", "2 7 4 0 0 1.5 1", "3 8 6 0 0 2.5 2"];
         let median = Figures::median(&rounds.map(|line| line.parse().unwrap()));
         assert_eq!(median, Figures([2.0, 8.0, 5.0, 0.0, 0.0, 1.5, 2.0]));
-        assert_eq!(median.to_string().parse::<Figures>().unwrap(), median);
+        assert_eq!(median.format(&[("", 1); WIDTH]).parse::<Figures>().unwrap(), median);
         assert!("1 2 3".parse::<Figures>().is_err());
     }
 }

@@ -1,0 +1,55 @@
+//! One step of recording on a saturated thread, with steady and skewed groups, and with labels that
+//! are looked up at each call.
+//!
+//! `cargo bench --bench shapes` prints a table with quantiles, the CPU time of all threads, page
+//! faults and memory, then lets criterion measure the mean step. `-- table` prints only the table;
+//! any other argument is a criterion filter. Each shape runs in a fresh process. `rivals/` runs the
+//! same workloads with other libraries.
+
+use std::io;
+
+use bench_workloads::fresh;
+use bench_workloads::shapes::{
+    self, Application, Nothing, Register, SHAPES, Shape, Tachometer, register,
+};
+use criterion::Criterion;
+
+const LIBRARIES: [(&str, Register); 2] =
+    [("nothing", Nothing::register), ("tachometer", register::<Tachometer>)];
+
+fn mean_step(shape: Shape) {
+    let mut criterion = Criterion::default().configure_from_args();
+    for (library, register) in LIBRARIES {
+        // Created on first use, so that a benchmark that is filtered out costs nothing.
+        let mut state = None;
+        criterion.bench_function(&format!("shapes/{}/{library}", shape.name), |b| {
+            let (application, metrics) = state.get_or_insert_with(|| {
+                (Application::new(shape), register(shape).expect("both libraries have labels"))
+            });
+            b.iter_custom(|steps| application.time(&mut **metrics, steps));
+        });
+    }
+    criterion.final_summary();
+}
+
+fn main() -> io::Result<()> {
+    if let Some(case) = fresh::case() {
+        match SHAPES.into_iter().find(|shape| shape.name == case) {
+            Some(shape) => mean_step(shape),
+            None => shapes::measure_case(&case, &LIBRARIES)?,
+        }
+        return Ok(());
+    }
+    let arguments: Vec<String> = std::env::args().skip(1).collect();
+    let table_only = arguments.iter().any(|argument| argument == "table");
+    // Cargo passes `--bench` to a benchmark, but not when it runs one as a test.
+    if table_only || arguments == ["--bench"] {
+        shapes::table(&LIBRARIES, 3)?;
+    }
+    if !table_only {
+        for shape in SHAPES {
+            fresh::run(shape.name)?;
+        }
+    }
+    Ok(())
+}

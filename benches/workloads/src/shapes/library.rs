@@ -1,0 +1,182 @@
+//! The trait that a metrics library implements to be measured in each shape, and the
+//! implementations that need no other crate.
+
+use super::Shape;
+use tachometer::{Counter, Engine, Family, Gauge, Histogram, Metric, Registry, Unit};
+
+/// The names of the families.
+pub const COUNTERS: [&str; 3] = ["a_total", "b_total", "c_total"];
+pub const HISTOGRAMS: [&str; 2] = ["x_seconds", "y_seconds"];
+pub const GAUGE: &str = "index";
+/// The names of their labels.
+pub const LABELS: [&str; 2] = ["region", "kind"];
+
+/// The bucket bounds of libraries that need some: 24 powers of two, from a microsecond.
+pub fn bounds_seconds() -> Vec<f64> {
+    (0..24).map(|power| 1e-6 * f64::from(1 << power)).collect()
+}
+
+/// The counters, the histograms and the gauge of one step, as handles or as families.
+pub type Handles<C, H, G> = ([C; 3], [H; 2], G);
+
+/// A metrics library with labelled series.
+pub trait Library: Sized + 'static {
+    /// What the application keeps for one group.
+    type Handles;
+
+    /// Whether it implements [`Library::look_up_and_record`].
+    const HAS_LABELS: bool = true;
+
+    /// Creates the families and starts any background threads.
+    fn start() -> Self;
+
+    /// Creates the series of one group.
+    fn handles(&self, labels: [&'static str; 2]) -> Self::Handles;
+
+    /// Runs on the recording thread once all series exist.
+    fn prepare(&self) {}
+
+    /// Makes one step through handles.
+    fn record(handles: &Self::Handles, values_ns: [u64; 2]);
+
+    /// Makes one step, and looks up `labels` for each of its updates.
+    fn look_up_and_record(&self, labels: [&'static str; 2], values_ns: [u64; 2]);
+
+    /// Returns the number of values that a reader sees in all histograms.
+    fn observations(&self, groups: &[Self::Handles]) -> u64;
+}
+
+/// The registered metrics of an application.
+pub trait Metrics {
+    /// Records one step of `group`.
+    fn step(&mut self, group: usize, values_ns: [u64; 2]);
+
+    /// Returns the number of values that a reader sees in all histograms, or `None` if nothing is
+    /// recorded.
+    fn observations(&self) -> Option<u64>;
+}
+
+/// Registers the metrics of a shape. Returns `None` if the library lacks what the shape needs.
+pub type Register = fn(Shape) -> Option<Box<dyn Metrics>>;
+
+/// Starts `L` and creates the series of every group.
+pub fn register<L: Library>(shape: Shape) -> Option<Box<dyn Metrics>> {
+    if shape.looks_up && !L::HAS_LABELS {
+        return None;
+    }
+    let library = L::start();
+    let names = Vec::from_iter((0..shape.groups).map(|group| &*format!("region-{group}").leak()));
+    let groups = names.iter().map(|&name| library.handles([name, KIND])).collect();
+    library.prepare();
+    Some(match shape.looks_up {
+        true => Box::new(Registered::<L, true> { library, names, groups }),
+        false => Box::new(Registered::<L, false> { library, names, groups }),
+    })
+}
+
+const KIND: &str = "append";
+
+struct Registered<L: Library, const LOOKS_UP: bool> {
+    library: L,
+    names: Vec<&'static str>,
+    groups: Vec<L::Handles>,
+}
+
+impl<L: Library, const LOOKS_UP: bool> Metrics for Registered<L, LOOKS_UP> {
+    fn step(&mut self, group: usize, values_ns: [u64; 2]) {
+        match LOOKS_UP {
+            true => self.library.look_up_and_record([self.names[group], KIND], values_ns),
+            false => L::record(&self.groups[group], values_ns),
+        }
+    }
+
+    fn observations(&self) -> Option<u64> {
+        Some(self.library.observations(&self.groups))
+    }
+}
+
+/// Records nothing: its times are the overhead that every other row includes.
+#[derive(Debug)]
+pub struct Nothing;
+
+impl Nothing {
+    /// A [`Register`] function.
+    pub fn register(_: Shape) -> Option<Box<dyn Metrics>> {
+        Some(Box::new(Nothing))
+    }
+}
+
+impl Metrics for Nothing {
+    fn step(&mut self, _: usize, _: [u64; 2]) {}
+
+    fn observations(&self) -> Option<u64> {
+        None
+    }
+}
+
+/// tachometer on a prepared thread, with a background aggregator that takes a snapshot every second.
+#[derive(Debug)]
+pub struct Tachometer {
+    engine: Engine,
+    families: Handles<Family<Counter, 2>, Family<Histogram, 2>, Family<Gauge, 2>>,
+}
+
+const VALID: &str = "the names and labels are valid";
+
+fn family<M: Metric>(registry: &Registry, name: &str, unit: Unit) -> Family<M, 2> {
+    registry.metric(name, "A metric.").unit(unit).limit(20_000).family(LABELS).expect(VALID)
+}
+
+impl Library for Tachometer {
+    type Handles = Handles<Counter, Histogram, Gauge>;
+
+    fn start() -> Self {
+        let registry = Registry::new();
+        let engine = Engine::builder().registry(&registry).start();
+        let families = (
+            COUNTERS.map(|name| family(&registry, name, Unit::None)),
+            HISTOGRAMS.map(|name| family(&registry, name, Unit::Nanoseconds)),
+            family(&registry, GAUGE, Unit::None),
+        );
+        Self { engine: engine.expect("the registry has no other engine"), families }
+    }
+
+    fn handles(&self, labels: [&'static str; 2]) -> Self::Handles {
+        let (counters, histograms, gauge) = &self.families;
+        (
+            counters.each_ref().map(|family| family.handle(labels)),
+            histograms.each_ref().map(|family| family.handle(labels)),
+            gauge.handle(labels),
+        )
+    }
+
+    fn prepare(&self) {
+        tachometer::prepare_thread().expect("there is room for a shard");
+    }
+
+    #[inline]
+    fn record((counters, histograms, gauge): &Self::Handles, [first, second]: [u64; 2]) {
+        for counter in counters {
+            counter.inc();
+        }
+        histograms[0].record(first);
+        histograms[1].record(second);
+        gauge.set(first as f64);
+    }
+
+    #[inline]
+    fn look_up_and_record(&self, labels: [&'static str; 2], [first, second]: [u64; 2]) {
+        let (counters, histograms, gauge) = &self.families;
+        for counter in counters {
+            counter.at(labels).inc();
+        }
+        histograms[0].at(labels).record(first);
+        histograms[1].at(labels).record(second);
+        gauge.at(labels).set(first as f64);
+    }
+
+    fn observations(&self, _: &[Self::Handles]) -> u64 {
+        let snapshot = self.engine.refresh();
+        HISTOGRAMS.iter().map(|name| snapshot.histogram(name).expect(VALID).count()).sum()
+    }
+}

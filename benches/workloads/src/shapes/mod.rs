@@ -1,0 +1,221 @@
+//! The cost of recording in five shapes of application: a saturated thread, steady and skewed
+//! groups, and call sites that look up their labels.
+//!
+//! One step records 3 counters, 2 histograms and a gauge of one group. `cpu_ns` is the mean step
+//! plus the other threads' CPU time per step, so work that is moved to a background thread counts.
+//!
+//! These workloads are a yardstick for changes to the recording core. Do not change them to meet a
+//! target.
+
+mod library;
+
+use std::hint::black_box;
+use std::io;
+use std::time::{Duration, Instant};
+
+use crate::application::XorShift;
+use crate::report::{self, Columns, Figures};
+use crate::system::{Usage, ticks};
+pub use library::{
+    COUNTERS, GAUGE, HISTOGRAMS, Handles, LABELS, Library, Metrics, Nothing, Register, Tachometer,
+    bounds_seconds, register,
+};
+
+/// The groups of an application, its pace, and how it finds its series.
+#[derive(Clone, Copy, Debug)]
+pub struct Shape {
+    pub name: &'static str,
+    /// Each step records to one of these. They are chosen log-uniformly, so a few are hot.
+    pub groups: usize,
+    /// KiB of its own memory that the application writes between two steps.
+    pub work_kib: usize,
+    /// Microseconds from one step to the next. Zero saturates the thread.
+    pub interval_us: u64,
+    pub steps: usize,
+    /// Whether each update looks up its label values, instead of using a handle.
+    pub looks_up: bool,
+}
+
+const fn shape(
+    name: &'static str,
+    groups: usize,
+    work_kib: usize,
+    interval_us: u64,
+    steps: usize,
+) -> Shape {
+    Shape { name, groups, work_kib, interval_us, steps, looks_up: false }
+}
+
+/// The shapes, in the order in which they are reported.
+pub const SHAPES: [Shape; 5] = [
+    shape("saturated", 20, 0, 0, 20_000_000),
+    shape("steady-200", 200, 4, 5, 700_000),
+    shape("skewed-10000", 10_000, 8, 10, 400_000),
+    Shape { looks_up: true, ..shape("labels-warm", 30, 0, 5, 600_000) },
+    Shape { looks_up: true, ..shape("labels-2000", 2_000, 16, 10, 300_000) },
+];
+
+/// Three quantiles of the steps, the CPU time per step of other threads and of all threads, the
+/// recording thread's page faults, and the growth of peak resident memory.
+const COLUMNS: Columns = [
+    ("p50_ns", 0),
+    ("p99_ns", 0),
+    ("p99.9_ns", 0),
+    ("other_cpu_ns", 0),
+    ("cpu_ns", 0),
+    ("page_faults", 0),
+    ("MiB", 1),
+];
+
+const HEAP_BYTES: usize = 128 << 20;
+const CACHE_LINE_BYTES: usize = 64;
+const VALUES: usize = 65_536;
+const CHOICES: usize = 1 << 20;
+/// A saturated thread is timed in batches of this many steps, so that the timing does not set the pace.
+const BATCH: usize = 1_000;
+/// The time between registration and the first step, in which the first snapshot is taken.
+const SETTLE: Duration = Duration::from_millis(1_200);
+
+/// The simulated application: its memory, and the groups and values that it records.
+#[derive(Debug)]
+pub struct Application {
+    shape: Shape,
+    values_ns: Vec<u64>,
+    groups: Vec<u32>,
+    heap: Vec<u8>,
+    position: usize,
+    next_step: usize,
+}
+
+impl Application {
+    /// Allocates and touches all of the application's own memory.
+    pub fn new(shape: Shape) -> Self {
+        let mut random = XorShift(0x2545_F491_4F6C_DD1D);
+        let mut unit = || random.next() as f64 / u64::MAX as f64;
+        // Two modes, a cache hit and a disk write, over five decades.
+        let value = |_| match unit() < 0.8 {
+            true => (2e3 * 30f64.powf(unit())) as u64,
+            false => (1e6 * 100f64.powf(unit())) as u64,
+        };
+        let values_ns = (0..VALUES).map(value).collect();
+        let count = shape.groups as u32;
+        let group = |_| (f64::from(count + 1).powf(unit()) as u32 - 1).min(count - 1);
+        let groups = (0..CHOICES).map(group).collect();
+        Self { shape, values_ns, groups, heap: vec![1; HEAP_BYTES], position: 0, next_step: 0 }
+    }
+
+    /// The time that `steps` steps spend recording, without the application's own work.
+    pub fn time(&mut self, metrics: &mut dyn Metrics, steps: u64) -> Duration {
+        let mut total = 0;
+        let ns_per_tick = self.run(metrics, steps as usize, |ticks| total += ticks);
+        Duration::from_secs_f64(total as f64 * ns_per_tick / 1e9)
+    }
+
+    fn batch(&self) -> usize {
+        if self.shape.interval_us == 0 { BATCH } else { 1 }
+    }
+
+    /// Calls `timed` with the ticks of each batch. Returns the nanoseconds of one tick.
+    fn run(&mut self, metrics: &mut dyn Metrics, steps: usize, mut timed: impl FnMut(u64)) -> f64 {
+        let (start, first_tick, batch) = (Instant::now(), ticks(), self.batch());
+        for done in (0..steps).step_by(batch) {
+            while start.elapsed() < Duration::from_micros(self.shape.interval_us * done as u64) {}
+            self.work();
+            let (first, len) = (self.next_step, batch.min(steps - done));
+            let input = black_box(self.input(first));
+            let before = ticks();
+            metrics.step(input.0, input.1);
+            for step in first + 1..first + len {
+                let (group, values) = self.input(step);
+                metrics.step(group, values);
+            }
+            timed(ticks() - before);
+            self.next_step += len;
+        }
+        black_box(&self.heap);
+        start.elapsed().as_secs_f64() * 1e9 / (ticks() - first_tick) as f64
+    }
+
+    fn input(&self, step: usize) -> (usize, [u64; 2]) {
+        let values = [self.values_ns[step % VALUES], self.values_ns[(step * 7 + 1) % VALUES]];
+        (self.groups[step % CHOICES] as usize, values)
+    }
+
+    /// Writes one byte in each of the next cache lines of the heap.
+    fn work(&mut self) {
+        for _ in 0..self.shape.work_kib * 1024 / CACHE_LINE_BYTES {
+            self.position = (self.position + CACHE_LINE_BYTES) % HEAP_BYTES;
+            self.heap[self.position] = self.heap[self.position].wrapping_add(1);
+        }
+    }
+}
+
+/// Prints the median of `rounds` interleaved rounds for each shape and library.
+///
+/// The executable must pass its [`fresh::case`](crate::fresh::case) to [`measure_case`].
+pub fn table(libraries: &[(&str, Register)], rounds: usize) -> io::Result<()> {
+    let libraries = Vec::from_iter(libraries.iter().map(|(name, _)| *name));
+    report::table(&COLUMNS, &SHAPES.map(|shape| shape.name), &libraries, rounds)
+}
+
+/// Measures the case for which [`table`] started this process, and prints its figures.
+pub fn measure_case(case: &str, libraries: &[(&str, Register)]) -> io::Result<()> {
+    report::measure_case(case, &SHAPES.map(|shape| (shape.name, shape)), libraries, measure)
+}
+
+/// Measures one library in one shape. Returns `None` if it lacks what the shape needs.
+///
+/// # Panics
+///
+/// If the library's histograms do not have every value afterwards.
+fn measure(shape: Shape, register: Register) -> Option<Figures> {
+    let mut application = Application::new(shape);
+    let batch = application.batch();
+    // Written once, so that these pages are resident before memory is measured.
+    let mut batches = black_box(vec![1_u32; shape.steps.div_ceil(batch)]);
+    batches.clear();
+    let peak_before_kib = Usage::of_process().peak_resident_kib;
+    let mut metrics = black_box(register(shape)?);
+    std::thread::sleep(SETTLE);
+    let (process_before, thread_before) = (Usage::of_process(), Usage::of_thread());
+    let ns_per_tick =
+        application.run(&mut *metrics, shape.steps, |ticks| batches.push(ticks as u32));
+    let (process, thread) = (Usage::of_process(), Usage::of_thread());
+
+    if let Some(observations) = metrics.observations() {
+        assert_eq!(observations, 2 * shape.steps as u64, "values in the histograms");
+    }
+    batches.sort_unstable();
+    let step_ns = |ticks: u32| f64::from(ticks) * ns_per_tick / batch as f64;
+    let quantile = |q: f64| step_ns(batches[(q * batches.len() as f64) as usize]);
+    // The slowest ten-thousandth is mostly preemption.
+    let kept = &batches[..(batches.len() * 9_999).div_ceil(10_000)];
+    let mean_ns = kept.iter().copied().map(step_ns).sum::<f64>() / kept.len() as f64;
+    let other_seconds = (process.cpu_seconds - process_before.cpu_seconds)
+        - (thread.cpu_seconds - thread_before.cpu_seconds);
+    let other_ns = other_seconds.max(0.0) * 1e9 / shape.steps as f64;
+    Some(Figures([
+        quantile(0.5),
+        quantile(0.99),
+        quantile(0.999),
+        other_ns,
+        mean_ns + other_ns,
+        (thread.page_faults - thread_before.page_faults) as f64,
+        (process.peak_resident_kib - peak_before_kib) as f64 / 1024.0,
+    ]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_step_records_two_values() {
+        for (looks_up, interval_us) in [(false, 0), (true, 1)] {
+            let shape = Shape { looks_up, ..shape("small", 3, 1, interval_us, 1_500) };
+            let mut metrics = register::<Tachometer>(shape).unwrap();
+            Application::new(shape).time(&mut *metrics, 1_500);
+            assert_eq!(metrics.observations(), Some(3_000));
+        }
+    }
+}

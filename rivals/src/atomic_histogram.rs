@@ -1,0 +1,127 @@
+//! `histogram`'s `AtomicHistogram`, whose buckets are as wide as tachometer's. It keeps no sum.
+//!
+//! The crate has only histograms. Inside an application, plain atomics are the counters and gauges.
+
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+
+use bench_workloads::application::{self, Group};
+use bench_workloads::shapes::{self, Handles};
+use histogram::AtomicHistogram;
+
+use crate::harness::{Recording, Rival};
+
+pub struct Atomic;
+
+/// Buckets of 0.8 %, for up to a minute in nanoseconds.
+fn new_histogram() -> AtomicHistogram {
+    AtomicHistogram::new(7, 36).expect("a valid configuration")
+}
+
+#[inline]
+fn increment(histogram: &AtomicHistogram, ns: u64) {
+    histogram.increment(ns).expect("the values are in range");
+}
+
+fn count_of(histogram: &AtomicHistogram) -> u64 {
+    histogram.load().as_slice().iter().sum()
+}
+
+impl Rival for Atomic {
+    fn name(&self) -> &'static str {
+        "histogram atomic"
+    }
+
+    fn crates(&self) -> &'static [&'static str] {
+        &["histogram"]
+    }
+
+    fn histogram(&self) -> Option<Recording> {
+        Some(Recording::new(
+            new_histogram(),
+            |histogram, lap| lap.latencies(histogram, increment),
+            count_of,
+        ))
+    }
+
+    fn application(&self) -> Option<application::Register> {
+        Some(application::register::<Self>)
+    }
+
+    fn shapes(&self) -> Option<shapes::Register> {
+        Some(shapes::register::<Self>)
+    }
+}
+
+impl application::Library for Atomic {
+    type Counter = AtomicU64;
+    type Histogram = AtomicHistogram;
+    type Gauge = AtomicU64;
+
+    fn start() -> Self {
+        Self
+    }
+
+    fn counter(&self, _: usize, _: usize) -> AtomicU64 {
+        AtomicU64::new(0)
+    }
+
+    fn histogram(&self, _: usize, _: usize) -> AtomicHistogram {
+        new_histogram()
+    }
+
+    fn gauge(&self, _: usize, _: usize) -> AtomicU64 {
+        AtomicU64::new(0)
+    }
+
+    #[inline]
+    fn inc(counter: &mut AtomicU64) {
+        counter.fetch_add(1, Relaxed);
+    }
+
+    #[inline]
+    fn record(histogram: &mut AtomicHistogram, ns: u64) {
+        increment(histogram, ns);
+    }
+
+    #[inline]
+    fn set(gauge: &mut AtomicU64, value: u64) {
+        gauge.store(value, Relaxed);
+    }
+
+    fn observations(&self, groups: &[Group<Self>]) -> u64 {
+        Group::histograms(groups).map(count_of).sum()
+    }
+}
+
+impl shapes::Library for Atomic {
+    type Handles = Handles<AtomicU64, AtomicHistogram, AtomicU64>;
+
+    const HAS_LABELS: bool = false;
+
+    fn start() -> Self {
+        Self
+    }
+
+    fn handles(&self, _: [&'static str; 2]) -> Self::Handles {
+        (Default::default(), [new_histogram(), new_histogram()], AtomicU64::new(0))
+    }
+
+    #[inline]
+    fn record((counters, histograms, gauge): &Self::Handles, [first, second]: [u64; 2]) {
+        for counter in counters {
+            counter.fetch_add(1, Relaxed);
+        }
+        increment(&histograms[0], first);
+        increment(&histograms[1], second);
+        gauge.store(first, Relaxed);
+    }
+
+    fn look_up_and_record(&self, _: [&'static str; 2], _: [u64; 2]) {
+        unreachable!("the crate has no labels");
+    }
+
+    fn observations(&self, groups: &[Self::Handles]) -> u64 {
+        groups.iter().flat_map(|group| &group.1).map(count_of).sum()
+    }
+}

@@ -1,0 +1,158 @@
+//! `fastmetrics`.
+//!
+//! A family is looked up by a reference to the label set that it stores. In the tight loop, values
+//! that the caller only borrows are therefore copied first. The shapes have `'static` values, which
+//! need no copy.
+
+use bench_workloads::application::{self, Group};
+use bench_workloads::shapes::{self, Handles};
+use fastmetrics::metrics::counter::Counter;
+use fastmetrics::metrics::family::Family;
+use fastmetrics::metrics::gauge::Gauge;
+use fastmetrics::metrics::histogram::Histogram;
+
+use crate::harness::workload::{bounds_seconds, label_pairs};
+use crate::harness::{Recording, Rival};
+
+pub struct FastMetrics;
+
+fn count_of(histogram: &Histogram) -> u64 {
+    histogram.with_snapshot(|snapshot| snapshot.count())
+}
+
+impl Rival for FastMetrics {
+    fn name(&self) -> &'static str {
+        "fastmetrics"
+    }
+
+    fn crates(&self) -> &'static [&'static str] {
+        &["fastmetrics"]
+    }
+
+    fn counters(&self, count: usize) -> Option<Recording> {
+        let counters: Vec<Counter> = (0..count).map(|_| Counter::default()).collect();
+        Some(Recording::new(
+            counters,
+            |counters, lap| lap.in_turn(counters, Counter::inc),
+            |counters| counters.iter().map(Counter::total).sum(),
+        ))
+    }
+
+    fn histogram(&self) -> Option<Recording> {
+        Some(Recording::new(
+            Histogram::new(bounds_seconds()),
+            |histogram, lap| lap.latencies_in_seconds(histogram, Histogram::observe),
+            count_of,
+        ))
+    }
+
+    fn labels(&self) -> Option<Recording> {
+        Some(Recording::new(
+            Family::<(String, String), Counter>::default(),
+            |family, lap| {
+                lap.label_pairs(|rpc, peer| {
+                    family.with_or_new(&(rpc.to_owned(), peer.to_owned()), Counter::inc);
+                });
+            },
+            |family| {
+                label_pairs().iter().filter_map(|pair| family.with(pair, Counter::total)).sum()
+            },
+        ))
+    }
+
+    fn application(&self) -> Option<application::Register> {
+        Some(application::register::<Self>)
+    }
+
+    fn shapes(&self) -> Option<shapes::Register> {
+        Some(shapes::register::<Families>)
+    }
+}
+
+impl application::Library for FastMetrics {
+    type Counter = Counter;
+    type Histogram = Histogram;
+    type Gauge = Gauge;
+
+    fn start() -> Self {
+        Self
+    }
+
+    fn counter(&self, _: usize, _: usize) -> Counter {
+        Counter::default()
+    }
+
+    fn histogram(&self, _: usize, _: usize) -> Histogram {
+        Histogram::new(bounds_seconds())
+    }
+
+    fn gauge(&self, _: usize, _: usize) -> Gauge {
+        Gauge::default()
+    }
+
+    #[inline]
+    fn inc(counter: &mut Counter) {
+        counter.inc();
+    }
+
+    #[inline]
+    fn record(histogram: &mut Histogram, ns: u64) {
+        histogram.observe(ns as f64 * 1e-9);
+    }
+
+    #[inline]
+    fn set(gauge: &mut Gauge, value: u64) {
+        gauge.set(value as i64);
+    }
+
+    fn observations(&self, groups: &[Group<Self>]) -> u64 {
+        Group::histograms(groups).map(count_of).sum()
+    }
+}
+
+type Labelled<M> = Family<[&'static str; 2], M>;
+
+struct Families(Handles<Labelled<Counter>, Labelled<Histogram>, Labelled<Gauge>>);
+
+impl shapes::Library for Families {
+    type Handles = Handles<Counter, Histogram, Gauge>;
+
+    fn start() -> Self {
+        let histogram = |_| Family::new(|| Histogram::new(shapes::bounds_seconds()));
+        Self((Default::default(), shapes::HISTOGRAMS.map(histogram), Family::default()))
+    }
+
+    fn handles(&self, labels: [&'static str; 2]) -> Self::Handles {
+        let (counters, histograms, gauge) = &self.0;
+        (
+            counters.each_ref().map(|family| family.with_or_new(&labels, Counter::clone)),
+            histograms.each_ref().map(|family| family.with_or_new(&labels, Histogram::clone)),
+            gauge.with_or_new(&labels, Gauge::clone),
+        )
+    }
+
+    #[inline]
+    fn record((counters, histograms, gauge): &Self::Handles, [first, second]: [u64; 2]) {
+        for counter in counters {
+            counter.inc();
+        }
+        histograms[0].observe(first as f64 * 1e-9);
+        histograms[1].observe(second as f64 * 1e-9);
+        gauge.set(first as i64);
+    }
+
+    #[inline]
+    fn look_up_and_record(&self, labels: [&'static str; 2], [first, second]: [u64; 2]) {
+        let (counters, histograms, gauge) = &self.0;
+        for counter in counters {
+            counter.with_or_new(&labels, Counter::inc);
+        }
+        histograms[0].with_or_new(&labels, |histogram| histogram.observe(first as f64 * 1e-9));
+        histograms[1].with_or_new(&labels, |histogram| histogram.observe(second as f64 * 1e-9));
+        gauge.with_or_new(&labels, |gauge| gauge.set(first as i64));
+    }
+
+    fn observations(&self, groups: &[Self::Handles]) -> u64 {
+        groups.iter().flat_map(|group| &group.1).map(count_of).sum()
+    }
+}
