@@ -30,8 +30,9 @@
 //! Declare a [`Counter`], [`UpDownCounter`], [`Gauge`] or [`Histogram`] as a `static`, which
 //! registers itself in [`Registry::global`] on first use, or create one from a [`Registry`].
 //! Handles can be cloned and sent to other threads. A [`Timer`] measures a duration, [`group`] puts
-//! several updates into the same snapshot, [`EnumFamily`] and [`Family`] provide labelled series,
-//! and [`bundle!`] declares a struct of handles. [`catalogue`] contains ready-made bundles.
+//! several updates into the same snapshot, [`EnumFamily`], [`Family`] and [`TypedFamily`] provide
+//! labelled series, and [`bundle!`] declares a struct of handles. [`catalogue`] contains ready-made
+//! bundles.
 //!
 //! Recording returns no errors and does not panic. After [`prepare_thread`], updating an existing
 //! series takes no lock, does not allocate and makes no system call. These cases take a slow path:
@@ -67,7 +68,7 @@
 //! A handle takes 24 bytes, or 40 for a histogram. A shard holds only the changes since the last
 //! snapshot, in two buffers. Each buffer has 8 bytes per counter and a journal of up to 512 KiB for
 //! histogram values. If the journal fills up, the thread counts values in buckets instead, which
-//! take about 1 KiB per histogram and power-of-two range at the default precision. Only the pages
+//! take 512 bytes per histogram and power-of-two range at the default precision. Only the pages
 //! that a thread has used take memory. Within a few snapshots, the engine releases the memory of
 //! exited threads and the histogram storage of idle threads.
 //!
@@ -152,11 +153,12 @@ pub use tachometer_engine::HdrInterval;
 pub use tachometer_engine::{
     Buckets, Budget, BundleField, Clock, Collector, Counter, CounterRef, Definition, Delta, Engine,
     EngineBuilder, EnumFamily, EnumLabels, Error, Exemplar, Family, Gauge, GaugeRef, Group,
-    Histogram, HistogramRef, HistogramSnapshot, Kind, LabelEnum, Lookup, ManualClock, Metric,
-    MetricBuilder, Mode, Moment, Precision, ProcessSettings, Registry, RegistrySettings, Rejected,
-    SampledTimer, Sampler, SeriesView, Snapshot, Stamp, StateSet, Straggler, Summary,
-    SummarySettings, Timer, Unit, Unregister, UpDownCounter, UpDownCounterRef, Value, WeakRegistry,
-    barrier_mode, bundle, group, labels, prepare_thread,
+    Histogram, HistogramRef, HistogramSnapshot, Kind, LabelEnum, LabelSet, LabelValue, Lookup,
+    ManualClock, Metric, MetricBuilder, Mode, Moment, Precision, ProcessSettings, Registry,
+    RegistrySettings, Rejected, SampledTimer, Sampler, SeriesView, Snapshot, Stamp, StateSet,
+    Straggler, Summary, SummarySettings, Timer, TypedFamily, TypedLabels, Unit, Unregister,
+    UpDownCounter, UpDownCounterRef, Value, WeakRegistry, barrier_mode, bundle, group, labels,
+    prepare_thread,
 };
 #[doc(inline)]
 pub use tachometer_engine::{

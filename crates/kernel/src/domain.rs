@@ -2,7 +2,7 @@
 
 use crate::epoch::EpochCell;
 use crate::histogram::Shape;
-use crate::limits::MAX_HISTOGRAMS;
+use crate::limits::{MANY_HISTOGRAMS, MAX_HISTOGRAMS};
 use crate::shard::{Shard, Shards};
 use crate::shared::{Guests, Shared, Statistic};
 use crate::sizes;
@@ -15,6 +15,8 @@ use std::sync::atomic::{AtomicBool, AtomicU8};
 /// What a shard's pools have open to begin with. The cut opens more when they run out.
 const POOL_BYTES: usize = 256 << 10;
 const POOL_BYTES_PER_HISTOGRAM: usize = 512;
+/// The head and the blocks of a histogram whose values span five decades, at the default precision.
+const BUSY_HISTOGRAM_BYTES: usize = 10 << 10;
 /// The most that the shared pools have open in advance, unless a thread was prepared explicitly. A later `mlockall` makes it resident.
 const SHARED_POOL_BYTES: usize = 16 << 20;
 
@@ -162,8 +164,14 @@ impl Domain {
 fn open_shard(shard: &Shard, extent: Extent) {
     shard.arena.open_slots(extent);
     if extent.histograms > 0 {
-        shard.arena.open_pool(POOL_BYTES + POOL_BYTES_PER_HISTOGRAM * extent.histograms);
+        let bytes = POOL_BYTES + POOL_BYTES_PER_HISTOGRAM * extent.histograms;
+        shard.arena.open_pool(bytes + busy_pool_bytes(extent.histograms));
     }
+}
+
+/// What a thread that fills its journal is expected to need of a pool, in a process with this many histograms.
+pub(crate) fn busy_pool_bytes(histograms: usize) -> usize {
+    BUSY_HISTOGRAM_BYTES * histograms.min(MANY_HISTOGRAMS)
 }
 
 /// Counts one event.

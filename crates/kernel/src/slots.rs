@@ -4,9 +4,10 @@
 //! be reused after the next complete cut, which has drained it everywhere.
 
 use crate::bank::buckets::most_bytes;
-use crate::domain::domain;
+use crate::domain::{busy_pool_bytes, domain};
 use crate::floats;
 use crate::histogram::Shape;
+pub use crate::limits::MANY_HISTOGRAMS;
 use crate::record::prepare_thread;
 use crate::shared::Shared;
 use crate::storage::layout::Extent;
@@ -18,8 +19,6 @@ use std::sync::atomic::Ordering;
 pub const SINK: usize = 0;
 /// The slot of a histogram whose values nobody reads.
 pub const NOWHERE: usize = 1;
-/// With this many histograms, a thread's pool is too small for a burst that fills its journal, so journals are read between cuts.
-pub const MANY_HISTOGRAMS: usize = 128;
 /// The part of each journal that a registering thread makes resident: room for 16 values of each histogram.
 const JOURNAL_BYTES_PER_HISTOGRAM: usize = 128;
 
@@ -103,7 +102,8 @@ impl Slots {
     pub fn prepare_for(&self, Range { class, slot, len }: Range) {
         // A thread that adds one series to a large process should not pay for all the others.
         let journal_bytes = self.used.histograms * JOURNAL_BYTES_PER_HISTOGRAM;
-        prepare_thread(if class == Class::Scalar { slot..slot + len } else { 0..0 }, journal_bytes);
+        let scalars = if class == Class::Scalar { slot..slot + len } else { 0..0 };
+        prepare_thread().inspect(|shard| shard.prefault(scalars, journal_bytes));
     }
 
     /// Allocates `len` neighbouring counters, the first of which is a [float cell](Slots::allot_sums).
@@ -161,9 +161,7 @@ impl Slots {
             return Err(Full::NoMemory);
         }
         (self.used, self.worst_bytes) = (used, worst_bytes);
-        if self.has_many_histograms() {
-            self.watchers.drain(..).filter_map(|wake| wake.upgrade()).for_each(|wake| wake());
-        }
+        self.wake_watchers();
         Ok(Range { class, slot, len })
     }
 
@@ -171,8 +169,12 @@ impl Slots {
     pub fn prepare_thread(&mut self) -> Result<(), Full> {
         let shared = domain().create_shared().ok_or(Full::NoMemory)?;
         domain().opens_worst_case.store(true, Ordering::Relaxed);
+        self.wake_watchers();
         let is_open = domain().open_slots(shared, self.used, self.worst_bytes);
-        if is_open && prepare_thread(0..self.used.scalars, usize::MAX) {
+        if is_open && let Some(shard) = prepare_thread() {
+            let histograms = self.used.histograms;
+            shard.prefault(0..self.used.scalars, usize::MAX);
+            shard.prefault_pools(histograms, busy_pool_bytes(histograms));
             return Ok(());
         }
         match crate::sizes::max_shards() {
@@ -183,12 +185,20 @@ impl Slots {
         }
     }
 
-    /// Whether there are [`MANY_HISTOGRAMS`].
-    pub fn has_many_histograms(&self) -> bool {
-        self.used.histograms >= MANY_HISTOGRAMS
+    /// Whether journals should be read between cuts even while they are quiet, so that a burst does not fill them. That holds with
+    /// [`MANY_HISTOGRAMS`], and with any histogram once a thread was [prepared](Slots::prepare_thread).
+    pub fn needs_polls(&self) -> bool {
+        let is_prepared = domain().opens_worst_case.load(Ordering::Relaxed);
+        self.used.histograms >= if is_prepared { 1 } else { MANY_HISTOGRAMS }
     }
 
-    /// Has `wake` called once, if it still exists, by the first registration after which there are [`MANY_HISTOGRAMS`].
+    fn wake_watchers(&mut self) {
+        if self.needs_polls() {
+            self.watchers.drain(..).filter_map(|wake| wake.upgrade()).for_each(|wake| wake());
+        }
+    }
+
+    /// Has `wake` called once, if it still exists, when the process begins to [need polls](Slots::needs_polls).
     pub fn watch_histograms(&mut self, wake: Weak<dyn Fn() + Send + Sync>) {
         self.watchers.retain(|wake| wake.strong_count() > 0);
         self.watchers.push(wake);

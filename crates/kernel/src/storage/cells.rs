@@ -5,7 +5,7 @@ use crate::platform::memory;
 use std::cell::Cell;
 use std::ops::Range;
 use std::ptr::NonNull;
-use std::sync::atomic::{AtomicU8, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU8, AtomicU32, AtomicU64, Ordering};
 
 /// A position in an arena, whose words are addressed by byte offsets from it.
 ///
@@ -155,6 +155,58 @@ impl Cells {
             );
         }
         true
+    }
+
+    #[inline(always)]
+    fn narrow(self, offset: usize) -> &'static AtomicU32 {
+        debug_assert!(offset.is_multiple_of(4));
+        // SAFETY: the type's invariant, for half the alignment.
+        unsafe { self.0.add(offset).cast().as_ref() }
+    }
+
+    /// Like [`Cells::bump`], for a count of 32 bits and an `n` of at most 2³¹. Returns `false` without an effect if the count has
+    /// reached 2³¹, so it never wraps.
+    #[inline(always)]
+    pub(crate) fn try_bump_narrow(self, offset: usize, n: u32) -> bool {
+        let count = self.narrow(offset);
+        // SAFETY: as in `read_own`.
+        let has_room = unsafe { count.as_ptr().read() } < 1 << 31;
+        if has_room {
+            count.store(count.load(Ordering::Relaxed).wrapping_add(n), Ordering::Relaxed);
+        }
+        has_room
+    }
+
+    /// Like [`Cells::load`], for a count of 32 bits.
+    pub(crate) fn load_narrow(self, offset: usize) -> u64 {
+        self.narrow(offset).load(Ordering::Relaxed).into()
+    }
+
+    /// Like [`Cells::take`], for a count of 32 bits.
+    pub(crate) fn take_narrow(self, offset: usize) -> u64 {
+        let count = self.load_narrow(offset);
+        if count != 0 {
+            self.narrow(offset).store(0, Ordering::Relaxed);
+        }
+        count
+    }
+
+    /// Requests the cache line at `START + offset`, which the thread will soon write. Does nothing except on x86-64.
+    #[inline(always)]
+    pub(crate) fn prefetch_for_write<const START: usize>(self, offset: usize) {
+        #[cfg(all(target_arch = "x86_64", not(miri)))]
+        // SAFETY: the instruction accepts any address and changes nothing. CPUs that do not implement it skip it.
+        unsafe {
+            std::arch::asm!(
+                "prefetchw [{bank} + {offset} + {start}]",
+                bank = in(reg) self.0.as_ptr(),
+                offset = in(reg) offset,
+                start = const START,
+                options(nostack, readonly, preserves_flags),
+            );
+        }
+        #[cfg(not(all(target_arch = "x86_64", not(miri))))]
+        let _ = offset;
     }
 
     /// Sets one byte. Marks are read as words.

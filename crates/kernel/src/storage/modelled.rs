@@ -69,6 +69,24 @@ impl Cells {
         unsafe { self.word(offset).unsync_load() }
     }
 
+    pub(crate) fn try_bump_narrow(self, offset: usize, n: u32) -> bool {
+        let has_room = self.read_own(offset) < 1 << 31;
+        if has_room {
+            self.bump(offset, n.into());
+        }
+        has_room
+    }
+
+    pub(crate) fn prefetch_for_write<const START: usize>(self, _: usize) {}
+
+    pub(crate) fn load_narrow(self, offset: usize) -> u64 {
+        self.load(offset)
+    }
+
+    pub(crate) fn take_narrow(self, offset: usize) -> u64 {
+        self.take(offset)
+    }
+
     pub(crate) fn set_mark(self, offset: usize) {
         self.store(offset, 1);
     }

@@ -131,24 +131,42 @@ fn buckets_equal_their_values_at_each_precision() {
 }
 
 #[test]
-fn the_fast_path_accepts_only_values_within_the_extremes() {
+fn the_fast_path_accepts_the_values_of_existing_blocks() {
     let (pool, shape) = (pool(1 << 16), Shape::COMMON);
-    let try_record = |slot, value| {
-        let block = buckets::own_block(buckets::own_head(pool.bank, slot), value);
-        buckets::try_record(pool.bank, block, value, 2)
+    let try_record = |slot, value, n| {
+        buckets::try_record(pool.bank, buckets::own_head(pool.bank, slot), value, n)
     };
-    assert!(buckets::record(pool, 3, shape, 600, 1) && buckets::record(pool, 3, shape, 700, 1));
-    assert_eq!([0, 599, 701, 5_000].map(|value| try_record(3, value)), [false; 4]);
-    assert!(!try_record(4, 650) && try_record(3, 600) && try_record(3, 700));
-    assert_eq!(counts(pool, shape, Read::Drain).0.sum(), 3 * 1_300);
-    assert!(!try_record(3, 600));
+    let expected = |values: &[u64]| {
+        let mut counts = Counts::new(shape);
+        counts.record_all(values);
+        counts
+    };
+    assert!(buckets::record(pool, 3, shape, 600, 1));
+    assert_eq!([0, 511, 1_024].map(|value| try_record(3, value, 1)), [false; 3]);
+    assert!(!try_record(4, 600, 1) && try_record(3, 512, 1) && try_record(3, 1_023, 2));
+    assert_eq!(counts(pool, shape, Read::Drain).0, expected(&[600, 512, 1_023, 1_023]));
+    // The block is kept, and its extremes begin again. A weight of zero does not change them.
+    assert!(try_record(3, 700, 1) && !try_record(3, 800, 0));
+    assert_eq!(counts(pool, shape, Read::Drain).0, expected(&[700]));
+}
+
+#[test]
+fn a_narrow_count_refuses_what_does_not_fit() {
+    let (pool, shape, most) = (pool(1 << 16), Shape::COMMON, 1 << 31);
+    let record = |value, n| buckets::record(pool, 3, shape, value, n);
+    assert!(!record(100, most + 1) && record(101, most - 1) && record(101, most));
+    assert!(!record(101, 1) && record(102, 1));
+    let mut expected = Counts::new(shape);
+    expected.record_n(101, u32::MAX.into());
+    expected.record_n(102, 1);
+    assert_eq!(counts(pool, shape, Read::Drain).0, expected);
 }
 
 #[test]
 fn a_pool_of_the_worst_case_size_is_exactly_enough() {
     for shape in [1, 2, 3].map(Shape::new) {
         let pool = pool(buckets::most_bytes(shape));
-        assert!((0..64).all(|position| buckets::record(pool, 3, shape, 1 << position, 1)));
+        assert!((0..64).all(|position| buckets::record_shared(pool, 3, shape, 1 << position, 1)));
         assert_eq!(pool.used(), buckets::most_bytes(shape));
         assert!(!pool.take_exhausted());
         assert!(!buckets::record(pool, 4, shape, 1, 1));

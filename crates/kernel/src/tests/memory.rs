@@ -169,6 +169,30 @@ fn an_idle_bank_returns_its_histogram_storage() {
 }
 
 #[test]
+fn a_prepared_thread_has_its_histogram_storage_resident_and_keeps_it() {
+    fresh(|| {
+        let first = allot(Class::Histogram(2), 40);
+        locks::setup().prepare_thread().unwrap();
+        let pool = own_shard().arena.plan.pool_start();
+        let resident = |offsets: std::ops::Range<usize>| {
+            let banks = own_shard().arena.banks;
+            offsets.step_by(4_096).all(|at| banks.iter().all(|bank| is_resident(*bank, at)))
+        };
+        let (journal, buckets) = (JOURNAL..JOURNAL + JOURNAL_BYTES, pool..pool + (420 << 10));
+        assert!(resident(journal.clone()) && resident(buckets.clone()));
+        let five_decades = Vec::from_iter((10..27).map(|bit| 1u64 << bit));
+        with_full_journal(|| {
+            (first..first + 40).for_each(|it| record::record_all(it, &five_decades))
+        });
+        let bank = own_bank();
+        assert!((380 << 10..420 << 10).contains(&bank.load(POOL_USED)));
+        (0..4).for_each(|_| _ = cut());
+        assert!(resident(journal) && resident(buckets));
+        assert_eq!((summary(first).0, statistic(Statistic::OverflowRecords)), (17, 0));
+    });
+}
+
+#[test]
 fn the_bank_of_an_ended_thread_is_returned_whole() {
     fresh(|| {
         let slot = allot(Class::Histogram(1), 8_192) + 8_000;

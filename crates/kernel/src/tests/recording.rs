@@ -80,6 +80,7 @@ fn a_full_journal_overflows_into_buckets() {
         assert!(bank.load(POOL_USED) > 0);
         assert_eq!(locks::cutter().poll(), room as f64 / (room + 1) as f64);
         cut();
+        assert_eq!(locks::cutter().journals_read(), room as f64 / (room + 1) as f64);
         assert_eq!(summary(slot), (room + 4, u128::from(room) * 3 + 907));
         assert_eq!((bank.load(JOURNAL_HEAD), statistic(Statistic::OverflowRecords)), (0, 0));
     });
@@ -102,6 +103,20 @@ fn a_value_goes_to_its_block_if_that_exists() {
 }
 
 #[test]
+fn a_full_count_overflows_into_the_shared_bank() {
+    fresh(|| {
+        let (slot, most) = (histogram(), 1 << 31);
+        with_full_journal(|| {
+            update(Update::Record { slot, value: 600, n: most });
+            observe(slot, 601);
+        });
+        assert_eq!(statistic(Statistic::OverflowRecords), 1);
+        cut();
+        assert_eq!(summary(slot), (most + 1, u128::from(most) * 600 + 601));
+    });
+}
+
+#[test]
 fn only_a_hot_pool_is_kept() {
     fresh(|| {
         let slot = histogram();
@@ -120,12 +135,28 @@ fn only_a_hot_pool_is_kept() {
 }
 
 #[test]
-fn a_full_pool_overflows_into_the_shared_bank_and_grows() {
+fn a_large_pool_is_kept_only_for_more_values_than_the_journal_can_take() {
     fresh(|| {
         let slot = allot(Class::Histogram(3), 1);
-        let burst = || with_full_journal(|| (10..50).for_each(|bit| observe(slot, 1 << bit)));
+        for (n, is_kept) in [(1 << 15, true), (1 << 14, false)] {
+            let record = |bit: u32| _ = update(Update::Record { slot, value: 1 << bit, n });
+            with_full_journal(|| (10..42).for_each(record));
+            let bank = own_bank();
+            cut();
+            assert_eq!(bank.load(POOL_USED) > 0, is_kept);
+        }
+        assert_eq!(summary(slot).0, 3 << 19);
+    });
+}
+
+#[test]
+fn a_full_pool_overflows_into_the_shared_bank_and_grows() {
+    fresh(|| {
+        let slot = allot(Class::Histogram(3), 8);
+        let fill = |slot| (10..50).for_each(|bit| observe(slot, 1 << bit));
+        let burst = || with_full_journal(|| (slot..slot + 8).for_each(fill));
         let open = own_shard().arena.pool();
-        assert_eq!(open, (256 << 10) + 512 * 64);
+        assert_eq!(open, (256 << 10) + (512 + (10 << 10)) * 64);
         burst();
         let overflowed = statistic(Statistic::OverflowRecords);
         assert!(overflowed > 0);
@@ -133,7 +164,7 @@ fn a_full_pool_overflows_into_the_shared_bank_and_grows() {
         assert_eq!(own_shard().arena.pool(), 2 * open);
         burst();
         cut();
-        assert_eq!(summary(slot), (80, 2 * ((1 << 50) - (1 << 10))));
+        assert_eq!(summary(slot + 7), (80, 2 * ((1 << 50) - (1 << 10))));
         assert_eq!(own_shard().arena.pool(), 2 * open);
         assert_eq!(statistic(Statistic::OverflowRecords), overflowed);
     });
