@@ -9,7 +9,6 @@ use crate::store::staged::State;
 use crate::store::tier::{RowPlace, Span, Tier};
 use std::collections::VecDeque;
 use std::sync::Arc;
-use tachometer_engine::columns::HistogramExt as _;
 use tachometer_engine::columns::is_gauge;
 use tachometer_engine::columns::{Gain, Gains};
 use tachometer_engine::{HistogramSnapshot, Kind};
