@@ -36,7 +36,7 @@
 //! | An adapter's limit of series per metric, by default [`DEFAULT_FAMILY_LIMIT`] | Further label sets share the series `overflow="true"`, or are dropped if they are observed by a callback. | `tachometer_facade_refused_total{reason="limit"}` |
 //! | The capacity of an [`Operations`](crate::Operations), or 32 operations of one kind in a Raft node | Further operations are counted, but their age is unknown. | The log, and a count above the capacity |
 //! | 131,072 requests to one peer without a response (`raft` feature) | The oldest counts as timed out. | `raft_rpc_errors_total` |
-//! | [`MAX_OPENRAFT_MARKS`] checkpoints per log (`openraft` and `raft` features) | Old checkpoints are merged, so the ages and sizes of old entries are less exact. | – |
+//! | [`MAX_OPENRAFT_MARKS`] checkpoints per log (the Raft adapters) | Old checkpoints are merged, so the ages and sizes of old entries are less exact. | – |
 //!
 //! # Budgets and configuration
 //!

@@ -48,21 +48,20 @@ async fn main() -> Result<(), Box<dyn Error>> {
         nodes.push(start_node(id, &registry, &switchboard).await?);
     }
     nodes[0].initialize(BTreeMap::from([(1, ()), (2, ()), (3, ())])).await?;
-    let leads = |seen: &openraft::RaftMetrics<u64, ()>| seen.current_leader.is_some();
+    let leads = |metrics: &openraft::RaftMetrics<u64, ()>| metrics.current_leader.is_some();
     let limit = Some(Duration::from_secs(30));
     let leader = nodes[0].wait(limit).metrics(leads, "a leader").await?.current_leader;
     let leader = nodes.iter().find(|node| Some(node.metrics().borrow().id) == leader);
-    let leader = leader.ok_or("the leader is none of the nodes")?;
+    let leader = leader.ok_or("the leader is not one of the nodes")?;
     for number in 0..1_000 {
         leader.client_write(number).await?;
     }
     leader.take_snapshot(SnapshotTrigger::Manual).await?;
-    // The gauges are set ten times a second.
-    tokio::time::sleep(Duration::from_millis(250)).await;
+    leader.wait(limit).metrics(|it| it.snapshot.is_some(), "a snapshot").await?;
 
-    let mut page = Vec::new();
-    TextEncoder::new().encode(&engine.refresh(), &mut page);
-    for line in String::from_utf8_lossy(&page).lines() {
+    let mut text = Vec::new();
+    TextEncoder::new().encode(&engine.refresh(), &mut text);
+    for line in String::from_utf8_lossy(&text).lines() {
         if !line.starts_with('#') && !line.contains("_bucket{") && !line.starts_with("tachometer_")
         {
             println!("{line}");

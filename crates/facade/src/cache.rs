@@ -1,7 +1,7 @@
-//! A concurrent map from what a caller names a series with to its handle. Lookups take no lock.
+//! A concurrent map from a caller's key for a series to its handle. Lookups take no lock.
 //!
-//! Every record looks up a handle, and only a new series changes the map. So the map is cut into parts by the caller's hash, and
-//! each part is an immutable map behind an atomic pointer, which a writer replaces by a copy.
+//! Every update looks up a handle, but only a new series changes the map. The map is therefore partitioned by the caller's hash, and
+//! each partition is an immutable map behind an atomic pointer, which a writer replaces with a copy.
 
 #![cfg_attr(
     not(all(feature = "metrics", feature = "opentelemetry", feature = "tracing")),
@@ -15,10 +15,10 @@ use std::hash::{BuildHasherDefault, Hasher};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// How many parts a map has: a new series copies one of them.
+/// The number of partitions. Adding a series copies one of them.
 const PARTS: usize = 64;
 
-/// For callers without a hash of their own. The seed is no secret: the number of entries is bounded.
+/// The hasher for callers without a hash of their own. A fixed seed is safe because the number of entries is bounded.
 pub(crate) const HASHER: foldhash::quality::FixedState =
     foldhash::quality::FixedState::with_seed(0x7461_6368_6F6D_6574);
 
@@ -30,10 +30,10 @@ pub(crate) struct Cache<K, V> {
     len: AtomicUsize,
 }
 
-/// By hash; entries of equal hashes share a list.
+/// The entries by hash. Entries with the same hash share a list.
 type Part<K, V> = HashMap<u64, Vec<(K, V)>, BuildHasherDefault<Hashed>>;
 
-/// Passes keys on that are hashes already.
+/// An identity hasher for keys that are already hashes.
 #[derive(Default)]
 pub(crate) struct Hashed(u64);
 
@@ -77,7 +77,7 @@ impl<K: Clone, V: Clone> Cache<K, V> {
         self.growing.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Applies `found` to the value whose key fulfils `is`.
+    /// Applies `found` to the value whose key satisfies `is`.
     #[inline]
     pub(crate) fn with<R>(
         &self,
@@ -89,10 +89,10 @@ impl<K: Clone, V: Clone> Cache<K, V> {
         part.get(&hash)?.iter().find(|(key, _)| is(key)).map(|(_, value)| found(value))
     }
 
-    /// As [`Cache::with`], and makes the value if there is none.
+    /// Like [`Cache::with`], but creates the value if it is missing.
     ///
-    /// `make` returns the value, and the key to keep it under, if it is to be kept; `None` if there can be no value. It is called
-    /// under a lock, so that no series is made twice.
+    /// `make` returns the value, with a key if it should be cached, or `None` if the value cannot be created. It is called
+    /// under a lock, so that no series is created twice.
     #[inline]
     pub(crate) fn with_or_make<R>(
         &self,
@@ -124,14 +124,14 @@ impl<K: Clone, V: Clone> Cache<K, V> {
         Some(result)
     }
 
-    /// Adds a value. The caller ensures that there is none for the key.
+    /// Adds a value. The caller ensures that the key is not in the map.
     #[cold]
     pub(crate) fn insert(&self, hash: u64, key: K, value: V) {
         let _growing = self.lock();
         self.change(hash, |part| part.entry(hash).or_default().push((key, value)));
     }
 
-    /// Removes a value. Readers that found it before may still have it.
+    /// Removes a value. Concurrent readers may still hold it.
     #[cold]
     pub(crate) fn remove(&self, hash: u64, key: &K)
     where
@@ -148,7 +148,7 @@ impl<K: Clone, V: Clone> Cache<K, V> {
         });
     }
 
-    /// Replaces a part by a copy in which the entries of `hash` are changed. The caller holds the lock.
+    /// Replaces a partition with a copy in which the entries of `hash` are changed. The caller holds the lock.
     fn change(&self, hash: u64, change: impl FnOnce(&mut Part<K, V>)) {
         let part = self.part(hash);
         let mut changed = Part::clone(&part.load());
@@ -165,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_with_equal_hashes_are_told_apart() {
+    fn keys_with_equal_hashes_are_distinct() {
         let cache = Cache::new();
         for key in 0..1_000_u64 {
             cache.insert(key % 10, key, key * 2);

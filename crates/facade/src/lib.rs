@@ -10,7 +10,8 @@
 //! | `tracing` | Spans and events of the `tracing` crate, through a `tracing_subscriber` layer |
 //! | `opentelemetry`, `opentelemetry-bound` | Instruments of the OpenTelemetry API, including bound instruments |
 //! | `tower`, `axum`, `tonic` | Requests to HTTP and gRPC services, through a `tower` layer |
-//! | `openraft`, `openraft-base` | The network, log, state machine and metrics of an `openraft` node |
+//! | `openraft`, `openraft-base` | The network, log, state machine and metrics of an `openraft` 0.9 node |
+//! | `openraft-0-10` | The same for `openraft` 0.10 |
 //! | `raft`, `raft-base` | The `Ready` loop of a node of tikv's `raft` |
 //! | `tokio` | The workers and tasks of a tokio runtime |
 
@@ -19,7 +20,7 @@
 
 #[cfg(any(feature = "metrics", feature = "opentelemetry", feature = "tracing"))]
 mod cache;
-#[cfg(any(feature = "openraft-base", feature = "raft-base"))]
+#[cfg(any(feature = "openraft-base", feature = "openraft-0-10", feature = "raft-base"))]
 mod consensus;
 pub mod limits;
 #[cfg(feature = "metrics")]
@@ -28,6 +29,10 @@ pub mod metrics;
 mod names;
 #[cfg(feature = "openraft-base")]
 pub mod openraft;
+#[cfg(feature = "openraft-0-10")]
+pub mod openraft_0_10;
+#[cfg(any(feature = "openraft-base", feature = "openraft-0-10"))]
+mod openraft_common;
 #[cfg(feature = "opentelemetry")]
 pub mod opentelemetry;
 #[cfg(feature = "process")]

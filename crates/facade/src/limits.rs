@@ -2,7 +2,7 @@
 
 /// The number of handles of each type that a thread caches for the macros of the `metrics` crate.
 pub const METRICS_THREAD_HANDLES: usize = 2_048;
-/// The maximum number of checkpoints that track a Raft node's log (features `openraft` and `raft`).
+/// The maximum number of checkpoints that track a Raft node's log.
 ///
 /// They take 20 KiB. The age that they give for an entry is never too high, and at most an eighth too low.
 pub const MAX_OPENRAFT_MARKS: usize = 512;

@@ -1,6 +1,6 @@
 //! Translates the names, labels and values of other libraries into those of the engine. The rules are in the documentation of
-//! `crate::metrics`; beside them a histogram without a unit whose name ends in `_count`, `_sum` or `_bucket` gets `_values`
-//! behind it.
+//! `crate::metrics`. In addition, a histogram without a unit whose name ends in `_count`, `_sum` or `_bucket` gets the suffix
+//! `_values`.
 
 #![cfg_attr(
     not(all(feature = "metrics", feature = "opentelemetry", feature = "tracing")),
@@ -56,10 +56,10 @@ native! {
     FloatCounter into_float_counter, FloatHistogram into_float_histogram,
 }
 
-/// Counts what could not be recorded, by reason.
+/// Counts the updates that could not be recorded, by reason.
 #[derive(Debug)]
 pub(crate) struct Refused {
-    /// Records of metrics that are registered as something else, or cannot be registered at all.
+    /// Updates of metrics that are registered with another type, or cannot be registered at all.
     pub(crate) conflict: Counter,
     /// New series beyond a metric's limit.
     pub(crate) limit: Counter,
@@ -67,10 +67,10 @@ pub(crate) struct Refused {
     pub(crate) value: Counter,
 }
 
-/// The metrics of one facade by their original names.
+/// The metrics of one adapter by their original names.
 #[derive(Debug)]
 pub(crate) struct Names {
-    /// Weak, as the registry keeps what observes instruments, which has this.
+    /// Weak to avoid a cycle: the registry owns the collectors of observable instruments, which own this.
     pub(crate) registry: WeakRegistry,
     /// The labels of the registry's scope.
     scope: Labels,
@@ -78,10 +78,10 @@ pub(crate) struct Names {
     limit: AtomicUsize,
     /// Whether names are sanitized by [`exporter_name`], and are one metric if they then collide.
     like_exporter: AtomicBool,
-    /// Whether names that differ in case alone are one, as those of OpenTelemetry are.
+    /// Whether names are case-insensitive, as in OpenTelemetry.
     any_case: bool,
     pub(crate) refused: Refused,
-    /// Shared by all instances of the facade in one scope of the registry, so that they agree on names and count the same series.
+    /// Shared by all instances of the adapter in one scope of the registry, so that they agree on names and count the same series.
     table: Arc<Mutex<Table>>,
 }
 
@@ -113,12 +113,12 @@ struct Name {
     buckets: Buckets,
 }
 
-/// A series that was found or made.
+/// A series that was found or created.
 #[derive(Clone, Debug)]
 pub(crate) struct Made<M> {
     pub(crate) metric: M,
     pub(crate) measure: Measure,
-    /// Whether it is the overflow series, which must not be cached: it stands for many.
+    /// Whether it is the overflow series, which must not be cached because it represents many label sets.
     pub(crate) overflow: bool,
     /// Whether this lookup created it.
     is_new: bool,
@@ -181,7 +181,7 @@ impl Names {
         !made.overflow && (made.is_new || entries < self.limit().saturating_mul(SPELLINGS))
     }
 
-    /// What the tables know a name by.
+    /// Returns the key of `name` in the tables.
     pub(crate) fn key(&self, name: &str) -> String {
         match name {
             _ if self.any_case => name.to_ascii_lowercase(),
@@ -190,7 +190,7 @@ impl Names {
         }
     }
 
-    /// The labels that tell a series from the others in this scope. Each takes precedence over the scope's label of that name.
+    /// Returns the labels that identify a series in this scope. Each takes precedence over the scope's label of that name.
     pub(crate) fn labels<'a>(
         &self,
         kind: Kind,
@@ -237,7 +237,7 @@ impl Names {
         self.lock().described.contains_key(&(kind, self.key(name)))
     }
 
-    /// The series of `name` and `labels`, which is made if it is new. `None` if the name has another type, or cannot be
+    /// Returns the series of `name` and `labels`, and creates it if it is new. Returns `None` if the name has another type, or cannot be
     /// registered.
     pub(crate) fn series<'a, M: Native>(
         &self,
@@ -249,7 +249,7 @@ impl Names {
         Some(Made { metric: M::of(bound)?, measure, overflow, is_new })
     }
 
-    /// As `series`, but returns the slot without a handle. A float histogram is given its `bounds`.
+    /// Like `series`, but returns the slot without a handle. A float histogram is given its `bounds`.
     pub(crate) fn bound<'a>(
         &self,
         kind: Kind,
@@ -273,7 +273,7 @@ impl Names {
             labels.iter().fold(builder, |builder, (key, value)| builder.label(key, value));
         let metric = register_slot(builder, kind).ok()?;
         let measure = new.measure;
-        // Also a metric whose only series is the overflow keeps its name.
+        // A metric keeps its name even if it only has the overflow series.
         table.taken.insert(new.exported.clone());
         table.names.entry(key.clone()).or_insert(new);
         self.refused.limit.add(overflow.into());
@@ -281,7 +281,7 @@ impl Names {
         Some(Made { metric, measure, overflow, is_new })
     }
 
-    /// What a metric is whose series come from outside; `None` if the name has another type.
+    /// Returns the definition of a metric with external series, or `None` if the name has another type.
     pub(crate) fn definition(&self, kind: Kind, name: &str) -> Option<Definition> {
         let (mut table, key) = (self.lock(), self.key(name));
         let known = table.known(kind, name, &key)?;
@@ -292,7 +292,7 @@ impl Names {
         Some(Definition { name, help, kind, unit, precision, buckets })
     }
 
-    /// Unregisters a series that nobody else holds. Returns `false` if somebody does, or if the table is locked: this does not
+    /// Unregisters a series that has no other owner. Returns `false` if it has one, or if the table is locked: this does not
     /// wait.
     pub(crate) fn forget<'a>(
         &self,
@@ -309,7 +309,7 @@ impl Names {
         let scope = overridden_scope(&registry, &labels);
         let gone = unbind(&scope, &known.exported, known.kind, labels.clone(), bound);
         if gone && own.remove(&labels) && own.is_empty() {
-            // Frees the name, so that names that come and go do not pile up.
+            // Frees the name, so that short-lived names do not accumulate.
             taken.remove(&known.exported);
             names.remove(&key);
             series.remove(&key);
@@ -319,7 +319,7 @@ impl Names {
 }
 
 impl Table {
-    /// The metric of a name, which may be new; `None` if it has another type.
+    /// Returns the metric of a name, which may be new, or `None` if it has another type.
     fn known(&self, kind: Kind, raw: &str, key: &str) -> Option<Name> {
         match self.names.get(key) {
             Some(known) => (known.kind == kind).then(|| known.clone()),
@@ -344,13 +344,13 @@ impl Table {
                 suffix = "_values".to_owned();
             }
         }
-        // Room for the hash.
+        // Leave space for the hash.
         let short = truncate(stem, MAX_NAME_BYTES - suffix.len() - 9);
         let mut exported = format!("{short}{suffix}");
         let (mut cut_short, mut hash) = (short.len() < stem.len(), fingerprint(raw));
         while cut_short || self.taken.contains(&exported) {
             exported = format!("{short}_{hash:08x}{suffix}");
-            // Another name may read like this one.
+            // Another metric may already be exported under this name.
             (cut_short, hash) = (false, hash.wrapping_add(1));
         }
         let help = if help.is_empty() { raw.to_owned() } else { help };
@@ -386,7 +386,7 @@ pub(crate) fn exporter_name(raw: &str) -> String {
     name
 }
 
-/// `name` without the unit at its end, which the engine's own replaces.
+/// Returns `name` without its unit suffix, which the engine replaces with its own.
 fn without_unit(name: &str, unit: Unit) -> &str {
     let Some((stem, end)) = name.rsplit_once('_').filter(|(stem, _)| !stem.is_empty()) else {
         return name;
@@ -442,14 +442,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn units_at_the_end_of_names() {
+    fn unit_suffixes_are_removed() {
         assert_eq!(without_unit("latency_ms", Unit::Nanoseconds), "latency");
         assert_eq!(without_unit("_s", Unit::Nanoseconds), "_s");
         assert_eq!(without_unit("latency_ms", Unit::Bytes), "latency_ms");
     }
 
     #[test]
-    fn a_name_that_reads_like_the_hash_of_another_is_not_taken_for_it() {
+    fn a_name_that_equals_the_hashed_name_of_another_stays_distinct() {
         let mut table = Table::default();
         let mut take = |raw: &str| {
             let name = table.name(Kind::Counter, raw, raw).exported;

@@ -127,7 +127,7 @@ impl api::MeterProvider for MeterProvider {
 
 /// How a number of the API is recorded in a series.
 trait Record<M, T>: Copy + Send + Sync + 'static {
-    /// Whether a series is to be made for such a number.
+    /// Whether this value should create a series.
     #[inline(always)]
     fn takes(self, _value: T) -> bool {
         true
@@ -177,7 +177,7 @@ fn step(made: &Made<UpDownCounter>, value: i64, _: &Refused) {
     made.metric.add(value);
 }
 
-/// A whole number in recorded units, exactly.
+/// Records an integer that is already in recorded units, without rounding.
 fn whole(made: &Made<Histogram>, value: u64, _: &Refused) {
     made.metric.record(match made.measure.scale {
         1.0 => value,
@@ -209,14 +209,14 @@ struct Instrument<M, F> {
 }
 
 impl<M: Native, F> Instrument<M, F> {
-    /// Applies `found` to the series of `attributes`, which is made if it is new. `None` if the name has another type.
+    /// Applies `found` to the series of `attributes`, which is created if it is new. Returns `None` if the name has another type.
     fn find<R>(&self, attributes: &[KeyValue], found: impl Fn(&Made<M>) -> R) -> Option<R> {
         let make = || {
             let values: Vec<_> = attributes.iter().map(|pair| pair.value.as_str()).collect();
             let keys = attributes.iter().map(|pair| pair.key.as_str());
             let labels = keys.zip(values.iter().map(|value| &**value));
             let mut made = self.names.series::<M>(&self.name, labels)?;
-            // Instruments of one name may take seconds and milliseconds.
+            // Instruments with the same name may have different units, such as seconds and milliseconds.
             let own = self.measure.filter(|own| own.unit == made.measure.unit);
             made.measure = own.unwrap_or(made.measure);
             let key = self.names.may_cache(&made, self.series.len()).then(|| attributes.into());
@@ -253,7 +253,7 @@ where
     }
 }
 
-/// A series of an instrument, by its handle.
+/// A bound series of an instrument.
 #[cfg(feature = "opentelemetry-bound")]
 struct Bound<M, F> {
     made: Made<M>,
@@ -268,7 +268,7 @@ impl<M: Send + Sync, T, F: Record<M, T>> api::BoundSyncInstrument<T> for Bound<M
     }
 }
 
-/// For an instrument whose name has another type: each record is refused.
+/// For an instrument whose name has another type. Every update is refused.
 #[cfg(feature = "opentelemetry-bound")]
 struct Unbound(Arc<Names>);
 
@@ -279,7 +279,7 @@ impl<T> api::BoundSyncInstrument<T> for Unbound {
     }
 }
 
-/// What a unit of UCUM means for a histogram.
+/// Returns the measure of a histogram with this UCUM unit.
 fn measure(unit: &str) -> Option<Measure> {
     Some(match unit {
         "s" => Measure::time(1e9),
@@ -301,7 +301,7 @@ struct Instruments {
     built: Cache<InstrumentKey, Arc<dyn Any + Send + Sync>>,
 }
 
-/// What an instrument was built with.
+/// The arguments that identify an instrument.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct InstrumentKey {
     /// The type of the [`Instrument`].
@@ -349,7 +349,7 @@ impl Instruments {
     }
 }
 
-/// Each method of the API with its handle, its builder, the metric and how that is recorded.
+/// Implements each method of the API, given its handle, its builder, the metric type and how values are recorded.
 macro_rules! instruments {
     ($($name:ident: $handle:ident<$number:ty>, $builder:ident, $metric:ident, $record:expr, $measure:ident $(, $bounds:ident)?;)*) => { $(
         fn $name(&self, builder: $builder<'_, api::$handle<$number>>) -> api::$handle<$number> {
@@ -361,7 +361,7 @@ macro_rules! instruments {
     )* };
 }
 
-/// The same of observed instruments. All but counters are gauges.
+/// The same for observable instruments. All but counters are gauges.
 macro_rules! observed {
     ($($name:ident: $handle:ident<$number:ty>, $kind:ident;)*) => { $(
         fn $name(

@@ -45,15 +45,15 @@ use tachometer_engine::runtime::is_tick;
 use tachometer_engine::{Counter, Error, Gauge, Kind, Registry, Unit};
 
 const OWN: &str = "/proc/self";
-/// Room for each file of a process: `net/netstat` has about 4 KB.
+/// The initial buffer size for a file. `net/netstat` has about 4 KB.
 const PAGE: usize = 8 << 10;
-/// No file is read further.
+/// The maximum number of bytes that are read from a file.
 const LARGEST: u64 = 1 << 20;
-/// How long what the files say is shown before they are read again, where nobody asks.
+/// How often the files are read for periodic snapshots.
 const FILES_EVERY: Duration = Duration::from_secs(15);
-/// As much for `net/netstat`, whoever asks.
+/// The minimum interval between reads of `net/netstat`, for all snapshots.
 const NETWORK_EVERY: Duration = Duration::from_secs(5);
-/// By how much the wall's clock differs from the steady one once it was set.
+/// The difference between the wall clock and the monotonic clock that indicates a clock step.
 const CLOCK_SET: Duration = Duration::from_millis(500);
 
 /// Registers the metrics of this process. Registering them again in the same scope does nothing.
@@ -124,7 +124,7 @@ fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
 enum Shown {
     Absent,
     Gauge(Gauge),
-    /// With the value that it shows so far.
+    /// A counter and its current value.
     Counter(Counter, u64),
 }
 
@@ -134,8 +134,8 @@ struct ProcessSeries {
     shown: Vec<Shown>,
 }
 
-/// All series of [`ProcessMetrics`], always in the same order: the name there, the value of the label if there is one, and what
-/// was read; of counters in the recorded unit.
+/// All series of [`ProcessMetrics`] in a fixed order: the name, the label value if there is one, and the value that
+/// was read. Counters are in their recorded unit.
 type Reading = [(&'static str, Option<&'static str>, Option<f64>); 16];
 
 impl ProcessSeries {
@@ -165,13 +165,13 @@ impl ProcessSeries {
 struct Procfs {
     directory: PathBuf,
     own: bool,
-    /// When the machine was started, and what the clocks said when that was read.
+    /// The boot time of the machine, and both clocks when it was read.
     boot: Option<(f64, SystemTime, Instant)>,
-    /// What was read last, and when.
+    /// The last reading and its time.
     last: Option<(Reading, Instant)>,
-    /// Bytes that came and went by network, and when that was read.
+    /// The bytes received and sent over the network, and when they were read.
     network: Option<([Option<f64>; 2], Instant)>,
-    /// What the file that was read last has. Its memory is used again.
+    /// A reusable buffer with the contents of the last file.
     page: Vec<u8>,
 }
 
@@ -182,13 +182,13 @@ impl Procfs {
         Procfs { directory, own, boot: None, last: None, network: None, page }
     }
 
-    /// What a file has; nothing if it cannot be read.
+    /// Returns the contents of a file, or an empty string if it cannot be read.
     fn text(&mut self, file: &str) -> Cow<'_, str> {
         self.page.clear();
-        // Files of procfs do not say how long they are. Into enough room they are read at once.
+        // Files in procfs report no length. A large enough buffer lets one call read them.
         let file = File::open(self.directory.join(file));
         let read = file.and_then(|file| file.take(LARGEST).read_to_end(&mut self.page));
-        // A process may give itself a name that is no UTF-8.
+        // The name of a process need not be valid UTF-8.
         read.map_or(Cow::Borrowed(""), |_| String::from_utf8_lossy(&self.page))
     }
 
@@ -214,7 +214,7 @@ impl Procfs {
         let ticks = clock_ticks_per_second() as f64;
         let stat = {
             let stat = self.text("stat");
-            // The name, in brackets, may hold anything; the numbers begin behind its last one. The first is field 3.
+            // The name, in parentheses, may contain anything, so the numbers begin after the last parenthesis. The first is field 3.
             let fields = stat.rsplit_once(')').map_or("", |(_, rest)| rest).split_whitespace();
             let mut numbers = [None; 22];
             numbers.iter_mut().zip(fields).for_each(|(number, field)| *number = field.parse().ok());
@@ -265,7 +265,7 @@ impl Procfs {
         octets
     }
 
-    /// When the machine was started, by the wall's clock: that is another time once the clock was set.
+    /// Returns the boot time on the wall clock, which changes when that clock is set.
     fn boot(&mut self) -> Option<f64> {
         let now = (SystemTime::now(), Instant::now());
         let is_set = |(_, wall, steady): &(f64, SystemTime, Instant)| {
@@ -282,7 +282,7 @@ impl Procfs {
         self.boot.map(|(boot, ..)| boot)
     }
 
-    /// How many files may be open, and how many bytes of addresses there may be.
+    /// Returns the limits on open files and on the address space.
     fn limits(&mut self) -> [Option<f64>; 2] {
         if self.own {
             let limit = |what| getrlimit(what).current.map_or(f64::INFINITY, |limit| limit as f64);
@@ -303,7 +303,7 @@ impl Procfs {
     }
 }
 
-/// A column of `IpExt`: a line of names and one of numbers.
+/// Returns a column of `IpExt`, which consists of a line of names and a line of numbers.
 fn ip_octets(netstat: &str, column: &str) -> Option<f64> {
     let mut lines = netstat.lines().filter_map(|line| line.strip_prefix("IpExt:"));
     let (names, numbers) = (lines.next()?, lines.next()?);
@@ -311,7 +311,7 @@ fn ip_octets(netstat: &str, column: &str) -> Option<f64> {
     numbers.split_whitespace().nth(at)?.parse().ok()
 }
 
-/// The first number behind `name` at the beginning of a line of a file of /proc.
+/// Returns the first number on the line that starts with `name`.
 fn after(text: &str, name: &str) -> Option<f64> {
     let rest = text.lines().find_map(|line| line.strip_prefix(name))?;
     match rest.split_whitespace().next()? {

@@ -2,7 +2,7 @@
 
 use std::mem::MaybeUninit;
 
-/// Processor time and context switches of the process, ended threads included.
+/// CPU time and context switches of the process, including threads that have exited.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Usage {
     pub(crate) cpu_ns: f64,

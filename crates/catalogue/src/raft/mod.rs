@@ -73,7 +73,7 @@ bundle! {
         /// node learns the index again.
         pub commit_index: Gauge = "commit_index"
             => asks("What is each node's commit index?"), titled("Commit index"),
-               // The last sample is older than ten seconds: what the other rules say is about then.
+               // The other rules would evaluate samples that are just as old.
                alert(Alert::when_beyond("RaftDataStale", "time() - timestamp(raft_commit_index)", Bound::Above(10.0))
                    .severity(Severity::Critical)
                    .component("metrics")
@@ -81,7 +81,7 @@ bundle! {
                    .description("The last sample is {{ $value | humanizeDuration }} old; other alerts cannot be trusted.")
                    .action("Check that the process is running and its engine is taking snapshots.")
                    .plotted_apart("Age of the newest sample", "Are new samples arriving?", PanelUnit::Seconds)),
-               // Not even an old sample is left.
+               // The last sample has left the lookback window.
                alert(Alert::when("RaftDataAbsent", "absent(raft_commit_index)")
                    .hold(Duration::from_secs(10))
                    .severity(Severity::Critical)
@@ -167,8 +167,8 @@ bundle! {
         pub follower_last_heartbeat: Family<Gauge, 1> =
             "follower_last_heartbeat_timestamp_seconds", unit(Unit::Seconds), keys(["follower"])
             => asks("How long has a follower been silent?"), titled("Time since the last response"),
-               // As of when it was sampled: where that is seldom, nobody is silent for it. A new leader knows only answers from when
-               // it led last.
+               // Measured at the time of the sample, so that a long sampling interval does not look like silence. The offset
+               // excludes a leader that has just been elected.
                alert(Alert::when_beyond(
                        "RaftFollowerSilent",
                        "timestamp(raft_follower_last_heartbeat_timestamp_seconds) \
@@ -225,7 +225,7 @@ bundle! {
         pub leader_changes: Counter = "leader_changes_total"
             => asks("Is leadership stable?"), titled("Leader changes in 5 minutes"), headline(),
                plots("raft:leader_changes:increase5m", ""), shown_in(PanelUnit::Number),
-               // Rounded: over a part of five minutes, three changes are estimated as a little more.
+               // Rounded, because `increase` extrapolates three changes to slightly more than 3.
                alert(Alert::when_beyond("RaftLeaderFlapping", "round(raft:leader_changes:increase5m)", Bound::Above(3.0))
                    .component("consensus")
                    .summary("The Raft leader changes often")
@@ -236,7 +236,13 @@ bundle! {
         /// Time from proposal to commit, measured at the leader.
         pub commit_latency: Histogram = "commit_latency_seconds", unit(Unit::Nanoseconds)
             => asks("How long does a write wait until it is committed?"), titled("Commit latency"), headline(),
-               alert(Alert::when_beyond("RaftCommitLatencyHigh", "raft:commit_latency_seconds:p99", Bound::Above(0.25))
+               // The window is shorter than the hold, so that one delay, such as an election, cannot fire the alert: it takes
+               // slow commits in every window. The minute is only used if samples are too far apart for that window.
+               alert(Alert::when_beyond(
+                       "RaftCommitLatencyHigh",
+                       crate::quantile("0.99", "raft_commit_latency_seconds", "15s") + " or raft:commit_latency_seconds:p99",
+                       Bound::Above(0.25),
+                   )
                    .hold(Duration::from_secs(30))
                    .component("consensus")
                    .summary("Raft commits are slow")
@@ -279,8 +285,8 @@ bundle! {
         pub rpc_requests: Family<Counter, 3> = "rpc_requests_total", keys(["rpc", "peer", "result"])
             => asks("How many RPCs do nodes send, and do they fail?"), titled("RPC error ratio"),
                shown_in(PanelUnit::Ratio),
-               // A minute remembers calls to a peer that is back: where samples are a second or two apart, they tell when none fails any more.
-               // It also remembers a peer that was removed, whose series have ended.
+               // The one-minute ratio stays high after a peer has recovered or was removed. So the alert also requires that the
+               // series still exists and, if samples are frequent enough to tell, that requests are still failing.
                alert(Alert::when(
                        "RaftRpcErrors",
                        "raft:rpc_errors:ratio1m > 0.05 and ignoring (rpc, result) raft_rpc_requests_total{result=\"error\"} unless \

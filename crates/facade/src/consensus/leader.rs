@@ -19,7 +19,7 @@ pub(crate) struct Leader<'a> {
     pub quorum_acked_index: u64,
 }
 
-/// What a leader knows of one follower.
+/// A leader's view of one follower.
 pub(crate) struct Follower<'a> {
     pub peer: &'a Peer,
     /// The last entry that it has confirmed to this leader.

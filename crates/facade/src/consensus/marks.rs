@@ -1,12 +1,12 @@
 //! Remembers when entries of the log were appended, and their bytes, in bounded memory.
 //!
 //! A Raft library reports how many entries a follower lacks. The marks add how old these are, the size of the log, and the time from append
-//! to commit. A mark stands for consecutive entries, at first those of one millisecond. At
+//! to commit. A mark represents consecutive entries, initially those of one millisecond. At
 //! [`MAX_OPENRAFT_MARKS`](crate::limits::MAX_OPENRAFT_MARKS), neighbours are joined as long as the time that a mark spans stays a small
 //! fraction of its age. The age of an entry therefore has a small relative error, however old the log is.
 //!
-//! Entries that were in the log when the process started are not read for this: they are as old as the start, and weigh as much as
-//! the mean of those that were appended since.
+//! Entries that were in the log when the process started are not read. Their age is measured from the start, and their size is
+//! the mean size of the entries appended since.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -26,12 +26,12 @@ const MARKS_AFTER_JOINING: usize = MAX_OPENRAFT_MARKS * 7 / 8;
 #[derive(Debug, Default)]
 pub(crate) struct Marks {
     list: VecDeque<Mark>,
-    /// The entries that the process found, and when.
+    /// The entries that were in the log at startup, and the time of the start.
     found: Option<(Range<u64>, Stamp)>,
-    /// How many were appended since, and their bytes; before the first, what one is taken to be.
+    /// The number and the bytes of the entries appended since. Before the first append, the bytes are the assumed size of one entry.
     appended: (u64, u64),
-    /// The last entry that was reported as committed, and how many were since the last one that was timed.
-    told: u64,
+    /// The last entry that was reported as committed, and the number of commits since the last timed one.
+    reported: u64,
     untimed: u64,
 }
 
@@ -55,7 +55,7 @@ impl Mark {
         (u128::from(self.bytes) * u128::from(entries) / u128::from(self.entries.max(1))) as u64
     }
 
-    /// Takes in `next` if that continues this mark, and both together span at most `span_ns`.
+    /// Merges `next` into this mark if it continues it, and both together span at most `span_ns`.
     #[inline(always)]
     fn join(&mut self, next: &Mark, span_ns: u64) -> bool {
         let fits = self.end() == next.first && next.last_at.ns_since(self.first_at) <= span_ns;
@@ -69,8 +69,8 @@ impl Mark {
 }
 
 impl Marks {
-    /// Called when a node starts with `entries` in its log. What is known from before a restart is kept if it covers them. Otherwise,
-    /// they are taken to have `bytes` each until an entry is appended.
+    /// Called when a node starts with `entries` in its log. The marks from before a restart are kept if they cover them. Otherwise,
+    /// each entry is assumed to have `bytes` until an entry is appended.
     pub fn open(&mut self, entries: Range<u64>, bytes: u64, now: Stamp) {
         self.truncate(entries.end);
         if let Some(purged) = entries.start.checked_sub(1) {
@@ -94,7 +94,7 @@ impl Marks {
         }
     }
 
-    /// Apart from what most appends do, which so is in few lines of the processor's cache.
+    /// Adds a mark. It is out of line to keep the common path of `append` small.
     #[cold]
     #[inline(never)]
     fn begin(&mut self, mark: Mark) {
@@ -137,7 +137,7 @@ impl Marks {
             }
             self.list.pop_back();
         }
-        self.told = self.told.min(from.saturating_sub(1));
+        self.reported = self.reported.min(from.saturating_sub(1));
     }
 
     /// Removes the entries up to and including index `upto`.
@@ -158,7 +158,7 @@ impl Marks {
         }
     }
 
-    /// Of the entries that the process found, leaves those within `kept`.
+    /// Restricts the entries from startup to `kept`.
     fn keep_found(&mut self, kept: Range<u64>) {
         self.found = self.found.take().and_then(|(found, at)| {
             let left = found.start.max(kept.start)..found.end.min(kept.end);
@@ -175,7 +175,7 @@ impl Marks {
         (found + sum(|mark| mark.entries), found_bytes as u64 + sum(|mark| mark.bytes))
     }
 
-    /// The time of the append of the entry at `index`, or of the oldest after it; `None` if there is none. Within a mark,
+    /// Returns when the entry at `index`, or else the next one in the log, was appended. Within a mark,
     /// it is the latest possible time.
     pub fn appended_at(&self, index: u64) -> Option<Stamp> {
         if let Some((_, at)) = self.found.as_ref().filter(|(found, _)| index < found.end) {
@@ -185,17 +185,18 @@ impl Marks {
         self.list.get(at).map(|mark| if index <= mark.first { mark.first_at } else { mark.last_at })
     }
 
-    /// Called when entries up to and including `upto` are committed at `now`. Calls `tell` with times since their append, and the
-    /// number of entries that each time stands for.
-    pub fn committed(&mut self, upto: u64, now: Stamp, mut tell: impl FnMut(u64, u64)) {
-        // Of those that the process found nobody knows when they were appended.
-        self.told = self.told.max(self.found.as_ref().map_or(0, |(found, _)| found.end - 1));
-        let from = self.told + 1;
+    /// Called when entries up to and including `upto` are committed at `now`. Calls `record` with times since their append, and the
+    /// number of entries that each time represents.
+    pub fn committed(&mut self, upto: u64, now: Stamp, mut record: impl FnMut(u64, u64)) {
+        // The append times of the entries from startup are unknown.
+        self.reported =
+            self.reported.max(self.found.as_ref().map_or(0, |(found, _)| found.end - 1));
+        let from = self.reported + 1;
         if upto < from {
             return;
         }
-        self.untimed += upto - self.told;
-        self.told = upto;
+        self.untimed += upto - self.reported;
+        self.reported = upto;
         let first = self.list.partition_point(|mark| mark.first < from);
         let reached = self.list.range(first..).take_while(|mark| mark.first <= upto);
         let mut left = reached.clone().count() as u64;
@@ -204,14 +205,14 @@ impl Marks {
             self.untimed -= weight;
             left -= 1;
             if weight > 0 {
-                tell(now.ns_since(mark.first_at), weight);
+                record(now.ns_since(mark.first_at), weight);
             }
         }
     }
 
-    /// As [`Marks::committed`], without times: another node leads.
+    /// Like [`Marks::committed`] without recording times, for a node that is not the leader.
     pub fn skip(&mut self, upto: u64) {
-        (self.told, self.untimed) = (self.told.max(upto), 0);
+        (self.reported, self.untimed) = (self.reported.max(upto), 0);
     }
 }
 

@@ -13,7 +13,7 @@ pub(crate) struct Member {
     state: Gauge,
     leads: Gauge,
     follows: Gauge,
-    /// Metrics of calls to the member; the node itself has none.
+    /// The metrics of calls to the member. Unset for this node itself.
     pub peer: std::sync::OnceLock<Peer>,
 }
 
@@ -25,7 +25,7 @@ pub(crate) struct Peer {
     progress: Mutex<Progress>,
 }
 
-/// What the leader knew of a follower when the gauges were last set.
+/// The progress of a follower when the gauges were last set.
 #[derive(Default)]
 struct Progress {
     matched: Option<u64>,

@@ -6,7 +6,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use tachometer_catalogue::raft::{ConfigChange, RaftMetrics};
 use tachometer_engine::adapter::wall_time;
 
-/// A list, as a group has few members, and every call of a leader looks one up.
+/// A list, because a group has few members and every request looks one up.
 pub(crate) struct Members<Id>(RwLock<Vec<(Id, Arc<Member>)>>);
 
 impl<Id> Default for Members<Id> {
@@ -49,7 +49,7 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         peers.for_each(|peer| peer.show_last_response(now));
     }
 
-    /// Removes members that have left and to whom no connection is open: one may be there before the membership tells of it.
+    /// Removes members that have left and have no open connection. A connection can precede the membership that includes its peer.
     pub fn retain(&self, stays: impl Fn(&Id) -> bool) {
         let is_gone = |(id, member): &(_, _)| !stays(id) && Arc::strong_count(member) == 1;
         // Every call reads the map, so it is only locked for writing if needed.

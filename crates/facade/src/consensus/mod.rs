@@ -1,7 +1,7 @@
-//! What the adapters for Raft libraries share. Each adapter translates its library's calls into these types.
+//! The logic that the adapters for Raft libraries share. Each adapter translates its library's calls into these types.
 
 #![cfg_attr(
-    not(all(feature = "openraft-base", feature = "raft-base")),
+    not(all(feature = "openraft-base", feature = "openraft-0-10", feature = "raft-base")),
     allow(dead_code, reason = "each adapter uses a part")
 )]
 
@@ -14,10 +14,10 @@ pub(crate) mod silence;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// The value of `current_leader` if there is none.
+/// The value of `current_leader` on a node without a leader.
 pub(crate) const NO_LEADER: f64 = -1.0;
 
-/// Locks, also after a panic of the application: these are statistics.
+/// Locks `mutex` even if it is poisoned, because it only guards statistics.
 pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -2,6 +2,7 @@
 //!
 //! That is the time since the last response, less the time in which the leader did not ask: its group may be idle, or the leader
 //! itself may hang. The adapter reports when the leader is still waiting, and at most [`GRACE`] after the last such report counts.
+//! Where requests have no timeout, the adapter also reports that one is open, and all of its time counts.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
@@ -14,18 +15,27 @@ const GRACE: Duration = Duration::from_secs(1);
 /// Responses closer to each other than this count as one.
 const GRAIN_NS: u64 = 10_000_000;
 
+const NO_REQUEST: u64 = u64::MAX;
+
 /// All accesses are relaxed: these are statistics that publish nothing else. A reading that overlaps an update can be off by [`GRACE`].
 pub(crate) struct Silence {
     /// The bits of the stamp up to which `waited_ns` counts.
     counted_at: AtomicU64,
     waited_ns: AtomicU64,
+    /// The bits of the stamp of the first open request since the last response or failure, or [`NO_REQUEST`].
+    requested_at: AtomicU64,
     has_answered: AtomicBool,
 }
 
 impl Silence {
     pub fn new() -> Silence {
         let counted_at = AtomicU64::new(Stamp::now().to_bits());
-        Silence { counted_at, waited_ns: AtomicU64::new(0), has_answered: AtomicBool::new(false) }
+        Silence {
+            counted_at,
+            waited_ns: AtomicU64::new(0),
+            requested_at: AtomicU64::new(NO_REQUEST),
+            has_answered: AtomicBool::new(false),
+        }
     }
 
     /// Called when the node becomes the leader.
@@ -43,6 +53,21 @@ impl Silence {
         let is_current = self.has_answered() && self.waited_ns.load(Relaxed) == 0;
         if !is_current || started.ns_since(self.counted_at()) > GRAIN_NS {
             self.answered();
+        } else {
+            self.close_request();
+        }
+    }
+
+    /// Called when a request is sent that may remain open without ever failing.
+    pub fn requested(&self, at: Stamp) {
+        let _ = self.requested_at.compare_exchange(NO_REQUEST, at.to_bits(), Relaxed, Relaxed);
+    }
+
+    /// Called when a request ends or is cancelled.
+    #[inline]
+    pub fn close_request(&self) {
+        if self.requested_at.load(Relaxed) != NO_REQUEST {
+            self.requested_at.store(NO_REQUEST, Relaxed);
         }
     }
 
@@ -53,7 +78,8 @@ impl Silence {
 
     /// Called when a call fails. The time between two failures counts in full, however long the leader backs off.
     pub fn call_failed(&self) {
-        self.wait(if self.waited_ns.load(Relaxed) == 0 { GRACE } else { Duration::MAX });
+        self.wait(if self.waited_ns.load(Relaxed) == 0 { self.allowance() } else { Duration::MAX });
+        self.close_request();
     }
 
     /// Returns `true` if the follower has responded since the node became the leader.
@@ -63,7 +89,15 @@ impl Silence {
 
     pub fn duration(&self) -> Duration {
         let recent = Duration::from_nanos(self.counted_at().elapsed_ns());
-        Duration::from_nanos(self.waited_ns.load(Relaxed)) + recent.min(GRACE)
+        Duration::from_nanos(self.waited_ns.load(Relaxed)) + recent.min(self.allowance())
+    }
+
+    /// Returns how much of the time since the last report counts as waiting.
+    fn allowance(&self) -> Duration {
+        match self.requested_at.load(Relaxed) {
+            NO_REQUEST => GRACE,
+            bits => GRACE.max(Duration::from_nanos(Stamp::from_bits(bits).elapsed_ns())),
+        }
     }
 
     fn counted_at(&self) -> Stamp {
@@ -78,6 +112,7 @@ impl Silence {
     }
 
     fn reset(&self, has_answered: bool) {
+        self.close_request();
         self.waited_ns.store(0, Relaxed);
         self.counted_at.store(Stamp::now().to_bits(), Relaxed);
         self.has_answered.store(has_answered, Relaxed);

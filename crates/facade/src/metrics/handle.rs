@@ -1,8 +1,8 @@
-//! The handle behind a macro: a slot in the engine that is released while the series is idle, and acquired again by the next record.
+//! The handle behind a macro: a slot in the engine that is released while the series is idle, and acquired again by the next update.
 //!
 //! With an [idle timeout](super::Recorder::idle_timeout) a series expires in the engine's steps ([`Idle`]): first the [`Lease`] of
-//! its slot is revoked, then the series is unregistered. A record that finds its lease revoked brings the series back first,
-//! with the same slot, or with a fresh one, from zero: no record is lost. Gauges do not expire: what they show holds.
+//! its slot is revoked, then the series is unregistered. An update that finds its lease revoked first restores the series, either
+//! with the same slot or with a new one that starts at zero, so no update is lost. Gauges do not expire.
 
 use super::super::names::{Made, Measure, Names, Native};
 use metrics::{CounterFn, GaugeFn, HistogramFn, Key};
@@ -15,7 +15,7 @@ use tachometer_engine::adapter::{Generation, HeldSlot, Idle, Lease, LeasedBucket
 use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
 
 /// The handle of one series of the type `M`.
-// Aligned, so that what a record reads is not in the cache line of the reference count, which every macro changes.
+// Aligned, so that the fields that an update reads do not share a cache line with the reference count, which every macro changes.
 #[repr(align(64))]
 pub(super) struct Handle<M> {
     lease: Lease,
@@ -66,17 +66,17 @@ impl<M: Native> Handle<M> {
         self.key.labels().map(|label| (label.key(), label.value()))
     }
 
-    /// Records by any path, and brings the series back first if it is gone.
-    fn surely(&self, record: impl Fn() -> bool) {
+    /// Records an update, and first restores the series if it has expired.
+    fn record_or_restore(&self, record: impl Fn() -> bool) {
         while !record() {
-            if !self.come_back() {
+            if !self.restore() {
                 return self.names.refused.conflict.inc();
             }
         }
     }
 
-    /// Brings the series back. Returns `false` if its name has another type by now.
-    fn come_back(&self) -> bool {
+    /// Restores the series. Returns `false` if its name now has another type.
+    fn restore(&self) -> bool {
         let mut tenure = self.lock();
         if tenure.bound.is_none() {
             let bounds = self.buckets.as_ref().map(|buckets| buckets.bounds());
@@ -97,7 +97,7 @@ impl<M: Native> Handle<M> {
         true
     }
 
-    /// Gives the lease the slot that `tenure`, which is this handle's, keeps.
+    /// Renews the lease with the slot in `tenure`, which belongs to this handle.
     fn renew(&self, tenure: &Tenure) {
         if let Some(bound) = &tenure.bound {
             self.buckets.iter().for_each(|buckets| buckets.renew(bound));
@@ -105,14 +105,14 @@ impl<M: Native> Handle<M> {
         }
     }
 
-    /// Whether the state is *gone*.
+    /// Returns `true` if the series has expired.
     pub(super) fn is_gone(&self) -> bool {
         self.lock().bound.is_none()
     }
 
-    /// Updates the state after a generation. Returns `true` when the series is gone.
+    /// Updates the state after a snapshot. Returns `true` when the series has expired.
     pub(super) fn step(&self, idle: Duration, generation: &Generation<'_>) -> bool {
-        // The owner of the lock may be waiting for the cutter, which runs this.
+        // The owner of the lock may be waiting for the snapshot that calls this.
         let mut tenure = match self.tenure.try_lock() {
             Ok(tenure) => tenure,
             Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
@@ -151,12 +151,12 @@ impl Handle<Counter> {
     #[cold]
     #[inline(never)]
     fn add(&self, n: u64) {
-        self.surely(|| self.lease.add(n));
+        self.record_or_restore(|| self.lease.add(n));
     }
 }
 
-// `inline`, here and on the way to here: so these are compiled with the host's program, where the thread's pointer to its cells is one
-// load. In a library, which might end in a shared object, it is a call.
+// These methods and their callers are `inline`, so that they are compiled into the application, where reading a thread-local is one
+// load. In a library, which may become part of a shared object, it is a call.
 impl CounterFn for Handle<Counter> {
     #[inline]
     fn increment(&self, value: u64) {
@@ -166,7 +166,7 @@ impl CounterFn for Handle<Counter> {
     }
 
     fn absolute(&self, value: u64) {
-        // Relaxed: one word, and each step of it is added by the thread that made the step.
+        // Relaxed: a single word, and each thread adds the increase that it made itself.
         let before = self.absolute.fetch_max(value, Ordering::Relaxed);
         self.increment(value.saturating_sub(before));
     }
@@ -198,7 +198,7 @@ impl Handle<Histogram> {
     #[inline(never)]
     fn record_any(&self, value: f64, n: u64) {
         match self.measure.recorded(value) {
-            Some(recorded) => self.surely(|| self.lease.record(recorded, n)),
+            Some(recorded) => self.record_or_restore(|| self.lease.record(recorded, n)),
             None => self.names.refused.value.add(n),
         }
     }
@@ -223,13 +223,15 @@ impl HistogramFn for Handle<FloatHistogram> {
 
     fn record_many(&self, value: f64, count: usize) {
         match self.buckets.as_ref().filter(|_| value.is_finite()) {
-            Some(buckets) => self.surely(|| buckets.record(&self.lease, value, count as u64)),
+            Some(buckets) => {
+                self.record_or_restore(|| buckets.record(&self.lease, value, count as u64))
+            }
             None => self.names.refused.value.add(count as u64),
         }
     }
 }
 
-/// The handle of a metric that cannot be registered: counts what is recorded through it.
+/// The handle of a metric that cannot be registered. It counts the refused updates.
 pub(super) struct Refused(pub(super) Counter);
 
 macro_rules! refuse {

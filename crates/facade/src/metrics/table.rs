@@ -1,8 +1,8 @@
 //! A thread-local table from a macro's key to its handle, without locks, shared cache lines or allocations.
 //!
-//! Every record through a macro looks up its handle. The table has the last ones by the hash in the key. A key in a `static` is
+//! Every update through a macro looks up its handle. The table caches recent handles by the hash in the key. A key in a `static` is
 //! recognized by its address, others by their text. Handles are held weakly: a table keeps neither series nor recorder alive, and a
-//! handle that is gone counts as a miss. The recorder's id is part of the key, so that several recorders can share the table.
+//! dropped handle counts as a miss. The recorder's ID is part of the key, so that several recorders can share the table.
 
 use super::handle::Handle;
 use crate::limits::METRICS_THREAD_HANDLES;
@@ -13,7 +13,7 @@ use std::sync::{Arc, Weak};
 use std::thread::LocalKey;
 use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram};
 
-/// The first size of a table. Each key has two neighbouring places.
+/// The initial size of a table. Each key can be in one of two adjacent slots.
 const SMALLEST: usize = 32;
 const _: () =
     assert!(SMALLEST <= METRICS_THREAD_HANDLES && METRICS_THREAD_HANDLES.is_power_of_two());
@@ -55,7 +55,7 @@ remembered! { Counter Gauge Histogram FloatHistogram }
 /// The handle of `key`, if the calling thread's table has it.
 #[inline(always)]
 pub(super) fn find<M: Remembered>(recorder: u64, key: &Key) -> Option<Arc<Handle<M>>> {
-    // Both fail only in destructors at the thread's end.
+    // Both only fail in destructors while the thread exits.
     M::table().try_with(|table| table.try_borrow().ok()?.find(recorder, key)).ok().flatten()
 }
 
@@ -103,7 +103,7 @@ impl<M> Table<M> {
         }
     }
 
-    /// Doubles the table. An entry that finds no place is added again when it is next used.
+    /// Doubles the table. An entry that finds no slot is added again when it is next used.
     fn grow(&mut self) {
         let mut larger = Vec::new();
         larger.resize_with(2 * self.entries.len(), || None);
@@ -116,7 +116,7 @@ impl<M> Table<M> {
     }
 }
 
-/// The first place of a key in a table of `len`, a power of two; out of bounds if that is zero.
+/// Returns the first slot of a key in a table of size `len`, a power of two. It is out of bounds if `len` is zero.
 #[inline(always)]
 fn place(key: &Key, len: usize) -> usize {
     let hash = key.get_hash();

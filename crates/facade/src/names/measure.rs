@@ -7,38 +7,38 @@ use tachometer_engine::Unit;
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Measure {
     pub(crate) unit: Unit,
-    /// How many recorded units one of the caller's has.
+    /// The number of recorded units in one of the caller's units.
     pub(crate) scale: f64,
 }
 
 impl Measure {
     /// For whole numbers.
     pub(crate) const PLAIN: Measure = Measure { unit: Unit::None, scale: 1.0 };
-    /// For what may have fractions, up to 18 billion.
+    /// For fractional values up to 18 billion.
     pub(crate) const FRACTION: Measure = Measure { unit: Unit::Billionths, scale: 1e9 };
 
-    /// For durations in units of so many nanoseconds.
+    /// For durations whose unit is `nanoseconds` long.
     pub(crate) const fn time(nanoseconds: f64) -> Measure {
         Measure { unit: Unit::Nanoseconds, scale: nanoseconds }
     }
 
-    /// For sizes in units of so many bytes.
+    /// For sizes whose unit is `bytes` large.
     pub(crate) const fn size(bytes: f64) -> Measure {
         Measure { unit: Unit::Bytes, scale: bytes }
     }
 
-    /// What the ending of a name tells, else `otherwise`.
+    /// Infers the measure from the suffix of `name`, and falls back to `otherwise`.
     pub(crate) fn of(name: &str, otherwise: Measure) -> Measure {
         match clean_name(name, true) {
             name if name.ends_with("_seconds") => Measure::time(1e9),
             name if name.ends_with("_bytes") => Measure::size(1.0),
-            // Their large numbers matter, and not their fractions.
+            // These values are large and have no meaningful fractions.
             name if name.ends_with("_ns") || name.ends_with("_nanoseconds") => Measure::PLAIN,
             _ => otherwise,
         }
     }
 
-    /// `value` in recorded units, to the nearest. `None` if it is negative, infinite or NaN, or too large for its unit; whole numbers are
+    /// Converts `value` to the nearest recorded unit. `None` if it is negative, infinite or NaN, or too large for its unit; whole numbers are
     /// at most 2⁶⁴ - 1.
     #[inline]
     pub(crate) fn recorded(self, value: f64) -> Option<u64> {
@@ -51,13 +51,13 @@ impl Measure {
         })
     }
 
-    /// As `recorded`, for what gives less than 2⁵².
+    /// Like `recorded`, for results below 2⁵².
     #[inline(always)]
     pub(crate) fn usual(self, value: f64) -> Option<u64> {
-        /// From here on floats are whole numbers, so that adding this rounds to the nearest, ties to the even.
+        /// Floats of this size are whole numbers, so adding it rounds to the nearest integer, with ties to even.
         const WHOLE: f64 = (1_u64 << 52) as f64;
         let scaled = value * self.scale;
-        // Bits of floats are in the order of the floats; those of negative, infinite and NaN are above all others.
+        // Positive floats are ordered like their bits. The bits of negative, infinite and NaN values are larger than those.
         let usual = scaled.to_bits() < WHOLE.to_bits();
         usual.then(|| (scaled + WHOLE).to_bits() - WHOLE.to_bits())
     }
@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_are_rounded_to_the_nearest_and_ties_to_the_even() {
+    fn values_round_to_nearest_with_ties_to_even() {
         let whole = (1_u64 << 52) as f64;
         let near = [
             -0.0,

@@ -1,13 +1,12 @@
-//! Lets a host describe its entries, whose contents openraft does not know.
+//! Lets an application describe its entries, whose contents openraft does not know.
 
+use super::{Commit, Plain};
 use openraft::RaftTypeConfig;
 use openraft::entry::RaftPayload;
 use openraft::error::Unreachable;
 use std::any::Any;
-use std::fmt;
 use std::io::Cursor;
 use tachometer_catalogue::raft::RpcError;
-use tachometer_engine::{Group, Histogram, Stamp};
 
 /// Describes an application's entries, snapshots and errors to the probe. Every method has a
 /// default that works for any application.
@@ -58,34 +57,4 @@ pub trait Contents<C: RaftTypeConfig>: Send + Sync + 'static {
     }
 }
 
-/// An implementation of [`Contents`] that uses all the defaults.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Plain;
-
 impl<C: RaftTypeConfig> Contents<C> for Plain {}
-
-/// Records the commit latency of the commands in one committed entry, as a single group.
-pub struct Commit<'a> {
-    group: Group,
-    latency: &'a Histogram,
-    now: Stamp,
-}
-
-impl<'a> Commit<'a> {
-    pub(super) fn new(latency: &'a Histogram, now: Stamp) -> Self {
-        Self { group: tachometer_engine::group(), latency, now }
-    }
-
-    /// Records that `commands` commands were proposed at `at`. Pass more than 1 if one timestamp
-    /// represents several commands.
-    #[inline]
-    pub fn proposed_at(&self, at: Stamp, commands: u64) {
-        self.group.record_n(self.latency, self.now.ns_since(at), commands);
-    }
-}
-
-impl fmt::Debug for Commit<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Commit").finish_non_exhaustive()
-    }
-}

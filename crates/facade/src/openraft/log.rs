@@ -1,7 +1,8 @@
 //! Wraps the log: records appends, votes, purges and commits.
 
 use super::contents::Contents;
-use super::hooks::LogHooks;
+use super::translate::{self, index_of};
+use crate::openraft_common::{LogHooks, debug_as};
 use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
 use openraft::{LogId, OptionalSend, RaftLogReader, RaftTypeConfig, StorageError, Vote};
 use std::fmt::Debug;
@@ -15,7 +16,7 @@ use std::ops::RangeBounds;
 /// [`ProbedLog::times_itself`].
 pub struct ProbedLog<C: RaftTypeConfig, L, K> {
     pub(super) log: L,
-    pub(super) hooks: LogHooks<C, K>,
+    pub(super) hooks: LogHooks<C::NodeId, K>,
 }
 
 impl<C: RaftTypeConfig, L, K> ProbedLog<C, L, K> {
@@ -52,7 +53,7 @@ where
     type LogReader = L::LogReader;
 
     async fn get_log_state(&mut self) -> Result<LogState<C>, StorageError<C::NodeId>> {
-        self.log.get_log_state().await.inspect(|state| self.hooks.state_read(state))
+        self.log.get_log_state().await.inspect(|state| translate::log_state(&mut self.hooks, state))
     }
 
     async fn get_log_reader(&mut self) -> Self::LogReader {
@@ -61,18 +62,18 @@ where
 
     async fn save_vote(&mut self, vote: &Vote<C::NodeId>) -> Result<(), StorageError<C::NodeId>> {
         let _write = self.hooks.write();
-        self.log.save_vote(vote).await.inspect(|()| self.hooks.vote_saved(vote))
+        self.log.save_vote(vote).await.inspect(|()| self.hooks.vote_saved(translate::vote(vote)))
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote<C::NodeId>>, StorageError<C::NodeId>> {
-        Ok(self.log.read_vote().await?.inspect(|vote| self.hooks.vote_read(vote)))
+        Ok(self.log.read_vote().await?.inspect(|vote| self.hooks.vote_read(translate::vote(vote))))
     }
 
     async fn save_committed(
         &mut self,
         committed: Option<LogId<C::NodeId>>,
     ) -> Result<(), StorageError<C::NodeId>> {
-        self.hooks.committed(committed.as_ref());
+        self.hooks.committed(index_of(committed.as_ref()));
         let _write = self.hooks.write();
         self.log.save_committed(committed).await
     }
@@ -80,7 +81,7 @@ where
     async fn read_committed(
         &mut self,
     ) -> Result<Option<LogId<C::NodeId>>, StorageError<C::NodeId>> {
-        Ok(self.log.read_committed().await?.inspect(|id| self.hooks.committed_read(id)))
+        Ok(self.log.read_committed().await?.inspect(|id| self.hooks.committed_read(id.index)))
     }
 
     async fn append<I>(
@@ -95,7 +96,14 @@ where
         let Some(mut append) = self.hooks.append() else {
             return self.log.append(entries, callback).await;
         };
-        self.log.append(entries.into_iter().inspect(|entry| append.entry(entry)), callback).await?;
+        self.log
+            .append(
+                entries
+                    .into_iter()
+                    .inspect(|entry| translate::appended::<C, K>(&mut append, entry)),
+                callback,
+            )
+            .await?;
         append.done();
         Ok(())
     }

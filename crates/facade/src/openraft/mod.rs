@@ -8,7 +8,8 @@
 //! let raft = probe.follow(raft); // counts incoming RPCs; use it instead of the original
 //! ```
 //!
-//! `examples/openraft` is a complete application. Each hook records the following:
+//! `examples/openraft` is a complete application. For openraft 0.10, enable `openraft-0-10` instead.
+//! Each hook records the following:
 //!
 //! | Hook | Records |
 //! |---|---|
@@ -39,65 +40,41 @@
 //! only lookup is for the sender of an append-entries request. An append takes a per-node lock and
 //! reads the clock twice. A probe that is [`off`](Probe::off) costs one branch per hook.
 
-/// Implements `Debug` for a wrapper by what it wraps.
-macro_rules! debug_as {
-    ($wrapper:ident, $inner:ident) => {
-        impl<C: openraft::RaftTypeConfig, T: std::fmt::Debug, K> std::fmt::Debug
-            for $wrapper<C, T, K>
-        {
-            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                let mut debug = f.debug_struct(stringify!($wrapper));
-                debug.field(stringify!($inner), &self.$inner).finish_non_exhaustive()
-            }
-        }
-    };
-}
-
 mod contents;
-mod elections;
-mod follow;
-mod hooks;
 #[cfg(feature = "openraft")]
 mod log;
 mod network;
 mod node;
-mod shared;
+mod snapshot;
 #[cfg(feature = "openraft")]
 mod state_machine;
 mod storage;
-mod watch;
+mod translate;
 
-pub use contents::{Commit, Contents, Plain};
-pub use hooks::{AppendTimer, Appending, ProbedSnapshotBuilder};
+pub use crate::openraft_common::{AppendTimer, Appending, Commit, Plain, SAMPLE_EVERY};
+pub use contents::Contents;
 #[cfg(feature = "openraft")]
 pub use log::ProbedLog;
 pub use network::{ProbedLink, ProbedNetwork};
 pub use node::ProbedRaft;
+pub use snapshot::ProbedSnapshotBuilder;
 #[cfg(feature = "openraft")]
 pub use state_machine::ProbedStateMachine;
 pub use storage::ProbedStorage;
 
-use hooks::{LogHooks, MachineHooks};
+use crate::openraft_common::{LogHooks, MachineHooks, ProbeState, recording};
 use openraft::{Raft, RaftTypeConfig};
-use shared::ProbeState;
 use std::fmt;
-use std::num::NonZeroU32;
 use std::sync::Arc;
 use tachometer_catalogue::raft::RaftMetrics;
-use tachometer_engine::Unregister as _;
-use tachometer_engine::{Error, Registry, Sampler};
-
-/// The sampling interval for timing appends, state machine applies and append-entries RPCs.
-///
-/// One in this many operations is timed, and the measurement is recorded with this weight.
-pub const SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(32).unwrap();
+use tachometer_engine::{Error, Registry};
 
 /// The instrumentation hooks for one node. See the [module documentation](self).
 ///
 /// Clones refer to the same probe. A probe can be reused after its node restarts.
 #[must_use = "the probe's metrics stop when its last clone is dropped"]
 pub struct Probe<C: RaftTypeConfig, K = Plain> {
-    shared: Option<Arc<ProbeState<C, K>>>,
+    shared: Option<Arc<ProbeState<C::NodeId, K>>>,
 }
 
 impl<C: RaftTypeConfig> Probe<C> {
@@ -121,8 +98,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// # Errors
     /// See [`RaftMetrics::register`].
     pub fn with_contents(registry: &Registry, node: C::NodeId, contents: K) -> Result<Self, Error> {
-        let metrics = RaftMetrics::register(registry)?;
-        let shared = Arc::new(ProbeState::new(registry, metrics, node, contents)?);
+        let shared = Arc::new(ProbeState::register(registry, node, contents, K::STAMPED)?);
         Ok(Self { shared: Some(shared) })
     }
 
@@ -134,7 +110,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// Returns `true` if the probe is recording.
     #[inline]
     pub fn is_on(&self) -> bool {
-        shared::recording(&self.shared).is_some()
+        recording(&self.shared).is_some()
     }
 
     /// Pauses or resumes the hooks for entries and RPCs, so that a running cluster can be measured
@@ -156,10 +132,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// if the group returns.
     pub fn unregister(&self) {
         if let Some(shared) = &self.shared {
-            shared.followed.update();
-            shared.followed.stop(|| shared.metrics.unregister());
-            shared.collector.unregister();
-            shared.operations.unregister();
+            shared.unregister();
         }
     }
 
@@ -190,9 +163,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// Returns a timer for a log that makes entries durable after `append` has returned. See
     /// [`ProbedLog::times_itself`].
     pub fn append_timer(&self) -> AppendTimer {
-        let histogram = self.metrics().map(|metrics| metrics.log_append_duration.clone());
-        let log_writes = self.shared.as_ref().map(|shared| shared.log_writes.clone());
-        AppendTimer { metrics: histogram.zip(log_writes), sampler: Sampler::one_in(SAMPLE_EVERY) }
+        AppendTimer::new(self.shared.as_deref())
     }
 
     /// Wraps a state machine to record applied entries and Raft snapshots.
@@ -211,7 +182,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
     /// With `singlethreaded`, panics if the runtime of `C` cannot spawn a task.
     pub fn follow(&self, raft: Raft<C>) -> ProbedRaft<C, K> {
         if let Some(shared) = &self.shared {
-            shared.follow(&raft);
+            translate::follow(shared, &raft);
         }
         ProbedRaft { raft, shared: self.shared.clone() }
     }

@@ -1,7 +1,7 @@
 //! Wraps `Raft`: records requests from peers and clients.
 
 use super::contents::Contents;
-use super::shared::{ProbeState, recording};
+use crate::openraft_common::{ProbeState, Write, recording};
 use openraft::error::{ClientWriteError, Fatal, RaftError};
 use openraft::raft::{
     AppendEntriesRequest, AppendEntriesResponse, ClientWriteResponse, ClientWriteResult,
@@ -13,7 +13,7 @@ use std::fmt;
 use std::future::Future;
 use std::ops::Deref;
 use std::sync::Arc;
-use tachometer_catalogue::raft::{Outcome, RaftMetrics, Rejection, SnapshotTrigger};
+use tachometer_catalogue::raft::{Rejection, SnapshotTrigger};
 
 type JoinError<C> = <<C as RaftTypeConfig>::AsyncRuntime as AsyncRuntime>::JoinError;
 type Receiver<C> = <<C as RaftTypeConfig>::Responder as Responder<C>>::Receiver;
@@ -25,7 +25,7 @@ type WriteError<C> = ClientWriteError<<C as RaftTypeConfig>::NodeId, <C as RaftT
 /// Use it in place of the `Raft`, whose other methods are available through `Deref`.
 pub struct ProbedRaft<C: RaftTypeConfig, K> {
     pub(super) raft: Raft<C>,
-    pub(super) shared: Option<Arc<ProbeState<C, K>>>,
+    pub(super) shared: Option<Arc<ProbeState<C::NodeId, K>>>,
 }
 
 impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
@@ -40,10 +40,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
         let Some(shared) = recording(&self.shared) else {
             return self.raft.append_entries(request).await;
         };
-        if let Some(leader) = request.vote.leader_id().voted_for().filter(|id| *id != shared.node) {
-            shared.members.with(&shared.metrics, &leader, |member| {
-                member.peer(&shared.metrics, &leader).metrics.append_entries_received.inc();
-            });
+        if let Some(leader) = request.vote.leader_id().voted_for() {
+            shared.append_received(&leader);
         }
         let response = self.raft.append_entries(request).await;
         let rejection = match &response {
@@ -74,13 +72,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
         let Some(shared) = recording(&self.shared) else {
             return self.raft.client_write(data).await;
         };
-        let commands = shared.contents.proposed(&data);
-        let mut write = Write { metrics: &shared.metrics, commands, outcome: Outcome::Error };
-        let response = self.raft.client_write(data).await;
-        if response.is_ok() {
-            write.outcome = Outcome::Ok;
-        }
-        response
+        let write = Write::start(&shared.metrics, shared.contents.proposed(&data));
+        self.raft.client_write(data).await.inspect(|_| write.succeeded())
     }
 
     /// Requests a Raft snapshot like `trigger().snapshot()`, and records `trigger` as its reason.
@@ -107,19 +100,6 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
             shared.stopped();
         }
         ended
-    }
-}
-
-/// A write in progress. It is counted when it is dropped, so that a cancelled write is counted too.
-struct Write<'a> {
-    metrics: &'a RaftMetrics,
-    commands: u64,
-    outcome: Outcome,
-}
-
-impl Drop for Write<'_> {
-    fn drop(&mut self) {
-        self.metrics.proposals.at(self.outcome).add(self.commands);
     }
 }
 

@@ -1,7 +1,9 @@
 //! Wraps the state machine: records commits, the time to apply them, snapshots and changes of the membership.
 
 use super::contents::Contents;
-use super::hooks::{Applied, MachineHooks, ProbedSnapshotBuilder};
+use super::snapshot::ProbedSnapshotBuilder;
+use super::translate::{self, Applied};
+use crate::openraft_common::{MachineHooks, debug_as};
 use openraft::storage::RaftStateMachine;
 use openraft::{OptionalSend, RaftTypeConfig, Snapshot, SnapshotMeta, StorageError};
 
@@ -9,7 +11,7 @@ use openraft::{OptionalSend, RaftTypeConfig, Snapshot, SnapshotMeta, StorageErro
 /// [`Probe::state_machine`](super::Probe::state_machine).
 pub struct ProbedStateMachine<C: RaftTypeConfig, M, K> {
     pub(super) machine: M,
-    pub(super) hooks: MachineHooks<C, K>,
+    pub(super) hooks: MachineHooks<C::NodeId, K>,
 }
 
 debug_as! { ProbedStateMachine, machine }
@@ -23,7 +25,10 @@ where
     type SnapshotBuilder = ProbedSnapshotBuilder<C, M::SnapshotBuilder, K>;
 
     async fn applied_state(&mut self) -> Result<Applied<C>, StorageError<C::NodeId>> {
-        self.machine.applied_state().await.inspect(|state| self.hooks.state_read(state))
+        self.machine
+            .applied_state()
+            .await
+            .inspect(|state| translate::applied_state::<C, K>(&self.hooks, state))
     }
 
     async fn apply<I>(&mut self, entries: I) -> Result<Vec<C::R>, StorageError<C::NodeId>>
@@ -34,14 +39,15 @@ where
         let Some(mut apply) = self.hooks.apply() else {
             return self.machine.apply(entries).await;
         };
-        let entries = entries.into_iter().inspect(|entry| apply.entry(entry));
-        let answers = self.machine.apply(entries).await?;
+        let entries =
+            entries.into_iter().inspect(|entry| translate::applied::<C, K>(&mut apply, entry));
+        let responses = self.machine.apply(entries).await?;
         apply.done();
-        Ok(answers)
+        Ok(responses)
     }
 
     async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {
-        self.hooks.builder(self.machine.get_snapshot_builder()).await
+        ProbedSnapshotBuilder::new(&self.hooks, self.machine.get_snapshot_builder()).await
     }
 
     async fn begin_receiving_snapshot(
@@ -57,7 +63,7 @@ where
     ) -> Result<(), StorageError<C::NodeId>> {
         let install = self.hooks.install();
         let installed = self.machine.install_snapshot(meta, snapshot).await;
-        self.hooks.installed(meta, install, installed.is_ok());
+        translate::installed::<C, K>(&self.hooks, meta, install, installed.is_ok());
         installed
     }
 

@@ -3,7 +3,9 @@
 #![allow(deprecated, reason = "`storage-v2` deprecates the trait, and another crate may enable it")]
 
 use super::contents::Contents;
-use super::hooks::{Applied, LogHooks, MachineHooks, ProbedSnapshotBuilder};
+use super::snapshot::ProbedSnapshotBuilder;
+use super::translate::{self, Applied, index_of};
+use crate::openraft_common::{LogHooks, MachineHooks, debug_as};
 use openraft::storage::{LogState, RaftStorage};
 use openraft::{
     LogId, OptionalSend, RaftLogReader, RaftTypeConfig, Snapshot, SnapshotMeta, StorageError, Vote,
@@ -15,8 +17,8 @@ use std::ops::RangeBounds;
 /// Created by [`Probe::storage`](super::Probe::storage).
 pub struct ProbedStorage<C: RaftTypeConfig, S, K> {
     pub(super) storage: S,
-    pub(super) log: LogHooks<C, K>,
-    pub(super) machine: MachineHooks<C, K>,
+    pub(super) log: LogHooks<C::NodeId, K>,
+    pub(super) machine: MachineHooks<C::NodeId, K>,
 }
 
 debug_as! { ProbedStorage, storage }
@@ -45,7 +47,10 @@ where
     type SnapshotBuilder = ProbedSnapshotBuilder<C, S::SnapshotBuilder, K>;
 
     async fn get_log_state(&mut self) -> Result<LogState<C>, StorageError<C::NodeId>> {
-        self.storage.get_log_state().await.inspect(|state| self.log.state_read(state))
+        self.storage
+            .get_log_state()
+            .await
+            .inspect(|state| translate::log_state(&mut self.log, state))
     }
 
     async fn get_log_reader(&mut self) -> Self::LogReader {
@@ -54,18 +59,22 @@ where
 
     async fn save_vote(&mut self, vote: &Vote<C::NodeId>) -> Result<(), StorageError<C::NodeId>> {
         let _write = self.log.write();
-        self.storage.save_vote(vote).await.inspect(|()| self.log.vote_saved(vote))
+        self.storage.save_vote(vote).await.inspect(|()| self.log.vote_saved(translate::vote(vote)))
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote<C::NodeId>>, StorageError<C::NodeId>> {
-        Ok(self.storage.read_vote().await?.inspect(|vote| self.log.vote_read(vote)))
+        Ok(self
+            .storage
+            .read_vote()
+            .await?
+            .inspect(|vote| self.log.vote_read(translate::vote(vote))))
     }
 
     async fn save_committed(
         &mut self,
         committed: Option<LogId<C::NodeId>>,
     ) -> Result<(), StorageError<C::NodeId>> {
-        self.log.committed(committed.as_ref());
+        self.log.committed(index_of(committed.as_ref()));
         let _write = self.log.write();
         self.storage.save_committed(committed).await
     }
@@ -73,7 +82,7 @@ where
     async fn read_committed(
         &mut self,
     ) -> Result<Option<LogId<C::NodeId>>, StorageError<C::NodeId>> {
-        Ok(self.storage.read_committed().await?.inspect(|id| self.log.committed_read(id)))
+        Ok(self.storage.read_committed().await?.inspect(|id| self.log.committed_read(id.index)))
     }
 
     async fn append_to_log<I>(&mut self, entries: I) -> Result<(), StorageError<C::NodeId>>
@@ -84,7 +93,10 @@ where
             return self.storage.append_to_log(entries).await;
         };
         // Collected, because this interface does not promise that the iterator is `Send`.
-        let entries: Vec<_> = entries.into_iter().inspect(|entry| append.entry(entry)).collect();
+        let entries: Vec<_> = entries
+            .into_iter()
+            .inspect(|entry| translate::appended::<C, K>(&mut append, entry))
+            .collect();
         self.storage.append_to_log(entries).await?;
         append.done();
         Ok(())
@@ -109,7 +121,10 @@ where
     }
 
     async fn last_applied_state(&mut self) -> Result<Applied<C>, StorageError<C::NodeId>> {
-        self.storage.last_applied_state().await.inspect(|state| self.machine.state_read(state))
+        self.storage
+            .last_applied_state()
+            .await
+            .inspect(|state| translate::applied_state::<C, K>(&self.machine, state))
     }
 
     async fn apply_to_state_machine(
@@ -119,14 +134,14 @@ where
         let Some(mut apply) = self.machine.apply() else {
             return self.storage.apply_to_state_machine(entries).await;
         };
-        entries.iter().for_each(|entry| apply.entry(entry));
-        let answers = self.storage.apply_to_state_machine(entries).await?;
+        entries.iter().for_each(|entry| translate::applied::<C, K>(&mut apply, entry));
+        let responses = self.storage.apply_to_state_machine(entries).await?;
         apply.done();
-        Ok(answers)
+        Ok(responses)
     }
 
     async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {
-        self.machine.builder(self.storage.get_snapshot_builder()).await
+        ProbedSnapshotBuilder::new(&self.machine, self.storage.get_snapshot_builder()).await
     }
 
     async fn begin_receiving_snapshot(
@@ -142,7 +157,7 @@ where
     ) -> Result<(), StorageError<C::NodeId>> {
         let install = self.machine.install();
         let installed = self.storage.install_snapshot(meta, snapshot).await;
-        self.machine.installed(meta, install, installed.is_ok());
+        translate::installed::<C, K>(&self.machine, meta, install, installed.is_ok());
         installed
     }
 

@@ -1,4 +1,4 @@
-//! Observable instruments. Their series are published before each snapshot, which has what was observed for it and nothing else,
+//! Observable instruments. Their series are published before each snapshot, which contains only the latest observations,
 //! as with the OpenTelemetry SDK.
 //!
 //! Building an instrument again adds its callbacks to the existing one. If several observe the same attributes, the newest wins.
@@ -44,7 +44,7 @@ struct Callbacks {
     added: VecDeque<AnyCallback>,
 }
 
-/// What the callbacks observed for the next snapshot.
+/// The observations for the next snapshot.
 #[derive(Default)]
 struct Seen {
     /// Each value, with the position of the callback that observed it.
@@ -149,7 +149,7 @@ impl Observed {
     }
 }
 
-/// What one callback observes through.
+/// The observer that is passed to one callback.
 struct Observer<'a, T> {
     observed: &'a Observed,
     position: usize,

@@ -22,7 +22,7 @@
 //! |---|---|
 //! | `tick` | All gauges, and requests and proposals that have timed out |
 //! | `step`, `campaign` | Elections, leader changes, responses with their round-trip times, and requests received and rejected |
-//! | `propose`, `propose_conf_change` | Proposals |
+//! | `propose`, [`propose_bytes`](ProbedNode::propose_bytes), `propose_conf_change` | Proposals |
 //! | `ready` | Requests and bytes sent, the size of the log, commits with their latency, Raft snapshots received, and the last, committed and applied indexes |
 //! | `advance` and its parts | The time until entries are persisted, and the time until they are applied |
 //! | `apply_conf_change` | Membership changes |

@@ -1,7 +1,8 @@
 //! Wraps `RawNode`.
 
 use super::observer::Observer;
-use raft::eraftpb::{ConfState, Message, MessageType};
+use bytes::Bytes;
+use raft::eraftpb::{ConfState, Entry, Message, MessageType};
 use raft::{LightReady, RawNode, Ready, Result, SnapshotStatus, Storage};
 use raft_proto::ConfChangeI;
 use std::fmt;
@@ -49,6 +50,22 @@ impl<T: Storage> ProbedNode<T> {
     /// Proposes an entry.
     pub fn propose(&mut self, context: Vec<u8>, data: Vec<u8>) -> Result<()> {
         self.proposing(1, |node| node.propose(context, data))
+    }
+
+    /// Like [`propose`](Self::propose), for everything that `RawNode::propose` accepts on `raft`'s
+    /// master branch. The data is not copied if the codec stores entries as `Bytes`.
+    #[allow(clippy::useless_conversion, reason = "the type of the fields depends on the codec")]
+    pub fn propose_bytes(
+        &mut self,
+        context: impl Into<Bytes>,
+        data: impl Into<Bytes>,
+    ) -> Result<()> {
+        let (context, data): (Bytes, Bytes) = (context.into(), data.into());
+        let entry = Entry { context: context.into(), data: data.into(), ..Entry::default() };
+        let mut message = Message { from: self.node.raft.id, ..Message::default() };
+        message.set_msg_type(MessageType::MsgPropose);
+        message.mut_entries().push(entry);
+        self.step(message)
     }
 
     /// Proposes a change of the membership.

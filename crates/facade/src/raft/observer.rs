@@ -26,7 +26,7 @@ const PROPOSAL_TIMEOUTS: u64 = 5;
 /// How many batches are timed while they wait to be applied.
 const MAX_UNAPPLIED_BATCHES: usize = 1_024;
 
-/// What a probe keeps while its node restarts.
+/// The state that a probe keeps while its node restarts.
 #[derive(Default)]
 pub(super) struct Kept {
     /// The number of nodes that the probe has followed. The newest may start before its predecessor is dropped.
@@ -78,7 +78,7 @@ pub(super) struct Observer {
     state: (u64, StateRole, u64),
     campaign: Option<Campaign>,
     /// While this node leads: the tick at which it began to, and its last entry before that.
-    reign: Option<(u64, u64)>,
+    leadership: Option<(u64, u64)>,
     proposals: Proposals,
     /// The entries that this node appended as the leader and that are not committed yet, with the time of their proposal.
     uncommitted: VecDeque<(Range<u64>, Stamp)>,
@@ -137,7 +137,7 @@ impl Observer {
             members: members_of(raft),
             state: (raft.term, StateRole::Follower, INVALID_ID),
             campaign: None,
-            reign: None,
+            leadership: None,
             proposals: Proposals::default(),
             uncommitted: VecDeque::new(),
             proposed_at: None,
@@ -160,12 +160,12 @@ impl Observer {
         self.tick += 1;
         self.changed(raft);
         let (metrics, timeout) = (&self.probe.metrics, raft.election_timeout() as u64);
-        let patience = self.probe.proposal_timeout.unwrap_or(PROPOSAL_TIMEOUTS * timeout);
-        self.proposals.expire(metrics, self.tick.saturating_sub(patience));
+        let proposal_timeout = self.probe.proposal_timeout.unwrap_or(PROPOSAL_TIMEOUTS * timeout);
+        self.proposals.expire(metrics, self.tick.saturating_sub(proposal_timeout));
         for Contact { member, requests, .. } in self.contacts.values_mut() {
             if let Some(peer) = member.peer.get() {
                 requests.expire(&peer.metrics, self.tick.saturating_sub(timeout));
-                if self.reign.is_some() {
+                if self.leadership.is_some() {
                     peer.silence.ticked();
                 }
             }
@@ -201,9 +201,9 @@ impl Observer {
         if std::mem::replace(&mut self.state, (term, role, leader)) == (term, role, leader) {
             return;
         }
-        let has_stood = self.campaign.as_ref().is_some_and(|campaign| campaign.term == term);
+        let has_campaigned = self.campaign.as_ref().is_some_and(|campaign| campaign.term == term);
         self.end_campaign(term, role);
-        if matches!(role, StateRole::Candidate | StateRole::Leader) && !has_stood {
+        if matches!(role, StateRole::Candidate | StateRole::Leader) && !has_campaigned {
             let voters = BTreeSet::from([self.id]);
             self.campaign = Some(Campaign { term, voters, started: Stamp::now() });
             self.metrics().votes_received.set(1.0);
@@ -216,8 +216,8 @@ impl Observer {
             self.metrics().leader_changes.inc();
         }
         let before = raft.raft_log.last_index().saturating_sub(1);
-        self.reign = (role == StateRole::Leader).then_some((self.tick, before));
-        if self.reign.is_some() {
+        self.leadership = (role == StateRole::Leader).then_some((self.tick, before));
+        if self.leadership.is_some() {
             self.contacts.values().filter_map(|it| it.member.peer.get()).for_each(Peer::lead);
         }
         self.uncommitted.clear();

@@ -34,7 +34,7 @@ struct Request {
     sent: Stamp,
 }
 
-/// What a response repeats of its request.
+/// The part of a request that its response repeats.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Key {
     /// The last entry.
@@ -85,7 +85,7 @@ impl Requests {
                 Some(number) => (Some(number), true),
                 None => (self.other_append(message), false),
             },
-            // Without reads, heartbeats look alike. Taking the newest lets a lost one expire, but tells nothing about the time.
+            // Without reads, heartbeats look alike. Taking the newest lets a lost one expire, but gives no round-trip time.
             MessageType::MsgHeartbeatResponse => (self.newest(Key::heartbeat(message)), false),
             MessageType::MsgRequestVoteResponse => (self.newest(Key::Vote), true),
             MessageType::MsgRequestPreVoteResponse => (self.newest(Key::PreVote), true),

@@ -17,7 +17,7 @@ pub(super) enum Phase {
     /// The service's own code is running, so a drop means a panic.
     Inside,
     Waiting,
-    /// Nothing of the body has been read. Servers drop such a body if the response has none, as for `HEAD`.
+    /// The body has not been polled. Servers drop it unread if the response must be empty, as for `HEAD`.
     Unread(StatusCode),
     Ended,
 }
@@ -46,7 +46,7 @@ impl Open {
         Open { metrics, method, route: route.into(), is_path, trace, began, phase: Phase::Inside }
     }
 
-    /// Ends the request with what the head of its response says.
+    /// Ends the request with the status in the head of its response.
     pub(super) fn end_at_head<R>(&mut self, response: &Response<R>) {
         match Code::of(response.headers()) {
             Some(code) if response.status().is_success() => self.end_call(code),
@@ -54,7 +54,7 @@ impl Open {
         }
     }
 
-    /// Continues with the body of `response`, or ends the request if the head already tells its outcome.
+    /// Continues with the body of `response`, or ends the request if the head already determines its outcome.
     pub(super) fn follow<R: http_body::Body>(
         mut self,
         response: &Response<R>,

@@ -1,5 +1,5 @@
-//! A record through a facade allocates nothing once its series is known: not for the look-up of a macro's handle, not beyond
-//! what a thread remembers, not for an instrument of OpenTelemetry.
+//! An update through an adapter does not allocate once its series exists: neither in the lookup of a macro's handle, nor after
+//! a miss in the thread's cache, nor for an OpenTelemetry instrument.
 
 use tachometer::Registry;
 use test_support::by_hand;
@@ -36,7 +36,7 @@ fn macros_and_handles_of_the_metrics_crate() {
 }
 
 #[test]
-fn more_series_than_a_thread_remembers() {
+fn more_series_than_a_thread_caches() {
     use metrics::{Key, Label, Level, Metadata, Recorder as _};
     use tachometer::facade::metrics::Recorder;
     let registry = Registry::new();
@@ -47,7 +47,7 @@ fn more_series_than_a_thread_remembers() {
     let metadata = Metadata::new("", Level::INFO, None);
     let round =
         || keys.iter().for_each(|key| recorder.register_counter(key, &metadata).increment(1));
-    // The table grows for as long as keys meet in it.
+    // The table grows as long as keys collide.
     (0..3).for_each(|_| round());
     assert_eq!(allocations(|| (0..3).for_each(|_| round())), 0);
     let now = by_hand(&registry).refresh();

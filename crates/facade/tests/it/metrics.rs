@@ -1,4 +1,4 @@
-//! The `metrics` crate's macros, as several crates use them, and what they leave on the page.
+//! The `metrics` crate's macros, as several crates use them, and the series that they export.
 
 use metrics::{Unit, counter, describe_counter, describe_histogram, gauge, histogram};
 use tachometer::facade::metrics::Recorder;
@@ -21,10 +21,10 @@ fn refused(samples: &test_support::page::Samples, reason: &str) -> u64 {
 }
 
 #[test]
-fn what_several_crates_record_is_on_the_page() {
+fn updates_from_several_crates_are_exported() {
     let (registry, recorder) = recorder();
     metrics::with_local_recorder(&recorder, || {
-        // A server that names by dots and describes in milliseconds.
+        // A server that uses dotted names and milliseconds.
         describe_counter!("http.requests", Unit::Count, "Requests\nserved.");
         describe_histogram!("http.latency_ms", Unit::Milliseconds, "Latency.");
         for (status, n) in [("200", 7), ("500", 2)] {
@@ -66,7 +66,7 @@ fn what_several_crates_record_is_on_the_page() {
         .for_each(|reason| assert_eq!(refused(&samples, reason), 0));
 }
 
-/// As every other exporter of the `metrics` crate has them.
+/// This matches the other exporters of the `metrics` crate.
 #[test]
 fn fractions_are_kept_whatever_the_unit() {
     let (registry, recorder) = recorder();
@@ -94,7 +94,7 @@ fn fractions_are_kept_whatever_the_unit() {
 }
 
 #[test]
-fn names_that_read_the_same_stay_apart_and_odd_ones_stay_valid() {
+fn colliding_names_stay_distinct_and_invalid_ones_are_sanitized() {
     let (registry, recorder) = recorder();
     metrics::with_local_recorder(&recorder, || {
         for (name, n) in [("a.b", 1), ("a_b", 2), ("a-b", 4), ("", 8), ("9é", 16)] {
@@ -131,7 +131,7 @@ fn names_that_read_the_same_stay_apart_and_odd_ones_stay_valid() {
 }
 
 #[test]
-fn a_name_that_is_something_else_is_counted_and_nothing_panics() {
+fn a_type_conflict_is_counted_and_does_not_panic() {
     let (registry, recorder) = recorder();
     registry.counter("native", "A counter of the program's own.").unwrap().add(3);
     metrics::with_local_recorder(&recorder, || {
@@ -144,7 +144,7 @@ fn a_name_that_is_something_else_is_counted_and_nothing_panics() {
         for value in [-1.0, f64::NAN, f64::INFINITY, f64::NEG_INFINITY] {
             histogram!("values").record(value);
         }
-        // Beyond what has fractions; a count has none.
+        // Too large for a fractional histogram, but valid for a count.
         histogram!("values").record(2e10);
         histogram!("values").record(1e10);
         describe_histogram!("amounts", Unit::Count, "Amounts.");
@@ -179,7 +179,7 @@ fn a_flood_of_label_values_ends_in_the_overflow_series() {
 }
 
 #[test]
-fn threads_that_meet_on_new_series_lose_nothing() {
+fn threads_that_race_to_create_series_lose_nothing() {
     const THREADS: u64 = 8;
     const ROUNDS: u64 = 200;
     let (registry, recorder) = recorder();
@@ -221,7 +221,7 @@ fn one_recorder_is_installed_and_a_second_is_an_error() {
 }
 
 #[test]
-fn histograms_are_as_precise_as_the_registry_says() {
+fn histograms_use_the_precision_of_the_registry() {
     for precision in [Precision::One, Precision::Two, Precision::Three] {
         let registry = Registry::new();
         registry.configure(RegistrySettings::new().precision(precision)).unwrap();

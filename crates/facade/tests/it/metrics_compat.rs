@@ -9,7 +9,7 @@ use tachometer::query::{Answer, Query, Settings};
 use tachometer::{Engine, History, ManualClock, Registry, RegistrySettings, SummarySettings};
 use test_support::{by_hand, by_hand_with, page_of};
 
-/// The `# TYPE` lines of a page, and its values by series. Bounds are spelled alike.
+/// The `# TYPE` lines of a scrape response, and its values by series, with normalized bounds.
 fn parse(page: &str) -> (BTreeSet<&str>, BTreeMap<String, f64>) {
     let lines = page.lines().filter(|line| !line.is_empty() && !line.contains("tachometer_"));
     let (comments, samples): (Vec<_>, Vec<_>) = lines.partition(|line| line.starts_with('#'));
@@ -74,7 +74,7 @@ fn operate(seed: u64, with_summaries: bool, upkeep: impl Fn()) {
 }
 
 #[test]
-fn the_page_has_the_series_of_the_exporter() {
+fn the_output_has_the_series_of_the_exporter() {
     let (fine, coarse, signed) = ([30e-6, 1e-3, 0.25, 1.0], [1.0, 1e6, 25e9], [-1e3, 0.0, 0.75]);
     for (seed, for_all) in [(1, false), (2, false), (3, true)] {
         // The window is long enough for any machine.

@@ -1,5 +1,5 @@
-//! Series of the `metrics` facade that nobody records in go from the page, and come back with the next record, which is
-//! never lost: not through a handle that somebody kept, not while threads go on recording.
+//! Idle series of the `metrics` adapter expire, and the next update restores them. That update is
+//! never lost, even through an old handle or while other threads are recording.
 
 use metrics::{
     Key, Level, Metadata, Recorder as _, counter, gauge, histogram, with_local_recorder,
@@ -38,7 +38,7 @@ impl Test {
         self.engine.refresh()
     }
 
-    /// Seen, told to leave, gone, and not on the page.
+    /// The snapshots in which a series is observed, revoked, unregistered and no longer exported.
     fn let_go(&self) -> Arc<Snapshot> {
         self.after(SECOND);
         self.after(IDLE);
@@ -56,7 +56,7 @@ fn series(now: &Snapshot, name: &str) -> usize {
 }
 
 #[test]
-fn idle_series_go_and_come_back_from_zero_through_handles_that_were_kept() {
+fn idle_series_expire_and_restart_from_zero_through_old_handles() {
     let test = Test::new(IDLE);
     let (count, spread) = test.recorded(|| (counter!("count_total"), histogram!("spread_seconds")));
     for round in 1..=5 {
@@ -79,7 +79,7 @@ fn idle_series_go_and_come_back_from_zero_through_handles_that_were_kept() {
 }
 
 #[test]
-fn what_is_recorded_in_stays_and_so_does_a_gauge_that_is_set_to_the_same() {
+fn active_series_and_constant_gauges_do_not_expire() {
     let test = Test::new(IDLE);
     test.recorded(|| {
         let silent = counter!("silent_total");
@@ -97,7 +97,7 @@ fn what_is_recorded_in_stays_and_so_does_a_gauge_that_is_set_to_the_same() {
     });
 }
 
-/// What is open stays open, and what was set once holds, however long nobody says so again.
+/// A gauge keeps its value however long it is not updated.
 #[test]
 fn gauges_stay() {
     let test = Test::new(IDLE);
@@ -112,13 +112,13 @@ fn gauges_stay() {
 }
 
 #[test]
-fn a_record_while_its_series_is_leaving_keeps_it() {
+fn an_update_during_expiry_keeps_the_series() {
     let test = Test::new(IDLE);
     let (kept, level) = test.recorded(|| (counter!("count_total"), gauge!("level")));
     kept.increment(1);
     test.after(SECOND);
     for expected in 2..12 {
-        // Told to leave by this generation, and recorded in before the next one looks.
+        // This snapshot revokes the lease, and the update arrives before the next one.
         test.after(IDLE);
         kept.increment(1);
         level.increment(1.0);
@@ -129,7 +129,7 @@ fn a_record_while_its_series_is_leaving_keeps_it() {
 }
 
 #[test]
-fn an_absolute_counter_comes_back_whole() {
+fn an_absolute_counter_is_restored_with_its_total() {
     let test = Test::new(IDLE);
     let kept = test.recorded(|| counter!("absolute_total"));
     kept.absolute(100);
@@ -142,7 +142,7 @@ fn an_absolute_counter_comes_back_whole() {
 }
 
 #[test]
-fn series_that_have_gone_make_room_under_the_limit() {
+fn expired_series_no_longer_count_towards_the_limit() {
     let test = Test::new(IDLE);
     let recorder = Recorder::new(&test.registry).unwrap().idle_timeout(IDLE).limit(10);
     for round in 0..30 {
@@ -160,9 +160,9 @@ fn series_that_have_gone_make_room_under_the_limit() {
     assert_eq!(now.counter_with("tachometer_facade_refused_total", &refused).unwrap(), 0);
 }
 
-/// Nothing is kept of a name whose series have all gone, or names that come and go would pile up: it may be another thing.
+/// A name is released when all of its series have expired, so that short-lived names do not accumulate. It can then have another type.
 #[test]
-fn a_name_that_has_gone_is_free() {
+fn an_expired_name_can_be_reused() {
     let test = Test::new(IDLE);
     let kept = test.recorded(|| {
         counter!("job.42", "step" => "a").increment(1);
@@ -175,7 +175,7 @@ fn a_name_that_has_gone_is_free() {
     test.recorded(|| gauge!("job_42").set(5.0));
     assert_eq!(test.after(SECOND).gauge("job_42").unwrap(), 5.0);
     test.registry.counter("job_43", "Of the program's own.").unwrap();
-    // Whoever comes back by the old name has another that reads the same.
+    // The old metric returns, and its exported name is now taken.
     kept.increment(3);
     let now = test.after(SECOND);
     let back = now.series().find(|series| series.definition.name.starts_with("job_42_")).unwrap();
@@ -185,7 +185,7 @@ fn a_name_that_has_gone_is_free() {
 
 /// Handles in a `static` are not counted: they keep their series for as long as the process lives.
 #[test]
-fn a_series_that_a_static_has_too_stays() {
+fn a_series_shared_with_a_static_does_not_expire() {
     own_process(|| {
         static SHARED: Counter = Counter::new("static_total", "static_total");
         SHARED.inc();
@@ -206,7 +206,7 @@ fn a_series_that_a_static_has_too_stays() {
 }
 
 #[test]
-fn a_series_that_somebody_else_has_too_stays() {
+fn a_series_with_another_owner_does_not_expire() {
     let test = Test::new(IDLE);
     let own = test.registry.counter("shared_total", "shared_total").unwrap();
     test.recorded(|| {
@@ -225,7 +225,7 @@ fn a_series_that_somebody_else_has_too_stays() {
 }
 
 #[test]
-fn recorders_and_threads_do_not_meet_and_leave_nothing_behind() {
+fn recorders_and_threads_are_independent_and_leak_nothing() {
     let tests: Vec<Test> = (0..20).map(|_| Test::new(IDLE)).collect();
     std::thread::scope(|scope| {
         for _ in 0..3 {
@@ -246,7 +246,7 @@ fn recorders_and_threads_do_not_meet_and_leave_nothing_behind() {
         assert_eq!(now.counter_with("same_total", &[("a", "b")]).unwrap(), 150 * n);
         assert_eq!(now.counter_with("same_total", &[("a", "c")]).unwrap(), 150);
     }
-    // A handle outlives its recorder, in whatever state that left it: here, about to leave.
+    // A handle outlives its recorder in any state. This one is about to expire.
     let test = tests.into_iter().next().unwrap();
     let kept = test.recorded(|| counter!("same_total", "a" => "b"));
     test.after(SECOND);
@@ -257,7 +257,7 @@ fn recorders_and_threads_do_not_meet_and_leave_nothing_behind() {
     assert_eq!(engine.refresh().counter_with("same_total", &[("a", "b")]).unwrap(), 155);
 }
 
-/// More series than there is room for in the process, if dropped recorders kept theirs.
+/// This would exceed the process's series limit if dropped recorders kept their slots.
 #[test]
 fn slots_of_recorders_that_were_dropped_are_used_again() {
     own_process(|| {
@@ -277,7 +277,7 @@ fn slots_of_recorders_that_were_dropped_are_used_again() {
 }
 
 #[test]
-fn nothing_is_lost_while_series_come_and_go_under_handles() {
+fn no_update_is_lost_while_series_expire_concurrently() {
     own_process(|| {
         let test = Test::new(SECOND);
         let (records, sum) = (AtomicU64::new(0), AtomicU64::new(0));
@@ -305,7 +305,7 @@ fn nothing_is_lost_while_series_come_and_go_under_handles() {
                 scope.spawn(move || {
                     let metadata = Metadata::new("", Level::INFO, None);
                     let mut random = Random::new(seed);
-                    // Handles that are kept for all time, and are used now and then.
+                    // Long-lived handles that are used occasionally.
                     let kept: Vec<_> = (0..40)
                         .map(|i| recorder.register_counter(&key("count_total", i), &metadata))
                         .collect();

@@ -1,4 +1,4 @@
-//! Instruments of the OpenTelemetry API, and what they leave on the page.
+//! Instruments of the OpenTelemetry API, and the series that they export.
 
 use opentelemetry::{KeyValue, metrics::MeterProvider as _};
 use std::sync::Arc;
@@ -66,7 +66,7 @@ fn counters_of_floats_are_float_counters() {
 }
 
 #[test]
-fn observables_are_asked_once_a_snapshot() {
+fn observables_run_once_per_snapshot() {
     let registry = Registry::new();
     let meter = MeterProvider::new(&registry).unwrap().meter("m");
     let calls = Arc::new(AtomicU64::new(0));
@@ -98,9 +98,9 @@ fn observables_are_asked_once_a_snapshot() {
     }
 }
 
-/// What the OpenTelemetry SDK gives for the same instruments.
+/// This matches the OpenTelemetry SDK.
 #[test]
-fn a_snapshot_has_what_is_observed_now_and_nothing_else() {
+fn a_snapshot_has_only_the_current_observations() {
     let registry = Registry::new();
     let meter = MeterProvider::new(&registry).unwrap().meter("m");
     let round = Arc::new(AtomicU64::new(0));
@@ -176,7 +176,7 @@ fn metrics_whose_every_series_is_beyond_the_limit_stay_apart() {
     let registry = Registry::new();
     let meter = MeterProvider::new(&registry).unwrap().limit(0).meter("m");
     for (round, help) in ["first", "second"].iter().enumerate() {
-        // What is said of it later changes nothing.
+        // A later description has no effect.
         for (name, n) in [("a.b", 1), ("a-b", 2)] {
             let counter = meter.u64_counter(name).with_description(*help).build();
             counter.add(n, &[KeyValue::new("round", round as i64)]);
@@ -243,7 +243,7 @@ fn bound_instruments_record_in_the_series_of_their_attributes() {
 }
 
 #[test]
-fn histograms_are_as_precise_as_the_registry_says() {
+fn histograms_use_the_precision_of_the_registry() {
     for precision in [Precision::One, Precision::Three] {
         let registry = Registry::new();
         registry.configure(RegistrySettings::new().precision(precision)).unwrap();
@@ -256,9 +256,9 @@ fn histograms_are_as_precise_as_the_registry_says() {
     }
 }
 
-/// Whatever a registry keeps to call before its snapshots: it goes with the registry.
+/// The collectors of a registry must not keep it alive.
 #[test]
-fn a_registry_that_nobody_has_any_more_is_freed() {
+fn a_dropped_registry_is_freed() {
     let alive = Arc::new(());
     let kept = |alive: &Arc<()>| {
         let alive = alive.clone();
@@ -273,7 +273,7 @@ fn a_registry_that_nobody_has_any_more_is_freed() {
             level.observe(1.0, &[KeyValue::new("a", "b")]);
         });
         gauge.build();
-        // A family brings series with it, and so does a closure that has the registry.
+        // Both a family and a closure that captures the registry own series.
         let family = registry.metric("by_key", "By key.").family::<Gauge, 1>(["key"]).unwrap();
         let (seen, weak) = (kept(&alive), registry.downgrade());
         registry.before_snapshots(move || {

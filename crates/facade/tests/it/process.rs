@@ -1,4 +1,4 @@
-//! The process's metrics against other readings of the same: /proc by hand, files that are missing, a page that is right.
+//! The process metrics, compared with direct reads of /proc, and with missing or malformed files.
 
 use std::fs;
 use std::hint::black_box;
@@ -18,7 +18,7 @@ fn status(name: &str) -> f64 {
 }
 
 #[test]
-fn whoever_asks_is_told_what_is_so_now() {
+fn a_requested_snapshot_has_current_values() {
     own_process(|| {
         let registry = Registry::new();
         process::register(&registry).unwrap();
@@ -31,12 +31,12 @@ fn whoever_asks_is_told_what_is_so_now() {
         };
         let threads = |snapshot: &tachometer::Snapshot| snapshot.gauge("process_threads").unwrap();
         for _ in 0..3 {
-            // Those of the last turn may not have gone yet.
+            // The threads of the previous iteration may not have exited yet.
             let before = wait_for("few threads", || {
                 Some(engine.refresh()).filter(|now| threads(now) < 21.0)
             });
             let files: Vec<_> = (0..50).map(|_| fs::File::open("/dev/null").unwrap()).collect();
-            // Others' tests open and close some.
+            // Other tests open and close files too.
             assert!(open(&engine.refresh()) >= open(&before) + 20.0);
             drop(files);
             let barrier = Barrier::new(21);
@@ -46,7 +46,7 @@ fn whoever_asks_is_told_what_is_so_now() {
                 barrier.wait();
                 assert!(now >= 21.0, "they and this one: {now}");
             });
-            // What takes no file is so now in each snapshot.
+            // Values that need no file are current in every snapshot.
             let rose = |now: &tachometer::Snapshot| {
                 black_box((0..100_000).sum::<u64>());
                 spent(now) > spent(&before)
@@ -57,7 +57,7 @@ fn whoever_asks_is_told_what_is_so_now() {
 }
 
 #[test]
-fn they_say_what_the_kernel_says() {
+fn values_match_the_kernel() {
     own_process(|| {
         let registry = Registry::new();
         process::register(&registry).unwrap();
@@ -115,7 +115,7 @@ fn they_say_what_the_kernel_says() {
 }
 
 #[test]
-fn counters_keep_to_the_kernels_totals_over_many_snapshots() {
+fn counters_match_the_kernel_over_many_snapshots() {
     own_process(|| {
         let registry = Registry::new();
         process::register(&registry).unwrap();
@@ -130,7 +130,7 @@ fn counters_keep_to_the_kernels_totals_over_many_snapshots() {
 }
 
 #[test]
-fn what_is_missing_has_no_series() {
+fn a_missing_value_has_no_series() {
     own_process(|| {
         let registry = Registry::new();
         process::register_at(&registry, Path::new("/nonexistent/proc/self")).unwrap();
@@ -139,7 +139,7 @@ fn what_is_missing_has_no_series() {
 }
 
 #[test]
-fn files_may_be_odd_and_may_go() {
+fn files_may_be_malformed_or_disappear() {
     own_process(|| {
         let directory =
             Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("proc-{}", std::process::id()));

@@ -15,23 +15,23 @@ use test_support::{by_hand, by_hand_with};
 
 type Labels<'a> = &'a [(&'a str, &'a str)];
 
-struct Stand {
+struct Group {
     cluster: Cluster,
     engine: Engine,
     clock: ManualClock,
 }
 
-impl Stand {
+impl Group {
     /// Node 1 leads, and its first entry and ten proposals are committed.
-    fn new() -> Stand {
+    fn new() -> Group {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
         let (cluster, engine) =
             (Cluster::of_three(&registry).unwrap(), by_hand_with(&registry, &clock));
-        let mut stand = Stand { cluster, engine, clock };
-        stand.run(ELECTION_TICKS + 1);
-        stand.propose(1, 10);
-        stand.run(3);
-        stand
+        let mut group = Group { cluster, engine, clock };
+        group.run(ELECTION_TICKS + 1);
+        group.propose(1, 10);
+        group.run(3);
+        group
     }
 
     fn run(&mut self, ticks: usize) {
@@ -85,139 +85,139 @@ impl Stand {
 
 #[test]
 fn a_healthy_cluster_fills_the_bundle() {
-    let mut stand = Stand::new();
+    let mut group = Group::new();
     for id in ["1", "2", "3"] {
         for name in ["commit_index", "last_log_index", "last_applied", "log_entries"] {
-            assert_eq!(stand.gauge(id, name, &[]), 11.0, "{name} of {id}");
+            assert_eq!(group.gauge(id, name, &[]), 11.0, "{name} of {id}");
         }
-        assert_eq!(stand.gauge(id, "current_leader", &[]), 1.0);
-        assert_eq!(stand.gauge(id, "cluster_size", &[]), 3.0);
-        assert_eq!(stand.gauge(id, "log_bytes", &[]), 1_012.0);
-        assert_eq!(stand.gauge(id, "node_state", &[("node", "1")]), NodeState::Leader.value());
-        assert_eq!(stand.gauge(id, "node_state", &[("node", "3")]), NodeState::Follower.value());
-        assert_eq!(stand.counter(id, "entries_committed", &[]), 11);
-        assert_eq!(stand.counter(id, "leader_changes", &[]), 1);
-        assert_eq!(stand.counter(id, "rpc_errors", &[]), 0);
+        assert_eq!(group.gauge(id, "current_leader", &[]), 1.0);
+        assert_eq!(group.gauge(id, "cluster_size", &[]), 3.0);
+        assert_eq!(group.gauge(id, "log_bytes", &[]), 1_012.0);
+        assert_eq!(group.gauge(id, "node_state", &[("node", "1")]), NodeState::Leader.value());
+        assert_eq!(group.gauge(id, "node_state", &[("node", "3")]), NodeState::Follower.value());
+        assert_eq!(group.counter(id, "entries_committed", &[]), 11);
+        assert_eq!(group.counter(id, "leader_changes", &[]), 1);
+        assert_eq!(group.counter(id, "rpc_errors", &[]), 0);
         // The leader appends the proposals together, and sends each in a message of its own.
         let appends = if id == "1" { 2 } else { 11 };
-        assert_eq!(stand.samples(id, "log_append_duration_seconds"), appends);
-        assert_eq!(stand.samples(id, "apply_duration_seconds"), 11);
+        assert_eq!(group.samples(id, "log_append_duration_seconds"), appends);
+        assert_eq!(group.samples(id, "apply_duration_seconds"), 11);
     }
-    assert_eq!(stand.proposals("1"), [10, 0]);
-    assert_eq!(stand.counter("1", "elections", &[("result", "won")]), 1);
-    assert_eq!(stand.counter("1", "elections", &[("result", "lost")]), 0);
-    assert_eq!(stand.gauge("1", "votes_received", &[]), 2.0, "it won with the first response");
-    assert_eq!(stand.gauge("1", "isr_size", &[]), 3.0);
-    assert_eq!(stand.gauge("1", "last_quorum_acked_index", &[]), 11.0);
-    assert_eq!(stand.samples("1", "commit_latency_seconds"), 11);
-    assert_eq!(stand.samples("2", "commit_latency_seconds"), 0);
-    let sent = stand.counter("1", "append_entries_sent", &[("peer", "2")]);
-    assert_eq!(stand.counter("2", "append_entries_received", &[("peer", "1")]), sent);
+    assert_eq!(group.proposals("1"), [10, 0]);
+    assert_eq!(group.counter("1", "elections", &[("result", "won")]), 1);
+    assert_eq!(group.counter("1", "elections", &[("result", "lost")]), 0);
+    assert_eq!(group.gauge("1", "votes_received", &[]), 2.0, "it won with the first response");
+    assert_eq!(group.gauge("1", "isr_size", &[]), 3.0);
+    assert_eq!(group.gauge("1", "last_quorum_acked_index", &[]), 11.0);
+    assert_eq!(group.samples("1", "commit_latency_seconds"), 11);
+    assert_eq!(group.samples("2", "commit_latency_seconds"), 0);
+    let sent = group.counter("1", "append_entries_sent", &[("peer", "2")]);
+    assert_eq!(group.counter("2", "append_entries_received", &[("peer", "1")]), sent);
     assert_eq!(
-        stand.counter("1", "rpc_requests", &[("peer", "2"), ("rpc", "append_entries")]),
+        group.counter("1", "rpc_requests", &[("peer", "2"), ("rpc", "append_entries")]),
         sent
     );
-    assert_eq!(stand.counter("1", "append_entries_sent_bytes", &[("peer", "2")]), 1_012);
+    assert_eq!(group.counter("1", "append_entries_sent_bytes", &[("peer", "2")]), 1_012);
 
     // A forwarded proposal is counted once, by the leader.
-    stand.propose(2, 1);
-    stand.run(2);
-    assert_eq!((stand.proposals("1"), stand.proposals("2")), ([11, 0], [0, 0]));
+    group.propose(2, 1);
+    group.run(2);
+    assert_eq!((group.proposals("1"), group.proposals("2")), ([11, 0], [0, 0]));
 }
 
 #[test]
 fn a_failed_leader_is_replaced_and_alerts_fire_and_resolve() {
-    let mut stand = Stand::new();
-    let history = History::builder().start(&stand.engine).unwrap();
+    let mut group = Group::new();
+    let history = History::builder().start(&group.engine).unwrap();
     let file = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
-    let rules = RuleManager::builder().file(file).start(&stand.engine, &history).unwrap();
-    assert_eq!(stand.firing_after(3, &rules), BTreeSet::new());
+    let rules = RuleManager::builder().file(file).start(&group.engine, &history).unwrap();
+    assert_eq!(group.firing_after(3, &rules), BTreeSet::new());
 
-    stand.cluster.nodes.remove(&1);
-    let firing = stand.firing_after(30, &rules);
+    group.cluster.nodes.remove(&1);
+    let firing = group.firing_after(30, &rules);
     assert!(firing.contains("RaftRpcErrors@2"), "{firing:?}");
     assert!(!firing.iter().any(|alert| alert.starts_with("RaftNoLeader")), "{firing:?}");
-    assert_eq!(stand.gauge("1", "running", &[]), 0.0);
-    assert_eq!(stand.gauge("1", "node_state", &[("node", "1")]), NodeState::None.value());
-    assert_eq!(stand.gauge("2", "node_state", &[("node", "1")]), NodeState::None.value());
-    assert_eq!(stand.gauge("2", "follower_lag_entries", &[("follower", "1")]), 1.0);
-    assert_eq!(stand.counter("2", "elections", &[("result", "won")]), 1);
+    assert_eq!(group.gauge("1", "running", &[]), 0.0);
+    assert_eq!(group.gauge("1", "node_state", &[("node", "1")]), NodeState::None.value());
+    assert_eq!(group.gauge("2", "node_state", &[("node", "1")]), NodeState::None.value());
+    assert_eq!(group.gauge("2", "follower_lag_entries", &[("follower", "1")]), 1.0);
+    assert_eq!(group.counter("2", "elections", &[("result", "won")]), 1);
     for id in ["2", "3"] {
-        assert_eq!(stand.gauge(id, "current_leader", &[]), 2.0);
-        assert_eq!(stand.counter(id, "leader_changes", &[]), 2);
+        assert_eq!(group.gauge(id, "current_leader", &[]), 2.0);
+        assert_eq!(group.counter(id, "leader_changes", &[]), 2);
     }
 
     // Without a quorum, the last node loses every election.
-    stand.cluster.nodes.remove(&2);
-    let firing = stand.firing_after(20, &rules);
+    group.cluster.nodes.remove(&2);
+    let firing = group.firing_after(20, &rules);
     assert!(firing.contains("RaftNoLeader@3"), "{firing:?}");
-    assert_eq!(stand.counter("3", "elections", &[("result", "lost")]), 1);
-    assert!(stand.node(3).propose(Vec::new(), vec![1]).is_err());
-    assert_eq!(stand.proposals("3"), [0, 1]);
+    assert_eq!(group.counter("3", "elections", &[("result", "lost")]), 1);
+    assert!(group.node(3).propose(Vec::new(), vec![1]).is_err());
+    assert_eq!(group.proposals("3"), [0, 1]);
 
-    stand.cluster.start(1).unwrap();
-    stand.cluster.start(2).unwrap();
-    let firing = stand.firing_after(25, &rules);
+    group.cluster.start(1).unwrap();
+    group.cluster.start(2).unwrap();
+    let firing = group.firing_after(25, &rules);
     let is_resolved = |name| !firing.iter().any(|alert| alert.starts_with(name));
     assert!(is_resolved("RaftNoLeader") && is_resolved("RaftRpcErrors"), "{firing:?}");
     for id in ["1", "2", "3"] {
-        assert_eq!(stand.counter(id, "entries_committed", &[]), 13, "each entry once on {id}");
+        assert_eq!(group.counter(id, "entries_committed", &[]), 13, "each entry once on {id}");
     }
 }
 
 #[test]
 fn proposals_of_an_isolated_leader_fail() {
-    let mut stand = Stand::new();
-    stand.cluster.isolated.insert(1);
+    let mut group = Group::new();
+    group.cluster.isolated.insert(1);
     // Entries of the same millisecond share their size, which would make `log_bytes` an estimate after these are replaced.
     std::thread::sleep(Duration::from_millis(2));
-    stand.propose(1, 4);
-    stand.run(5 * ELECTION_TICKS);
-    assert_eq!(stand.proposals("1"), [10, 0]);
-    stand.propose(1, 3);
-    stand.run(1);
-    assert_eq!(stand.proposals("1"), [10, 4], "timed out");
-    assert_eq!(stand.gauge("1", "max_follower_lag_entries", &[]), 7.0);
-    assert!(stand.counter("1", "rpc_errors", &[("peer", "2"), ("error", "timeout")]) >= 40);
+    group.propose(1, 4);
+    group.run(5 * ELECTION_TICKS);
+    assert_eq!(group.proposals("1"), [10, 0]);
+    group.propose(1, 3);
+    group.run(1);
+    assert_eq!(group.proposals("1"), [10, 4], "timed out");
+    assert_eq!(group.gauge("1", "max_follower_lag_entries", &[]), 7.0);
+    assert!(group.counter("1", "rpc_errors", &[("peer", "2"), ("error", "timeout")]) >= 40);
 
-    assert_eq!(stand.cluster.leader().unwrap().raft.id, 2);
-    stand.propose(2, 10);
-    stand.cluster.isolated.clear();
-    stand.run(3);
-    assert_eq!(stand.proposals("1"), [10, 7], "replaced by the entries of the new leader");
-    assert_eq!(stand.counter("2", "append_entries_rejected", &[("reason", "stale_term")]), 1);
-    assert_eq!(stand.gauge("1", "log_bytes", &[]), stand.gauge("2", "log_bytes", &[]));
-    assert_eq!(stand.gauge("1", "max_follower_lag_entries", &[]), 0.0);
+    assert_eq!(group.cluster.leader().unwrap().raft.id, 2);
+    group.propose(2, 10);
+    group.cluster.isolated.clear();
+    group.run(3);
+    assert_eq!(group.proposals("1"), [10, 7], "replaced by the entries of the new leader");
+    assert_eq!(group.counter("2", "append_entries_rejected", &[("reason", "stale_term")]), 1);
+    assert_eq!(group.gauge("1", "log_bytes", &[]), group.gauge("2", "log_bytes", &[]));
+    assert_eq!(group.gauge("1", "max_follower_lag_entries", &[]), 0.0);
 }
 
 #[test]
 fn snapshots_and_membership_changes_are_counted() {
-    let mut stand = Stand::new();
-    stand.cluster.isolated.insert(3);
-    stand.propose(1, 9);
-    stand.run(2);
-    stand.node(1).store().wl().compact(20).unwrap();
-    stand.node(1).snapshot_created(SnapshotTrigger::Size, 20, 64, Duration::from_millis(1));
-    stand.cluster.isolated.clear();
-    stand.run(4);
-    assert_eq!(stand.counter("1", "log_compactions", &[]), 1);
-    assert_eq!(stand.gauge("1", "purged_index", &[]), 19.0);
-    assert_eq!(stand.counter("1", "snapshots_created", &[("trigger", "size")]), 1);
+    let mut group = Group::new();
+    group.cluster.isolated.insert(3);
+    group.propose(1, 9);
+    group.run(2);
+    group.node(1).store().wl().compact(20).unwrap();
+    group.node(1).snapshot_created(SnapshotTrigger::Size, 20, 64, Duration::from_millis(1));
+    group.cluster.isolated.clear();
+    group.run(4);
+    assert_eq!(group.counter("1", "log_compactions", &[]), 1);
+    assert_eq!(group.gauge("1", "purged_index", &[]), 19.0);
+    assert_eq!(group.counter("1", "snapshots_created", &[("trigger", "size")]), 1);
     for (id, direction) in [("1", "send"), ("3", "receive")] {
         let labels = [("direction", direction), ("result", "ok")];
-        assert_eq!(stand.counter(id, "snapshot_transfers", &labels), 1);
-        assert_eq!(stand.gauge(id, "snapshot_index", &[]), 20.0);
+        assert_eq!(group.counter(id, "snapshot_transfers", &labels), 1);
+        assert_eq!(group.gauge(id, "snapshot_index", &[]), 20.0);
     }
-    assert!(stand.counter("3", "append_entries_rejected", &[("reason", "log_inconsistency")]) > 0);
+    assert!(group.counter("3", "append_entries_rejected", &[("reason", "log_inconsistency")]) > 0);
 
     let mut change = ConfChange { node_id: 3, ..ConfChange::default() };
     change.set_change_type(ConfChangeType::RemoveNode);
-    stand.node(1).propose_conf_change(Vec::new(), change).unwrap();
-    stand.run(2);
-    assert_eq!(stand.counter("1", "config_changes", &[("change", "remove_node")]), 1);
-    assert_eq!(stand.gauge("1", "cluster_size", &[]), 2.0);
-    (0..4).for_each(|_| drop(stand.engine.refresh()));
-    let (now, removed) = (stand.engine.refresh(), [("replica", "1"), ("follower", "3")]);
+    group.node(1).propose_conf_change(Vec::new(), change).unwrap();
+    group.run(2);
+    assert_eq!(group.counter("1", "config_changes", &[("change", "remove_node")]), 1);
+    assert_eq!(group.gauge("1", "cluster_size", &[]), 2.0);
+    (0..4).for_each(|_| drop(group.engine.refresh()));
+    let (now, removed) = (group.engine.refresh(), [("replica", "1"), ("follower", "3")]);
     assert_eq!(now.select("raft_follower_lag_entries", &removed).count(), 0);
 }
 
@@ -268,16 +268,31 @@ fn work_that_bypasses_the_wrapper_does_not_look_stalled() {
 
 #[test]
 fn a_new_process_that_finds_the_same_leader_counts_no_change() {
-    let mut stand = Stand::new();
+    let mut group = Group::new();
     let registry = Registry::new();
-    let (probe, storage) = (Probe::register(&registry).unwrap(), stand.node(3).store().clone());
+    let (probe, storage) = (Probe::register(&registry).unwrap(), group.node(3).store().clone());
     let logger = slog::Logger::root(slog::Discard, slog::o!());
-    *stand.node(3) =
+    *group.node(3) =
         probe.follow(raft::RawNode::new(&raft::Config::new(3), storage, &logger).unwrap());
-    stand.propose(1, 2);
-    stand.run(3);
+    group.propose(1, 2);
+    group.run(3);
     let now = by_hand(&registry).refresh();
     assert_eq!(now.gauge("raft_current_leader"), Ok(1.0));
     assert_eq!(now.counter("raft_leader_changes_total"), Ok(0));
     assert_eq!(now.counter("raft_entries_committed_total"), Ok(2));
+}
+
+#[test]
+fn proposals_can_be_bytes_or_inferred_vectors() {
+    let mut group = Group::new();
+    group.node(1).propose(vec![], "inferred".into()).unwrap();
+    group.node(1).propose_bytes("context", bytes::Bytes::from_static(b"leader")).unwrap();
+    group.node(2).propose_bytes(vec![], b"forwarded".to_vec()).unwrap();
+    group.run(3);
+    assert_eq!(group.proposals("1"), [13, 0]);
+    let context = raft::GetEntriesContext::empty(false);
+    let entries = group.node(3).raft.raft_log.entries(12, None, context).unwrap();
+    let contents: Vec<_> = entries.iter().map(|it| [it.get_context(), it.get_data()]).collect();
+    let expected = [["", "inferred"], ["context", "leader"], ["", "forwarded"]];
+    assert_eq!(contents, expected.map(|entry| entry.map(str::as_bytes)));
 }

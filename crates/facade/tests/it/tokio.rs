@@ -1,4 +1,4 @@
-//! Metrics of a tokio runtime against what was done with it.
+//! The metrics of a tokio runtime, compared with the work that it was given.
 
 use std::time::{Duration, Instant};
 use tachometer::{Registry, Snapshot, facade};
@@ -6,7 +6,7 @@ use test_support::loopback::wait_for;
 use test_support::{by_hand, page, page_of};
 
 #[test]
-fn a_runtime_s_tasks_and_workers() {
+fn tasks_and_workers_are_counted() {
     let created = Instant::now();
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(2)
@@ -43,13 +43,13 @@ fn a_runtime_s_tasks_and_workers() {
             assert!(task.await.unwrap_err().is_cancelled());
         }
     });
-    // Whoever waits for a task may hear of its end before the runtime has counted it.
+    // A join handle can complete before the runtime has counted the end of its task.
     let samples = wait_for("all tasks to end", || {
         let samples = page::parse(&page_of(&engine));
         (page::value(&samples, "tokio_alive_tasks", &[]) == Some("0")).then_some(samples)
     });
     assert!(page::value(&samples, "tokio_worker_parks_total", &[("worker", "1")]).is_some());
-    // A runtime that has ended is still safe to ask.
+    // A runtime that has shut down can still be read.
     drop(runtime);
     engine.refresh();
 }

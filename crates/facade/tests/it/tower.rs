@@ -1,4 +1,4 @@
-//! The HTTP layer around services that answer, fail, panic and are abandoned; with feature `axum`, around a real router.
+//! The HTTP layer around services that respond, fail, panic and are cancelled, and around a real axum router.
 
 use http::{Request, Response};
 use std::convert::Infallible;
@@ -27,7 +27,7 @@ fn request(method: &str, path: &str) -> Request<()> {
 struct Template(String);
 
 #[tokio::test]
-async fn answers_by_method_template_and_status() {
+async fn responses_are_counted_by_method_template_and_status() {
     let (engine, layer) = set_up();
     let layer = layer.route(|extensions| Some(&extensions.get::<Template>()?.0));
     let service = layer.layer(service_fn(|request: Request<()>| async move {
@@ -53,7 +53,7 @@ async fn answers_by_method_template_and_status() {
 }
 
 #[tokio::test]
-async fn what_does_not_answer_is_counted_and_leaves_no_flight_behind() {
+async fn requests_without_a_response_are_counted_and_leave_none_in_flight() {
     let (engine, layer) = set_up();
     let service = layer.layer(service_fn(|request: Request<()>| async move {
         match request.uri().path() {
@@ -84,7 +84,7 @@ async fn what_does_not_answer_is_counted_and_leaves_no_flight_behind() {
 }
 
 #[tokio::test]
-async fn durations_lead_to_the_trace_of_the_request() {
+async fn durations_have_exemplars_of_the_request_trace() {
     const SAMPLED: &str = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
     let answer = service_fn(|_: Request<()>| async { Ok::<_, Infallible>(Response::new(())) });
     let exemplar = "{trace_id=\"4bf92f3577b34da6a3ce929d0e0e4736\",span_id=\"00f067aa0ba902b7\"} ";
@@ -110,12 +110,12 @@ async fn durations_lead_to_the_trace_of_the_request() {
         assert_eq!(page(&engine).contains(exemplar), expected, "{headers:?}");
         let now = engine.refresh();
         assert_eq!(now.histogram("http_request_duration_seconds").unwrap().count(), 1);
-        // Off unless it is asked for.
+        // Exemplars are off by default.
         let (engine, layer) = set_up();
         layer.layer(answer).oneshot(traced).await.unwrap();
         assert!(!page(&engine).contains("trace_id"));
     }
-    // By a function of the program's own, from what it left with the request.
+    // The application's own function reads the trace from the request's extensions.
     let (engine, layer) = set_up();
     let layer = layer.exemplars(|_, extensions| extensions.get::<TraceContext>().copied());
     let mut traced = request("GET", "/");
@@ -159,9 +159,9 @@ async fn a_real_router_gives_its_templates() {
     assert_eq!(in_flight(&now), 0);
 }
 
-/// A bundle's own series: by method, template and status, whatever their labels are called there.
+/// The layer records a bundle's series by method, template and status, whatever their label names.
 #[tokio::test]
-async fn the_series_of_a_bundle_are_recorded_into() {
+async fn the_layer_records_into_a_bundle() {
     use tachometer::catalogue::event_store::{ControlPlaneMetrics, EventStoreMetrics};
     let registry = Registry::new();
     let store = EventStoreMetrics::register(&registry).unwrap();
@@ -184,7 +184,7 @@ async fn the_series_of_a_bundle_are_recorded_into() {
         service.clone().oneshot(to_users("GET")).await.unwrap();
         service.clone().oneshot(to_users("GET")).await.unwrap();
         service.clone().oneshot(request("BREW", "/secret/path")).await.unwrap();
-        // One that is given up before it is answered is not lost.
+        // A request that is cancelled before its response is counted too.
         let unanswered = service.clone().oneshot(to_users("PUT"));
         assert!(tokio::time::timeout(Duration::from_millis(1), unanswered).await.is_err());
     }

@@ -1,4 +1,4 @@
-//! The headers of traces.
+//! The parsing of trace headers.
 
 use tachometer::facade::TraceContext;
 
@@ -6,7 +6,7 @@ const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 const SPAN: &str = "00f067aa0ba902b7";
 
 #[test]
-fn headers_are_read_by_the_letter() {
+fn headers_are_parsed_strictly() {
     let read = |text: &str| TraceContext::from_traceparent(text);
     let context = read(&format!("00-{TRACE}-{SPAN}-01")).unwrap();
     assert_eq!(context.trace_id, 0x4bf92f3577b34da6a3ce929d0e0e4736_u128.to_be_bytes());

@@ -1,4 +1,4 @@
-//! Spans and events of the `tracing` crate, and what the layer makes of them.
+//! Spans and events of the `tracing` crate, and the metrics that the layer derives from them.
 
 use std::time::Duration;
 use tachometer::facade::TraceContext;
@@ -64,7 +64,7 @@ fn events_by_level_and_by_target() {
 }
 
 #[test]
-fn busy_time_is_that_in_which_the_span_is_entered() {
+fn busy_time_counts_while_the_span_is_entered() {
     let registry = Registry::new();
     under(MetricsLayer::builder().busy(true), &registry, || {
         let span = tracing::info_span!("task");
@@ -114,7 +114,7 @@ fn spans_of_many_threads() {
 const TRACE: &str = "4bf92f3577b34da6a3ce929d0e0e4736";
 const SPAN: &str = "00f067aa0ba902b7";
 
-/// The exemplars that an OpenMetrics page has of a span's durations, without their values.
+/// Returns the exemplars of a span's durations in the OpenMetrics output, without their values.
 fn exemplars_of(registry: &Registry, span: &str) -> Vec<String> {
     let mut page = Vec::new();
     OpenMetricsEncoder::new().encode(&by_hand(registry).refresh(), &mut page);
@@ -129,14 +129,14 @@ fn exemplar(trace: &str, span: &str) -> Vec<String> {
 }
 
 #[test]
-fn durations_lead_to_the_trace_that_the_fields_name() {
+fn exemplars_come_from_span_fields() {
     let registry = Registry::new();
     let other = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
     under(MetricsLayer::builder().exemplars(true).field("table"), &registry, || {
         let request =
             tracing::info_span!("request", trace_id = %TRACE, span_id = tracing::field::Empty);
         request.in_scope(|| {
-            // The nearest that has both; recorded later, and in capitals.
+            // The nearest span with both fields wins, even if they are recorded later and in upper case.
             let query = tracing::info_span!("query", table = "a", trace_id = "no trace");
             query.in_scope(|| request.record("span_id", SPAN.to_uppercase()));
             tracing::info_span!("own", trace_id = other, span_id = SPAN).in_scope(|| {});
@@ -163,7 +163,7 @@ fn durations_lead_to_the_trace_that_the_fields_name() {
     assert!(exemplars_of(&registry, "request").is_empty(), "only if it is asked for");
 }
 
-/// In the place of a layer for OpenTelemetry: leaves its data with a span, and takes them away when it closes.
+/// A stand-in for an OpenTelemetry layer: it attaches its data to a span, and removes it when the span closes.
 struct Telemetry;
 
 struct Data(TraceContext);
@@ -189,7 +189,7 @@ where
 }
 
 #[test]
-fn durations_lead_to_the_trace_that_another_layer_has() {
+fn exemplars_come_from_another_layer() {
     for inside in [true, false] {
         let registry = Registry::new();
         let builder = MetricsLayer::builder().busy(true);
@@ -218,9 +218,9 @@ fn durations_lead_to_the_trace_that_another_layer_has() {
     }
 }
 
-/// With the real layer for OpenTelemetry, inside and outside of ours: the page has the identifiers that it exports.
+/// With the real OpenTelemetry layer, before or after ours, the exemplars have the IDs that it exports.
 #[test]
-fn durations_lead_to_the_trace_that_opentelemetry_exports() {
+fn exemplars_match_the_traces_that_opentelemetry_exports() {
     use opentelemetry::trace::{TraceContextExt as _, TracerProvider as _};
     use opentelemetry_sdk::trace::{InMemorySpanExporter, Sampler, SdkTracerProvider};
     for (inside, sampled) in [(true, true), (false, true), (true, false), (false, false)] {

@@ -1,4 +1,4 @@
-//! What surrounds the nodes: the clients' load, the network and the disks.
+//! The environment of the nodes: the clients' load, the network and the disks.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +13,7 @@ pub const fn ms(milliseconds: u64) -> Duration {
     Duration::from_millis(milliseconds)
 }
 
-/// What stays the same during a run.
+/// The parameters of a run.
 #[derive(Clone, Copy, Debug)]
 pub struct Setup {
     pub seed: u64,
@@ -23,7 +23,7 @@ pub struct Setup {
     pub compacts: bool,
     /// Whether a node continues while its log is written.
     pub writes_in_background: bool,
-    /// Whether a leader without a quorum steps down. Only tikv's `raft` can.
+    /// Whether a leader without a quorum steps down. Only tikv's `raft` can. openraft 0.10 uses pre-votes instead.
     pub checks_quorum: bool,
 }
 
@@ -54,7 +54,7 @@ impl Load {
     }
 }
 
-/// What is wrong with one node.
+/// A problem of one node.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Trouble {
     /// All messages to and from it are lost.

@@ -1,6 +1,6 @@
 //! A seeded simulation of Raft clusters that compares the adapters' metrics and the shipped alerts with what really happened.
 //!
-//! Real nodes of tikv's `raft` and of openraft run on one thread, over a simulated network and simulated disks, on a manual clock.
+//! Real nodes of tikv's `raft` and of openraft 0.9 and 0.10 run on one thread, over a simulated network and simulated disks, on a manual clock.
 //! An engine, a history and the rules of the Raft bundles observe them once per simulated second. Each run checks that:
 //!
 //! 1. every series has its documented value ([`truth`]);
@@ -22,6 +22,8 @@ use environment::{Load, Setup};
 use scenario::Episode::{self, *};
 use scenario::{Cluster, simulate};
 use std::ops::Range;
+use std::sync::Mutex;
+use std::thread;
 
 /// Fails with everything that a run found.
 fn check<C: Cluster>(setup: Setup, episodes: &[Episode]) {
@@ -48,18 +50,27 @@ fn random_runs<C: Cluster>() {
         let (setup, episodes) = scenario::random(*seed);
         let findings = simulate::<C>(setup, &episodes);
         if !findings.is_empty() {
-            println!("{setup:?}\n{episodes:?}\n{findings}");
+            println!("{} {setup:?}\n{episodes:?}\n{findings}", std::any::type_name::<C>());
         }
         !findings.is_empty()
     };
-    assert_eq!(seeds().filter(fails).collect::<Vec<_>>(), [0; 0], "these seeds failed");
+    let seeds = Mutex::new(seeds());
+    let work =
+        || std::iter::from_fn(|| seeds.lock().unwrap().next()).filter(fails).collect::<Vec<_>>();
+    let failed: Vec<u64> = thread::scope(|scope| {
+        let cores = thread::available_parallelism().map_or(1, usize::from);
+        let workers: Vec<_> = (0..cores).map(|_| scope.spawn(work)).collect();
+        workers.into_iter().flat_map(|worker| worker.join().unwrap()).collect()
+    });
+    assert_eq!(failed, [0; 0], "these seeds failed");
 }
 
-/// Declares each test for both libraries.
-macro_rules! for_both_libraries {
+/// Declares each test for each library.
+macro_rules! for_each_library {
     ($($name:ident: $setup:expr, $episodes:expr;)*) => {
-        for_both_libraries!(@for raft, tikv::Nodes, $($name: $setup, $episodes;)*);
-        for_both_libraries!(@for openraft, open::Nodes, $($name: $setup, $episodes;)*);
+        for_each_library!(@for raft, tikv::Nodes, $($name: $setup, $episodes;)*);
+        for_each_library!(@for openraft_v0_9, open::Nodes<open::V0_9>, $($name: $setup, $episodes;)*);
+        for_each_library!(@for openraft_v0_10, open::Nodes<open::V0_10>, $($name: $setup, $episodes;)*);
     };
     (@for $module:ident, $cluster:ty, $($name:ident: $setup:expr, $episodes:expr;)*) => {
         mod $module {
@@ -87,7 +98,7 @@ const USUAL: Setup = Setup {
     checks_quorum: true,
 };
 
-for_both_libraries! {
+for_each_library! {
     lag_does_not_grow_with_the_log: Setup { compacts: false, ..USUAL }, long_run();
     a_dead_follower_is_not_in_sync: USUAL, [FollowerDown];
     a_member_that_never_responds_is_silent: USUAL, [MemberNeverStarts];
@@ -100,5 +111,6 @@ for_both_libraries! {
     an_isolated_leader_names_itself: Setup { load: Load::None, checks_quorum: false, ..USUAL }, [LeaderIsolated];
     slow_disks_delay_commits: Setup { writes_in_background: true, ..USUAL }, [SlowDisks];
     a_removed_peer_is_not_failing: Setup { seed: 5, voters: 5, ..USUAL }, [ShortOutage, ReplaceMember, Steady];
+    one_delay_is_not_a_high_latency: USUAL, [DiskPause, Steady, Steady, Steady, Steady];
     a_deposed_leader_times_its_last_commits: Setup { seed: 12, voters: 5, checks_quorum: false, ..USUAL }, [RequestSnapshot, ReplaceMember, HungDisk];
 }

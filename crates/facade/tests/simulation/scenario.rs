@@ -48,6 +48,8 @@ pub enum Episode {
     SlowFollower,
     OccasionalLoss,
     ShortOutage,
+    /// The disks of all nodes hang for a second, which delays a few writes.
+    DiskPause,
     Idle,
     RestartFollower,
     RestartLeader,
@@ -190,6 +192,10 @@ impl<C: Cluster> Run<C> {
             SlowFollower => self.endure(follower, Trouble::SlowLink, 20),
             OccasionalLoss => self.endure(any, Trouble::Lossy(5), 20),
             ShortOutage => self.endure(follower, Trouble::Isolated, 1),
+            DiskPause => {
+                members.keys().for_each(|id| self.afflict(*id, Trouble::HungDisk));
+                self.seconds(1);
+            }
             Idle => {
                 self.set_load(Load::None);
                 self.seconds(2);
@@ -421,8 +427,6 @@ impl<C: Cluster> Run<C> {
         for (name, labels) in self.monitor.alerts(Firing) {
             let is_true = match name {
                 "RaftLeaderFlapping" => changes_within(330) > 3,
-                // One write that waited for an election can be the 99th percentile of the next minute.
-                "RaftCommitLatencyHigh" => self.is_faulty || changes_within(62) > 0,
                 _ => self.is_faulty,
             };
             if !is_true {

@@ -1,22 +1,26 @@
 //! Compares the series of a snapshot with the values that the simulation knows to be true.
 
 use crate::environment::Id;
+use foldhash::fast::FixedState;
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::fmt;
+use std::fmt::{self, Display, Write as _};
 use std::time::Duration;
 use tachometer::catalogue::raft::NodeState;
 use tachometer::{Snapshot, Unit, Value};
 
-/// The name of a series without `raft_`, and the values of its labels other than `replica`, ordered by label name and joined by
-/// commas. The count, sum and maximum of a histogram have `count`, `sum` and `max` as their last value.
-type Key = (String, String);
-
-fn key(name: &str, labels: impl ToString) -> Key {
-    (name.to_owned(), labels.to_string())
-}
-
-fn join(labels: &str, last: &str) -> String {
-    if labels.is_empty() { last.to_owned() } else { format!("{labels},{last}") }
+/// Calls `act` with the key of a series: its name without `raft_`, a space, and the values of its labels other than `replica`, ordered
+/// by label name and joined by commas. The count, sum and maximum of a histogram have `count`, `sum` and `max` as their last value.
+///
+/// A run looks up hundreds of thousands of keys, so they share a buffer.
+fn with_key<T>(name: &str, labels: impl Display, act: impl FnOnce(&str) -> T) -> T {
+    thread_local!(static KEY: RefCell<String> = const { RefCell::new(String::new()) });
+    KEY.with_borrow_mut(|key| {
+        key.clear();
+        key.extend([name, " "]);
+        write!(key, "{labels}").unwrap();
+        act(key)
+    })
 }
 
 /// The problems of a run: the first example of each kind, and how often it occurred.
@@ -41,23 +45,29 @@ impl fmt::Display for Findings {
 
 /// The events of one node, as the simulation counts them.
 #[derive(Default)]
-pub struct Tally(HashMap<Key, f64>);
+pub struct Tally(HashMap<String, f64, FixedState>);
 
 impl Tally {
-    pub fn add(&mut self, name: &str, labels: impl ToString, amount: u64) {
-        *self.0.entry(key(name, labels)).or_default() += amount as f64;
+    fn update(&mut self, name: &str, labels: impl Display, change: impl FnOnce(f64) -> f64) {
+        with_key(name, labels, |key| match self.0.get_mut(key) {
+            Some(value) => *value = change(*value),
+            None => _ = self.0.insert(key.to_owned(), change(0.0)),
+        });
+    }
+
+    pub fn add(&mut self, name: &str, labels: impl Display, amount: u64) {
+        self.update(name, labels, |sum| sum + amount as f64);
     }
 
     /// Adds an observation to a histogram.
     pub fn observe(&mut self, name: &str, value: f64) {
         self.add(name, "count", 1);
-        *self.0.entry(key(name, "sum")).or_default() += value;
-        let max = self.0.entry(key(name, "max")).or_default();
-        *max = max.max(value);
+        self.update(name, "sum", |sum| sum + value);
+        self.update(name, "max", |max| max.max(value));
     }
 
-    pub fn get(&self, name: &str, labels: impl ToString) -> f64 {
-        self.0.get(&key(name, labels)).copied().unwrap_or(0.0)
+    pub fn get(&self, name: &str, labels: impl Display) -> f64 {
+        with_key(name, labels, |key| self.0.get(key).copied().unwrap_or(0.0))
     }
 
     /// Counts the differences between two memberships.
@@ -82,15 +92,18 @@ pub type Membership = BTreeMap<Id, bool>;
 /// The series of a snapshot, by replica.
 pub fn series_of(snapshot: &Snapshot) -> BTreeMap<Id, Tally> {
     let mut replicas = BTreeMap::<Id, Tally>::new();
+    let empty = || Tally(HashMap::with_capacity_and_hasher(200, FixedState::default()));
+    let mut labels = String::new();
     for series in snapshot.series() {
         let Some(id) = series.label("replica") else { continue };
-        let shown = &mut replicas.entry(id.parse().unwrap()).or_default().0;
+        let shown = replicas.entry(id.parse().unwrap()).or_insert_with(empty);
         let name = series.definition.name.strip_prefix("raft_").unwrap();
         let others = series.labels.iter().filter(|(label, _)| label != "replica");
-        let labels = others.map(|(_, value)| value.as_str()).collect::<Vec<_>>().join(",");
+        labels.clear();
+        others.for_each(|(_, value)| labels.extend([value.as_str(), ","]));
         match series.value {
-            Value::Counter(value) => drop(shown.insert(key(name, labels), value as f64)),
-            Value::Gauge(value) => drop(shown.insert(key(name, labels), value)),
+            Value::Counter(value) => shown.add(name, labels.trim_end_matches(','), value),
+            Value::Gauge(value) => shown.update(name, labels.trim_end_matches(','), |_| value),
             Value::Histogram(histogram) => {
                 let scale = if histogram.unit() == Unit::Nanoseconds { 1e-9 } else { 1.0 };
                 let (sum, max) = (histogram.sum() as f64, histogram.max().unwrap_or(0) as f64);
@@ -99,7 +112,9 @@ pub fn series_of(snapshot: &Snapshot) -> BTreeMap<Id, Tally> {
                     ("sum", sum * scale),
                     ("max", max * scale),
                 ];
-                shown.extend(parts.map(|(part, value)| (key(name, join(&labels, part)), value)));
+                for (part, value) in parts {
+                    shown.update(name, format_args!("{labels}{part}"), |_| value);
+                }
             }
             _ => unreachable!("the Raft bundles have no other types"),
         }
@@ -114,7 +129,7 @@ pub struct Check<'a> {
     /// The time of the start of the run since the Unix epoch.
     pub epoch: Duration,
     pub shown: &'a Tally,
-    /// What the previous snapshot showed.
+    /// The series of the previous snapshot.
     pub previous: &'a Tally,
     pub findings: &'a mut Findings,
     /// The names of the metrics that were compared in this run.
@@ -123,8 +138,7 @@ pub struct Check<'a> {
 
 impl Check<'_> {
     /// A series that does not exist counts as 0.
-    pub fn within(&mut self, name: &'static str, labels: impl ToString, low: f64, high: f64) {
-        let labels = labels.to_string();
+    pub fn within(&mut self, name: &'static str, labels: impl Display, low: f64, high: f64) {
         let value = self.shown.get(name, &labels);
         self.compared.insert(name);
         if !(low - 1e-6..=high + 1e-6).contains(&value) {
@@ -135,7 +149,7 @@ impl Check<'_> {
         }
     }
 
-    pub fn equals(&mut self, name: &'static str, labels: impl ToString, value: u64) {
+    pub fn equals(&mut self, name: &'static str, labels: impl Display, value: u64) {
         self.within(name, labels, value as f64, value as f64);
     }
 
@@ -149,7 +163,7 @@ impl Check<'_> {
         self.within(name, labels, self.previous.get(name, labels), self.previous.get(name, labels));
     }
 
-    /// Checks the counters that both libraries let the simulation count exactly.
+    /// Checks the counters that all libraries let the simulation count exactly.
     pub fn events(&mut self, tally: &Tally) {
         self.tallied(tally, "leader_changes_total", &[""]);
         self.tallied(tally, "elections_total", &["won", "lost"]);

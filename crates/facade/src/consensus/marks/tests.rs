@@ -1,6 +1,6 @@
 use super::*;
 
-/// A log whose entries of 10 bytes were appended one by one, a grain apart.
+/// Returns a log whose entries of 10 bytes were appended one by one, `GRAIN_NS` apart.
 fn filled(entries: u64) -> Marks {
     let mut marks = Marks::default();
     for index in 1..=entries {
@@ -11,13 +11,13 @@ fn filled(entries: u64) -> Marks {
 
 /// Stamps count ticks, which are nanoseconds or shorter.
 fn at(ns: u64) -> Stamp {
-    // Until the first stamp is taken nobody knows how long a tick is.
+    // The first stamp calibrates the length of a tick.
     let _ = Stamp::now();
     Stamp::from_bits(ns * 8)
 }
 
 #[test]
-fn the_weight_follows_appends_truncation_and_purges() {
+fn the_size_follows_appends_truncation_and_purges() {
     let mut marks = filled(10);
     marks.append(11, 4, 100, at(11 * GRAIN_NS));
     assert_eq!(marks.weight(), (14, 200));
@@ -31,7 +31,7 @@ fn the_weight_follows_appends_truncation_and_purges() {
 }
 
 #[test]
-fn however_many_appends_there_are_the_marks_are_few_and_nothing_is_lost() {
+fn marks_are_bounded_and_cover_every_entry() {
     let entries = 20 * MAX_OPENRAFT_MARKS as u64;
     let mut marks = filled(entries);
     assert!(marks.list.capacity() <= MAX_OPENRAFT_MARKS, "{}", marks.list.capacity());
@@ -41,7 +41,7 @@ fn however_many_appends_there_are_the_marks_are_few_and_nothing_is_lost() {
 }
 
 #[test]
-fn the_timed_entries_stand_for_all_that_were_committed() {
+fn timed_entries_represent_all_commits() {
     let mut marks = Marks::default();
     let (mut count, mut timed) = (0, 0);
     for batch in 0..100 {
@@ -53,14 +53,14 @@ fn the_timed_entries_stand_for_all_that_were_committed() {
     }
     assert!(timed < 100, "{timed}");
     assert_eq!(count + marks.untimed, 5 + 99 * 7);
-    // Where another leads nothing is told, and nothing is carried over.
+    // A follower records nothing and carries no weight over.
     marks.skip(700);
     marks.committed(700, at(1), |_, _| panic!("it was told of"));
     assert_eq!(marks.untimed, 0);
 }
 
 #[test]
-fn entries_that_were_there_weigh_as_much_as_those_that_came() {
+fn entries_from_startup_have_the_mean_size_of_later_ones() {
     let mut marks = Marks::default();
     marks.open(10..110, 8, at(0));
     assert_eq!((marks.weight(), marks.appended_at(5)), ((100, 800), Some(at(0))));
@@ -80,7 +80,7 @@ fn an_entry_is_as_old_as_its_append() {
     marks.append(5, 2, 0, Stamp::now());
     let appended = marks.appended_at(6).expect("it is there");
     assert_eq!(marks.appended_at(7), None);
-    // A follower that lacks what is no longer in the log lacks at least the oldest that is.
+    // A follower that is missing purged entries is also missing the oldest remaining one.
     assert_eq!(marks.appended_at(1), Some(appended));
 }
 
@@ -108,7 +108,7 @@ fn an_age_is_never_too_high_and_at_most_an_eighth_too_low() {
 }
 
 #[test]
-fn a_restart_keeps_what_is_known_of_the_log() {
+fn a_restart_keeps_the_marks() {
     let mut marks = filled(10);
     marks.open(3..9, 1, at(20 * GRAIN_NS));
     assert_eq!((marks.weight(), marks.appended_at(3)), ((6, 60), Some(at(3 * GRAIN_NS))));

@@ -55,7 +55,8 @@ impl Observer {
         }
         for (&id, contact) in &self.contacts {
             let is_own = id == raft.id;
-            let is_silent = self.reign.is_some() && !is_own && !self.is_recent(raft, contact.heard);
+            let is_silent =
+                self.leadership.is_some() && !is_own && !self.is_recent(raft, contact.heard);
             contact.member.show(match raft.state {
                 _ if progress.get(id).is_none() || is_silent => NodeState::None,
                 _ if id == raft.leader_id => NodeState::Leader,
@@ -70,7 +71,7 @@ impl Observer {
         let metrics = &self.probe.metrics;
         let others = self.contacts.iter().filter(|(id, _)| **id != self.id);
         let others = others.map(|(id, it)| (*id, it.heard, it.member.peer(metrics, id)));
-        let Some((began, inherited)) = self.reign else {
+        let Some((began, inherited)) = self.leadership else {
             return show_no_followers(metrics, others.map(|(.., peer)| peer));
         };
         let (acked, raft) = (raft.mut_prs().maximal_committed_index().0, &*raft);

@@ -1,5 +1,5 @@
-//! The adapter for openraft around three real nodes, and a fourth that comes and goes: what is on the page fits what the nodes
-//! say of themselves.
+//! The openraft 0.9 adapter on three real nodes and a fourth that joins and leaves. The exported series must match the nodes'
+//! own metrics.
 
 mod follow;
 #[path = "../../../../../examples/openraft/network.rs"]
@@ -25,10 +25,10 @@ use tachometer::{Engine, Registry};
 use test_support::page::{Samples, parse, value};
 use test_support::{by_hand, page_of};
 
-/// For anything that a loaded machine may take its time for.
+/// A timeout that is long enough for a loaded machine.
 const LIMIT: Duration = Duration::from_secs(60);
 
-/// A node's place: what outlives a restart.
+/// The state of a node that outlives a restart.
 struct Place {
     probe: Probe<Types>,
     log: Log,
@@ -105,7 +105,7 @@ impl Cluster {
         self.nodes[&id].metrics().borrow().clone()
     }
 
-    /// The node that leads by its own word and is not cut off.
+    /// Returns the node that considers itself the leader and is not isolated.
     async fn leader(&self) -> u64 {
         let isolated = self.switchboard.ports().isolated.clone();
         self.until("a node leads", || {
@@ -133,7 +133,7 @@ impl Cluster {
         }
     }
 
-    /// Has whoever leads do something, until it succeeds.
+    /// Retries an action on the current leader until it succeeds.
     async fn has_done(&self, what: &str, act: impl AsyncFn(&Node) -> bool) {
         let began = Instant::now();
         while !act(&self.nodes[&self.leader().await]).await {
@@ -142,7 +142,7 @@ impl Cluster {
         }
     }
 
-    /// Writes through whoever leads, until each of `numbers` was answered.
+    /// Writes each of `numbers` through the current leader, and retries until it succeeds.
     async fn write(&self, numbers: std::ops::Range<u64>) {
         for number in numbers {
             self.has_done("a write", async |node| node.client_write(number).await.is_ok()).await;
@@ -154,7 +154,7 @@ impl Cluster {
         parse(&page_of(&self.engine))
     }
 
-    /// A sample of `id`'s, once it is as it should be.
+    /// Waits until a sample of node `id` has the expected value.
     async fn shows(
         &self,
         id: u64,
@@ -168,7 +168,7 @@ impl Cluster {
     }
 }
 
-/// The value of a series of node `id`, if it is on the page.
+/// Returns the value of a series of node `id`, if it is exported.
 fn of(page: &Samples, id: u64, name: &str, labels: &[(&str, &str)]) -> Option<f64> {
     let replica = id.to_string();
     let labels = [&[("group", "sums/0"), ("replica", replica.as_str())], labels].concat();
@@ -187,10 +187,10 @@ fn state(state: NodeState) -> impl Fn(f64) -> bool {
     move |value| value == state.value()
 }
 
-/// The gauges of `id` come to be what the node says of itself.
+/// Waits until the gauges of `id` match the node's own metrics.
 async fn fits(cluster: &Cluster, id: u64) {
     let index = |id: Option<openraft::LogId<u64>>| id.map_or(0, |id| id.index);
-    // Without somebody who says what an entry weighs, its type does.
+    // Without `Contents`, an entry has the size of its type.
     let entry = size_of::<openraft::Entry<Types>>() as f64;
     cluster
         .until(&format!("the gauges of {id} fit"), || {
@@ -203,7 +203,7 @@ async fn fits(cluster: &Cluster, id: u64) {
                 ("current_leader", seen.current_leader?),
                 ("last_log_index", last),
                 ("commit_index", last),
-                // Each entry once, whatever was restarted.
+                // Each entry is counted once, even after restarts.
                 ("entries_committed_total", last),
                 ("last_applied", index(seen.last_applied)),
                 ("snapshot_index", index(seen.snapshot)),
@@ -221,7 +221,7 @@ async fn fits(cluster: &Cluster, id: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_three_nodes_go_through_is_on_the_page() {
+async fn the_metrics_follow_three_nodes_through_failures() {
     let mut cluster = Cluster::of_three().await;
     let mut missing: BTreeSet<&str> = RaftMetrics::NAMES.iter().copied().collect();
 
@@ -243,7 +243,7 @@ async fn what_three_nodes_go_through_is_on_the_page() {
     assert_eq!(sum("election_duration_seconds_count", &[]), stood);
     assert!(of(&page, leader, "votes_received", &[]) >= Some(2.0));
     assert_eq!(sum("proposals_total", &[("result", "ok")]), 50.0);
-    // Each is counted once, where it was proposed, and timed entries stand for those that are not.
+    // Each write is counted once, on the node that proposed it. Timed entries represent the others.
     assert!(sum("commit_batch_entries_sum", &[]) >= 50.0);
     assert!(sum("commit_latency_seconds_count", &[]) >= 40.0);
     cluster.shows(leader, "isr_size", &[], is(3)).await;
@@ -264,11 +264,11 @@ async fn what_three_nodes_go_through_is_on_the_page() {
         let received = of(&cluster.page(), follower, "append_entries_received_total", &from);
         assert!(received >= answered, "{received:?} of {answered:?}");
     }
-    // Each proposal needed one of the two; the other may have got several at once.
+    // Each proposal needed one of the two followers. The other may have received several at once.
     assert!(calls >= 50.0, "{calls}");
     fill(&mut missing, &cluster);
 
-    // A follower that is cut off for longer than the log goes back, and catches up by a snapshot.
+    // A follower is isolated until the log is purged, and catches up from a snapshot.
     let isolated = leader % 3 + 1;
     let name = isolated.to_string();
     cluster.isolate(isolated, true);
@@ -282,7 +282,7 @@ async fn what_three_nodes_go_through_is_on_the_page() {
     cluster.shows(leading, "follower_lag_entries", &follower, at_least(250)).await;
     cluster.shows(leading, "max_follower_lag_entries", &[], at_least(250)).await;
     cluster.shows(leading, "purged_index", &[], at_least(100)).await;
-    // What it lacks is no older because it is gone from the log, and no younger.
+    // Purging the entries that it is missing does not change their age.
     let is_whole = |lag| lag + 0.7 >= lacks_since.elapsed().as_secs_f64();
     cluster.shows(leading, "follower_lag_seconds", &follower, is_whole).await;
     cluster.shows(leading, "node_state", &[("node", &name)], state(NodeState::None)).await;
@@ -297,7 +297,7 @@ async fn what_three_nodes_go_through_is_on_the_page() {
     cluster.shows(leading, "follower_lag_entries", &follower, is(0)).await;
     fits(&cluster, isolated).await;
 
-    // A snapshot because somebody asked.
+    // A snapshot on request.
     cluster.write(0..10).await;
     let leading = cluster.leader().await;
     let manual = SnapshotTrigger::Manual;
@@ -310,12 +310,12 @@ async fn what_three_nodes_go_through_is_on_the_page() {
     assert_eq!(of(&page, leading, "snapshot_size_bytes_sum", &[]), count.map(|count| 8.0 * count));
     fits(&cluster, leading).await;
 
-    // A leader of long ago.
+    // A request from a deposed leader.
     send_stale_entries(&cluster, leading, isolated).await;
     let stale = [("reason", "stale_term")];
     cluster.shows(isolated, "append_entries_rejected_total", &stale, at_least(1)).await;
 
-    // The leader dies, and comes back.
+    // The leader crashes and restarts.
     let changes = |page: &Samples, id| of(page, id, "leader_changes_total", &[]).expect("it runs");
     let others: Vec<u64> = (1..=3).filter(|id| *id != leading).collect();
     let before: Vec<f64> = others.iter().map(|id| changes(&cluster.page(), *id)).collect();
@@ -349,7 +349,7 @@ async fn what_three_nodes_go_through_is_on_the_page() {
     counts_what_is_new(&mut cluster, leading).await;
 }
 
-/// A process that begins with a log knows its index at once, and counts what is committed from then on.
+/// A process that starts with a log shows its index at once, and only counts later commits.
 async fn counts_what_is_new(cluster: &mut Cluster, id: u64) {
     cluster.stop(id).await;
     cluster.write(0..10).await;
@@ -370,7 +370,7 @@ async fn counts_what_is_new(cluster: &mut Cluster, id: u64) {
     assert_eq!(count, index - held as f64, "of {index}, {held} were there");
 }
 
-/// Who leads knows when the others last answered; on a node that follows, there is no such time.
+/// Only the leader has the time of each follower's last response.
 async fn knows_who_answered(cluster: &Cluster) {
     let answered = "follower_last_heartbeat_timestamp_seconds";
     cluster
@@ -386,7 +386,7 @@ async fn knows_who_answered(cluster: &Cluster) {
         .await;
 }
 
-/// What tells something on the page is no longer missing.
+/// Removes the series that have a meaningful value from the missing ones.
 fn fill(missing: &mut BTreeSet<&str>, cluster: &Cluster) {
     let page = cluster.page();
     let tells = |name: &str| {
@@ -409,7 +409,7 @@ async fn send_stale_entries(cluster: &Cluster, from: u64, to: u64) {
 
 /// A fourth node joins as a learner, becomes a voter, and leaves again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_member_comes_and_goes() {
+async fn a_member_joins_and_leaves() {
     let mut cluster = Cluster::of_three().await;
     cluster.write(0..10).await;
     cluster.start(4).await;
@@ -417,7 +417,7 @@ async fn a_member_comes_and_goes() {
     let leader = cluster.leader().await;
     cluster.shows(leader, "node_state", &[("node", "4")], state(NodeState::Learner)).await;
     cluster.shows(leader, "cluster_size", &[], is(3)).await;
-    // A node that comes late hears of all four.
+    // A late member learns of all four.
     cluster.shows(4, "config_changes_total", &[("change", "add_node")], is(4)).await;
 
     let members = |of: &[u64]| -> BTreeSet<u64> { of.iter().copied().collect() };
@@ -443,7 +443,7 @@ async fn a_member_comes_and_goes() {
     cluster.shows(leader, "config_changes_total", &[("change", "remove_node")], at_least(1)).await;
     for id in 1..=3 {
         fits(&cluster, id).await;
-        // Its series go with it, whoever told of it.
+        // Its series are removed on every node.
         cluster
             .until("what belongs to node 4 is gone", || {
                 tells_of(&cluster.page(), id, "4").is_empty().then_some(())
@@ -453,7 +453,7 @@ async fn a_member_comes_and_goes() {
         assert!(!tells_of(&cluster.page(), id, other).is_empty(), "the others stay");
     }
 
-    // And come back with it.
+    // They return when it rejoins.
     cluster.has_done("a learner", async |node| node.add_learner(4, (), true).await.is_ok()).await;
     let leader = cluster.leader().await;
     cluster.shows(leader, "node_state", &[("node", "4")], state(NodeState::Learner)).await;
@@ -497,7 +497,7 @@ async fn a_pause_records_nothing_and_leaves_no_trace() {
     pause(false);
     cluster.write(15..20).await;
     assert_eq!(proposals(&cluster.page()), 10.0);
-    // What was committed meanwhile is not told of afterwards, and nobody is taken to be down.
+    // Commits during the pause are not recorded afterwards, and no peer counts as down.
     assert!(commits(&cluster.page()) <= commits(&before) + 6.0);
     let leader = cluster.leader().await;
     for _ in 0..20 {
@@ -510,7 +510,7 @@ async fn a_pause_records_nothing_and_leaves_no_trace() {
     }
 }
 
-/// Hook points that are off change nothing and register nothing.
+/// A probe that is off changes nothing and registers nothing.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_probe_that_is_off_records_nothing() {
     let registry = Registry::new();

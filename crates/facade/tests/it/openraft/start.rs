@@ -1,4 +1,4 @@
-//! What a node reads of its log when it starts, with a probe and without.
+//! The log reads of a starting node, with and without a probe.
 
 use crate::openraft::LIMIT;
 use crate::openraft::network::Switchboard;
@@ -73,7 +73,7 @@ impl RaftLogStorage<Types> for Counted {
     }
 }
 
-/// A start reads of a large log what it reads without a probe, and the log's weight is known all the same.
+/// A probe adds no reads of a large log at startup, and still reports its size.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_start_does_not_read_the_log() {
     const ENTRIES: u64 = 20_000;
@@ -114,7 +114,7 @@ async fn a_start_does_not_read_the_log() {
         }
         node.shutdown().await.expect("it stops");
     }
-    // The node itself may read what it sends to others first, sooner or later.
+    // The node itself may read entries for replication at any time.
     assert!(
         read.iter().all(|read| *read < ENTRIES as usize / 10),
         "without and with the probe: {read:?}"

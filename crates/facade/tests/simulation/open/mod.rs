@@ -1,4 +1,4 @@
-//! A cluster of openraft nodes on the simulated runtime.
+//! A cluster of openraft nodes on the simulated runtime. Only the two [`Version`]s and the runtime use types of openraft.
 
 #![allow(clippy::result_large_err, reason = "the errors are openraft's own")]
 
@@ -6,79 +6,124 @@ mod network;
 mod record;
 mod runtime;
 mod storage;
+mod v0_10;
+mod v0_9;
+
+pub use v0_9::V0_9;
+pub use v0_10::V0_10;
 
 use crate::environment::{Environment, Id, Load, SECOND, Setup, ms};
 use crate::scenario::Cluster;
 use crate::truth::{Check, Membership};
-use network::Link;
-use openraft::{AsyncRuntime as _, ChangeMembers, Config, Raft, SnapshotPolicy};
-use record::{Record, members_of};
-use runtime::{Simulated, spawn_on};
+use record::{Record, Status};
+use runtime::{sleep, spawn_on, timeout};
 use std::collections::{BTreeMap, BTreeSet};
-use std::io::Cursor;
+use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard};
-use storage::{Disk, Log, Machine};
+use storage::Disk;
 use tachometer::Registry;
-use tachometer::catalogue::raft::SnapshotTrigger;
-use tachometer::facade::openraft::{Plain, Probe, ProbedRaft};
-
-openraft::declare_raft_types!(pub Types: D = (), R = (), Node = (), AsyncRuntime = Simulated);
 
 const HEARTBEAT_MS: u64 = 400;
+const ELECTION_TIMEOUT_MS: Range<u64> = 800..1_200;
+const SNAPSHOT_TIMEOUT_MS: u64 = 5_000;
+/// The number of entries after which a node takes a snapshot, and the number that it then keeps.
+const SNAPSHOT_EVERY: u64 = 300;
+const KEPT_ENTRIES: u64 = 100;
 
-type Running = ProbedRaft<Types, Plain>;
+/// A version of openraft with its adapter.
+pub trait Version: Copy + Send + Sync + 'static {
+    const CAN_TRANSFER_LEADERSHIP: bool;
+    type Probe: Clone + Send;
+    type Running: Clone + Send + Sync;
+    type Entry: Clone + Send;
+    type LogId: Copy + Send;
+    type Vote: Copy + Send;
+    type Membership: Clone + Default + Send;
 
-struct Node {
-    probe: Probe<Types>,
-    running: Option<Running>,
-    disk: Disk,
+    fn register(scope: &Registry, id: Id) -> Self::Probe;
+    fn unregister(probe: &Self::Probe);
+    fn start(handle: Handle<Self>, setup: Setup) -> impl Future<Output = Self::Running> + Send;
+    /// Returns `true` if the command succeeds.
+    fn execute(node: Self::Running, command: Command) -> impl Future<Output = bool> + Send;
+    /// Returns the term of the node if it is the leader.
+    fn leading_term(node: &Self::Running) -> Option<u64>;
+    fn status(node: &Self::Running) -> Status;
+    fn index(id: Self::LogId) -> u64;
+    fn log_id(entry: &Self::Entry) -> Self::LogId;
+    fn members(membership: &Self::Membership) -> Membership;
+}
+
+/// A request of a client or an operator to a node.
+pub enum Command {
+    Initialize(BTreeSet<Id>),
+    Write,
+    Read,
+    AddLearners(BTreeMap<Id, ()>),
+    RemoveLearners(BTreeSet<Id>),
+    /// The new voters, and whether the old ones remain as learners.
+    ReplaceVoters(BTreeSet<Id>, bool),
+    /// Makes this node the leader, by a transfer or by its own campaign.
+    Lead(Id),
+    TakeSnapshot,
+    EnableHeartbeats(bool),
+    EnableElections(bool),
+}
+
+struct Node<V: Version> {
+    probe: V::Probe,
+    running: Option<V::Running>,
+    disk: Disk<V>,
     record: Record,
 }
 
-struct World {
+struct World<V: Version> {
     environment: Environment,
-    nodes: BTreeMap<Id, Node>,
+    nodes: BTreeMap<Id, Node<V>>,
 }
 
 /// One node's handle to the world.
 #[derive(Clone)]
-struct Place {
+pub struct Handle<V: Version> {
     id: Id,
-    world: Arc<Mutex<World>>,
+    world: Arc<Mutex<World<V>>>,
 }
 
-impl Place {
-    fn world(&self) -> MutexGuard<'_, World> {
+impl<V: Version> Handle<V> {
+    fn world(&self) -> MutexGuard<'_, World<V>> {
         self.world.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 
-    fn with<T>(&self, act: impl FnOnce(&mut Node) -> T) -> T {
+    fn with<T>(&self, act: impl FnOnce(&mut Node<V>) -> T) -> T {
         act(self.world().nodes.get_mut(&self.id).unwrap())
     }
 
-    fn of(&self, id: Id) -> Place {
-        Place { id, ..self.clone() }
+    fn of(&self, id: Id) -> Self {
+        Handle { id, ..self.clone() }
     }
 
-    fn running(&self) -> Option<Running> {
+    fn running(&self) -> Option<V::Running> {
         self.world().nodes.get(&self.id)?.running.clone()
     }
 
     /// Runs `act` as a task of the node, if the node is running.
-    fn spawn<F: Future<Output: Send> + Send + 'static>(&self, act: impl FnOnce(Running) -> F) {
+    fn spawn<F: Future<Output: Send> + Send + 'static>(&self, act: impl FnOnce(V::Running) -> F) {
         if let Some(running) = self.running() {
             drop(spawn_on(self.id, act(running)));
         }
     }
 
+    fn execute(&self, command: Command) {
+        self.spawn(|node| V::execute(node, command));
+    }
+
     /// A client's write, which it abandons after five seconds.
     fn write(&self) {
-        let place = self.clone();
+        let handle = self.clone();
         self.spawn(|node| async move {
-            place.with(|node| node.record.open_writes += 1);
-            let written = Simulated::timeout(5 * SECOND, node.client_write(())).await;
-            let outcome = if matches!(written, Ok(Ok(_))) { "ok" } else { "error" };
-            place.with(|node| {
+            handle.with(|node| node.record.open_writes += 1);
+            let written = timeout(5 * SECOND, V::execute(node, Command::Write)).await;
+            let outcome = if written == Ok(true) { "ok" } else { "error" };
+            handle.with(|node| {
                 node.record.open_writes -= 1;
                 node.record.tally.add("proposals_total", outcome, 1);
             });
@@ -86,20 +131,20 @@ impl Place {
     }
 }
 
-pub struct Nodes {
+pub struct Nodes<V: Version> {
     setup: Setup,
     registry: Registry,
-    /// The place of no node.
-    outside: Place,
+    /// A handle to the world that belongs to no node.
+    outside: Handle<V>,
 }
 
-impl Nodes {
+impl<V: Version> Nodes<V> {
     fn ids(&self) -> Vec<Id> {
         self.outside.world().nodes.keys().copied().collect()
     }
 }
 
-impl Drop for Nodes {
+impl<V: Version> Drop for Nodes<V> {
     /// The nodes' tasks and the world refer to each other.
     fn drop(&mut self) {
         if !std::thread::panicking() {
@@ -108,15 +153,15 @@ impl Drop for Nodes {
     }
 }
 
-impl Cluster for Nodes {
-    fn new(setup: Setup, registry: &Registry, environment: Environment) -> Nodes {
+impl<V: Version> Cluster for Nodes<V> {
+    fn new(setup: Setup, registry: &Registry, environment: Environment) -> Self {
         runtime::start(&environment.clock, setup.seed);
         let world = Arc::new(Mutex::new(World { environment, nodes: BTreeMap::new() }));
         let mut cluster =
-            Nodes { setup, registry: registry.clone(), outside: Place { id: 0, world } };
+            Nodes { setup, registry: registry.clone(), outside: Handle { id: 0, world } };
         (1..=setup.voters).for_each(|id| cluster.start(id));
         let voters: BTreeSet<Id> = (1..=setup.voters).collect();
-        cluster.outside.of(1).spawn(|node| async move { node.initialize(voters).await.unwrap() });
+        cluster.outside.of(1).execute(Command::Initialize(voters));
         cluster
     }
 
@@ -132,31 +177,21 @@ impl Cluster for Nodes {
             let (leader, (writes, reads)) =
                 (self.outside.of(leader), self.environment(|it| it.load.at(time)));
             (0..writes).for_each(|_| leader.write());
-            for _ in 0..reads {
-                leader.spawn(|node| async move { node.ensure_linearizable().await });
-            }
+            (0..reads).for_each(|_| leader.execute(Command::Read));
         }
         runtime::run_until(start + SECOND);
     }
 
     fn check(&self, check: &mut Check<'_>) {
         if let Some(node) = self.outside.world().nodes.get(&check.id) {
-            let seen = node.running.as_ref().map(|node| node.metrics().borrow().clone());
-            node.record.check(seen.as_ref(), &node.disk, self.setup, check);
+            node.record.check(node.running.as_ref().map(V::status), &node.disk, self.setup, check);
         }
     }
 
     fn leader(&self) -> Option<(Id, u64, Membership)> {
         let world = self.outside.world();
         let leaders = world.nodes.iter().filter_map(|(id, node)| {
-            let metrics = node.running.as_ref()?.metrics();
-            let seen = metrics.borrow();
-            let members = members_of(node.disk.membership.membership());
-            (seen.state.is_leader() && seen.current_leader == Some(*id)).then_some((
-                *id,
-                seen.current_term,
-                members,
-            ))
+            Some((*id, V::leading_term(node.running.as_ref()?)?, node.disk.members.clone()))
         });
         leaders.max_by_key(|(_, term, _)| *term)
     }
@@ -164,37 +199,14 @@ impl Cluster for Nodes {
     fn start(&mut self, id: Id) {
         self.outside.world().nodes.entry(id).or_insert_with(|| {
             let scope = self.registry.scope([("replica", id.to_string())]).unwrap();
-            let probe = Probe::register(&scope, id).unwrap();
-            Node { probe, running: None, disk: Disk::default(), record: Record::default() }
+            let probe = V::register(&scope, id);
+            Node { probe, running: None, disk: Disk::new(), record: Record::default() }
         });
         self.stop(id);
-        let config = Config {
-            heartbeat_interval: HEARTBEAT_MS,
-            election_timeout_min: 800,
-            election_timeout_max: 1_200,
-            install_snapshot_timeout: 5_000,
-            snapshot_policy: if self.setup.compacts {
-                SnapshotPolicy::LogsSinceLast(300)
-            } else {
-                SnapshotPolicy::Never
-            },
-            max_in_snapshot_log_to_keep: 100,
-            ..Config::default()
-        };
-        let (place, in_background) = (self.outside.of(id), self.setup.writes_in_background);
+        let (handle, setup) = (self.outside.of(id), self.setup);
         drop(spawn_on(id, async move {
-            let probe = place.with(|node| node.probe.clone());
-            let log = probe.log(Log {
-                place: place.clone(),
-                timer: in_background.then(|| probe.append_timer()),
-            });
-            let log = if in_background { log.times_itself() } else { log };
-            let network = probe.network(Link { place: place.clone(), target: 0 });
-            let machine = probe.state_machine(Machine(place.clone()));
-            let raft =
-                Raft::new(id, Arc::new(config.validate().unwrap()), network, log, machine).await;
-            let running = probe.follow(raft.unwrap());
-            place.with(|node| node.running = Some(running));
+            let running = V::start(handle.clone(), setup).await;
+            handle.with(|node| node.running = Some(running));
         }));
         runtime::run_until(runtime::now());
     }
@@ -211,7 +223,7 @@ impl Cluster for Nodes {
     fn retire(&mut self, id: Id) {
         self.stop(id);
         let node = self.outside.world().nodes.remove(&id).unwrap();
-        node.probe.unregister();
+        V::unregister(&node.probe);
     }
 
     fn propose_membership(&mut self, wanted: &Membership) {
@@ -222,37 +234,35 @@ impl Cluster for Nodes {
         let added = ids(wanted, &|id, _| !members.contains_key(id));
         let removed_learners = ids(&members, &|id, votes| !votes && !wanted.contains_key(id));
         let retains = members.len() == wanted.len();
-        let change = if !added.is_empty() {
-            ChangeMembers::AddNodes(added.into_iter().map(|id| (id, ())).collect())
+        self.outside.of(leader).execute(if !added.is_empty() {
+            Command::AddLearners(added.into_iter().map(|id| (id, ())).collect())
         } else if !removed_learners.is_empty() {
-            ChangeMembers::RemoveNodes(removed_learners)
+            Command::RemoveLearners(removed_learners)
         } else {
-            ChangeMembers::ReplaceAllVoters(ids(wanted, &|_, votes| votes))
-        };
-        self.outside
-            .of(leader)
-            .spawn(|node| async move { node.change_membership(change, retains).await });
+            Command::ReplaceVoters(ids(wanted, &|_, votes| votes), retains)
+        });
     }
 
-    /// openraft 0.9 has no transfer. A campaign deposes the leader, but any node can succeed it.
+    /// Without a transfer, a campaign deposes the leader, but any node can succeed it.
     fn transfer_leadership(&mut self, to: Id) {
-        self.outside.of(to).spawn(|node| async move { node.trigger().elect().await });
+        let leader = self.leader().filter(|_| V::CAN_TRANSFER_LEADERSHIP);
+        self.outside.of(leader.map_or(to, |(id, ..)| id)).execute(Command::Lead(to));
     }
 
     /// A follower cannot request a snapshot from its leader, so it takes one itself.
     fn request_snapshot(&mut self, id: Id) {
-        let place = self.outside.of(id);
-        place.with(|node| node.record.is_snapshot_requested = true);
-        place.spawn(|node| async move { node.take_snapshot(SnapshotTrigger::Manual).await });
+        let handle = self.outside.of(id);
+        handle.with(|node| node.record.is_snapshot_requested = true);
+        handle.execute(Command::TakeSnapshot);
     }
 
     fn set_idle(&mut self, is_idle: bool) {
         for id in self.ids() {
             self.outside.of(id).spawn(|node| async move {
-                node.runtime_config().heartbeat(!is_idle);
+                V::execute(node.clone(), Command::EnableHeartbeats(!is_idle)).await;
                 // Followers must hear from the leader again before they may suspect it.
-                runtime::sleep(if is_idle { ms(0) } else { SECOND }).await;
-                node.runtime_config().elect(!is_idle);
+                sleep(if is_idle { ms(0) } else { SECOND }).await;
+                V::execute(node, Command::EnableElections(!is_idle)).await;
             });
         }
     }

@@ -2,32 +2,41 @@
 
 use super::runtime::now;
 use super::storage::Disk;
-use super::{HEARTBEAT_MS, Types};
+use super::{ELECTION_TIMEOUT_MS, HEARTBEAT_MS, Version};
 use crate::environment::{Id, SECOND, Setup, ms};
 use crate::truth::{Check, Membership, Tally, held_by_majority};
-use openraft::{Entry, LogId, ServerState, Vote};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tachometer::catalogue::raft::NodeState;
 
-/// What openraft reports about itself.
-type Seen = openraft::RaftMetrics<Id, ()>;
+/// What openraft reports about itself. An index is 0 if there is no such entry.
+pub struct Status {
+    pub id: Id,
+    pub is_leader: bool,
+    pub is_candidate: bool,
+    pub term: u64,
+    pub leader: Option<Id>,
+    pub last_log_index: u64,
+    pub committed: u64,
+    pub last_applied: u64,
+    pub snapshot_index: u64,
+    pub purged_index: u64,
+    pub members: Membership,
+    pub configs: Vec<BTreeSet<Id>>,
+    pub replication: Option<BTreeMap<Id, Option<u64>>>,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub struct Vote {
+    pub term: u64,
+    pub candidate: Id,
+    pub is_committed: bool,
+}
 
 /// A follower that has not responded for this long counts as down.
 const SILENCE: Duration = ms(5 * HEARTBEAT_MS);
 
-pub fn members_of(membership: &openraft::Membership<Id, ()>) -> Membership {
-    membership
-        .nodes()
-        .map(|(id, _)| (*id, membership.voter_ids().any(|voter| voter == *id)))
-        .collect()
-}
-
-fn index(id: Option<LogId<Id>>) -> u64 {
-    id.map_or(0, |id| id.index)
-}
-
-/// The calls to one follower in the current reign.
+/// The calls to one follower in the current term.
 #[derive(Clone, Copy, Default)]
 struct Contact {
     /// The start and the end of the last call that it answered.
@@ -40,46 +49,49 @@ struct Contact {
 pub struct Record {
     pub tally: Tally,
     /// The operations in progress, and when each began.
-    pub operations: BTreeMap<&'static str, Duration>,
+    pub operations: Vec<(&'static str, Duration)>,
     pub open_writes: u64,
     pub is_snapshot_requested: bool,
     /// The highest commit index, and the one since the last start.
     committed: (u64, u64),
-    leader: Option<Vote<Id>>,
+    leader: Option<Vote>,
     /// The term and the start of the current campaign.
     campaign: Option<(u64, Duration)>,
     votes: u64,
+    /// When the node last asked for a pre-vote, unless it has heard from a leader or voted since.
+    pub pre_voted_at: Option<Duration>,
     /// When the node began or resumed to lead.
-    reign: Option<Duration>,
+    leadership: Option<Duration>,
     contacts: BTreeMap<Id, Contact>,
 }
 
 impl Record {
     pub fn leads(&self) -> bool {
-        self.reign.is_some()
+        self.leadership.is_some()
     }
 
     pub fn stopped(&mut self) {
         self.tally.add("proposals_total", "error", std::mem::take(&mut self.open_writes));
-        (self.campaign, self.committed.1) = (None, 0);
+        (self.campaign, self.pre_voted_at, self.committed.1) = (None, None, 0);
         self.operations.clear();
         self.contacts.clear();
     }
 
-    pub fn voted(&mut self, id: Id, vote: &Vote<Id>) {
-        let (is_own, term) = (vote.leader_id().voted_for() == Some(id), vote.leader_id().term);
+    pub fn voted(&mut self, id: Id, vote: Vote) {
+        let (is_own, term) = (vote.candidate == id, vote.term);
+        self.pre_voted_at = None;
         if let Some((campaign, began)) = self.campaign.take() {
-            let is_won = is_own && vote.is_committed() && campaign == term;
+            let is_won = is_own && vote.is_committed && campaign == term;
             self.tally.add("elections_total", if is_won { "won" } else { "lost" }, 1);
             self.tally.observe("election_duration_seconds", (now() - began).as_secs_f64());
         }
-        if is_own && !vote.is_committed() {
+        if is_own && !vote.is_committed {
             (self.campaign, self.votes) = (Some((term, now())), 1);
         }
-        if vote.is_committed() && self.leader.replace(*vote) != Some(*vote) {
+        if vote.is_committed && self.leader.replace(vote) != Some(vote) {
             self.tally.add("leader_changes_total", "", 1);
         }
-        self.reign = (is_own && vote.is_committed()).then(now);
+        self.leadership = (is_own && vote.is_committed).then(now);
         self.contacts.clear();
     }
 
@@ -87,7 +99,7 @@ impl Record {
         self.votes += u64::from(self.campaign.is_some_and(|(campaign, _)| campaign == term));
     }
 
-    pub fn committed(&mut self, index: u64, disk: &Disk) {
+    pub fn committed<V: Version>(&mut self, index: u64, disk: &Disk<V>) {
         if self.leads() && index > self.committed.0 {
             for (_, (_, appended)) in disk.log.range(self.committed.0 + 1..=index) {
                 self.tally.observe("commit_latency_seconds", (now() - *appended).as_secs_f64());
@@ -100,25 +112,37 @@ impl Record {
         let contact = self.contacts.entry(peer).or_default();
         if let Some(error) = error {
             contact.failed = Some((contact.failed.map_or(now(), |(first, _)| first), now()));
-            self.tally.add("rpc_requests_total", format!("{peer},error,{rpc}"), 1);
-            self.tally.add("rpc_errors_total", format!("{error},{peer},{rpc}"), 1);
+            self.tally.add("rpc_requests_total", format_args!("{peer},error,{rpc}"), 1);
+            self.tally.add("rpc_errors_total", format_args!("{error},{peer},{rpc}"), 1);
         } else {
             *contact = Contact { answered: Some((began, now())), failed: None };
-            self.tally.add("rpc_requests_total", format!("{peer},ok,{rpc}"), 1);
+            self.tally.add("rpc_requests_total", format_args!("{peer},ok,{rpc}"), 1);
             self.tally.observe(rpc, (now() - began).as_secs_f64());
         }
     }
 
-    pub fn check(&self, seen: Option<&Seen>, disk: &Disk, setup: Setup, check: &mut Check<'_>) {
+    pub fn check<V: Version>(
+        &self,
+        status: Option<Status>,
+        disk: &Disk<V>,
+        setup: Setup,
+        check: &mut Check<'_>,
+    ) {
         self.check_events(check);
-        check.equals("running", "", seen.is_some().into());
-        let Some(seen) = seen else {
-            return check.does_not_lead(&members_of(disk.membership.membership()));
+        check.equals("running", "", status.is_some().into());
+        let Some(mut status) = status else {
+            return check.does_not_lead(&disk.members);
         };
-        let members = members_of(seen.membership_config.membership());
+        let is_pre_voting =
+            self.pre_voted_at.is_some_and(|at| check.now - at < ms(3 * ELECTION_TIMEOUT_MS.end));
+        if is_pre_voting && !status.is_leader && status.members.get(&status.id) == Some(&true) {
+            (status.is_candidate, status.leader) = (true, None);
+        }
+        let (status, members) = (&status, &status.members);
         // The series of a later member begin when this node first hears of it.
-        for peer in
-            members.keys().filter(|peer| **peer != seen.id && seen.id.max(**peer) <= setup.voters)
+        for peer in members
+            .keys()
+            .filter(|peer| **peer != status.id && status.id.max(**peer) <= setup.voters)
         {
             check.traffic(&self.tally, *peer);
             for rpc in ["append_entries", "vote", "install_snapshot"] {
@@ -137,26 +161,26 @@ impl Record {
                 );
             }
         }
-        let leader = seen.current_leader.map_or(-1.0, |id| id as f64);
+        let leader = status.leader.map_or(-1.0, |id| id as f64);
         check.within("current_leader", "", leader, leader);
-        check.equals("current_term", "", seen.current_term);
-        check.equals("last_log_index", "", seen.last_log_index.unwrap_or(0));
-        check.equals("last_applied", "", index(seen.last_applied));
-        check.equals("snapshot_index", "", index(seen.snapshot));
-        check.equals("purged_index", "", index(seen.purged));
-        let [highest, current] =
-            [self.committed.0, self.committed.1].map(|it| it.max(index(seen.last_applied)) as f64);
+        check.equals("current_term", "", status.term);
+        check.equals("last_log_index", "", status.last_log_index);
+        check.equals("last_applied", "", status.last_applied);
+        check.equals("snapshot_index", "", status.snapshot_index);
+        check.equals("purged_index", "", status.purged_index);
+        let [highest, current] = [self.committed.0, self.committed.1]
+            .map(|it| it.max(status.committed).max(status.last_applied) as f64);
         check.within("commit_index", "", current, highest);
         check.within("entries_committed_total", "", current, highest);
         check.equals("log_entries", "", disk.log.len() as u64);
-        check.equals("log_bytes", "", (disk.log.len() * size_of::<Entry<Types>>()) as u64);
+        check.equals("log_bytes", "", (disk.log.len() * size_of::<V::Entry>()) as u64);
         check.equals("cluster_size", "", members.values().filter(|votes| **votes).count() as u64);
-        self.check_roles(seen, &members, check);
-        match &seen.replication {
+        self.check_roles(status, members, check);
+        match &status.replication {
             // A node that has just lost its vote has not reported that yet.
             Some(_) if !self.leads() => {}
-            Some(_) => self.check_followers(seen, disk, &members, check),
-            None => check.does_not_lead(&members),
+            Some(_) => self.check_followers(status, disk, members, check),
+            None => check.does_not_lead(members),
         }
     }
 
@@ -168,7 +192,8 @@ impl Record {
         check.tallied(tally, "commit_batch_entries", &["count", "sum"]);
         check.equals("votes_received", "", self.votes);
         for operation in ["log_write", "apply", "snapshot_install"] {
-            check.operations(operation, self.operations.get(operation).copied().as_slice());
+            let began = self.operations.iter().filter(|it| it.0 == operation).map(|it| it.1);
+            check.operations(operation, &began.collect::<Vec<_>>());
         }
         let name = "commit_latency_seconds";
         check.within(name, "count", 0.9 * tally.get(name, "count") - 2.0, tally.get(name, "count"));
@@ -204,9 +229,9 @@ impl Record {
         }
     }
 
-    fn check_roles(&self, seen: &Seen, members: &Membership, check: &mut Check<'_>) {
+    fn check_roles(&self, status: &Status, members: &Membership, check: &mut Check<'_>) {
         for (&id, &votes) in members {
-            let is_judged = id != seen.id && seen.state.is_leader();
+            let is_judged = id != status.id && status.is_leader;
             let responds = if is_judged {
                 self.responds(id, check.now).filter(|_| self.leads())
             } else {
@@ -215,43 +240,42 @@ impl Record {
             let Some(responds) = responds else { continue };
             check.role(
                 id,
-                match seen.state {
+                match votes {
                     _ if !responds => NodeState::None,
-                    ServerState::Candidate if id == seen.id => NodeState::Candidate,
-                    _ if Some(id) == seen.current_leader => NodeState::Leader,
-                    _ if votes => NodeState::Follower,
-                    _ => NodeState::Learner,
+                    _ if status.is_candidate && id == status.id => NodeState::Candidate,
+                    _ if Some(id) == status.leader => NodeState::Leader,
+                    true => NodeState::Follower,
+                    false => NodeState::Learner,
                 },
             );
         }
     }
 
-    fn check_followers(
+    fn check_followers<V: Version>(
         &self,
-        seen: &Seen,
-        disk: &Disk,
+        status: &Status,
+        disk: &Disk<V>,
         members: &Membership,
         check: &mut Check<'_>,
     ) {
-        let (last, replication) =
-            (seen.last_log_index.unwrap_or(0), seen.replication.as_ref().unwrap());
-        let matched = |id: Id| replication.get(&id).copied().flatten().map(|id| id.index);
-        let held = |id: Id| if id == seen.id { last } else { matched(id).unwrap_or(0) };
-        let halves = seen.membership_config.membership().get_joint_config().iter();
+        let (last, replication) = (status.last_log_index, status.replication.as_ref().unwrap());
+        let matched = |id: Id| replication.get(&id).copied().flatten();
+        let held = |id: Id| if id == status.id { last } else { matched(id).unwrap_or(0) };
+        let halves = status.configs.iter();
         let acked = halves.map(|ids| held_by_majority(&Vec::from_iter(ids.iter().copied()), held));
         check.equals("last_quorum_acked_index", "", acked.fold(last, u64::min));
         let in_sync = |in_doubt: bool| {
             let keeps_up =
                 |id: Id| matched(id).is_some_and(|index| last.saturating_sub(index) <= 1_000);
             let is_in_sync = |id: Id| {
-                id == seen.id || keeps_up(id) && self.responds(id, check.now).unwrap_or(in_doubt)
+                id == status.id || keeps_up(id) && self.responds(id, check.now).unwrap_or(in_doubt)
             };
             members.iter().filter(|(id, votes)| **votes && is_in_sync(**id)).count() as f64
         };
         let (surely, perhaps) = (in_sync(false), in_sync(true));
         check.within("isr_size", "", surely, perhaps);
-        let (mut largest, began) = (0.0, self.reign.unwrap());
-        for &id in members.keys().filter(|id| **id != seen.id) {
+        let (mut largest, began) = (0.0, self.leadership.unwrap());
+        for &id in members.keys().filter(|id| **id != status.id) {
             let contact = self.contacts.get(&id).copied().unwrap_or_default();
             match matched(id) {
                 // The log may be ahead of what openraft has reported.

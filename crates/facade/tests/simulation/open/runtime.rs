@@ -3,11 +3,11 @@
 //! Each task belongs to a node, and so do the tasks that it spawns. A crash drops all tasks of the node.
 
 use crate::environment::Id;
-use openraft::{AsyncRuntime, TokioRuntime};
+use foldhash::fast::FixedState;
 use rand::rngs::StdRng;
 use rand::{RngCore as _, SeedableRng as _};
 use std::cell::RefCell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::ops::{Add, AddAssign, Sub, SubAssign};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex};
@@ -19,10 +19,16 @@ use tokio::sync::oneshot;
 type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 type Queue = Arc<Mutex<VecDeque<u64>>>;
 
+struct Task {
+    owner: Id,
+    future: Boxed<()>,
+    waker: Waker,
+}
+
 struct Executor {
     clock: ManualClock,
     random: StdRng,
-    tasks: BTreeMap<u64, (Id, Boxed<()>)>,
+    tasks: HashMap<u64, Task, FixedState>,
     woken: Queue,
     timers: BTreeMap<(Duration, u64), Waker>,
     /// The owner of the running task.
@@ -40,6 +46,10 @@ struct TaskWaker(Queue, u64);
 
 impl Wake for TaskWaker {
     fn wake(self: Arc<Self>) {
+        self.wake_by_ref();
+    }
+
+    fn wake_by_ref(self: &Arc<Self>) {
         self.0.lock().unwrap().push_back(self.1);
     }
 }
@@ -59,23 +69,19 @@ pub fn spawn_on<T: Send + 'static>(
     task: impl Future<Output = T> + Send + 'static,
 ) -> oneshot::Receiver<T> {
     let (sender, receiver) = oneshot::channel();
-    let task = Box::pin(async move { drop(sender.send(task.await)) });
+    let future = Box::pin(async move { drop(sender.send(task.await)) });
     with(|executor| {
         executor.sequence += 1;
-        executor.tasks.insert(executor.sequence, (owner, task));
+        let waker = Waker::from(Arc::new(TaskWaker(executor.woken.clone(), executor.sequence)));
+        executor.tasks.insert(executor.sequence, Task { owner, future, waker });
         executor.woken.lock().unwrap().push_back(executor.sequence);
     });
     receiver
 }
 
 pub fn crash(node: Id) {
-    let tasks: BTreeMap<_, _> = with(|executor| {
-        let (ended, kept) = std::mem::take(&mut executor.tasks)
-            .into_iter()
-            .partition(|(_, (owner, _))| *owner == node);
-        executor.tasks = kept;
-        ended
-    });
+    let tasks: BTreeMap<_, _> =
+        with(|executor| executor.tasks.extract_if(|_, task| task.owner == node).collect());
     // Their destructors use the executor.
     drop(tasks);
 }
@@ -86,13 +92,12 @@ pub fn run_until(end: Duration) {
     loop {
         let next = woken.lock().unwrap().pop_front();
         if let Some(id) = next {
-            let Some((owner, mut task)) = with(|executor| executor.tasks.remove(&id)) else {
+            let Some(mut task) = with(|executor| executor.tasks.remove(&id)) else {
                 continue;
             };
-            with(|executor| executor.owner = owner);
-            let waker = Waker::from(Arc::new(TaskWaker(woken.clone(), id)));
-            if task.as_mut().poll(&mut Context::from_waker(&waker)).is_pending() {
-                with(|executor| executor.tasks.insert(id, (owner, task)));
+            with(|executor| executor.owner = task.owner);
+            if task.future.as_mut().poll(&mut Context::from_waker(&task.waker)).is_pending() {
+                with(|executor| executor.tasks.insert(id, task));
             }
             continue;
         }
@@ -110,7 +115,14 @@ pub fn run_until(end: Duration) {
 pub struct Sleep(Duration, u64);
 
 pub fn sleep(duration: Duration) -> Sleep {
-    Simulated::sleep_until(Instant(now()) + ORIGIN + duration)
+    sleep_until(Instant::now() + duration)
+}
+
+fn sleep_until(deadline: Instant) -> Sleep {
+    with(|executor| {
+        executor.sequence += 1;
+        Sleep(deadline.0.saturating_sub(ORIGIN), executor.sequence)
+    })
 }
 
 impl Future for Sleep {
@@ -131,7 +143,7 @@ const ORIGIN: Duration = Duration::from_secs(1 << 20);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Instant(Duration);
 
-impl openraft::Instant for Instant {
+impl Instant {
     fn now() -> Instant {
         Instant(ORIGIN + now())
     }
@@ -186,64 +198,99 @@ impl<F: Future> Future for Timeout<F> {
     }
 }
 
+pub fn timeout<F: Future>(duration: Duration, future: F) -> Timeout<F> {
+    Timeout(Box::pin(future), sleep(duration))
+}
+
+fn next_seed() -> u64 {
+    with(|executor| executor.random.next_u64())
+}
+
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Simulated;
 
-impl AsyncRuntime for Simulated {
-    type JoinError = oneshot::error::RecvError;
-    type JoinHandle<T: openraft::OptionalSend + 'static> = oneshot::Receiver<T>;
-    type Sleep = Sleep;
-    type Instant = Instant;
-    type TimeoutError = &'static str;
-    type Timeout<R, T: Future<Output = R> + openraft::OptionalSend> = Timeout<T>;
+/// Implements the runtime of one version of openraft. The items in braces are those that differ between versions.
+macro_rules! implement_runtime {
+    ($library:ident { $($item:tt)* }) => {
+        impl $library::Instant for Instant {
+            fn now() -> Instant {
+                Instant::now()
+            }
+        }
+
+        impl $library::AsyncRuntime for Simulated {
+            type JoinError = oneshot::error::RecvError;
+            type JoinHandle<T: $library::OptionalSend + 'static> = oneshot::Receiver<T>;
+            type Sleep = Sleep;
+            type Instant = Instant;
+            type TimeoutError = &'static str;
+            type Timeout<R, T: Future<Output = R> + $library::OptionalSend> = Timeout<T>;
+
+            fn spawn<T>(future: T) -> oneshot::Receiver<T::Output>
+            where
+                T: Future + $library::OptionalSend + 'static,
+                T::Output: $library::OptionalSend + 'static,
+            {
+                spawn_on(with(|executor| executor.owner), future)
+            }
+
+            fn sleep(duration: Duration) -> Sleep {
+                sleep(duration)
+            }
+
+            fn sleep_until(deadline: Instant) -> Sleep {
+                sleep_until(deadline)
+            }
+
+            fn timeout<R, F: Future<Output = R> + $library::OptionalSend>(duration: Duration, future: F) -> Timeout<F> {
+                timeout(duration, future)
+            }
+
+            fn timeout_at<R, F: Future<Output = R> + $library::OptionalSend>(deadline: Instant, future: F) -> Timeout<F> {
+                Timeout(Box::pin(future), sleep_until(deadline))
+            }
+
+            fn is_panic(_: &Self::JoinError) -> bool {
+                false
+            }
+
+            $($item)*
+        }
+    };
+}
+
+implement_runtime!(openraft {
     type ThreadLocalRng = StdRng;
-    type OneshotSender<T: openraft::OptionalSend> =
-        <TokioRuntime as AsyncRuntime>::OneshotSender<T>;
+    type OneshotSender<T: openraft::OptionalSend> = <openraft::TokioRuntime as openraft::AsyncRuntime>::OneshotSender<T>;
     type OneshotReceiverError = oneshot::error::RecvError;
     type OneshotReceiver<T: openraft::OptionalSend> = oneshot::Receiver<T>;
 
-    fn spawn<T>(future: T) -> oneshot::Receiver<T::Output>
-    where
-        T: Future + openraft::OptionalSend + 'static,
-        T::Output: openraft::OptionalSend + 'static,
-    {
-        spawn_on(with(|executor| executor.owner), future)
-    }
-
-    fn sleep(duration: Duration) -> Sleep {
-        sleep(duration)
-    }
-
-    fn sleep_until(deadline: Instant) -> Sleep {
-        with(|executor| {
-            executor.sequence += 1;
-            Sleep(deadline.0.saturating_sub(ORIGIN), executor.sequence)
-        })
-    }
-
-    fn timeout<R, F: Future<Output = R> + openraft::OptionalSend>(
-        duration: Duration,
-        future: F,
-    ) -> Timeout<F> {
-        Timeout(Box::pin(future), sleep(duration))
-    }
-
-    fn timeout_at<R, F: Future<Output = R> + openraft::OptionalSend>(
-        deadline: Instant,
-        future: F,
-    ) -> Timeout<F> {
-        Timeout(Box::pin(future), Self::sleep_until(deadline))
-    }
-
-    fn is_panic(_: &Self::JoinError) -> bool {
-        false
-    }
-
     fn thread_rng() -> StdRng {
-        StdRng::seed_from_u64(with(|executor| executor.random.next_u64()))
+        StdRng::seed_from_u64(next_seed())
     }
 
     fn oneshot<T: openraft::OptionalSend>() -> (Self::OneshotSender<T>, oneshot::Receiver<T>) {
-        TokioRuntime::oneshot()
+        <openraft::TokioRuntime as openraft::AsyncRuntime>::oneshot()
     }
-}
+});
+
+// The channels of tokio work without its runtime.
+implement_runtime!(openraft_0_10 {
+    type ThreadLocalRng = rand_0_10::rngs::StdRng;
+    type Mpsc = <openraft_0_10::TokioRuntime as openraft_0_10::AsyncRuntime>::Mpsc;
+    type Watch = <openraft_0_10::TokioRuntime as openraft_0_10::AsyncRuntime>::Watch;
+    type Oneshot = <openraft_0_10::TokioRuntime as openraft_0_10::AsyncRuntime>::Oneshot;
+    type Mutex<T: openraft_0_10::OptionalSend + 'static> = <openraft_0_10::TokioRuntime as openraft_0_10::AsyncRuntime>::Mutex<T>;
+
+    fn thread_rng() -> Self::ThreadLocalRng {
+        rand_0_10::SeedableRng::seed_from_u64(next_seed())
+    }
+
+    fn new(_threads: usize) -> Simulated {
+        Simulated
+    }
+
+    fn block_on<F: Future<Output = T>, T>(&mut self, _: F) -> T {
+        unreachable!("the simulation runs its tasks with `run_until`")
+    }
+});

@@ -1,45 +1,50 @@
 //! A log and a state machine that take time, and outlive a restart.
 
-use super::record::members_of;
+use super::record::Vote;
 use super::runtime::{now, sleep, spawn_on};
-use super::{Place, Types};
-use crate::environment::{Id, Trouble, ms};
-use openraft::storage::{LogFlushed, LogState, RaftLogStorage, RaftStateMachine};
-use openraft::{
-    Entry, EntryPayload, LogId, OptionalSend, RaftLogReader, RaftSnapshotBuilder, Snapshot,
-    SnapshotMeta, StorageError, StoredMembership, Vote,
-};
+use super::{Handle, Version};
+use crate::environment::{Trouble, ms};
+use crate::truth::Membership;
 use std::collections::BTreeMap;
-use std::fmt::Debug;
-use std::io::Cursor;
 use std::ops::RangeBounds;
 use std::time::Duration;
 use tachometer::facade::openraft::AppendTimer;
 
-type Result<T> = std::result::Result<T, StorageError<Id>>;
+pub const SNAPSHOT_BYTES: usize = 64;
 
-const SNAPSHOT_BYTES: usize = 64;
+/// The last applied entry and the membership, which is also all that a snapshot contains.
+pub type State<V> = (Option<<V as Version>::LogId>, <V as Version>::Membership);
 
-#[derive(Default)]
-pub struct Disk {
+pub struct Disk<V: Version> {
     /// The entries, and when the append of each began.
-    pub log: BTreeMap<u64, (Entry<Types>, Duration)>,
-    purged: Option<LogId<Id>>,
-    vote: Option<Vote<Id>>,
-    applied: Option<LogId<Id>>,
-    pub membership: StoredMembership<Id, ()>,
-    snapshot: Option<SnapshotMeta<Id, ()>>,
+    pub log: BTreeMap<u64, (V::Entry, Duration)>,
+    purged: Option<V::LogId>,
+    pub vote: Option<V::Vote>,
+    pub state: State<V>,
+    /// The members in `state`.
+    pub members: Membership,
+    pub snapshot: Option<State<V>>,
 }
 
-fn snapshot_of(meta: SnapshotMeta<Id, ()>) -> Snapshot<Types> {
-    Snapshot { meta, snapshot: Box::new(Cursor::new(vec![0; SNAPSHOT_BYTES])) }
+impl<V: Version> Disk<V> {
+    pub fn new() -> Self {
+        let (log, state, members) = Default::default();
+        Disk { log, purged: None, vote: None, state, members, snapshot: None }
+    }
 }
 
-impl Place {
+/// What applying an entry does.
+pub enum Effect<V: Version> {
+    None,
+    Command,
+    Membership(V::Membership),
+}
+
+impl<V: Version> Handle<V> {
     /// Lets `operation` take its time, and longer while the node has `trouble`. Returns how many seconds it took.
     async fn perform(&self, operation: &'static str, trouble: Trouble) -> f64 {
         let began = now();
-        self.with(|node| node.record.operations.insert(operation, began));
+        self.with(|node| node.record.operations.push((operation, began)));
         let time = match &mut self.world().environment {
             environment if trouble == Trouble::HungApply => environment.apply_time(),
             environment => environment.write_time(self.id),
@@ -48,7 +53,10 @@ impl Place {
         while self.world().environment.has(self.id, trouble) {
             sleep(ms(100)).await;
         }
-        self.with(|node| node.record.operations.remove(operation));
+        self.with(|node| {
+            let operations = &mut node.record.operations;
+            operations.remove(operations.iter().position(|it| *it == (operation, began)).unwrap());
+        });
         (now() - began).as_secs_f64()
     }
 
@@ -58,134 +66,98 @@ impl Place {
     }
 }
 
-pub struct Log {
-    pub(super) place: Place,
+pub struct Log<V: Version> {
+    pub handle: Handle<V>,
     /// Present if `append` returns before the entries are durable.
     pub timer: Option<AppendTimer>,
 }
 
-impl RaftLogReader<Types> for Log {
-    async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
-        &mut self,
-        range: R,
-    ) -> Result<Vec<Entry<Types>>> {
-        Ok(self
-            .place
-            .with(|node| node.disk.log.range(range).map(|(_, (entry, _))| entry.clone()).collect()))
-    }
-}
-
-impl RaftLogStorage<Types> for Log {
-    type LogReader = Log;
-
-    async fn get_log_state(&mut self) -> Result<LogState<Types>> {
-        Ok(self.place.with(|node| {
-            let last = node.disk.log.values().next_back().map(|(entry, _)| entry.log_id);
-            LogState {
-                last_purged_log_id: node.disk.purged,
-                last_log_id: last.or(node.disk.purged),
-            }
-        }))
+impl<V: Version> Log<V> {
+    pub fn reader(&self) -> Self {
+        Log { handle: self.handle.clone(), timer: None }
     }
 
-    async fn get_log_reader(&mut self) -> Log {
-        Log { place: self.place.clone(), timer: None }
+    pub fn entries(&self, range: impl RangeBounds<u64>) -> Vec<V::Entry> {
+        self.handle.with(|node| node.disk.log.range(range).map(|(_, it)| it.0.clone()).collect())
     }
 
-    async fn save_vote(&mut self, vote: &Vote<Id>) -> Result<()> {
-        self.place.perform("log_write", Trouble::HungDisk).await;
-        self.place.with(|node| {
-            node.disk.vote = Some(*vote);
-            node.record.voted(self.place.id, vote);
+    /// Returns the last purged entry and the last entry.
+    pub fn bounds(&self) -> [Option<V::LogId>; 2] {
+        self.handle.with(|node| {
+            let last = node.disk.log.values().next_back().map(|(entry, _)| V::log_id(entry));
+            [node.disk.purged, last.or(node.disk.purged)]
+        })
+    }
+
+    pub async fn write_vote(&mut self, stored: V::Vote, vote: Vote) {
+        self.handle.perform("log_write", Trouble::HungDisk).await;
+        self.handle.with(|node| {
+            node.disk.vote = Some(stored);
+            node.record.voted(self.handle.id, vote);
         });
-        Ok(())
     }
 
-    async fn read_vote(&mut self) -> Result<Option<Vote<Id>>> {
-        Ok(self.place.with(|node| node.disk.vote))
+    pub fn commit(&self, last: Option<V::LogId>) {
+        self.handle.with(|node| node.record.committed(last.map_or(0, V::index), &node.disk));
     }
 
-    async fn save_committed(&mut self, committed: Option<LogId<Id>>) -> Result<()> {
-        self.place
-            .with(|node| node.record.committed(committed.map_or(0, |id| id.index), &node.disk));
-        Ok(())
-    }
-
-    async fn append<I>(&mut self, entries: I, callback: LogFlushed<Types>) -> Result<()>
-    where
-        I: IntoIterator<Item = Entry<Types>> + OptionalSend,
-        I::IntoIter: OptionalSend,
-    {
-        let (place, began) = (self.place.clone(), now());
-        let entries: Vec<_> =
-            entries.into_iter().map(|entry| (entry.log_id.index, (entry, began))).collect();
+    pub async fn write(&mut self, entries: Vec<V::Entry>, durable: impl FnOnce() + Send + 'static) {
+        let (handle, began) = (self.handle.clone(), now());
         match self.timer.as_mut().map(AppendTimer::start) {
-            Some(appending) => drop(spawn_on(place.id, async move {
-                place.write_log().await;
+            Some(appending) => drop(spawn_on(handle.id, async move {
+                handle.write_log().await;
                 appending.durable();
-                callback.log_io_completed(Ok(()));
+                durable();
             })),
             None => {
-                place.write_log().await;
-                callback.log_io_completed(Ok(()));
+                handle.write_log().await;
+                durable();
             }
         }
-        self.place.with(|node| node.disk.log.extend(entries));
-        Ok(())
+        let entries =
+            entries.into_iter().map(|entry| (V::index(V::log_id(&entry)), (entry, began)));
+        self.handle.with(|node| node.disk.log.extend(entries));
     }
 
-    async fn truncate(&mut self, from: LogId<Id>) -> Result<()> {
-        self.place.with(|node| node.disk.log.split_off(&from.index));
-        Ok(())
+    pub fn remove_from(&self, index: u64) {
+        self.handle.with(|node| node.disk.log.split_off(&index));
     }
 
-    async fn purge(&mut self, upto: LogId<Id>) -> Result<()> {
-        self.place.with(|node| {
-            (node.disk.log, node.disk.purged) =
-                (node.disk.log.split_off(&(upto.index + 1)), Some(upto));
+    pub fn remove_upto(&self, last: V::LogId) {
+        self.handle.with(|node| {
+            node.disk.log = node.disk.log.split_off(&(V::index(last) + 1));
+            node.disk.purged = Some(last);
             node.record.tally.add("log_compactions_total", "", 1);
         });
-        Ok(())
     }
 }
 
-pub struct Machine(pub(super) Place);
+pub struct Machine<V: Version>(pub Handle<V>);
 
-impl Machine {
-    fn adopt(&self, membership: StoredMembership<Id, ()>) {
+impl<V: Version> Machine<V> {
+    fn adopt(&self, membership: V::Membership) {
         self.0.with(|node| {
-            let [before, after] =
-                [&node.disk.membership, &membership].map(|it| members_of(it.membership()));
-            node.record.tally.reconfigured(&before, &after);
-            node.disk.membership = membership;
+            let members = V::members(&membership);
+            node.record.tally.reconfigured(&node.disk.members, &members);
+            (node.disk.state.1, node.disk.members) = (membership, members);
         });
     }
-}
 
-impl RaftStateMachine<Types> for Machine {
-    type SnapshotBuilder = Builder;
-
-    async fn applied_state(&mut self) -> Result<(Option<LogId<Id>>, StoredMembership<Id, ()>)> {
-        Ok(self.0.with(|node| (node.disk.applied, node.disk.membership.clone())))
-    }
-
-    async fn apply<I>(&mut self, entries: I) -> Result<Vec<()>>
-    where
-        I: IntoIterator<Item = Entry<Types>> + OptionalSend,
-        I::IntoIter: OptionalSend,
-    {
+    /// Waits for the state machine, and then reads the entries from `batch`.
+    pub async fn apply_batch(
+        &self,
+        batch: impl Future<Output = Vec<(V::LogId, Effect<V>)>>,
+    ) -> usize {
         let leads = self.0.with(|node| node.record.leads());
         let took = self.0.perform("apply", Trouble::HungApply).await;
-        let (mut responses, mut commands) = (Vec::new(), 0);
-        for entry in entries {
-            self.0.with(|node| node.disk.applied = Some(entry.log_id));
-            responses.push(());
-            match entry.payload {
-                EntryPayload::Blank => {}
-                EntryPayload::Normal(()) => commands += 1,
-                EntryPayload::Membership(members) => {
-                    self.adopt(StoredMembership::new(Some(entry.log_id), members))
-                }
+        let (batch, mut commands) = (batch.await, 0);
+        let entries = batch.len();
+        for (id, effect) in batch {
+            self.0.with(|node| node.disk.state.0 = Some(id));
+            match effect {
+                Effect::None => {}
+                Effect::Command => commands += 1,
+                Effect::Membership(membership) => self.adopt(membership),
             }
         }
         self.0.with(|node| {
@@ -194,72 +166,46 @@ impl RaftStateMachine<Types> for Machine {
                 node.record.tally.observe("commit_batch_entries", commands.into());
             }
         });
-        Ok(responses)
+        entries
     }
 
-    async fn get_snapshot_builder(&mut self) -> Builder {
+    pub fn builder(&self) -> Builder<V> {
         self.0.with(|node| {
-            let (last_log_id, last_membership) = (node.disk.applied, node.disk.membership.clone());
-            let meta = SnapshotMeta {
-                last_log_id,
-                last_membership,
-                snapshot_id: format!("{last_log_id:?}"),
-            };
-            let trigger = if std::mem::take(&mut node.record.is_snapshot_requested) {
-                "manual"
-            } else {
-                "size"
-            };
-            Builder { place: self.0.clone(), meta, trigger }
+            let is_requested = std::mem::take(&mut node.record.is_snapshot_requested);
+            let trigger = if is_requested { "manual" } else { "size" };
+            Builder { handle: self.0.clone(), state: node.disk.state.clone(), trigger }
         })
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Result<Box<Cursor<Vec<u8>>>> {
-        Ok(Box::default())
-    }
-
-    async fn install_snapshot(
-        &mut self,
-        meta: &SnapshotMeta<Id, ()>,
-        _: Box<Cursor<Vec<u8>>>,
-    ) -> Result<()> {
+    pub async fn install(&self, state: State<V>) {
         let took = self.0.perform("snapshot_install", Trouble::HungDisk).await;
-        self.adopt(meta.last_membership.clone());
+        self.adopt(state.1.clone());
         self.0.with(|node| {
-            (node.disk.applied, node.disk.snapshot) = (meta.last_log_id, Some(meta.clone()));
+            (node.disk.state.0, node.disk.snapshot) = (state.0, Some(state));
             node.record.tally.observe("snapshot_apply_duration_seconds", took);
             node.record.tally.add("snapshot_transfers_total", "receive,ok", 1);
         });
-        Ok(())
-    }
-
-    async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot<Types>>> {
-        Ok(self.0.with(|node| node.disk.snapshot.clone()).map(snapshot_of))
     }
 }
 
-pub struct Builder {
-    place: Place,
-    meta: SnapshotMeta<Id, ()>,
+pub struct Builder<V: Version> {
+    handle: Handle<V>,
+    state: State<V>,
     trigger: &'static str,
 }
 
-impl RaftSnapshotBuilder<Types> for Builder {
-    async fn build_snapshot(&mut self) -> Result<Snapshot<Types>> {
+impl<V: Version> Builder<V> {
+    pub async fn build(&mut self) -> State<V> {
         sleep(ms(7)).await;
-        self.place.with(|node| {
-            if node
-                .disk
-                .snapshot
-                .as_ref()
-                .is_none_or(|known| known.last_log_id < self.meta.last_log_id)
-            {
-                node.disk.snapshot = Some(self.meta.clone());
+        let last = |state: &State<V>| state.0.map(V::index);
+        self.handle.with(|node| {
+            if node.disk.snapshot.as_ref().is_none_or(|known| last(known) < last(&self.state)) {
+                node.disk.snapshot = Some(self.state.clone());
             }
             node.record.tally.add("snapshots_created_total", self.trigger, 1);
             node.record.tally.observe("snapshot_size_bytes", SNAPSHOT_BYTES as f64);
             node.record.tally.observe("snapshot_create_duration_seconds", 0.007);
         });
-        Ok(snapshot_of(self.meta.clone()))
+        self.state.clone()
     }
 }

@@ -1,52 +1,80 @@
 //! Reads a node's metrics channel before each snapshot and sets the gauges. Waiting for changes would cost more: there is one for every entry.
 
-use super::contents::Contents;
-use super::shared::{ProbeState, number, roles};
+use super::NodeId;
+use super::state::{ProbeState, number};
 use crate::consensus::leader::{Follower, Leader, show_no_followers};
 use crate::consensus::member::Peer;
 use crate::consensus::members::Roles;
 use crate::consensus::{NO_LEADER, locked};
-use openraft::metrics::RaftMetrics as Seen;
-use openraft::{LogId, NodeId, Raft, RaftTypeConfig, ServerState};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
 
-/// A peer that has not answered its leader for this time, and for so many heartbeats, counts as down.
+/// A peer counts as down once it has not responded to its leader for both this time and this number of heartbeats.
 const SILENCE: Duration = Duration::from_secs(1);
 const SILENT_HEARTBEATS: u32 = 5;
 
-type SeenOf<C> = Seen<<C as RaftTypeConfig>::NodeId, <C as RaftTypeConfig>::Node>;
+/// A node without a leader repeats its pre-vote within this many election timeouts.
+const PRE_VOTE_TIMEOUTS: u32 = 3;
 
-impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
-    /// Follows `raft` until it stops, or another is followed.
-    pub(super) fn follow(self: &Arc<Self>, raft: &Raft<C>) {
-        let heartbeat = Duration::from_millis(raft.config().heartbeat_interval);
+/// The state that a running node reports on its metrics channel. An index is 0 if there is no such entry.
+pub(crate) struct Status<Id> {
+    pub state: NodeState,
+    pub term: u64,
+    pub leader: Option<Id>,
+    pub last_log_index: u64,
+    pub committed: u64,
+    pub last_applied: u64,
+    pub snapshot_index: u64,
+    pub purged_index: u64,
+    pub roles: Roles<Id>,
+    /// The sets of voters, of each of which a quorum needs a majority.
+    pub configs: Vec<BTreeSet<Id>>,
+    /// On a leader, the last entry that each member has confirmed.
+    pub replication: Option<BTreeMap<Id, Option<u64>>>,
+}
+
+impl<Id: NodeId, K> ProbeState<Id, K> {
+    /// Returns a function that updates the gauges from `read`. It returns `false` once `read` finds the node stopped.
+    ///
+    /// `identity` is the same for all probes that follow this node, and differs from that of any other running node.
+    pub fn updater<R: Fn() -> Option<Status<Id>>>(
+        self: &Arc<Self>,
+        heartbeat: Duration,
+        election_timeout: Duration,
+        identity: usize,
+        read: R,
+    ) -> impl Fn() -> bool + use<Id, K, R> {
         let silence = SILENCE.max(heartbeat.saturating_mul(SILENT_HEARTBEATS));
-        // The receiver alone, so that a node without a handle ends although it is followed.
-        let (metrics, shared) = (raft.metrics(), Arc::downgrade(self));
-        // The address of the channel's value identifies the node for as long as the receiver is held.
-        let counted = self.counted_by_all(std::ptr::from_ref(&*metrics.borrow()).addr());
-        let seen = move || metrics.has_changed().is_ok().then(|| metrics.borrow().clone());
-        let look =
-            move || shared.upgrade().is_some_and(|shared| shared.look(seen(), silence, &counted));
-        self.followed.start::<C::AsyncRuntime>(Arc::new(look));
-        self.metrics.running.set(1.0);
+        let (state, counted) = (Arc::downgrade(self), self.counted_by_all(identity));
+        let pre_vote_limit = election_timeout.saturating_mul(PRE_VOTE_TIMEOUTS);
+        move || {
+            let Some(state) = state.upgrade() else { return false };
+            let status = read().map(|status| {
+                if status.state == NodeState::Follower
+                    && state.elections.is_pre_voting(pre_vote_limit)
+                {
+                    Status { state: NodeState::Candidate, leader: None, ..status }
+                } else {
+                    status
+                }
+            });
+            state.update(status, silence, &counted)
+        }
     }
 
     /// Called when the node stops. Its knowledge of other members is void.
-    pub(super) fn stopped(&self) {
+    pub(crate) fn stopped(&self) {
         self.followed.stop(|| self.show_stopped());
     }
 
-    /// Shows what was `seen`; `false` when there will be no more.
-    fn look(&self, seen: Option<SeenOf<C>>, silence: Duration, counted: &AtomicU64) -> bool {
-        let running = seen.filter(|seen| seen.running_state.is_ok());
+    /// Returns `false` if the node has stopped.
+    fn update(&self, running: Option<Status<Id>>, silence: Duration, counted: &AtomicU64) -> bool {
         match &running {
             Some(_) if self.is_paused() => {}
-            Some(seen) => self.show(seen, silence, counted),
+            Some(status) => self.show(status, silence, counted),
             None => self.show_stopped(),
         }
         running.is_some()
@@ -66,78 +94,73 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
         self.members.show_last_responses();
     }
 
-    fn show(&self, seen: &SeenOf<C>, silence: Duration, counted: &AtomicU64) {
-        let membership = seen.membership_config.membership();
+    fn show(&self, status: &Status<Id>, silence: Duration, counted: &AtomicU64) {
         let (log_entries, log_bytes) = locked(&self.marks).weight();
         let metrics = &self.metrics;
-        metrics.current_term.set(seen.current_term as f64);
-        metrics.current_leader.set(seen.current_leader.as_ref().map_or(NO_LEADER, number));
-        metrics.last_log_index.set(seen.last_log_index.unwrap_or(0) as f64);
-        // openraft 0.9 tells of a commit where it saves it, after a restart not before the next one.
-        let last_applied = index(seen.last_applied.as_ref());
-        let committed = self.commit_index().max(last_applied);
+        metrics.current_term.set(status.term as f64);
+        metrics.current_leader.set(status.leader.as_ref().map_or(NO_LEADER, number));
+        metrics.last_log_index.set(status.last_log_index as f64);
+        // openraft 0.9 only reports a commit by saving it, so after a restart the applied entries are all that is known.
+        let committed = self.commit_index().max(status.committed).max(status.last_applied);
         metrics.commit_index.set(committed as f64);
         self.count_committed(committed, counted);
-        metrics.last_applied.set(last_applied as f64);
-        metrics.snapshot_index.set(index(seen.snapshot.as_ref()) as f64);
-        metrics.purged_index.set(index(seen.purged.as_ref()) as f64);
+        metrics.last_applied.set(status.last_applied as f64);
+        metrics.snapshot_index.set(status.snapshot_index as f64);
+        metrics.purged_index.set(status.purged_index as f64);
         metrics.log_entries.set(log_entries as f64);
         metrics.log_bytes.set(log_bytes as f64);
-        metrics.cluster_size.set(membership.voter_ids().count() as f64);
-        let roles = roles::<C>(membership);
-        self.show_members(seen, &roles, silence);
-        self.show_followers(seen, &roles, silence);
+        metrics.cluster_size.set(status.roles.values().filter(|votes| **votes).count() as f64);
+        self.show_members(status, silence);
+        self.show_followers(status, silence);
         self.members.show_last_responses();
     }
 
     /// Sets the state of each member: this node's from its own report, the leader's from the current leader, others' from the
     /// membership, as long as they answer.
-    fn show_members(&self, seen: &SeenOf<C>, roles: &Roles<C::NodeId>, silence: Duration) {
+    fn show_members(&self, status: &Status<Id>, silence: Duration) {
+        let roles = &status.roles;
         for id in roles.keys() {
             self.members.with(&self.metrics, id, |_| ());
         }
-        // A node that knows of no membership yet hears from its leader all the same.
+        // A new node receives requests from its leader before it knows the membership.
         self.members.retain(|id| roles.is_empty() || *id == self.node || roles.contains_key(id));
-        let leads = seen.state == ServerState::Leader;
+        let leads = status.state == NodeState::Leader;
         for (id, member) in self.members.all() {
             let is_silent = leads
                 && id != self.node
                 && !member.peer.get().is_some_and(|peer| responds(peer, silence));
             member.show(match roles.get(&id).filter(|_| !is_silent) {
                 None => NodeState::None,
-                _ if id == self.node => state(seen.state),
-                _ if Some(&id) == seen.current_leader.as_ref() => NodeState::Leader,
+                _ if id == self.node => status.state,
+                _ if Some(&id) == status.leader.as_ref() => NodeState::Leader,
                 Some(true) => NodeState::Follower,
                 Some(false) => NodeState::Learner,
             });
         }
     }
 
-    fn show_followers(&self, seen: &SeenOf<C>, roles: &Roles<C::NodeId>, silence: Duration) {
+    fn show_followers(&self, status: &Status<Id>, silence: Duration) {
+        let roles = &status.roles;
         let members = self.members.all();
         let peers = members.iter().filter_map(|(id, member)| Some((id, member.peer.get()?)));
-        let Some(replication) = &seen.replication else {
+        let Some(replication) = &status.replication else {
             return show_no_followers(&self.metrics, peers.map(|(_, peer)| peer));
         };
-        let last_index = seen.last_log_index.unwrap_or(0);
-        let matched = |id: &C::NodeId| Some(replication.get(id)?.as_ref()?.index);
-        let held =
-            |id: &C::NodeId| if *id == self.node { last_index } else { matched(id).unwrap_or(0) };
-        let votes = |id: &C::NodeId| roles.get(id) == Some(&true);
+        let last_index = status.last_log_index;
+        let matched = |id: &Id| replication.get(id).copied().flatten();
+        let held = |id: &Id| if *id == self.node { last_index } else { matched(id).unwrap_or(0) };
+        let votes = |id: &Id| roles.get(id) == Some(&true);
         let (led, former): (Vec<_>, Vec<_>) =
             peers.partition(|(id, _)| **id != self.node && replication.contains_key(id));
         former.into_iter().for_each(|(_, peer)| peer.show_no_progress());
-        let reign = self.reign(seen.current_term, last_index);
+        let leadership = self.leadership(status.term, last_index);
         let leader = Leader {
             marks: &locked(&self.marks),
             last_index,
-            inherited: reign.from,
-            is_new: Duration::from_nanos(reign.began.elapsed_ns()) < silence,
+            inherited: leadership.from,
+            is_new: Duration::from_nanos(leadership.began.elapsed_ns()) < silence,
             votes: votes(&self.node),
-            quorum_acked_index: quorum_index(
-                seen.membership_config.membership().get_joint_config(),
-                held,
-            ),
+            quorum_acked_index: quorum_index(&status.configs, held),
         };
         let followers = led.into_iter().map(|(id, peer)| Follower {
             peer,
@@ -154,27 +177,13 @@ fn responds(peer: &Peer, silence: Duration) -> bool {
 }
 
 /// The highest index that a majority of each of `configs` holds.
-fn quorum_index<N: NodeId>(configs: &[BTreeSet<N>], matched: impl Fn(&N) -> u64) -> u64 {
+fn quorum_index<N>(configs: &[BTreeSet<N>], matched: impl Fn(&N) -> u64) -> u64 {
     let held_by_majority = |voters: &BTreeSet<N>| {
         let mut indexes: Vec<u64> = voters.iter().map(&matched).collect();
         indexes.sort_unstable_by(|a, b| b.cmp(a));
         indexes.get(indexes.len() / 2).copied().unwrap_or(0)
     };
     configs.iter().map(held_by_majority).min().unwrap_or(0)
-}
-
-fn index<N: NodeId>(id: Option<&LogId<N>>) -> u64 {
-    id.map_or(0, |id| id.index)
-}
-
-fn state(state: ServerState) -> NodeState {
-    match state {
-        ServerState::Leader => NodeState::Leader,
-        ServerState::Candidate => NodeState::Candidate,
-        ServerState::Follower => NodeState::Follower,
-        ServerState::Learner => NodeState::Learner,
-        ServerState::Shutdown => NodeState::None,
-    }
 }
 
 #[cfg(test)]

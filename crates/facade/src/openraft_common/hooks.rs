@@ -1,71 +1,68 @@
-//! What is recorded around the operations of the log and the state machine, in either of openraft's storage interfaces.
+//! Records the operations of the log and the state machine.
 
-use super::SAMPLE_EVERY;
-use super::contents::{Commit, Contents};
-use super::shared::{ProbeState, recording};
+use super::contents::Commit;
+use super::elections::Vote;
+use super::state::{ProbeState, recording};
+use super::{NodeId, SAMPLE_EVERY};
 use crate::consensus::locked;
-use openraft::entry::RaftPayload;
-use openraft::storage::LogState;
-use openraft::{
-    LogId, RaftLogId, RaftSnapshotBuilder, RaftTypeConfig, Snapshot, SnapshotMeta, StorageError,
-    StoredMembership, Vote,
-};
+use crate::consensus::members::Roles;
 use std::num::NonZeroU32;
 use std::sync::Arc;
 use tachometer_catalogue::raft::{Direction, Outcome, SnapshotTrigger};
 use tachometer_engine::{Histogram, Operation, Operations, Sampler, Stamp};
 
-/// The last applied entry and the membership of a state machine.
-pub(super) type Applied<C> = (
-    Option<LogId<<C as RaftTypeConfig>::NodeId>>,
-    StoredMembership<<C as RaftTypeConfig>::NodeId, <C as RaftTypeConfig>::Node>,
-);
-
-pub(super) struct LogHooks<C: RaftTypeConfig, K> {
-    shared: Option<Arc<ProbeState<C, K>>>,
+pub(crate) struct LogHooks<Id, K> {
+    shared: Option<Arc<ProbeState<Id, K>>>,
     pub sampler: Option<Sampler>,
     is_restored: bool,
 }
 
-impl<C: RaftTypeConfig, K> LogHooks<C, K> {
-    pub fn new(shared: Option<Arc<ProbeState<C, K>>>) -> Self {
+impl<Id, K> LogHooks<Id, K> {
+    pub fn new(shared: Option<Arc<ProbeState<Id, K>>>) -> Self {
         let sampler = shared.is_some().then(|| Sampler::one_in(SAMPLE_EVERY));
         Self { shared, sampler, is_restored: false }
     }
 }
 
-impl<C: RaftTypeConfig, K: Contents<C>> LogHooks<C, K> {
-    /// Begins with the log as it is. Nothing of it is read: it may be large, and the node starts only then.
-    pub fn state_read(&mut self, state: &LogState<C>) {
+impl<Id: NodeId, K> LogHooks<Id, K> {
+    /// Called with the last purged and the last entry of the log at startup. No entries are read, because that would delay the start.
+    pub fn state_read(&mut self, purged: Option<u64>, last: Option<u64>, entry_bytes: usize) {
         let is_first = !std::mem::replace(&mut self.is_restored, true);
         let Some(shared) = self.shared.as_ref().filter(|_| is_first) else { return };
-        let purged = state.last_purged_log_id.as_ref().map_or(0, |id| id.index + 1);
-        let end = state.last_log_id.as_ref().map_or(0, |id| id.index + 1);
-        shared.found(end.saturating_sub(1));
-        let bytes = size_of::<C::Entry>() as u64;
-        locked(&shared.marks).open(purged..end, bytes, Stamp::now());
+        shared.found(last.unwrap_or(0));
+        let [start, end] = [purged, last].map(|index| index.map_or(0, |index| index + 1));
+        locked(&shared.marks).open(start..end, entry_bytes as u64, Stamp::now());
     }
 
-    pub fn vote_saved(&self, vote: &Vote<C::NodeId>) {
-        self.shared.iter().for_each(|shared| shared.vote_saved(vote));
+    /// Returns `true` until the state of the log has been read, unless the probe is off.
+    pub fn is_starting(&self) -> bool {
+        self.shared.is_some() && !self.is_restored
     }
 
-    pub fn vote_read(&self, vote: &Vote<C::NodeId>) {
-        self.shared.iter().for_each(|shared| shared.vote_restored(vote));
+    pub fn vote_saved(&self, vote: Vote<Id>) {
+        if let Some(shared) = &self.shared {
+            shared.vote_saved(vote);
+        }
     }
 
-    pub fn committed_read(&self, id: &LogId<C::NodeId>) {
-        self.shared.iter().for_each(|shared| shared.committed(id.index));
+    pub fn vote_read(&self, vote: Vote<Id>) {
+        if let Some(shared) = &self.shared {
+            shared.vote_restored(vote);
+        }
+    }
+
+    pub fn committed_read(&self, index: u64) {
+        self.shared.iter().for_each(|shared| shared.committed(index));
     }
 
     /// Called when the commit index advances.
-    pub fn committed(&self, id: Option<&LogId<C::NodeId>>) {
-        let (Some(shared), index) = (&self.shared, id.map_or(0, |id| id.index)) else { return };
+    pub fn committed(&self, index: u64) {
+        let Some(shared) = &self.shared else { return };
         shared.committed(index);
-        if K::STAMPED || shared.is_paused() {
+        if shared.is_stamped || shared.is_paused() {
             return;
         }
-        // The time since the append stands in for entries that do not say when they were proposed.
+        // Entries without a time of proposal are timed from their append.
         let mut marks = locked(&shared.marks);
         if shared.elections.is_leader() {
             let latency = &shared.metrics.commit_latency;
@@ -83,7 +80,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> LogHooks<C, K> {
 
     /// Returns `None` if nothing is being recorded.
     #[inline]
-    pub fn append(&mut self) -> Option<Append<'_, C, K>> {
+    pub fn append(&mut self) -> Option<Append<'_, Id, K>> {
         let shared = recording(&self.shared)?;
         let timed = self.sampler.as_mut().and_then(Sampler::draw);
         let (write, started) = (shared.log_writes.start(), Stamp::now());
@@ -103,8 +100,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> LogHooks<C, K> {
 }
 
 /// An append in progress.
-pub(super) struct Append<'a, C: RaftTypeConfig, K> {
-    shared: &'a ProbeState<C, K>,
+pub(crate) struct Append<'a, Id, K> {
+    shared: &'a ProbeState<Id, K>,
     timed: Option<NonZeroU32>,
     write: Operation<'a>,
     started: Stamp,
@@ -113,12 +110,12 @@ pub(super) struct Append<'a, C: RaftTypeConfig, K> {
     bytes: u64,
 }
 
-impl<C: RaftTypeConfig, K: Contents<C>> Append<'_, C, K> {
+impl<Id: NodeId, K> Append<'_, Id, K> {
     #[inline]
-    pub fn entry(&mut self, entry: &C::Entry) {
-        self.first.get_or_insert(entry.get_log_id().index);
+    pub fn entry(&mut self, index: u64, bytes: impl FnOnce(&K) -> u64) {
+        self.first.get_or_insert(index);
         self.count += 1;
-        self.bytes += self.shared.contents.bytes(entry);
+        self.bytes += bytes(&self.shared.contents);
     }
 
     #[inline]
@@ -135,14 +132,20 @@ impl<C: RaftTypeConfig, K: Contents<C>> Append<'_, C, K> {
 }
 
 /// Times appends from the request until the entries are durable. Created by
-/// [`Probe::append_timer`](super::Probe::append_timer).
+/// `Probe::append_timer`.
 #[derive(Debug)]
 pub struct AppendTimer {
-    pub(super) metrics: Option<(Histogram, Operations)>,
-    pub(super) sampler: Sampler,
+    metrics: Option<(Histogram, Operations)>,
+    sampler: Sampler,
 }
 
 impl AppendTimer {
+    pub(crate) fn new<Id, K>(state: Option<&ProbeState<Id, K>>) -> AppendTimer {
+        let metrics =
+            state.map(|it| (it.metrics.log_append_duration.clone(), it.log_writes.clone()));
+        AppendTimer { metrics, sampler: Sampler::one_in(SAMPLE_EVERY) }
+    }
+
     /// Marks the start of an append, which is then shown as in progress. One in [`SAMPLE_EVERY`] appends is timed.
     #[inline]
     pub fn start(&mut self) -> Appending {
@@ -168,31 +171,31 @@ impl Appending {
     }
 }
 
-pub(super) struct MachineHooks<C: RaftTypeConfig, K> {
-    shared: Option<Arc<ProbeState<C, K>>>,
+pub(crate) struct MachineHooks<Id, K> {
+    shared: Option<Arc<ProbeState<Id, K>>>,
     sampler: Sampler,
 }
 
-impl<C: RaftTypeConfig, K> MachineHooks<C, K> {
-    pub fn new(shared: Option<Arc<ProbeState<C, K>>>) -> Self {
+impl<Id, K> MachineHooks<Id, K> {
+    pub fn new(shared: Option<Arc<ProbeState<Id, K>>>) -> Self {
         Self { shared, sampler: Sampler::one_in(SAMPLE_EVERY) }
     }
 }
 
-impl<C: RaftTypeConfig, K: Contents<C>> MachineHooks<C, K> {
-    pub fn state_read(&self, (applied, membership): &Applied<C>) {
+impl<Id: NodeId, K> MachineHooks<Id, K> {
+    pub fn state_read(&self, applied: u64, roles: Roles<Id>) {
         if let Some(shared) = &self.shared {
-            shared.membership_found(membership.membership());
-            locked(&shared.marks).skip(applied.as_ref().map_or(0, |id| id.index));
+            shared.membership_found(roles);
+            locked(&shared.marks).skip(applied);
         }
     }
 
     /// Returns `None` if nothing is being recorded.
     #[inline]
-    pub fn apply(&mut self) -> Option<Apply<'_, C, K>> {
+    pub fn apply(&mut self) -> Option<Apply<'_, Id, K>> {
         let shared = recording(&self.shared)?;
         let (timed, leads) = (self.sampler.draw(), shared.elections.is_leader());
-        let at = (leads && K::STAMPED).then(Stamp::now);
+        let at = (leads && shared.is_stamped).then(Stamp::now);
         Some(Apply { shared, timed, apply: shared.applies.start(), leads, at, commands: 0 })
     }
 
@@ -201,17 +204,18 @@ impl<C: RaftTypeConfig, K: Contents<C>> MachineHooks<C, K> {
         Some(self.shared.as_ref()?.snapshot_installs.start())
     }
 
-    /// Wraps the builder that `get` returns.
-    pub async fn builder<B>(&self, get: impl Future<Output = B>) -> ProbedSnapshotBuilder<C, B, K> {
-        let (shared, started) = (self.shared.clone(), Stamp::now());
+    /// Tracks a snapshot whose builder was requested at `started`.
+    pub fn build(&self, started: Stamp) -> SnapshotBuild<Id, K> {
+        let shared = self.shared.clone();
         let trigger = shared.as_ref().map_or(SnapshotTrigger::Size, |shared| shared.take_trigger());
-        ProbedSnapshotBuilder { builder: get.await, shared, started, trigger }
+        SnapshotBuild { shared, started, trigger }
     }
 
-    /// Records the installation of a snapshot.
+    /// Records the installation of a snapshot of the entries up to `last`. `membership` is the index and the roles of its membership.
     pub fn installed(
         &self,
-        meta: &SnapshotMeta<C::NodeId, C::Node>,
+        last: u64,
+        membership: (Option<u64>, Roles<Id>),
         install: Option<Operation<'_>>,
         is_ok: bool,
     ) {
@@ -222,38 +226,43 @@ impl<C: RaftTypeConfig, K: Contents<C>> MachineHooks<C, K> {
         if is_ok {
             group.record(&shared.metrics.snapshot_apply_duration, install.stop().as_nanos() as u64);
             drop(group);
-            let index = meta.last_membership.log_id().as_ref().map(|id| id.index);
-            shared.membership_applied(index, meta.last_membership.membership());
-            locked(&shared.marks).skip(meta.last_log_id.as_ref().map_or(0, |id| id.index));
+            shared.membership_applied(membership.0, membership.1);
+            locked(&shared.marks).skip(last);
         }
     }
 }
 
 /// A batch of entries that is being applied.
-pub(super) struct Apply<'a, C: RaftTypeConfig, K> {
-    shared: &'a ProbeState<C, K>,
+pub(crate) struct Apply<'a, Id, K> {
+    shared: &'a ProbeState<Id, K>,
     timed: Option<NonZeroU32>,
     apply: Operation<'a>,
     /// Only the leader records commits, so that each is counted once.
     leads: bool,
-    /// The time of the commit, on a leader whose entries say when they were proposed.
+    /// The time of the commit, on a leader whose entries carry their time of proposal.
     at: Option<Stamp>,
     commands: u64,
 }
 
-impl<C: RaftTypeConfig, K: Contents<C>> Apply<'_, C, K> {
+impl<Id: NodeId, K> Apply<'_, Id, K> {
     #[inline]
-    pub fn entry(&mut self, entry: &C::Entry) {
+    pub fn entry(
+        &mut self,
+        commands: impl FnOnce(&K) -> u64,
+        proposed_at: impl FnOnce(&K, &Commit<'_>),
+    ) {
         let shared = self.shared;
         if self.leads {
-            self.commands += shared.contents.commands(entry);
+            self.commands += commands(&shared.contents);
         }
         if let Some(at) = self.at {
-            shared.contents.proposed_at(entry, &Commit::new(&shared.metrics.commit_latency, at));
+            proposed_at(&shared.contents, &Commit::new(&shared.metrics.commit_latency, at));
         }
-        if let Some(membership) = entry.get_membership() {
-            shared.membership_applied(Some(entry.get_log_id().index), membership);
-        }
+    }
+
+    /// Called for an entry that contains a membership.
+    pub fn membership(&self, index: u64, roles: Roles<Id>) {
+        self.shared.membership_applied(Some(index), roles);
     }
 
     #[inline]
@@ -271,33 +280,23 @@ impl<C: RaftTypeConfig, K: Contents<C>> Apply<'_, C, K> {
     }
 }
 
-/// A snapshot builder that is timed from the moment it was requested from the state machine.
-pub struct ProbedSnapshotBuilder<C: RaftTypeConfig, B, K> {
-    builder: B,
-    shared: Option<Arc<ProbeState<C, K>>>,
+/// A snapshot that is being built.
+pub(crate) struct SnapshotBuild<Id, K> {
+    shared: Option<Arc<ProbeState<Id, K>>>,
     started: Stamp,
     trigger: SnapshotTrigger,
 }
 
-debug_as! { ProbedSnapshotBuilder, builder }
-
-impl<C, B, K> RaftSnapshotBuilder<C> for ProbedSnapshotBuilder<C, B, K>
-where
-    C: RaftTypeConfig,
-    B: RaftSnapshotBuilder<C>,
-    K: Contents<C>,
-{
-    async fn build_snapshot(&mut self) -> Result<Snapshot<C>, StorageError<C::NodeId>> {
-        let snapshot = self.builder.build_snapshot().await?;
-        if let Some(shared) = &self.shared {
-            let bytes = shared.contents.snapshot_bytes(&snapshot.snapshot);
-            let group = tachometer_engine::group();
-            group.add(shared.metrics.snapshots_created.at(self.trigger), 1);
-            group.record(&shared.metrics.snapshot_create_duration, self.started.elapsed_ns());
-            if let Some(bytes) = bytes {
-                group.record(&shared.metrics.snapshot_size, bytes);
-            }
+impl<Id, K> SnapshotBuild<Id, K> {
+    /// Records the finished snapshot. `bytes` returns its size, if that is known.
+    pub fn done(&self, bytes: impl FnOnce(&K) -> Option<u64>) {
+        let Some(shared) = &self.shared else { return };
+        let bytes = bytes(&shared.contents);
+        let group = tachometer_engine::group();
+        group.add(shared.metrics.snapshots_created.at(self.trigger), 1);
+        group.record(&shared.metrics.snapshot_create_duration, self.started.elapsed_ns());
+        if let Some(bytes) = bytes {
+            group.record(&shared.metrics.snapshot_size, bytes);
         }
-        Ok(snapshot)
     }
 }

@@ -1,33 +1,36 @@
 //! The state that all hooks of one node share: metrics, members, elections, and positions in the log.
 
-use super::contents::Contents;
+use super::NodeId;
 use super::elections::Elections;
 use super::watch::Followed;
 use crate::consensus::marks::Marks;
 use crate::consensus::members::{Members, Roles, count_changes};
 use crate::consensus::operations::{APPLY, LOG_WRITE, NodeOperations, SNAPSHOT_INSTALL};
 use crate::consensus::{NO_LEADER, locked};
-use openraft::{Membership, RaftTypeConfig};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_catalogue::raft::{RaftMetrics, SnapshotTrigger};
 use tachometer_engine::adapter::{add_collector_of, attached};
-use tachometer_engine::{Collector, Error, LabelEnum as _, Operations, Registry, Stamp};
+use tachometer_engine::{
+    Collector, Error, LabelEnum as _, Operations, Registry, Stamp, Unregister as _,
+};
 
-pub(super) struct ProbeState<C: RaftTypeConfig, K> {
+pub(crate) struct ProbeState<Id, K> {
     pub metrics: RaftMetrics,
-    pub node: C::NodeId,
+    pub node: Id,
     pub contents: K,
-    pub elections: Elections<C>,
-    pub members: Members<C::NodeId>,
+    /// Whether `contents` reports when entries were proposed.
+    pub is_stamped: bool,
+    pub elections: Elections<Id>,
+    pub members: Members<Id>,
     pub operations: NodeOperations<3>,
     pub log_writes: Operations,
     pub applies: Operations,
     pub snapshot_installs: Operations,
     pub marks: Mutex<Marks>,
     /// The members as of the last applied membership, and the highest index of one whose changes were counted.
-    applied_members: Mutex<(Roles<C::NodeId>, Option<u64>)>,
+    applied_members: Mutex<(Roles<Id>, Option<u64>)>,
     commit_index: AtomicU64,
     /// The last entry that was counted as committed, or was in the log when the process started.
     counted_upto: AtomicU64,
@@ -35,19 +38,20 @@ pub(super) struct ProbeState<C: RaftTypeConfig, K> {
     trigger: AtomicU8,
     is_paused: AtomicBool,
     /// The last term that the node led.
-    reign: Mutex<Option<Reign>>,
+    leadership: Mutex<Option<Leadership>>,
     pub followed: Arc<Followed>,
     /// Updates `followed` before each snapshot.
     pub collector: Collector,
 }
 
-impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
-    pub fn new(
+impl<Id: NodeId, K> ProbeState<Id, K> {
+    pub fn register(
         registry: &Registry,
-        metrics: RaftMetrics,
-        node: C::NodeId,
+        node: Id,
         contents: K,
+        is_stamped: bool,
     ) -> Result<Self, Error> {
+        let metrics = RaftMetrics::register(registry)?;
         let (operations, [log_writes, applies, snapshot_installs]) =
             NodeOperations::register(registry, [LOG_WRITE, APPLY, SNAPSHOT_INSTALL])?;
         metrics.current_leader.set(NO_LEADER);
@@ -62,6 +66,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
             snapshot_installs,
             node,
             contents,
+            is_stamped,
             elections: Elections::default(),
             members,
             marks: Mutex::default(),
@@ -71,13 +76,20 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
             followed_nodes: attached(registry, "", FollowedNodes::default),
             trigger: AtomicU8::new(SnapshotTrigger::Size as u8),
             is_paused: AtomicBool::new(false),
-            reign: Mutex::default(),
+            leadership: Mutex::default(),
             collector: add_collector_of(registry, &followed, Followed::update),
             followed,
         })
     }
 
-    /// See [`Probe::pause`](super::Probe::pause).
+    /// Updates the gauges a last time, and unregisters all series.
+    pub fn unregister(&self) {
+        self.followed.update();
+        self.followed.stop(|| self.metrics.unregister());
+        self.collector.unregister();
+        self.operations.unregister();
+    }
+
     #[inline]
     pub fn is_paused(&self) -> bool {
         // Relaxed: it only decides what is recorded, and publishes nothing.
@@ -85,7 +97,7 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
     }
 
     pub fn pause(&self, is_paused: bool) {
-        // Nobody was silent, and no commit waits for its time, because nobody listened.
+        // Responses and commits are not observed during a pause, so that time must not count as waiting.
         for (_, member) in self.members.all() {
             member.peer.get().into_iter().for_each(|peer| peer.silence.answered());
         }
@@ -103,6 +115,16 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
     pub fn committed(&self, index: u64) {
         // Relaxed: see `commit_index`.
         self.commit_index.store(index, Ordering::Relaxed);
+    }
+
+    /// Counts an append-entries request from `leader`.
+    pub fn append_received(&self, leader: &Id) {
+        if *leader != self.node {
+            self.elections.end_pre_vote();
+            self.members.with(&self.metrics, leader, |member| {
+                member.peer(&self.metrics, leader).metrics.append_entries_received.inc();
+            });
+        }
     }
 
     /// Called when a node starts with entries up to `index` in its log. At the first start these do not count as committed: most were
@@ -132,15 +154,19 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
     }
 
     /// Called while the node leads in `term` with a log that ends at `last`.
-    pub fn reign(&self, term: u64, last: u64) -> Reign {
-        let mut reign = locked(&self.reign);
-        let known = reign.filter(|reign| reign.term == term);
-        *reign.insert(known.unwrap_or_else(|| Reign { term, from: last, began: Stamp::now() }))
+    pub fn leadership(&self, term: u64, last: u64) -> Leadership {
+        let mut leadership = locked(&self.leadership);
+        let known = leadership.filter(|leadership| leadership.term == term);
+        *leadership.insert(known.unwrap_or_else(|| Leadership {
+            term,
+            from: last,
+            began: Stamp::now(),
+        }))
     }
 
     /// Sets the reason of the next snapshot, which is otherwise the log's size.
     pub fn expect_snapshot(&self, trigger: SnapshotTrigger) {
-        // Relaxed: a label; the request for the snapshot goes another way.
+        // Relaxed: it only selects a label. The request itself goes through a channel.
         self.trigger.store(trigger as u8, Ordering::Relaxed);
     }
 
@@ -151,23 +177,18 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
     }
 
     /// Sets the membership with which the state machine started.
-    pub fn membership_found(&self, membership: &Membership<C::NodeId, C::Node>) {
-        locked(&self.applied_members).0 = roles::<C>(membership);
+    pub fn membership_found(&self, roles: Roles<Id>) {
+        locked(&self.applied_members).0 = roles;
     }
 
     /// Counts the changes when the state machine applies the membership at `index`, unless it has done so before a restart.
-    pub fn membership_applied(
-        &self,
-        index: Option<u64>,
-        membership: &Membership<C::NodeId, C::Node>,
-    ) {
-        let (now, (before, counted)) =
-            (roles::<C>(membership), &mut *locked(&self.applied_members));
+    pub fn membership_applied(&self, index: Option<u64>, roles: Roles<Id>) {
+        let (before, counted) = &mut *locked(&self.applied_members);
         if index > *counted {
-            count_changes(&self.metrics, before, &now);
+            count_changes(&self.metrics, before, &roles);
             *counted = index;
         }
-        *before = now;
+        *before = roles;
     }
 }
 
@@ -175,31 +196,24 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbeState<C, K> {
 #[derive(Default)]
 struct FollowedNodes(Mutex<HashMap<usize, Weak<AtomicU64>>>);
 
-/// The state of a node whose entries and calls are recorded.
+/// Returns the state if the probe is neither off nor paused.
 #[inline]
-pub(super) fn recording<C: RaftTypeConfig, K: Contents<C>>(
-    state: &Option<Arc<ProbeState<C, K>>>,
-) -> Option<&Arc<ProbeState<C, K>>> {
+pub(crate) fn recording<Id: NodeId, K>(
+    state: &Option<Arc<ProbeState<Id, K>>>,
+) -> Option<&Arc<ProbeState<Id, K>>> {
     state.as_ref().filter(|state| !state.is_paused())
 }
 
 /// A term in which the node leads.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Reign {
+pub(crate) struct Leadership {
     term: u64,
     /// The last entry of its log when it was first seen to lead.
     pub from: u64,
     pub began: Stamp,
 }
 
-pub(super) fn roles<C: RaftTypeConfig>(
-    membership: &Membership<C::NodeId, C::Node>,
-) -> Roles<C::NodeId> {
-    let learners = membership.learner_ids().map(|id| (id, false));
-    learners.chain(membership.voter_ids().map(|id| (id, true))).collect()
-}
-
-/// A node's id as a gauge's value; an id that is no number shows as 0.
-pub(super) fn number(id: &impl ToString) -> f64 {
+/// Converts a node's ID to the value of a gauge. An ID that is not a number becomes 0.
+pub(crate) fn number(id: &impl ToString) -> f64 {
     id.to_string().parse().unwrap_or(0.0)
 }

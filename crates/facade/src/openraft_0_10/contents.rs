@@ -1,0 +1,66 @@
+//! Lets an application describe its entries, whose contents openraft does not know.
+
+use super::{Commit, Plain};
+use openraft_0_10::entry::RaftEntry;
+use openraft_0_10::errors::Unreachable;
+use openraft_0_10::type_config::alias::{CommittedLeaderIdOf, EntryPayloadOf};
+use openraft_0_10::{Entry, EntryPayload, RaftTypeConfig};
+use std::any::Any;
+use std::io::Cursor;
+use tachometer_catalogue::raft::RpcError;
+
+/// Describes an application's entries, snapshots and errors to the probe. Every method has a
+/// default that works for any application.
+///
+/// The methods are called on the replication path, so they should be cheap.
+pub trait Contents<C: RaftTypeConfig>: Send + Sync + 'static {
+    /// Whether entries carry the time at which they were proposed (see [`Contents::proposed_at`]).
+    ///
+    /// If `false`, commit latency is measured from the leader's append. One entry per millisecond
+    /// is timed, and it represents all entries committed since the previous one.
+    const STAMPED: bool = false;
+
+    /// Returns the number of commands in a proposal. The default is 1.
+    fn proposed(&self, _data: &C::D) -> u64 {
+        1
+    }
+
+    /// Returns the number of commands in an entry. The default is 1, or 0 for a membership change
+    /// and for a blank entry of openraft's own `Entry` type.
+    fn commands(&self, entry: &C::Entry) -> u64 {
+        let standard =
+            (entry as &dyn Any).downcast_ref::<Entry<CommittedLeaderIdOf<C>, EntryPayloadOf<C>>>();
+        u64::from(match standard {
+            Some(entry) => matches!(entry.payload, EntryPayload::Normal(_)),
+            None => entry.get_membership().is_none(),
+        })
+    }
+
+    /// Returns the size of an entry in bytes. The default is the size of its type, excluding any
+    /// data it points to.
+    ///
+    /// This is called for each appended entry. Entries that are already in the log when the node
+    /// starts are assumed to have the mean size of the appended ones.
+    fn bytes(&self, entry: &C::Entry) -> u64 {
+        size_of_val(entry) as u64
+    }
+
+    /// Reports to the commit when the commands of an entry were proposed.
+    ///
+    /// If [`Contents::STAMPED`] is `true`, this is called for each entry that the leader applies.
+    fn proposed_at(&self, _entry: &C::Entry, _commit: &Commit<'_>) {}
+
+    /// Returns the size in bytes of a state machine's `SnapshotData`, if known. The default
+    /// implementation handles `Vec<u8>` and `Cursor<Vec<u8>>`.
+    fn snapshot_bytes(&self, snapshot: &dyn Any) -> Option<u64> {
+        let in_cursor = || snapshot.downcast_ref().map(Cursor::<Vec<u8>>::get_ref);
+        Some(snapshot.downcast_ref::<Vec<u8>>().or_else(in_cursor)?.len() as u64)
+    }
+
+    /// Returns the reason why a peer was unreachable. The default is a refused connection.
+    fn unreachable(&self, _error: &Unreachable<C>) -> RpcError {
+        RpcError::ConnectionRefused
+    }
+}
+
+impl<C: RaftTypeConfig> Contents<C> for Plain {}

@@ -1,0 +1,102 @@
+//! Wraps the log: records appends, votes, purges and commits.
+
+use super::contents::Contents;
+use super::translate::{self, index_of};
+use crate::openraft_common::{LogHooks, debug_as};
+use openraft_0_10::entry::RaftEntry as _;
+use openraft_0_10::storage::{IOFlushed, LogState, RaftLogStorage};
+use openraft_0_10::type_config::alias::LogIdOf;
+use openraft_0_10::{OptionalSend, RaftLogReader as _, RaftTypeConfig};
+use std::io;
+
+/// A log wrapper that records appends, votes and purges. Created by
+/// [`Probe::log`](super::Probe::log).
+///
+/// An append is timed until the log's `append` returns, because observing openraft's completion
+/// callback would take a task for each append. A log that makes entries durable later must time its
+/// own appends: see [`ProbedLog::times_itself`].
+pub struct ProbedLog<C: RaftTypeConfig, L, K> {
+    pub(super) log: L,
+    pub(super) hooks: LogHooks<C::NodeId, K>,
+}
+
+impl<C: RaftTypeConfig, L, K> ProbedLog<C, L, K> {
+    /// Disables the wrapper's timing of appends. Use this if the log makes entries durable after
+    /// `append` has returned and times that with an [`AppendTimer`](super::AppendTimer).
+    pub fn times_itself(mut self) -> Self {
+        self.hooks.sampler = None;
+        self
+    }
+}
+
+debug_as! { ProbedLog, log }
+
+impl<C, L, K> RaftLogStorage<C> for ProbedLog<C, L, K>
+where
+    C: RaftTypeConfig,
+    L: RaftLogStorage<C>,
+    K: Contents<C>,
+{
+    type LogReader = L::LogReader;
+
+    async fn get_log_state(&mut self) -> io::Result<LogState<C>> {
+        // openraft reads the vote through a reader. Reading it once more here avoids wrapping every reader.
+        if self.hooks.is_starting()
+            && let Some(vote) = self.log.get_log_reader().await.read_vote().await?
+        {
+            self.hooks.vote_read(translate::vote::<C>(&vote));
+        }
+        let state = self.log.get_log_state().await?;
+        let [purged, last] = [&state.last_purged_log_id, &state.last_log_id].map(index_of::<C>);
+        self.hooks.state_read(purged, last, size_of::<C::Entry>());
+        Ok(state)
+    }
+
+    async fn get_log_reader(&mut self) -> Self::LogReader {
+        self.log.get_log_reader().await
+    }
+
+    async fn save_vote(&mut self, vote: &C::Vote) -> io::Result<()> {
+        let _write = self.hooks.write();
+        self.log
+            .save_vote(vote)
+            .await
+            .inspect(|()| self.hooks.vote_saved(translate::vote::<C>(vote)))
+    }
+
+    async fn save_committed(&mut self, committed: Option<LogIdOf<C>>) -> io::Result<()> {
+        self.hooks.committed(index_of::<C>(&committed).unwrap_or(0));
+        let _write = self.hooks.write();
+        self.log.save_committed(committed).await
+    }
+
+    async fn read_committed(&mut self) -> io::Result<Option<LogIdOf<C>>> {
+        Ok(self.log.read_committed().await?.inspect(|id| self.hooks.committed_read(id.index())))
+    }
+
+    async fn append<I>(&mut self, entries: I, callback: IOFlushed<C>) -> io::Result<()>
+    where
+        I: IntoIterator<Item = C::Entry> + OptionalSend,
+        I::IntoIter: OptionalSend,
+    {
+        let Some(mut append) = self.hooks.append() else {
+            return self.log.append(entries, callback).await;
+        };
+        let record = |entry: &C::Entry| append.entry(entry.index(), |it| it.bytes(entry));
+        self.log.append(entries.into_iter().inspect(record), callback).await?;
+        append.done();
+        Ok(())
+    }
+
+    async fn truncate_after(&mut self, last: Option<LogIdOf<C>>) -> io::Result<()> {
+        self.hooks.truncated(index_of::<C>(&last).map_or(0, |index| index + 1));
+        let _write = self.hooks.write();
+        self.log.truncate_after(last).await
+    }
+
+    async fn purge(&mut self, upto: LogIdOf<C>) -> io::Result<()> {
+        let index = upto.index();
+        let _write = self.hooks.write();
+        self.log.purge(upto).await.inspect(|()| self.hooks.purged(index))
+    }
+}

@@ -1,0 +1,194 @@
+//! Records the metrics of an `openraft` 0.10 node in [`RaftMetrics`].
+//!
+//! ```ignore
+//! let probe = Probe::<TypeConfig>::register(&registry.scope([("group", "orders/0")])?, node_id)?;
+//! let raft = Raft::new(
+//!     node_id, config, probe.network(network), probe.log(log), probe.state_machine(machine),
+//! ).await?;
+//! let raft = probe.follow(raft); // counts incoming RPCs; use it instead of the original
+//! ```
+//!
+//! `examples/openraft_0_10` is a complete application. Each hook records the following:
+//!
+//! | Hook | Records |
+//! |---|---|
+//! | [`ProbedLog`], which wraps `RaftLogStorage` | Elections, leader changes, appends, purges, the commit index, commit latency and the log size. Elections are counted from saved votes, so the count is exact even when openraft's metrics channel coalesces updates |
+//! | [`ProbedStateMachine`], which wraps `RaftStateMachine` | Batch sizes, applied entries, membership changes, and Raft snapshots taken, received and installed |
+//! | [`ProbedNetwork`], which wraps `RaftNetworkFactory` | RPCs by peer, with their results, errors and durations; entries and bytes sent; votes granted; Raft snapshots sent |
+//! | [`ProbedRaft`], which replaces `Raft` | Proposals, append-entries requests received and rejected, and what triggered each Raft snapshot |
+//! | [`Probe::follow`] | Gauges, updated before each metrics snapshot: the values of `Raft::metrics`, and follower lag in entries and seconds |
+//!
+//! The adapter cannot see an entry's size, how many commands it contains or when they were
+//! proposed. Implement [`Contents`] to provide these. By default, an entry counts as one command,
+//! its size is the size of its type, and commit latency is measured from the leader's append, which
+//! excludes the time in openraft's own queue.
+//!
+//! Of the ways to write, only [`ProbedRaft::client_write`] is counted in `raft_proposals_total`. Count the others through
+//! [`Probe::metrics`]. With an application's own type of membership, a quorum is taken to be a majority of the voters, and only the
+//! leader knows the learners.
+//!
+//! The series of a member (`node_state{node}` and all series with a `peer` or `follower` label)
+//! follow the cluster membership. They are created when the member is first seen and removed when
+//! it leaves (see [`Family::member`](tachometer_engine::Family::member)). If it rejoins, they start
+//! from zero.
+//!
+//! Log writes, applies and snapshot installations are shown as in progress in
+//! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics), whose alert fires if one hangs. A log that makes entries
+//! durable after `append` has returned needs an [`AppendTimer`] for that.
+//!
+//! # Cost
+//!
+//! Every entry and RPC is counted, and one in [`SAMPLE_EVERY`] is timed. An append takes a per-node
+//! lock and reads the clock twice. An append-entries stream allocates when it is opened, and takes
+//! a lock of its own for each request and response. A probe that is [`off`](Probe::off) costs one
+//! branch per hook.
+
+mod contents;
+mod log;
+mod network;
+mod node;
+mod releases;
+mod state_machine;
+mod stream;
+mod translate;
+
+pub use crate::openraft_common::{AppendTimer, Appending, Commit, Plain, SAMPLE_EVERY};
+pub use contents::Contents;
+pub use log::ProbedLog;
+pub use network::{ProbedLink, ProbedNetwork};
+pub use node::ProbedRaft;
+pub use state_machine::{ProbedSnapshotBuilder, ProbedStateMachine};
+
+use crate::openraft_common::{LogHooks, MachineHooks, ProbeState, recording};
+use openraft_0_10::storage::RaftStateMachine;
+use openraft_0_10::{Raft, RaftTypeConfig};
+use std::fmt;
+use std::sync::Arc;
+use tachometer_catalogue::raft::RaftMetrics;
+use tachometer_engine::{Error, Registry};
+
+/// The instrumentation hooks for one node. See the [module documentation](self).
+///
+/// Clones refer to the same probe. A probe can be reused after its node restarts.
+#[must_use = "the probe's metrics stop when its last clone is dropped"]
+pub struct Probe<C: RaftTypeConfig, K = Plain> {
+    shared: Option<Arc<ProbeState<C::NodeId, K>>>,
+}
+
+impl<C: RaftTypeConfig> Probe<C> {
+    /// Creates a probe for `node` and registers its series in `registry`.
+    ///
+    /// If there are several Raft groups, use a [scope](tachometer_engine::Registry::scope) with the
+    /// group as a constant label.
+    ///
+    /// Probes in the same scope record into the same series. If several follow one `Raft`, each committed entry is counted once.
+    ///
+    /// # Errors
+    /// See [`RaftMetrics::register`].
+    pub fn register(registry: &Registry, node: C::NodeId) -> Result<Self, Error> {
+        Self::with_contents(registry, node, Plain)
+    }
+}
+
+impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
+    /// Creates and registers a probe that uses `contents` to inspect entries.
+    ///
+    /// # Errors
+    /// See [`RaftMetrics::register`].
+    pub fn with_contents(registry: &Registry, node: C::NodeId, contents: K) -> Result<Self, Error> {
+        let shared = Arc::new(ProbeState::register(registry, node, contents, K::STAMPED)?);
+        Ok(Self { shared: Some(shared) })
+    }
+
+    /// Creates a probe that records nothing, for applications in which metrics are optional.
+    pub fn off() -> Self {
+        Self { shared: None }
+    }
+
+    /// Returns `true` if the probe is recording.
+    #[inline]
+    pub fn is_on(&self) -> bool {
+        recording(&self.shared).is_some()
+    }
+
+    /// Pauses or resumes the hooks for entries and RPCs, so that a running cluster can be measured
+    /// with and without them.
+    ///
+    /// While the probe is paused, gauges are not updated. Entries appended during that time are
+    /// missing from the log size.
+    pub fn pause(&self, is_paused: bool) {
+        if let Some(shared) = &self.shared {
+            shared.pause(is_paused);
+        }
+    }
+
+    /// Unregisters the probe's series, for example when its group moves to another node.
+    ///
+    /// The gauges are updated a last time, and the series end as described for
+    /// [`Registry::unregister`]. That includes the series of other probes in the same scope. The
+    /// probe's wrappers keep working, but what they record is no longer shown. Register a new probe
+    /// if the group returns.
+    pub fn unregister(&self) {
+        if let Some(shared) = &self.shared {
+            shared.unregister();
+        }
+    }
+
+    /// Returns the metric handles, so that the application can record what the hooks do not.
+    /// Returns `None` if the probe is off.
+    pub fn metrics(&self) -> Option<&RaftMetrics> {
+        Some(&self.shared.as_ref()?.metrics)
+    }
+
+    /// Wraps a network to record its RPCs.
+    pub fn network<N>(&self, network: N) -> ProbedNetwork<C, N, K> {
+        ProbedNetwork { network, shared: self.shared.clone() }
+    }
+
+    /// Wraps a log to record its appends, votes and purges.
+    pub fn log<L>(&self, log: L) -> ProbedLog<C, L, K> {
+        ProbedLog { log, hooks: LogHooks::new(self.shared.clone()) }
+    }
+
+    /// Returns a timer for a log that makes entries durable after `append` has returned. See
+    /// [`ProbedLog::times_itself`].
+    pub fn append_timer(&self) -> AppendTimer {
+        AppendTimer::new(self.shared.as_deref())
+    }
+
+    /// Wraps a state machine to record applied entries and Raft snapshots.
+    pub fn state_machine<M>(&self, machine: M) -> ProbedStateMachine<C, M, K> {
+        ProbedStateMachine { machine, hooks: MachineHooks::new(self.shared.clone()) }
+    }
+
+    /// Tracks the metrics of `raft` until it stops, and returns a wrapper to use in its place.
+    ///
+    /// The metrics are read just before each snapshot. With openraft's `single-threaded` feature,
+    /// only the calling thread can read them. Snapshots taken on that thread are current, and
+    /// snapshots taken on other threads contain gauges that a task updates every 100 ms.
+    ///
+    /// # Panics
+    /// With `single-threaded`, panics if the runtime of `C` cannot spawn a task.
+    pub fn follow<M: RaftStateMachine<C>>(
+        &self,
+        raft: Raft<C, ProbedStateMachine<C, M, K>>,
+    ) -> ProbedRaft<C, M, K> {
+        if let Some(shared) = &self.shared {
+            translate::follow(shared, &raft);
+        }
+        ProbedRaft { raft, shared: self.shared.clone() }
+    }
+}
+
+impl<C: RaftTypeConfig, K> Clone for Probe<C, K> {
+    fn clone(&self) -> Self {
+        Self { shared: self.shared.clone() }
+    }
+}
+
+impl<C: RaftTypeConfig, K> fmt::Debug for Probe<C, K> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let node = self.shared.as_ref().map(|shared| &shared.node);
+        f.debug_struct("Probe").field("node", &node).finish()
+    }
+}

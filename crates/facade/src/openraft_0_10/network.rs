@@ -1,0 +1,220 @@
+//! Wraps the network: records the result and duration of every call to a peer.
+
+use super::contents::Contents;
+use super::releases::{Response, StreamResponse};
+use super::stream::{AppendStream, Link};
+use super::translate::{self, index_of, reason};
+use crate::openraft_common::{Connection, ProbeState, SAMPLE_EVERY, debug_as};
+use futures_util::{Stream, StreamExt as _, stream};
+use openraft_0_10::base::{BoxFuture, BoxStream};
+use openraft_0_10::entry::RaftEntry as _;
+use openraft_0_10::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError};
+use openraft_0_10::network::{self, Backoff, RPCOption, RaftNetworkFactory};
+use openraft_0_10::raft::{
+    AppendEntriesRequest, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
+};
+use openraft_0_10::type_config::alias::SnapshotOf;
+use openraft_0_10::{OptionalSend, RaftTypeConfig};
+use std::io;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tachometer_catalogue::raft::{Rpc, RpcError};
+use tachometer_engine::Sampler;
+
+/// A network wrapper that records RPCs. Created by [`Probe::network`](super::Probe::network).
+pub struct ProbedNetwork<C: RaftTypeConfig, N, K> {
+    pub(super) network: N,
+    pub(super) shared: Option<Arc<ProbeState<C::NodeId, K>>>,
+}
+
+debug_as! { ProbedNetwork, network }
+
+impl<C: RaftTypeConfig, N, K> ProbedNetwork<C, N, K> {
+    fn wrap<T>(&self, transport: T, target: &C::NodeId) -> ProbedLink<C, T, K> {
+        let link = self.shared.as_ref().map(|shared| {
+            let sampler = Mutex::new(Sampler::one_in(SAMPLE_EVERY));
+            Arc::new(Link { connection: Connection::new(shared, target), sampler })
+        });
+        ProbedLink { transport, link }
+    }
+}
+
+impl<C, N, K> RaftNetworkFactory<C> for ProbedNetwork<C, N, K>
+where
+    C: RaftTypeConfig,
+    N: RaftNetworkFactory<C>,
+    K: Contents<C>,
+{
+    type Network = ProbedLink<C, N::Network, K>;
+
+    async fn new_client(&mut self, target: C::NodeId, node: &C::Node) -> Self::Network {
+        let transport = self.network.new_client(target.clone(), node).await;
+        self.wrap(transport, &target)
+    }
+
+    async fn new_heartbeat_client(&mut self, target: C::NodeId, node: &C::Node) -> Self::Network {
+        let transport = self.network.new_heartbeat_client(target.clone(), node).await;
+        self.wrap(transport, &target)
+    }
+
+    async fn new_snapshot_client(&mut self, target: C::NodeId, node: &C::Node) -> Self::Network {
+        let transport = self.network.new_snapshot_client(target.clone(), node).await;
+        self.wrap(transport, &target)
+    }
+}
+
+/// A connection to one peer that records its RPCs.
+///
+/// Each request that the transport reads from an append-entries stream counts as one RPC, even if
+/// the transport merges or splits requests. Pre-votes count as votes, and requests to transfer the
+/// leadership are not counted. An RPC that openraft drops after its deadline counts as timed out.
+pub struct ProbedLink<C: RaftTypeConfig, N, K> {
+    transport: N,
+    link: Option<Arc<Link<C::NodeId, K>>>,
+}
+
+debug_as! { ProbedLink, transport }
+
+type Responses<'s, C> = BoxStream<'s, Result<StreamResponse<C>, RPCError<C>>>;
+
+// The separate traits cannot be implemented here, because that would overlap with openraft's blanket implementations.
+impl<C, N, K> network::RaftNetworkV2<C> for ProbedLink<C, N, K>
+where
+    C: RaftTypeConfig,
+    N: network::NetBackoff<C>
+        + network::NetSnapshot<C>
+        + network::NetStreamAppend<C>
+        + network::NetTransferLeader<C>
+        + network::NetVote<C>,
+    K: Contents<C>,
+{
+    type SnapshotData = N::SnapshotData;
+
+    /// Sends a stream of one request. openraft itself only calls `stream_append`.
+    #[allow(clippy::useless_conversion, reason = "the types differ before 0.10.2")]
+    async fn append_entries(
+        &mut self,
+        request: AppendEntriesRequest<C>,
+        option: RPCOption,
+    ) -> Result<Response<C>, RPCError<C>> {
+        let mut responses = self.stream_append(stream::iter([request]), option).await?;
+        let ended = || NetworkError::new(&io::Error::from(io::ErrorKind::UnexpectedEof));
+        Ok(responses.next().await.ok_or_else(ended)??.into())
+    }
+
+    fn stream_append<'s, S>(
+        &'s mut self,
+        input: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Result<Responses<'s, C>, RPCError<C>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<C>> + OptionalSend + Unpin + 'static,
+    {
+        let Some(link) = &self.link else { return self.transport.stream_append(input, option) };
+        let stream = Arc::new(AppendStream::new(link.clone(), option.hard_ttl()));
+        // A task of the transport may keep the input after openraft has dropped the stream.
+        let sender = Arc::downgrade(&stream);
+        let input = input.map(move |request| {
+            if let Some(stream) = sender.upgrade().filter(|it| !it.connection().state.is_paused()) {
+                let contents = &stream.connection().state.contents;
+                let bytes = request.entries.iter().map(|entry| contents.bytes(entry)).sum();
+                let last = request.entries.last().map(|entry| entry.index());
+                stream.sent(last.or(index_of::<C>(&request.prev_log_id)), bytes);
+            }
+            request
+        });
+        let opening = self.transport.stream_append(input, option);
+        Box::pin(async move {
+            let responses = opening.await.inspect_err(|error| failed(&stream, error))?;
+            stream.opened();
+            let responses: Responses<'s, C> = Box::pin(responses.map(move |response| {
+                match &response {
+                    Ok(Ok(last)) => stream.acknowledged(index_of::<C>(last)),
+                    Ok(Err(_)) => stream.ended(Ok(())),
+                    Err(error) => failed(&stream, error),
+                }
+                response
+            }));
+            Ok(responses)
+        })
+    }
+
+    async fn vote(
+        &mut self,
+        request: VoteRequest<C>,
+        option: RPCOption,
+    ) -> Result<VoteResponse<C>, RPCError<C>> {
+        let (link, term) = (self.link.as_deref(), translate::vote::<C>(&request.vote).term);
+        let response =
+            record_vote(link, option.hard_ttl(), self.transport.vote(request, option)).await?;
+        if let Some(link) = link.filter(|_| response.vote_granted) {
+            link.connection.state.vote_granted(term);
+        }
+        Ok(response)
+    }
+
+    async fn pre_vote(
+        &mut self,
+        request: VoteRequest<C>,
+        option: RPCOption,
+    ) -> Result<VoteResponse<C>, RPCError<C>> {
+        let link =
+            self.link.as_deref().inspect(|link| link.connection.state.elections.pre_vote_sent());
+        record_vote(link, option.hard_ttl(), self.transport.pre_vote(request, option)).await
+    }
+
+    async fn full_snapshot(
+        &mut self,
+        vote: C::Vote,
+        snapshot: SnapshotOf<C, Self::SnapshotData>,
+        cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
+        option: RPCOption,
+    ) -> Result<SnapshotResponse<C>, StreamingError<C>> {
+        let transfer = self.link.as_ref().map(|link| link.connection.snapshot_transfer());
+        let sent = self.transport.full_snapshot(vote, snapshot, cancel, option).await;
+        if let Some(transfer) = transfer {
+            let contents = transfer.contents();
+            transfer.finish_snapshot(sent.as_ref().map(drop).map_err(|error| match error {
+                StreamingError::Closed(_) | StreamingError::StorageError(_) => None,
+                StreamingError::Timeout(_) => Some(RpcError::Timeout),
+                StreamingError::Unreachable(error) => Some(contents.unreachable(error)),
+                StreamingError::Network(_) => Some(RpcError::Network),
+            }));
+        }
+        sent
+    }
+
+    async fn transfer_leader(
+        &mut self,
+        request: TransferLeaderRequest<C>,
+        option: RPCOption,
+    ) -> Result<TransferLeaderResponse<C>, RPCError<C>> {
+        self.transport.transfer_leader(request, option).await
+    }
+
+    fn backoff(&self) -> Option<Backoff> {
+        self.transport.backoff()
+    }
+}
+
+fn failed<C: RaftTypeConfig, K: Contents<C>>(
+    stream: &AppendStream<C::NodeId, K>,
+    error: &RPCError<C>,
+) {
+    stream.ended(Err(reason(&stream.connection().state.contents, error)));
+}
+
+async fn record_vote<C: RaftTypeConfig, K: Contents<C>>(
+    link: Option<&Link<C::NodeId, K>>,
+    timeout: Duration,
+    rpc: impl Future<Output = Result<VoteResponse<C>, RPCError<C>>>,
+) -> Result<VoteResponse<C>, RPCError<C>> {
+    let call = link.map(|link| link.connection.call(Rpc::Vote, timeout, 1));
+    let response = rpc.await;
+    if let Some(call) = call {
+        let contents = call.contents();
+        call.finish(response.as_ref().map(drop).map_err(|error| reason(contents, error)));
+    }
+    response
+}

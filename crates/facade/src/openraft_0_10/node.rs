@@ -1,0 +1,145 @@
+//! Wraps `Raft`: records requests from peers and clients.
+
+use super::contents::Contents;
+#[allow(unused_imports, reason = "only used with openraft 0.10.2 and later")]
+use super::releases::IntoStreamResult as _;
+use super::releases::{Response, StreamResponse, rejection};
+use super::state_machine::ProbedStateMachine;
+use crate::openraft_common::{ProbeState, Write, recording};
+use futures_util::{Stream, StreamExt as _};
+use openraft_0_10::base::BoxStream;
+use openraft_0_10::errors::{ClientWriteError, Fatal, RaftError};
+use openraft_0_10::raft::{AppendEntriesRequest, ClientWriteResponse};
+use openraft_0_10::storage::RaftStateMachine;
+use openraft_0_10::type_config::alias::JoinErrorOf;
+use openraft_0_10::vote::{RaftLeaderId as _, RaftVote as _};
+use openraft_0_10::{OptionalSend, Raft, RaftTypeConfig};
+use std::fmt;
+use std::ops::Deref;
+use std::sync::Arc;
+use tachometer_catalogue::raft::SnapshotTrigger;
+
+/// A wrapper around `Raft` that counts incoming requests. Created by
+/// [`Probe::follow`](super::Probe::follow).
+///
+/// Use it in place of the `Raft`, whose other methods are available through `Deref`. `M` is the
+/// application's state machine.
+pub struct ProbedRaft<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C> = super::Plain> {
+    pub(super) raft: Raft<C, ProbedStateMachine<C, M, K>>,
+    pub(super) shared: Option<Arc<ProbeState<C::NodeId, K>>>,
+}
+
+impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M, K> {
+    /// Calls [`Raft::append_entries`], and counts the request and any rejection.
+    ///
+    /// # Errors
+    /// Returns the error of the wrapped call.
+    pub async fn append_entries(
+        &self,
+        request: AppendEntriesRequest<C>,
+    ) -> Result<Response<C>, RaftError<C>> {
+        let Some(shared) = recording(&self.shared) else {
+            return self.raft.append_entries(request).await;
+        };
+        shared.append_received(request.vote.leader_id().node_id());
+        let previous = request.prev_log_id.clone();
+        let response = self.raft.append_entries(request).await?;
+        count_rejection::<C, K>(shared, &response.clone().into_stream_result(previous, None));
+        Ok(response)
+    }
+
+    /// Calls [`Raft::stream_append`], and counts the requests and any rejection.
+    pub fn stream_append<S>(
+        &self,
+        requests: S,
+    ) -> BoxStream<'static, Result<StreamResponse<C>, Fatal<C>>>
+    where
+        S: Stream<Item = AppendEntriesRequest<C>> + OptionalSend + 'static,
+    {
+        let (receiver, responder) = (self.shared.clone(), self.shared.clone());
+        let requests = requests.inspect(move |request| {
+            if let Some(shared) = recording(&receiver) {
+                shared.append_received(request.vote.leader_id().node_id());
+            }
+        });
+        Box::pin(self.raft.stream_append(requests).inspect(move |response| {
+            if let (Some(shared), Ok(response)) = (recording(&responder), response) {
+                count_rejection::<C, K>(shared, response);
+            }
+        }))
+    }
+
+    /// Calls [`Raft::client_write`], and counts the proposed commands by outcome.
+    ///
+    /// If the future is dropped before it completes, as after a timeout, they count as errors, even
+    /// if the entry is committed later.
+    ///
+    /// # Errors
+    /// Returns the error of the wrapped call.
+    pub async fn client_write(
+        &self,
+        data: C::D,
+    ) -> Result<ClientWriteResponse<C>, RaftError<C, ClientWriteError<C>>> {
+        let Some(shared) = recording(&self.shared) else {
+            return self.raft.client_write(data).await;
+        };
+        let write = Write::start(&shared.metrics, shared.contents.proposed(&data));
+        self.raft.client_write(data).await.inspect(|_| write.succeeded())
+    }
+
+    /// Requests a Raft snapshot like `trigger().snapshot()`, and records `trigger` as its reason.
+    ///
+    /// Other snapshots are attributed to the log size. If no snapshot is needed now, `trigger`
+    /// applies to the next one.
+    ///
+    /// # Errors
+    /// Returns an error if the node has stopped.
+    pub async fn take_snapshot(&self, trigger: SnapshotTrigger) -> Result<(), Fatal<C>> {
+        if let Some(shared) = &self.shared {
+            shared.expect_snapshot(trigger);
+        }
+        self.raft.trigger().snapshot().await
+    }
+
+    /// Calls [`Raft::shutdown`]. When this returns, the gauges show that the node is not running.
+    ///
+    /// # Errors
+    /// Returns the error of the wrapped call.
+    pub async fn shutdown(&self) -> Result<(), JoinErrorOf<C>> {
+        let ended = self.raft.shutdown().await;
+        if let Some(shared) = &self.shared {
+            shared.stopped();
+        }
+        ended
+    }
+}
+
+fn count_rejection<C: RaftTypeConfig, K>(
+    shared: &ProbeState<C::NodeId, K>,
+    response: &StreamResponse<C>,
+) {
+    if let Some(rejection) = rejection::<C>(response) {
+        shared.metrics.append_entries_rejected.at(rejection).inc();
+    }
+}
+
+impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> Deref for ProbedRaft<C, M, K> {
+    type Target = Raft<C, ProbedStateMachine<C, M, K>>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.raft
+    }
+}
+
+impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> Clone for ProbedRaft<C, M, K> {
+    fn clone(&self) -> Self {
+        Self { raft: self.raft.clone(), shared: self.shared.clone() }
+    }
+}
+
+impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> fmt::Debug for ProbedRaft<C, M, K> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let node = self.shared.as_ref().map(|shared| &shared.node);
+        f.debug_struct("ProbedRaft").field("node", &node).finish_non_exhaustive()
+    }
+}

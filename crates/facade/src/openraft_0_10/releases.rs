@@ -1,0 +1,59 @@
+//! Bridges the one difference between 0.10.0-alpha.37 and 0.10.2 that affects this adapter: the response to an append-entries request.
+//!
+//! 0.10.2 has `AppendResult` for single requests and for streams. The pre-release has a different type for each. `cfg` cannot see the
+//! version of a dependency, so each block below imports everything from openraft: if that includes `AppendResult`, it shadows the
+//! pre-release's type of the same name.
+
+#![allow(dead_code, deprecated, unused_imports, reason = "each release uses a part")]
+
+use openraft_0_10::RaftTypeConfig;
+use openraft_0_10::raft::StreamAppendError;
+use tachometer_catalogue::raft::Rejection;
+
+/// The response to a single request.
+pub(super) type Response<C> = <C as single::Select>::AppendResult;
+
+/// A response in a stream.
+pub(super) type StreamResponse<C> = <C as streamed::Select>::AppendResult;
+
+macro_rules! select {
+    ($module:ident, $fallback:ident) => {
+        mod $module {
+            type AppendResult<C> = openraft_0_10::raft::$fallback<C>;
+
+            pub trait Select {
+                type AppendResult;
+            }
+
+            const _: () = {
+                use openraft_0_10::raft::*;
+
+                impl<C: openraft_0_10::RaftTypeConfig> Select for C {
+                    type AppendResult = AppendResult<C>;
+                }
+            };
+        }
+    };
+}
+
+select!(single, AppendEntriesResponse);
+select!(streamed, StreamAppendResult);
+
+/// Returns why a request was rejected, if it was.
+pub(super) fn rejection<C: RaftTypeConfig>(response: &StreamResponse<C>) -> Option<Rejection> {
+    #[allow(clippy::useless_conversion, reason = "it converts in 0.10.2")]
+    let error: StreamAppendError<C> = response.as_ref().err()?.clone().into();
+    Some(match error {
+        StreamAppendError::Conflict(_) => Rejection::LogInconsistency,
+        StreamAppendError::HigherVote(_) => Rejection::StaleTerm,
+    })
+}
+
+/// Converts the response to a single request. The pre-release's type has an inherent method of this name, which takes precedence.
+pub(super) trait IntoStreamResult<Id>: Sized {
+    fn into_stream_result(self, _previous: Option<Id>, _last: Option<Id>) -> Self {
+        self
+    }
+}
+
+impl<Id, E> IntoStreamResult<Id> for Result<Option<Id>, E> {}

@@ -1,0 +1,115 @@
+//! Wraps the state machine: records applied entries, snapshots and changes of the membership.
+
+use super::contents::Contents;
+use super::translate::{index_of, roles};
+use crate::openraft_common::{MachineHooks, SnapshotBuild, debug_as};
+use futures_util::{Stream, TryStreamExt as _};
+use openraft_0_10::entry::RaftEntry as _;
+use openraft_0_10::storage::{EntryResponder, RaftStateMachine};
+use openraft_0_10::type_config::alias::{LogIdOf, SnapshotMetaOf, SnapshotOf, StoredMembershipOf};
+use openraft_0_10::{OptionalSend, RaftSnapshotBuilder, RaftTypeConfig};
+use std::io;
+use tachometer_engine::Stamp;
+
+/// A state machine wrapper that records applied entries and Raft snapshots. Created by
+/// [`Probe::state_machine`](super::Probe::state_machine).
+pub struct ProbedStateMachine<C: RaftTypeConfig, M, K> {
+    pub(super) machine: M,
+    pub(super) hooks: MachineHooks<C::NodeId, K>,
+}
+
+impl<C: RaftTypeConfig, M, K> ProbedStateMachine<C, M, K> {
+    /// Returns the wrapped state machine, for use in `Raft::with_state_machine`.
+    pub fn get_mut(&mut self) -> &mut M {
+        &mut self.machine
+    }
+}
+
+debug_as! { ProbedStateMachine, machine }
+
+impl<C, M, K> RaftStateMachine<C> for ProbedStateMachine<C, M, K>
+where
+    C: RaftTypeConfig,
+    M: RaftStateMachine<C>,
+    K: Contents<C>,
+{
+    type SnapshotData = M::SnapshotData;
+    type SnapshotBuilder = ProbedSnapshotBuilder<C, M::SnapshotBuilder, K>;
+
+    async fn applied_state(&mut self) -> io::Result<(Option<LogIdOf<C>>, StoredMembershipOf<C>)> {
+        let (applied, membership) = self.machine.applied_state().await?;
+        self.hooks.state_read(index_of::<C>(&applied).unwrap_or(0), roles::<C>(&membership));
+        Ok((applied, membership))
+    }
+
+    async fn apply<S>(&mut self, entries: S) -> io::Result<()>
+    where
+        S: Stream<Item = io::Result<EntryResponder<C>>> + Unpin + OptionalSend,
+    {
+        let Some(mut apply) = self.hooks.apply() else {
+            return self.machine.apply(entries).await;
+        };
+        let record = |(entry, responder): EntryResponder<C>| {
+            apply.entry(|it| it.commands(&entry), |it, commit| it.proposed_at(&entry, commit));
+            if let Some(membership) = entry.get_membership() {
+                let stored = StoredMembershipOf::<C>::new(None, membership);
+                apply.membership(entry.index(), roles::<C>(&stored));
+            }
+            (entry, responder)
+        };
+        self.machine.apply(entries.map_ok(record)).await?;
+        apply.done();
+        Ok(())
+    }
+
+    async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<Self::SnapshotBuilder> {
+        let started = Stamp::now();
+        let builder = self.machine.try_create_snapshot_builder(force).await?;
+        Some(ProbedSnapshotBuilder { builder, build: self.hooks.build(started) })
+    }
+
+    async fn get_snapshot_builder(&mut self) -> Self::SnapshotBuilder {
+        let build = self.hooks.build(Stamp::now());
+        ProbedSnapshotBuilder { builder: self.machine.get_snapshot_builder().await, build }
+    }
+
+    async fn install_snapshot(
+        &mut self,
+        meta: &SnapshotMetaOf<C>,
+        snapshot: M::SnapshotData,
+    ) -> io::Result<()> {
+        let install = self.hooks.install();
+        let installed = self.machine.install_snapshot(meta, snapshot).await;
+        let (last, stored) = (index_of::<C>(&meta.last_log_id), &meta.last_membership);
+        let membership = (index_of::<C>(stored.log_id()), roles::<C>(stored));
+        self.hooks.installed(last.unwrap_or(0), membership, install, installed.is_ok());
+        installed
+    }
+
+    async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<C, M::SnapshotData>>> {
+        self.machine.get_current_snapshot().await
+    }
+}
+
+/// A snapshot builder that is timed from the moment it was requested from the state machine.
+pub struct ProbedSnapshotBuilder<C: RaftTypeConfig, B, K> {
+    builder: B,
+    build: SnapshotBuild<C::NodeId, K>,
+}
+
+debug_as! { ProbedSnapshotBuilder, builder }
+
+impl<C, B, K> RaftSnapshotBuilder<C> for ProbedSnapshotBuilder<C, B, K>
+where
+    C: RaftTypeConfig,
+    B: RaftSnapshotBuilder<C>,
+    K: Contents<C>,
+{
+    type SnapshotData = B::SnapshotData;
+
+    async fn build_snapshot(&mut self) -> io::Result<SnapshotOf<C, B::SnapshotData>> {
+        let snapshot = self.builder.build_snapshot().await?;
+        self.build.done(|contents| contents.snapshot_bytes(&snapshot.snapshot));
+        Ok(snapshot)
+    }
+}

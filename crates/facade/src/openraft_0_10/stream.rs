@@ -1,0 +1,166 @@
+//! Pairs the requests of an append-entries stream with its responses.
+//!
+//! Responses are in order, but a transport may merge or split requests. A response therefore answers the oldest open request, and
+//! further ones up to the entry that it acknowledges.
+
+use crate::consensus::locked;
+use crate::openraft_common::{Connection, Request};
+use std::collections::VecDeque;
+use std::num::NonZeroU32;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tachometer_catalogue::raft::{Rpc, RpcError};
+use tachometer_engine::Sampler;
+
+/// The state that the streams of one connection share.
+pub(super) struct Link<Id, K> {
+    pub connection: Connection<Id, K>,
+    pub sampler: Mutex<Sampler>,
+}
+
+/// The requests of one stream. The transport may read them on another task than the one that reads the responses.
+pub(super) struct AppendStream<Id, K> {
+    link: Arc<Link<Id, K>>,
+    timeout: Duration,
+    open: Mutex<Open>,
+}
+
+#[derive(Default)]
+struct Open {
+    /// The attempt to open the stream, which counts as a request if it fails before the transport has read one.
+    opening: Option<Request>,
+    /// The last entry of each request that is not fully acknowledged, and the request until its first response.
+    requests: VecDeque<(Option<u64>, Option<Request>)>,
+}
+
+impl<Id, K> AppendStream<Id, K> {
+    pub fn new(link: Arc<Link<Id, K>>, timeout: Duration) -> Self {
+        let opening = Some(Request::start(Rpc::AppendEntries, timeout, 0));
+        AppendStream { link, timeout, open: Mutex::new(Open { opening, ..Open::default() }) }
+    }
+
+    pub fn connection(&self) -> &Connection<Id, K> {
+        &self.link.connection
+    }
+
+    pub fn opened(&self) {
+        locked(&self.open).opening = None;
+    }
+
+    /// Called when the transport reads a request that ends with the entry `last`, and has `bytes` of entries.
+    pub fn sent(&self, last: Option<u64>, bytes: u64) {
+        let weight = locked(&self.link.sampler).draw().map_or(0, NonZeroU32::get);
+        let request = Request::start(Rpc::AppendEntries, self.timeout, weight);
+        self.connection().append_sent(bytes);
+        self.connection().peer().silence.requested(request.started);
+        let mut open = locked(&self.open);
+        open.opening = None;
+        open.requests.push_back((last, Some(request)));
+    }
+
+    /// Called with the last entry that a response acknowledges.
+    pub fn acknowledged(&self, index: Option<u64>) {
+        let mut open = locked(&self.open);
+        while let Some((last, request)) = open.requests.front_mut() {
+            let last = *last;
+            if let Some(request) = request.take() {
+                self.connection().finish(request, Ok(()));
+            }
+            if last <= index {
+                open.requests.pop_front();
+            }
+            if last >= index {
+                break;
+            }
+        }
+    }
+
+    /// Called with a rejection, which is a response like any other, or with an error of the transport. Both end the stream.
+    pub fn ended(&self, result: Result<(), RpcError>) {
+        let oldest = locked(&self.open).requests.iter_mut().find_map(|(_, it)| it.take());
+        let failure =
+            || result.is_err().then(|| Request::start(Rpc::AppendEntries, self.timeout, 0));
+        if let Some(request) = oldest.or_else(failure) {
+            self.connection().finish(request, result);
+        }
+        *locked(&self.open) = Open::default();
+    }
+}
+
+impl<Id, K> Drop for AppendStream<Id, K> {
+    fn drop(&mut self) {
+        let Open { opening, requests } = std::mem::take(&mut *locked(&self.open));
+        for request in requests.into_iter().filter_map(|(_, request)| request).chain(opening) {
+            self.connection().abandon(request);
+            self.connection().peer().silence.close_request();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::openraft_common::ProbeState;
+    use tachometer_engine::{ManualClock, Registry};
+
+    fn link() -> Arc<Link<u64, ()>> {
+        let state = Arc::new(ProbeState::register(&Registry::new(), 1, (), false).unwrap());
+        let sampler = Mutex::new(Sampler::one_in(NonZeroU32::MIN));
+        Arc::new(Link { connection: Connection::new(&state, &2), sampler })
+    }
+
+    /// Returns the number of requests that succeeded and that failed.
+    fn results(link: &Link<u64, ()>) -> [u64; 2] {
+        let counters = link.connection.peer().metrics.requests(Rpc::AppendEntries);
+        [counters.ok.value(), counters.error.value()]
+    }
+
+    #[test]
+    fn each_request_counts_once_when_the_transport_merges_or_splits_them() {
+        let link = link();
+        let stream = AppendStream::new(link.clone(), Duration::MAX);
+        [10, 20, 20, 30, 40, 50].into_iter().for_each(|last| stream.sent(Some(last), 1));
+        // The first request is split, the third has no entries, and the next two are merged.
+        for (index, succeeded) in [(5, 1), (10, 1), (20, 2), (20, 3), (40, 5)] {
+            stream.acknowledged(Some(index));
+            assert_eq!(results(&link), [succeeded, 0], "after {index}");
+        }
+        stream.ended(Err(RpcError::Network));
+        drop(stream);
+        assert_eq!(results(&link), [5, 1]);
+    }
+
+    #[test]
+    fn a_stream_that_cannot_be_opened_is_one_failure() {
+        let link = link();
+        AppendStream::new(link.clone(), Duration::ZERO).ended(Err(RpcError::Network));
+        assert_eq!(results(&link), [0, 1]);
+        drop(AppendStream::new(link.clone(), Duration::ZERO));
+        assert_eq!(results(&link), [0, 2], "it was dropped at its deadline");
+        AppendStream::new(link.clone(), Duration::ZERO).opened();
+        assert_eq!(results(&link), [0, 2]);
+    }
+
+    #[test]
+    fn a_follower_is_silent_while_a_request_hangs_without_a_timeout() {
+        test_support::own_process(|| {
+            let clock = ManualClock::at(Duration::ZERO);
+            clock.drive_timers(|| {
+                let link = link();
+                let stream = AppendStream::new(link.clone(), Duration::from_millis(50));
+                let silence_after = |seconds| {
+                    clock.advance(Duration::from_secs(seconds));
+                    link.connection.peer().silence.duration().as_secs()
+                };
+                assert_eq!(silence_after(100), 1, "an idle group does not wait");
+                stream.sent(Some(1), 0);
+                assert_eq!(silence_after(20), 20);
+                stream.ended(Err(RpcError::Network));
+                assert_eq!(silence_after(0), 20);
+                stream.sent(Some(1), 0);
+                stream.acknowledged(Some(1));
+                assert_eq!(silence_after(100), 1);
+            });
+        });
+    }
+}

@@ -1,0 +1,128 @@
+//! Translates the types of openraft 0.10 for the shared hooks.
+
+use super::contents::Contents;
+use crate::consensus::members::Roles;
+#[allow(unused_imports, reason = "only used with openraft's `single-threaded` feature")]
+use crate::openraft_common::ThreadBound as _;
+use crate::openraft_common::{Candidate, ProbeState, Status, Vote};
+use futures_util::FutureExt as _;
+use openraft_0_10::async_runtime::WatchReceiver as _;
+use openraft_0_10::errors::RPCError;
+use openraft_0_10::storage::RaftStateMachine;
+use openraft_0_10::type_config::alias::{LogIdOf, StoredMembershipOf};
+use openraft_0_10::vote::{RaftLeaderId as _, RaftTerm as _, RaftVote as _};
+use openraft_0_10::{
+    AsyncRuntime as _, Membership, OptionalSend, OptionalSync, Raft, RaftMetrics, RaftTypeConfig,
+    ServerState,
+};
+use std::any::Any;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer_catalogue::raft::{NodeState, RpcError};
+
+pub(super) fn index_of<C: RaftTypeConfig>(id: &Option<LogIdOf<C>>) -> Option<u64> {
+    id.as_ref().map(|id| id.index())
+}
+
+/// A term that does not fit into 64 bits becomes 0.
+pub(super) fn vote<C: RaftTypeConfig>(vote: &C::Vote) -> Vote<C::NodeId> {
+    let leader = vote.leader_id();
+    Vote {
+        term: leader.term().as_u64().unwrap_or(0),
+        candidate: Some(leader.node_id().clone()),
+        is_committed: vote.is_committed(),
+    }
+}
+
+/// Returns `None` if the application has its own type of membership.
+fn standard<C: RaftTypeConfig>(
+    stored: &StoredMembershipOf<C>,
+) -> Option<&Membership<C::NodeId, C::Node>> {
+    (stored.membership() as &dyn Any).downcast_ref()
+}
+
+pub(super) fn roles<C: RaftTypeConfig>(stored: &StoredMembershipOf<C>) -> Roles<C::NodeId> {
+    let members = standard::<C>(stored).into_iter().flat_map(Membership::nodes);
+    let members = members.map(|(id, _)| (id.clone(), false));
+    members.chain(stored.voter_ids().map(|id| (id, true))).collect()
+}
+
+pub(super) fn reason<C: RaftTypeConfig>(
+    contents: &impl Contents<C>,
+    error: &RPCError<C>,
+) -> RpcError {
+    match error {
+        RPCError::Timeout(_) => RpcError::Timeout,
+        RPCError::Unreachable(error) => contents.unreachable(error),
+        RPCError::Network(_) => RpcError::Network,
+        RPCError::RemoteError(_) => RpcError::Other,
+    }
+}
+
+/// Returns `None` if the node has stopped.
+fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>) -> Option<Status<C::NodeId>> {
+    let stored = &*metrics.membership_config;
+    let index = |id| index_of::<C>(id).unwrap_or(0);
+    let mut roles = roles::<C>(stored);
+    // This is the only source of the learners in an application's own type of membership.
+    for id in metrics.replication.iter().flat_map(|all| all.keys()).filter(|id| **id != metrics.id)
+    {
+        roles.entry(id.clone()).or_insert(false);
+    }
+    metrics.running_state.is_ok().then(|| Status {
+        state: match metrics.state {
+            ServerState::Leader => NodeState::Leader,
+            ServerState::Candidate => NodeState::Candidate,
+            ServerState::Follower => NodeState::Follower,
+            ServerState::Learner => NodeState::Learner,
+            ServerState::Shutdown => NodeState::None,
+        },
+        term: metrics.current_term.as_u64().unwrap_or(0),
+        leader: metrics.current_leader.clone(),
+        last_log_index: metrics.last_log_index.unwrap_or(0),
+        committed: index(&metrics.local_committed),
+        last_applied: index(&metrics.last_applied),
+        snapshot_index: index(&metrics.snapshot),
+        purged_index: index(&metrics.purged),
+        roles,
+        configs: match standard::<C>(stored) {
+            Some(membership) => membership.get_joint_config().clone(),
+            None => vec![stored.voter_ids().collect()],
+        },
+        replication: (metrics.replication.as_ref())
+            .map(|all| all.iter().map(|(id, last)| (id.clone(), index_of::<C>(last))).collect()),
+    })
+}
+
+trait Updater: Fn() -> bool + OptionalSend + OptionalSync {}
+
+impl<F: Fn() -> bool + OptionalSend + OptionalSync> Updater for F {}
+
+/// Follows `raft` until it stops, or until another node is followed.
+pub(super) fn follow<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>>(
+    state: &Arc<ProbeState<C::NodeId, K>>,
+    raft: &Raft<C, M>,
+) {
+    // Holding only the receiver lets the node end when the application drops it.
+    let metrics = raft.metrics();
+    let identity = std::ptr::from_ref(&*metrics.borrow_watched()).addr();
+    let read = move || {
+        // A receiver only reports that the node is gone once it has seen the last value.
+        let mut metrics = metrics.clone();
+        let _ = metrics.changed().now_or_never();
+        let is_gone = matches!(metrics.changed().now_or_never(), Some(Err(_)));
+        if is_gone { None } else { status::<C>(&metrics.borrow_watched()) }
+    };
+    let config = raft.config();
+    let [heartbeat, election] =
+        [config.heartbeat_interval, config.election_timeout_max].map(Duration::from_millis);
+    let updater: Arc<dyn Updater> = Arc::new(state.updater(heartbeat, election, identity, read));
+    match Candidate(&updater).for_any_thread() {
+        Some(update) => state.followed.start(update),
+        None => {
+            let task = state.followed.start_on_this_thread(updater, C::AsyncRuntime::sleep);
+            drop(C::AsyncRuntime::spawn(task));
+        }
+    }
+    state.metrics.running.set(1.0);
+}

@@ -1,0 +1,160 @@
+//! Records the result and the duration of requests to peers, and the result of writes.
+
+use super::NodeId;
+use super::state::ProbeState;
+use crate::consensus::member::{Member, Peer};
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer_catalogue::raft::{Direction, Outcome, RaftMetrics, Rpc, RpcError};
+use tachometer_engine::Stamp;
+
+/// The metrics of a connection to one peer. The peer's series exist for at least as long as it does.
+pub(crate) struct Connection<Id, K> {
+    pub state: Arc<ProbeState<Id, K>>,
+    member: Arc<Member>,
+}
+
+/// A request without a result.
+pub(crate) struct Request {
+    rpc: Rpc,
+    timeout: Duration,
+    pub started: Stamp,
+    /// The number of requests that its duration represents, or 0 if it is not timed.
+    weight: u32,
+}
+
+impl Request {
+    #[inline]
+    pub fn start(rpc: Rpc, timeout: Duration, weight: u32) -> Request {
+        Request { rpc, timeout, started: Stamp::now(), weight }
+    }
+}
+
+impl<Id: NodeId, K> Connection<Id, K> {
+    pub fn new(state: &Arc<ProbeState<Id, K>>, target: &Id) -> Self {
+        let member = state.members.with(&state.metrics, target, Arc::clone);
+        member.peer(&state.metrics, target);
+        Connection { state: state.clone(), member }
+    }
+}
+
+impl<Id, K> Connection<Id, K> {
+    #[inline]
+    pub fn peer(&self) -> &Peer {
+        self.member.peer.get().expect("`Connection::new` registers the peer")
+    }
+
+    /// Counts an append-entries request with `bytes` of entries.
+    pub fn append_sent(&self, bytes: u64) {
+        let metrics = &self.peer().metrics;
+        if bytes == 0 {
+            return metrics.append_entries_sent.inc();
+        }
+        let group = tachometer_engine::group();
+        group.add(&metrics.append_entries_sent, 1);
+        group.add(&metrics.append_entries_sent_bytes, bytes);
+    }
+
+    /// Starts a request that is awaited in place.
+    #[inline]
+    pub fn call(&self, rpc: Rpc, timeout: Duration, weight: u32) -> Call<'_, Id, K> {
+        Call { connection: self, request: Some(Request::start(rpc, timeout, weight)) }
+    }
+
+    /// Starts the transfer of a whole snapshot, whose timeouts are up to the transport.
+    pub fn snapshot_transfer(&self) -> Call<'_, Id, K> {
+        self.call(Rpc::InstallSnapshot, Duration::MAX, 1)
+    }
+
+    /// Records a result. Only a request with a response is timed.
+    pub fn finish(&self, request: Request, result: Result<(), RpcError>) {
+        let peer = self.peer();
+        let counters = peer.metrics.requests(request.rpc);
+        match result {
+            Ok(()) => {
+                counters.ok.inc();
+                peer.silence.answered_call(request.started);
+                if request.weight > 0 {
+                    let durations = self.state.metrics.rpc_duration.at(request.rpc);
+                    durations.record_n(request.started.elapsed_ns(), request.weight.into());
+                }
+            }
+            Err(error) => {
+                counters.failed(error);
+                peer.silence.call_failed();
+            }
+        }
+    }
+
+    /// Called when openraft drops a request, which is how it enforces a timeout. One that is dropped earlier is not counted.
+    pub fn abandon(&self, request: Request) {
+        if Duration::from_nanos(request.started.elapsed_ns()) >= request.timeout {
+            self.finish(request, Err(RpcError::Timeout));
+        }
+    }
+}
+
+/// A request that is [abandoned](Connection::abandon) if it is dropped without a result.
+pub(crate) struct Call<'a, Id, K> {
+    connection: &'a Connection<Id, K>,
+    request: Option<Request>,
+}
+
+impl<'a, Id, K> Call<'a, Id, K> {
+    pub fn contents(&self) -> &'a K {
+        &self.connection.state.contents
+    }
+
+    #[inline]
+    pub fn finish(mut self, result: Result<(), RpcError>) {
+        if let Some(request) = self.request.take() {
+            self.connection.finish(request, result);
+        }
+    }
+
+    /// Records the end of a snapshot transfer. An error without a reason was caused by this node, and does not count against the peer.
+    pub fn finish_snapshot(self, result: Result<(), Option<RpcError>>) {
+        let outcome = if result.is_ok() { Outcome::Ok } else { Outcome::Error };
+        self.connection.state.metrics.snapshot_transfers.at((Direction::Send, outcome)).inc();
+        match result {
+            Ok(()) => self.finish(Ok(())),
+            Err(Some(reason)) => self.finish(Err(reason)),
+            Err(None) => {}
+        }
+    }
+}
+
+impl<Id, K> Drop for Call<'_, Id, K> {
+    #[inline]
+    fn drop(&mut self) {
+        if let Some(request) = self.request.take() {
+            self.connection.abandon(request);
+        }
+    }
+}
+
+/// A client's write in progress. It is counted when it is dropped, so that a cancelled write counts as an error.
+pub(crate) struct Write<'a> {
+    metrics: &'a RaftMetrics,
+    commands: u64,
+    outcome: Outcome,
+}
+
+impl<'a> Write<'a> {
+    #[inline]
+    pub fn start(metrics: &'a RaftMetrics, commands: u64) -> Self {
+        Write { metrics, commands, outcome: Outcome::Error }
+    }
+
+    #[inline]
+    pub fn succeeded(mut self) {
+        self.outcome = Outcome::Ok;
+    }
+}
+
+impl Drop for Write<'_> {
+    #[inline]
+    fn drop(&mut self) {
+        self.metrics.proposals.at(self.outcome).add(self.commands);
+    }
+}

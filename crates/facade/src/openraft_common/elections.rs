@@ -1,0 +1,160 @@
+//! Derives elections and the current leader from the votes that a node saves.
+//!
+//! openraft's metrics channel coalesces changes, so a campaign can go unnoticed there. But every vote is saved before it takes effect:
+//! the node's own uncommitted vote starts a campaign, its own committed vote wins it, and any other vote loses it. That is exact.
+
+use super::NodeId;
+use super::state::{ProbeState, number};
+use crate::consensus::locked;
+use crate::consensus::member::Peer;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
+use tachometer_catalogue::raft::ElectionResult;
+use tachometer_engine::Stamp;
+
+const NO_PRE_VOTE: u64 = u64::MAX;
+
+/// A vote in either version of openraft.
+#[derive(PartialEq)]
+pub(crate) struct Vote<Id> {
+    pub term: u64,
+    pub candidate: Option<Id>,
+    /// Whether a quorum has granted it, which makes the candidate the leader.
+    pub is_committed: bool,
+}
+
+pub(crate) struct Elections<Id> {
+    is_leader: AtomicBool,
+    /// The bits of the stamp of the last pre-vote since the node heard from a leader, or [`NO_PRE_VOTE`].
+    pre_voted_at: AtomicU64,
+    progress: Mutex<Progress<Id>>,
+}
+
+struct Progress<Id> {
+    leader: Option<Vote<Id>>,
+    campaign: Option<Campaign>,
+}
+
+struct Campaign {
+    term: u64,
+    votes: u64,
+    started: Stamp,
+}
+
+impl<Id> Default for Elections<Id> {
+    fn default() -> Self {
+        let progress = Mutex::new(Progress { leader: None, campaign: None });
+        Self {
+            is_leader: AtomicBool::new(false),
+            pre_voted_at: AtomicU64::new(NO_PRE_VOTE),
+            progress,
+        }
+    }
+}
+
+impl<Id> Elections<Id> {
+    /// Whether this node leads, as far as it knows.
+    #[inline]
+    pub fn is_leader(&self) -> bool {
+        // Relaxed: it only decides what is recorded, and publishes nothing.
+        self.is_leader.load(Ordering::Relaxed)
+    }
+
+    /// Called when the node asks for a pre-vote. It has then given up on its leader, although it saves no vote and still reports that leader.
+    pub fn pre_vote_sent(&self) {
+        // Relaxed: see `is_leader`.
+        self.pre_voted_at.store(Stamp::now().to_bits(), Ordering::Relaxed);
+    }
+
+    /// Called when the node hears from a leader, votes or stops.
+    #[inline]
+    pub fn end_pre_vote(&self) {
+        // Relaxed: see `is_leader`.
+        if self.pre_voted_at.load(Ordering::Relaxed) != NO_PRE_VOTE {
+            self.pre_voted_at.store(NO_PRE_VOTE, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns `true` if a pre-vote is in progress that began less than `limit` ago.
+    pub fn is_pre_voting(&self, limit: Duration) -> bool {
+        // Relaxed: see `is_leader`.
+        let bits = self.pre_voted_at.load(Ordering::Relaxed);
+        bits != NO_PRE_VOTE && Duration::from_nanos(Stamp::from_bits(bits).elapsed_ns()) < limit
+    }
+
+    /// Called when the node stops: it no longer leads, and its campaign is void.
+    pub fn stopped(&self) {
+        // Relaxed: see `is_leader`.
+        self.is_leader.store(false, Ordering::Relaxed);
+        self.end_pre_vote();
+        locked(&self.progress).campaign = None;
+    }
+}
+
+impl<Id: NodeId, K> ProbeState<Id, K> {
+    /// Called with the vote that was saved before a start: a former leader may lead again without a new vote.
+    pub fn vote_restored(&self, vote: Vote<Id>) {
+        let mut progress = locked(&self.elections.progress);
+        progress.campaign = None;
+        if vote.is_committed {
+            self.leader_known(&mut progress, vote);
+        }
+    }
+
+    /// Called when a vote is durable.
+    pub fn vote_saved(&self, vote: Vote<Id>) {
+        self.elections.end_pre_vote();
+        let mut progress = locked(&self.elections.progress);
+        let (is_mine, term) = (self.is_mine(&vote), vote.term);
+        if let Some(campaign) = progress.campaign.take() {
+            let is_won = is_mine && vote.is_committed && campaign.term == term;
+            let result = if is_won { ElectionResult::Won } else { ElectionResult::Lost };
+            let took = campaign.started.elapsed_ns();
+            let group = tachometer_engine::group();
+            group.add(self.metrics.elections.at(result), 1);
+            group.record(&self.metrics.election_duration, took);
+        }
+        if vote.is_committed {
+            if progress.leader.as_ref() != Some(&vote) {
+                self.metrics.leader_changes.inc();
+            }
+            return self.leader_known(&mut progress, vote);
+        }
+        // Relaxed: see `Elections::is_leader`.
+        self.elections.is_leader.store(false, Ordering::Relaxed);
+        if is_mine {
+            progress.campaign = Some(Campaign { term, votes: 1, started: Stamp::now() });
+            self.metrics.votes_received.set(1.0);
+        }
+    }
+
+    /// Called when a peer votes for this node in `term`.
+    pub fn vote_granted(&self, term: u64) {
+        let mut progress = locked(&self.elections.progress);
+        if let Some(campaign) = progress.campaign.as_mut().filter(|campaign| campaign.term == term)
+        {
+            campaign.votes += 1;
+            self.metrics.votes_received.set(campaign.votes as f64);
+        }
+    }
+
+    fn is_mine(&self, vote: &Vote<Id>) -> bool {
+        vote.candidate.as_ref() == Some(&self.node)
+    }
+
+    fn leader_known(&self, progress: &mut Progress<Id>, vote: Vote<Id>) {
+        // Relaxed: see `Elections::is_leader`.
+        self.elections.is_leader.store(self.is_mine(&vote), Ordering::Relaxed);
+        if self.is_mine(&vote) {
+            self.members.all().iter().filter_map(|(_, it)| it.peer.get()).for_each(Peer::lead);
+        }
+        if progress.leader.as_ref() != Some(&vote) {
+            self.metrics.current_term.set(vote.term as f64);
+            if let Some(id) = &vote.candidate {
+                self.metrics.current_leader.set(number(id));
+            }
+            progress.leader = Some(vote);
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! The logic that the adapters for openraft 0.9 and 0.10 share. Nothing here names a type of openraft: each adapter translates its version's calls.
+
+#![cfg_attr(
+    not(all(feature = "openraft-base", feature = "openraft-0-10")),
+    allow(dead_code, unused_imports, reason = "each adapter uses a part")
+)]
+
+mod calls;
+mod contents;
+mod elections;
+mod follow;
+mod hooks;
+mod state;
+mod watch;
+
+pub use contents::{Commit, Plain};
+pub use hooks::{AppendTimer, Appending};
+
+pub(crate) use calls::{Call, Connection, Request, Write};
+pub(crate) use elections::Vote;
+pub(crate) use follow::Status;
+pub(crate) use hooks::{Append, Apply, LogHooks, MachineHooks, SnapshotBuild};
+pub(crate) use state::{ProbeState, recording};
+pub(crate) use watch::{Candidate, ThreadBound};
+
+use std::fmt::Display;
+use std::num::NonZeroU32;
+
+/// The sampling interval for timing appends, state machine applies and append-entries RPCs.
+///
+/// One in this many operations is timed, and the measurement is recorded with this weight.
+pub const SAMPLE_EVERY: NonZeroU32 = NonZeroU32::new(32).unwrap();
+
+/// The bounds that both versions place on the ID of a node.
+pub(crate) trait NodeId: Clone + Ord + Display {}
+
+impl<Id: Clone + Ord + Display> NodeId for Id {}
+
+/// Implements `Debug` for a wrapper by what it wraps. `RaftTypeConfig` must be in scope.
+macro_rules! debug_as {
+    ($wrapper:ident, $inner:ident) => {
+        impl<C: RaftTypeConfig, T: std::fmt::Debug, K> std::fmt::Debug for $wrapper<C, T, K> {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                let mut debug = f.debug_struct(stringify!($wrapper));
+                debug.field(stringify!($inner), &self.$inner).finish_non_exhaustive()
+            }
+        }
+    };
+}
+
+pub(crate) use debug_as;

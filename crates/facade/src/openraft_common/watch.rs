@@ -1,0 +1,134 @@
+//! Decides on which thread a node's metrics are read.
+//!
+//! Normally the thread that takes a snapshot reads them just before it. In a single-threaded build of openraft, node IDs need
+//! not be `Send` or `Sync`, so only the node's own thread may read them: before each snapshot made on that thread, and from a task
+//! every [`POLL_INTERVAL`] for snapshots made elsewhere.
+//!
+//! A dependency's features are not visible to `cfg`, but they are to the type system. Each adapter passes its updater as a trait object
+//! with openraft's `OptionalSend + OptionalSync`, which is `Send + Sync` exactly when openraft requires that of IDs.
+
+use crate::consensus::locked;
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+/// How often a single-threaded node updates its gauges.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Updates the gauges of a node from any thread, and returns `false` once the node has stopped.
+type Update = Box<dyn Fn() -> bool + Send + Sync>;
+
+/// The node that a probe follows. Locked while gauges are set.
+#[derive(Default)]
+pub(crate) struct Followed(Mutex<Option<Update>>);
+
+impl Followed {
+    /// Called before each snapshot.
+    pub fn update(&self) {
+        let mut update = locked(&self.0);
+        if update.as_ref().is_some_and(|update| !update()) {
+            *update = None;
+        }
+    }
+
+    /// Follows a node in place of any earlier one.
+    pub fn start(&self, update: Update) {
+        *locked(&self.0) = Some(update);
+    }
+
+    /// Stops following, and calls `last` while no update can run.
+    pub fn stop(&self, last: impl FnOnce()) {
+        let mut update = locked(&self.0);
+        *update = None;
+        last();
+    }
+
+    /// Like [`Followed::start`] for an updater that must stay on this thread. Returns a task that the caller must spawn there.
+    pub fn start_on_this_thread<W: Fn() -> bool + ?Sized + 'static, S: Future>(
+        self: &Arc<Self>,
+        updater: Arc<W>,
+        sleep: fn(Duration) -> S,
+    ) -> impl Future<Output = ()> + use<W, S> {
+        let token = Arc::new(());
+        let (is_followed, weak) = (Arc::downgrade(&token), Arc::downgrade(&updater));
+        LOCAL.with_borrow_mut(|local| {
+            local.retain(|(token, _)| token.strong_count() > 0);
+            let update = move || weak.upgrade().is_none_or(|update| update());
+            local.push((is_followed.clone(), Rc::new(update)));
+        });
+        self.start(Box::new(move || find_local(&token).is_none_or(|update| update())));
+        let followed = self.clone();
+        async move {
+            let _owned = updater;
+            while is_followed.strong_count() > 0 {
+                followed.update();
+                sleep(POLL_INTERVAL).await;
+            }
+        }
+    }
+}
+
+/// An updater that must stay on its thread.
+type LocalUpdate = Rc<dyn Fn() -> bool>;
+
+thread_local! {
+    /// The updaters of this thread, each with the token that identifies it.
+    static LOCAL: RefCell<Vec<(Weak<()>, LocalUpdate)>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Returns the updater of `token`, if it belongs to the calling thread.
+fn find_local(token: &Arc<()>) -> Option<LocalUpdate> {
+    let is_wanted = |entry: &&(Weak<()>, _)| entry.0.as_ptr() == Arc::as_ptr(token);
+    LOCAL.try_with(|local| Some(local.borrow().iter().find(is_wanted)?.1.clone())).ok()?
+}
+
+/// Selects `for_any_thread` at compile time: the inherent method if its bounds hold, else that of [`ThreadBound`].
+#[allow(dead_code, reason = "unused in a single-threaded build of openraft")]
+pub(crate) struct Candidate<'a, W: ?Sized>(pub &'a Arc<W>);
+
+impl<W: Fn() -> bool + Send + Sync + ?Sized + 'static> Candidate<'_, W> {
+    #[allow(dead_code, reason = "unused in a single-threaded build of openraft")]
+    pub fn for_any_thread(&self) -> Option<Update> {
+        let update = self.0.clone();
+        Some(Box::new(move || update()))
+    }
+}
+
+#[allow(dead_code, reason = "only used in a single-threaded build of openraft")]
+pub(crate) trait ThreadBound {
+    fn for_any_thread(&self) -> Option<Update> {
+        None
+    }
+}
+
+impl<W: ?Sized> ThreadBound for Candidate<'_, W> {}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::thread;
+
+    /// The path that a single-threaded build takes.
+    #[tokio::test]
+    async fn a_local_watch_runs_only_on_its_thread_and_ends_when_stopped() {
+        let (followed, threads) = (Arc::new(Followed::default()), Arc::new(Mutex::new(Vec::new())));
+        let seen = threads.clone();
+        let updater = Arc::new(move || {
+            locked(&seen).push(thread::current().id());
+            true
+        });
+        tokio::spawn(followed.start_on_this_thread(updater, tokio::time::sleep));
+        thread::scope(|scope| drop(scope.spawn(|| followed.update())));
+        followed.update();
+        assert_eq!(*locked(&threads), [thread::current().id()]);
+        // The task updates it too.
+        while locked(&threads).len() < 2 {
+            tokio::task::yield_now().await;
+        }
+        followed.stop(|| ());
+        while Arc::strong_count(&threads) > 1 {
+            tokio::task::yield_now().await;
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! Instruments three `openraft` 0.10 nodes:
+//! `cargo run --example openraft_0_10 --features openraft-0-10`.
+//!
+//! `store` and `network` contain what any openraft application has. All of the instrumentation is
+//! in `start_node`, which registers a probe, wraps the node's parts and follows the node.
+
+mod network;
+mod store;
+
+use network::{Network, Node};
+use openraft::async_runtime::WatchReceiver as _;
+use openraft::{Config, Raft, SnapshotPolicy};
+// This package depends on two versions of openraft. An application needs no such alias.
+use openraft_0_10 as openraft;
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::sync::Arc;
+use std::time::Duration;
+use store::{Log, Machine, Types};
+use tachometer::catalogue::raft::SnapshotTrigger;
+use tachometer::facade::openraft_0_10::Probe;
+use tachometer::{Engine, Registry, TextEncoder};
+
+async fn start_node(id: u64, registry: &Registry, nodes: &Network) -> Result<Node, Box<dyn Error>> {
+    let config =
+        Config { snapshot_policy: SnapshotPolicy::LogsSinceLast(500), ..Config::default() };
+    let config = Arc::new(config.validate()?);
+    let (network, log, machine) = (nodes.clone(), Log::default(), Machine::default());
+
+    // This process has three nodes, so each gets a label. A process with one node needs none.
+    let registry = registry.scope([("group", "sums/0"), ("replica", &id.to_string())])?;
+    // openraft: elections, lag, commits, RPCs and snapshots
+    let probe = Probe::<Types>::register(&registry, id)?;
+    let (network, log) = (probe.network(network), probe.log(log));
+    let raft = Raft::new(id, config, network, log, probe.state_machine(machine)).await?;
+    let raft = probe.follow(raft);
+
+    nodes.nodes().insert(id, raft.clone());
+    Ok(raft)
+}
+
+#[tokio::main]
+async fn main() -> Result<(), Box<dyn Error>> {
+    let (registry, network) = (Registry::new(), Network::default());
+    let engine = Engine::builder().registry(&registry).start()?;
+    let mut nodes = Vec::new();
+    for id in 1..=3 {
+        nodes.push(start_node(id, &registry, &network).await?);
+    }
+    nodes[0].initialize(BTreeMap::from([(1, ()), (2, ()), (3, ())])).await?;
+    let leads = |metrics: &openraft::RaftMetrics<Types>| metrics.current_leader.is_some();
+    let limit = Some(Duration::from_secs(30));
+    let leader = nodes[0].wait(limit).metrics(leads, "a leader").await?.current_leader;
+    let leader = nodes.iter().find(|node| Some(node.metrics().borrow_watched().id) == leader);
+    let leader = leader.ok_or("the leader is not one of the nodes")?;
+    for number in 0..1_000 {
+        leader.client_write(number).await?;
+    }
+    leader.take_snapshot(SnapshotTrigger::Manual).await?;
+    leader.wait(limit).metrics(|it| it.snapshot.is_some(), "a snapshot").await?;
+
+    let mut text = Vec::new();
+    TextEncoder::new().encode(&engine.refresh(), &mut text);
+    for line in String::from_utf8_lossy(&text).lines() {
+        if !line.starts_with('#') && !line.contains("_bucket{") && !line.starts_with("tachometer_")
+        {
+            println!("{line}");
+        }
+    }
+    for node in &nodes {
+        node.shutdown().await?;
+    }
+    Ok(())
+}
