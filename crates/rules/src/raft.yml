@@ -80,7 +80,7 @@ groups:
       description: '{{ $value | printf "%.0f" }} leader changes in the last 5 minutes.'
       summary: 'The Raft leader changes often'
   - alert: RaftCommitLatencyHigh
-    expr: 'raft:commit_latency_seconds:p99 > 0.25'
+    expr: '(histogram_quantile(0.99, rate(raft_commit_latency_seconds[15s])) or histogram_quantile(0.99, rate(raft_commit_latency_seconds_bucket[15s])) or raft:commit_latency_seconds:p99) > 0.25'
     for: 30s
     labels:
       component: consensus

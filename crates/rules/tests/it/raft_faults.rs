@@ -79,7 +79,7 @@ fn each_fault_fires_its_alert_and_no_other() {
         ),
         // No change within 15 s, then 10 s more.
         ("RaftCommitsStalled", "group=stalled", begin + 24..=begin + 26, end..=end + 1),
-        ("RaftCommitLatencyHigh", "group=latency", begin + 30..=begin + 33, end + 57..=end + 61),
+        ("RaftCommitLatencyHigh", "group=latency", begin + 30..=begin + 33, end + 12..=end + 16),
         // One in twenty of a minute: 11 s; then 15 s more. It ends when none fails any more.
         ("RaftRpcErrors", "group=errors,peer=2", begin + 23..=begin + 30, end + 2..=end + 4),
     ];
