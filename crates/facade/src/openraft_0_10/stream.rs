@@ -103,8 +103,8 @@ mod tests {
     use crate::openraft_common::ProbeState;
     use tachometer_engine::{ManualClock, Registry};
 
-    fn link() -> Arc<Link<u64, ()>> {
-        let state = Arc::new(ProbeState::register(&Registry::new(), 1, (), false).unwrap());
+    fn link(registry: &Registry) -> Arc<Link<u64, ()>> {
+        let state = Arc::new(ProbeState::register(registry, 1, (), false).unwrap());
         let sampler = Mutex::new(Sampler::one_in(NonZeroU32::MIN));
         Arc::new(Link { connection: Connection::new(&state, &2), sampler })
     }
@@ -117,7 +117,8 @@ mod tests {
 
     #[test]
     fn each_request_counts_once_when_the_transport_merges_or_splits_them() {
-        let link = link();
+        let registry = Registry::new();
+        let link = link(&registry);
         let stream = AppendStream::new(link.clone(), Duration::MAX);
         [10, 20, 20, 30, 40, 50].into_iter().for_each(|last| stream.sent(Some(last), 1));
         // The first request is split, the third has no entries, and the next two are merged.
@@ -132,7 +133,8 @@ mod tests {
 
     #[test]
     fn a_stream_that_cannot_be_opened_is_one_failure() {
-        let link = link();
+        let registry = Registry::new();
+        let link = link(&registry);
         AppendStream::new(link.clone(), Duration::ZERO).ended(Err(RpcError::Network));
         assert_eq!(results(&link), [0, 1]);
         drop(AppendStream::new(link.clone(), Duration::ZERO));
@@ -146,7 +148,8 @@ mod tests {
         test_support::own_process(|| {
             let clock = ManualClock::at(Duration::ZERO);
             clock.drive_timers(|| {
-                let link = link();
+                let registry = Registry::new();
+                let link = link(&registry);
                 let stream = AppendStream::new(link.clone(), Duration::from_millis(50));
                 let silence_after = |seconds| {
                     clock.advance(Duration::from_secs(seconds));

@@ -236,7 +236,8 @@ impl<C: Cluster> Run<C> {
             }
             FollowerIsolated => {
                 self.afflict(follower, Trouble::Isolated);
-                let leaderless = expect(&["RaftNoLeader"], "replica", follower, 10);
+                // After losing an election to a longer log, openraft waits up to 5.4 s before it campaigns. The alert needs 5 s more.
+                let leaderless = expect(&["RaftNoLeader"], "replica", follower, 11);
                 self.fault(Some(follower), vec![silent(follower, 10), leaderless]);
             }
             LeaderIsolated => {
