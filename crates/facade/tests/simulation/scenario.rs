@@ -48,6 +48,8 @@ pub enum Episode {
     SlowFollower,
     OccasionalLoss,
     ShortOutage,
+    /// The disks of all nodes hang for a second, which delays a few writes.
+    DiskPause,
     Idle,
     RestartFollower,
     RestartLeader,
@@ -190,6 +192,10 @@ impl<C: Cluster> Run<C> {
             SlowFollower => self.endure(follower, Trouble::SlowLink, 20),
             OccasionalLoss => self.endure(any, Trouble::Lossy(5), 20),
             ShortOutage => self.endure(follower, Trouble::Isolated, 1),
+            DiskPause => {
+                members.keys().for_each(|id| self.afflict(*id, Trouble::HungDisk));
+                self.seconds(1);
+            }
             Idle => {
                 self.set_load(Load::None);
                 self.seconds(2);
@@ -230,7 +236,8 @@ impl<C: Cluster> Run<C> {
             }
             FollowerIsolated => {
                 self.afflict(follower, Trouble::Isolated);
-                let leaderless = expect(&["RaftNoLeader"], "replica", follower, 10);
+                // After losing an election to a longer log, openraft waits up to 5.4 s before it campaigns. The alert needs 5 s more.
+                let leaderless = expect(&["RaftNoLeader"], "replica", follower, 11);
                 self.fault(Some(follower), vec![silent(follower, 10), leaderless]);
             }
             LeaderIsolated => {
@@ -421,8 +428,6 @@ impl<C: Cluster> Run<C> {
         for (name, labels) in self.monitor.alerts(Firing) {
             let is_true = match name {
                 "RaftLeaderFlapping" => changes_within(330) > 3,
-                // One write that waited for an election can be the 99th percentile of the next minute.
-                "RaftCommitLatencyHigh" => self.is_faulty || changes_within(62) > 0,
                 _ => self.is_faulty,
             };
             if !is_true {
