@@ -7,8 +7,8 @@
 //! - `dashboard GROUPS SECONDS`: the CPU time of monitoring for one more minute, while Chromium
 //!   shows the dashboard.
 //! - `scrape GROUPS`: the size of `/metrics`, with and without `sum_over`.
-//! - `open GROUPS SECONDS`: the CPU time to open a history directory and replay the rules, as
-//!   `tacho open` does.
+//! - `open GROUPS SECONDS`: the CPU time to open a history directory and read its alerts, as
+//!   `tacho open` does, and then to replay the rules, as `tacho open --rules` does.
 //!
 //! Each measurement runs in a fresh process. The clock is manual, so snapshots, the history and the
 //! rules all run inside `Engine::refresh`, and the CPU time of that call is what the monitoring
@@ -23,7 +23,7 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer::catalogue::raft::{NodeState, Outcome, PeerMetrics, RaftMetrics, Rpc};
-use tachometer::query::Settings;
+use tachometer::query::{Answer, Query, Settings};
 use tachometer::rules::{AlertState, RuleFile, RuleManager};
 use tachometer::{Engine, Health, History, Listener, ManualClock, Registry};
 use test_support::loopback::wait_until;
@@ -294,6 +294,20 @@ fn open(groups: usize, directory: &Path) -> Result {
     let history = History::builder().directory(directory).max_bytes(1 << 30).open()?;
     let opened = cpu_time();
     let (from, to) = history.kept().ok_or("the history is empty")?;
+    let firing =
+        Query::parse(r#"ALERTS{alertstate="firing"} and ignoring (alertstate) ALERTS_FOR_STATE"#)?;
+    let stored = firing.instant(&history, to.as_millis() as i64, &Settings::default())?;
+    let expected = groups.div_ceil(LEADERLESS_EVERY);
+    if !matches!(&stored, Answer::Vector(alerts) if alerts.len() == expected) {
+        return Err(format!("expected {expected} stored alerts, found {stored:?}").into());
+    }
+    let read = cpu_time();
+    println!(
+        "  CPU time: {:.2} s to open {} series, {:.3} s to read the stored alerts",
+        (opened - began).as_secs_f64(),
+        history.series(),
+        (read - opened).as_secs_f64()
+    );
     let clock = ManualClock::at(from);
     let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start()?;
     let manager = RuleManager::builder().file(shipped_rules()?);
@@ -302,11 +316,6 @@ fn open(groups: usize, directory: &Path) -> Result {
         clock.advance((to - engine.snapshot().unix_time()).min(Duration::from_secs(5)));
     }
     check(&manager, groups)?;
-    println!(
-        "  CPU time: {:.2} s to open {} series, {:.2} s to replay the rules",
-        (opened - began).as_secs_f64(),
-        history.series(),
-        (cpu_time() - opened).as_secs_f64()
-    );
+    println!("  CPU time to replay the rules: {:.2} s", (cpu_time() - read).as_secs_f64());
     Ok(())
 }

@@ -11,6 +11,8 @@ mod joined;
 pub(crate) mod known;
 pub(crate) mod recorded;
 pub(crate) mod scrapes;
+mod selection;
+mod sliding;
 pub(crate) mod windows;
 mod zeros;
 
@@ -22,7 +24,7 @@ use crate::total::Total;
 use joined::Joined;
 use scrapes::{Scrapes, times_of};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, MutexGuard, OnceLock};
 use tachometer_engine::columns::Gain;
 use tachometer_engine::{Definition, Kind};
 use tachometer_query::current::{counts_from_zero, take};
@@ -31,6 +33,9 @@ use tachometer_query::{
     STALE, Sample, Series, Source,
 };
 use windows::Windows;
+
+/// Histograms of one series beyond this size are only kept once all of them are known to fit into the request.
+const UNMEASURED_HISTOGRAM_BYTES: usize = 8 << 20;
 
 /// A series of a history, as a query reads it. It holds the columns of the time that was asked for.
 struct Queried {
@@ -126,22 +131,12 @@ impl Source for History {
         to_ms: i64,
     ) -> Result<Option<Vec<(Labels, Ends)>>, QueryError> {
         let store = self.store();
-        let rows = store.even_rows(from_ms.saturating_sub(1), to_ms);
         let selected = self.shared.held.known().select(&store, matchers)?;
-        let mut found: Vec<(Labels, Ends)> = Vec::with_capacity(selected.len());
-        let parts = rows.parts.iter().map(|part| (part, part.within(rows.after, i64::MAX)));
-        let (parts, mut stretches) = (parts.collect::<Vec<_>>(), Vec::new());
-        let zeros = counts_from_zero().then_some(&rows);
-        for (series, labels) in selected {
-            if series.key.is_histogram()
-                || store.may_be_scraped(series)
-                || found.last().is_some_and(|last| last.0 == labels)
-            {
-                return Ok(None);
-            }
-            found.extend(
-                store.ends(series, &parts, zeros, &mut stretches).map(|ends| (labels, ends)),
-            );
+        let mut found = Vec::with_capacity(selected.len());
+        let all = selected.iter().map(|(series, labels)| (*series, labels));
+        let push = |labels: &Labels, ends: &Ends| found.push((labels.clone(), *ends));
+        if store.each_ends(all, (from_ms, to_ms), push).is_none() {
+            return Ok(None);
         }
         Ok(self.parts(&store, matchers, found.is_empty())?.is_none().then_some(found))
     }
@@ -154,28 +149,16 @@ impl Source for History {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Option<Vec<InstantSample>>, QueryError> {
-        let store = self.shared.held.lock();
-        // What another process showed is in columns alone.
-        let last = store.axis.now().filter(|_| store.layout.id > 0);
-        let Some(time_ms) = last.filter(|time| (from_ms..=to_ms).contains(time)) else {
-            drop(store);
-            return self.last_row(matchers, from_ms, to_ms);
-        };
+        let store = self.store_for_latest((from_ms, to_ms));
         let selected = self.shared.held.known().select(&store, matchers)?;
         let mut samples = Vec::with_capacity(selected.len());
-        for (series, labels) in selected {
-            if series.key.is_histogram() {
-                return Ok(None);
-            }
-            // A series that the last generation does not have has ended.
-            let Some(bits) = store.shown(series) else { continue };
-            let time_ms = match store.may_be_scraped(series) {
-                true => store.last_scrape(series, time_ms).filter(|time| *time >= from_ms),
-                false => Some(time_ms),
-            };
-            let Some(time_ms) = time_ms else { return Ok(None) };
-            let value = Sample::Float(series.key.exported(bits));
+        let all = selected.iter().map(|(series, labels)| (*series, labels));
+        let push = |labels: &Labels, time_ms, value| {
+            let (labels, value) = (labels.clone(), Sample::Float(value));
             samples.push(InstantSample { labels, time_ms, value });
+        };
+        if store.each_latest(all, (from_ms, to_ms), push).is_none() {
+            return Ok(None);
         }
         Ok(self.parts(&store, matchers, samples.is_empty())?.is_none().then_some(samples))
     }
@@ -263,32 +246,14 @@ impl History {
         Ok((is_otherwise_empty || latest.is_some()).then_some((asked, latest)))
     }
 
-    /// [`Source::latest`] from the last row in a range. A series that this row does not have has ended.
-    fn last_row(
-        &self,
-        matchers: &[Matcher],
-        from_ms: i64,
-        to_ms: i64,
-    ) -> Result<Option<Vec<InstantSample>>, QueryError> {
-        let store = self.store();
-        let rows = store.even_rows(from_ms.saturating_sub(1), to_ms);
-        let last = rows.parts.last().filter(|part| part.times[part.hi - 1] >= from_ms);
-        let Some(part) = last else { return Ok(None) };
-        let (parts, mut stretches) = ([(part, part.hi - 1..part.hi)], Vec::new());
-        let mut samples: Vec<InstantSample> = Vec::new();
-        for (series, labels) in self.shared.held.known().select(&store, matchers)? {
-            // A coarser row can have a series under both its old and its new definition.
-            let is_repeated = samples.last().is_some_and(|last| last.labels == labels);
-            if series.key.is_histogram() || store.may_be_scraped(series) || is_repeated {
-                return Ok(None);
-            }
-            if let Some(Ends { last: (time_ms, value), .. }) =
-                store.ends(series, &parts, None, &mut stretches)
-            {
-                samples.push(InstantSample { labels, time_ms, value: Sample::Float(value) });
-            }
+    /// Locks the store. It only waits for the history to load if the window does not have the current values.
+    fn store_for_latest(&self, window: (i64, i64)) -> MutexGuard<'_, Store> {
+        let store = self.shared.held.lock();
+        if store.current_time(window).is_some() {
+            return store;
         }
-        Ok(self.parts(&store, matchers, samples.is_empty())?.is_none().then_some(samples))
+        drop(store);
+        self.store()
     }
 }
 
@@ -395,15 +360,26 @@ impl Series for Queried {
     }
 
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
-        // Whoever asked for more than his request may take is told so when he counts what he got.
-        let mut has_room = true;
+        // If the request has no room, the evaluator reports that when it counts the result.
+        let (mut has_room, mut bytes, mut rest_ms) = (true, 0, None);
+        let definition = &self.reading.key.definition;
         self.each((from_ms, to_ms), Total::add, |time, total| {
             if has_room {
-                let histogram = total.distribution(&self.reading.key.definition);
+                let histogram = total.distribution(definition);
                 has_room = take(histogram.bytes()).is_ok();
-                out.push((time, Arc::new(histogram)));
+                bytes += histogram.bytes();
+                if bytes <= UNMEASURED_HISTOGRAM_BYTES {
+                    out.push((time, Arc::new(histogram)));
+                } else {
+                    rest_ms.get_or_insert(time);
+                }
             }
         });
+        if let Some(rest_ms) = rest_ms.filter(|_| has_room) {
+            self.each((rest_ms, to_ms), Total::add, |time, total| {
+                out.push((time, Arc::new(total.distribution(definition))));
+            });
+        }
     }
 
     fn latest_histogram(&self, from_ms: i64, to_ms: i64) -> Option<(i64, Arc<Distribution>)> {

@@ -12,6 +12,8 @@ use std::sync::Arc;
 #[cfg(feature = "promql")]
 use tachometer_engine::columns::Gain;
 use tachometer_engine::{HistogramSnapshot, Kind};
+#[cfg(feature = "promql")]
+use tachometer_query::current::skipped_ms;
 
 /// Rows of one reading, shared by all of its series.
 #[derive(Clone, Debug)]
@@ -57,13 +59,15 @@ impl Store {
         Rows { parts: parts.into(), after, start }
     }
 
-    /// As [`Store::rows`], of the finest tier alone that reaches that far: evenly spaced, as extrapolation needs them.
+    /// Like [`Store::rows`], but only from the finest tier that reaches back to the start of the query. Extrapolation needs
+    /// evenly spaced rows.
     #[cfg(feature = "promql")]
     pub(crate) fn even_rows(&self, shown_after: i64, to: i64) -> Rows {
         let (after, to) = (self.axis.placed(shown_after), self.axis.placed(to));
         let oldest = |at: &usize| self.tiers[*at].oldest();
         let tiers = || 0..self.tiers.len();
-        let reaching = tiers().find(|at| oldest(at).is_some_and(|oldest| oldest <= after));
+        let start = self.axis.placed(shown_after.saturating_sub(skipped_ms()));
+        let reaching = tiers().find(|at| oldest(at).is_some_and(|oldest| oldest <= start));
         let furthest = || tiers().min_by_key(|at| oldest(at).unwrap_or(i64::MAX));
         let mut parts = Vec::new();
         if let Some(at) = reaching.or_else(furthest) {

@@ -16,8 +16,7 @@ pub(crate) fn distribution(
     let (divisor, mut count) = (of.unit.divisor() as f64, 0_u64);
     let bucket = |(ordinal, many): (usize, u64)| {
         count = count.wrapping_add(many);
-        let (low, high) = ends(of.precision, ordinal);
-        let [lower, upper] = [low, high].map(|end| end as f64 / divisor);
+        let [lower, upper] = exported_bounds(of, ordinal);
         Bucket { lower, upper, count: many as f64 }
     };
     if let Some(buckets) = explicit::buckets(of) {
@@ -28,6 +27,14 @@ pub(crate) fn distribution(
     let buckets: Vec<Bucket> = counted.map(bucket).collect();
     let sum = if count == 0 { 0.0 } else { sum as f64 / divisor };
     Distribution::new(count as f64, sum, buckets)
+}
+
+/// Returns the lower and upper bound of an HDR bucket, in the exported unit.
+#[cfg(feature = "promql")]
+#[inline]
+pub(crate) fn exported_bounds(of: &Definition, ordinal: usize) -> [f64; 2] {
+    let (low, high) = ends(of.precision, ordinal);
+    [low, high].map(|end| end as f64 / of.unit.divisor() as f64)
 }
 
 /// Gains, added up.

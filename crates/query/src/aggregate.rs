@@ -85,7 +85,7 @@ pub(crate) fn bad_quantile(q: f64) -> String {
 }
 
 /// The event to annotate, if any, after a sample has been added to an accumulator.
-enum Annotation {
+pub(crate) enum Annotation {
     None,
     /// A histogram was ignored because the aggregation only takes floats.
     IgnoredHistogram,
@@ -116,7 +116,7 @@ fn annotate(
 }
 
 /// The running aggregate of one group at one step.
-enum Accumulator {
+pub(crate) enum Accumulator {
     /// The group contains histograms with incompatible layouts.
     Incompatible,
     Sum {
@@ -143,7 +143,7 @@ enum Accumulator {
 }
 
 impl Accumulator {
-    fn new(op: AggregateOp) -> Accumulator {
+    pub(crate) fn new(op: AggregateOp) -> Accumulator {
         match op {
             AggregateOp::Sum => Accumulator::Sum { floats: None, histograms: None },
             AggregateOp::Avg => Accumulator::Avg { mean: Mean::default(), histograms: None },
@@ -167,7 +167,7 @@ impl Accumulator {
     }
 
     /// Adds a sample. Returns the number of bytes that this allocated, and the event to annotate.
-    fn add(&mut self, sample: &Sample) -> (usize, Annotation) {
+    pub(crate) fn add(&mut self, sample: &Sample) -> (usize, Annotation) {
         let is_mean = matches!(self, Accumulator::Avg { .. });
         match (&mut *self, sample) {
             (Accumulator::Quantile(values), Sample::Float(value)) => {
@@ -215,7 +215,7 @@ impl Accumulator {
         (0, Annotation::None)
     }
 
-    fn finish(self, op: AggregateOp, param: Option<f64>) -> Option<Sample> {
+    pub(crate) fn finish(self, op: AggregateOp, param: Option<f64>) -> Option<Sample> {
         if self.is_mixed() {
             return None;
         }

@@ -41,7 +41,7 @@ pub struct Query {
     pub(crate) root: Node,
     /// Whether a duration uses `step()` or `range()`, so that each evaluation must parse the text
     /// again.
-    uses_step_or_range: bool,
+    pub(crate) uses_step_or_range: bool,
     language: Language,
     /// The metric names in its selectors.
     names: Arc<[Box<str>]>,
@@ -121,7 +121,7 @@ impl Query {
         Ok(Query { text: text.to_owned(), root, uses_step_or_range, language, names: names.into() })
     }
 
-    fn enter(&self, context: &Context) -> current::Entered {
+    pub(crate) fn enter(&self, context: &Context) -> current::Entered {
         Scope { names: Some(self.names.clone()), ..Scope::of(context) }.enter()
     }
 
@@ -247,7 +247,8 @@ impl Query {
         let root = self.resolve(step_ms, span)?;
         let steps = Steps { start_ms, step_ms, count: count as usize };
         let mut evaluation = Evaluation::new(source, context, &self.text, steps, Some(end_ms));
-        let mut ranges = match evaluation.eval(&root)? {
+        let response = context.request.response_limit();
+        let mut ranges = match evaluation.eval_estimated(&root, response.as_ref())? {
             Value::Scalar(values) => {
                 let floats = steps.times().zip(values).collect();
                 vec![SampleRange { labels: Labels::empty(), floats, histograms: Vec::new() }]

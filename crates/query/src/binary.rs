@@ -15,12 +15,10 @@ use std::sync::Arc;
 
 pub(crate) fn eval(evaluation: &mut Evaluation<'_>, expr: &Binary) -> Result<Value> {
     let lhs = evaluation.eval(&expr.lhs)?;
-    // The result is empty regardless of the right side. Skip that side unless it could fail or
-    // produce annotations that the caller collects.
-    if matches!(expr.op, Op::And | Op::Unless)
-        && matches!(&lhs, Value::Vector(vector) if vector.is_empty())
+    // The right side may produce annotations, even if it cannot change the result.
+    if matches!(&lhs, Value::Vector(vector) if vector.is_empty())
         && !evaluation.notes.is_open()
-        && expr.rhs.is_infallible()
+        && expr.skips_rhs_if_empty()
     {
         return Ok(lhs);
     }
@@ -82,6 +80,17 @@ fn arithmetic(op: Op, lhs: f64, rhs: f64) -> f64 {
     }
 }
 
+/// Applies an arithmetic operator or a comparison. Returns `None` if a comparison filters the
+/// floats out.
+#[inline]
+pub(crate) fn apply_to_floats(expr: &Binary, lhs: f64, rhs: f64) -> Option<f64> {
+    if !expr.op.is_comparison() {
+        return Some(arithmetic(expr.op, lhs, rhs));
+    }
+    let holds = compare(expr.op, lhs, rhs);
+    if expr.return_bool { Some(f64::from(u8::from(holds))) } else { holds.then_some(lhs) }
+}
+
 /// The result of an operation on two samples. `Err` means that it is undefined for their types or
 /// bucket layouts.
 type OpResult = std::result::Result<Option<Sample>, ()>;
@@ -101,11 +110,8 @@ fn apply(evaluation: &Evaluation<'_>, expr: &Binary, lhs: &Sample, rhs: &Sample)
         Ok(Some(Sample::Histogram(Arc::new(result))))
     };
     match (lhs, rhs) {
-        (Sample::Float(a), Sample::Float(b)) if op.is_comparison() => {
-            return Ok(comparison_result(compare(op, *a, *b), lhs));
-        }
         (Sample::Float(a), Sample::Float(b)) if !matches!(op, Op::TrimAbove | Op::TrimBelow) => {
-            return Ok(Some(Sample::Float(arithmetic(op, *a, *b))));
+            return Ok(apply_to_floats(expr, *a, *b).map(Sample::Float));
         }
         (Sample::Histogram(a), Sample::Histogram(b)) => match op {
             Op::Equal | Op::NotEqual => {

@@ -3,7 +3,7 @@
 //! The methods of [`Source`](crate::Source) and [`Series`](crate::Series) have no context argument,
 //! and applications wrap sources in their own types. While a query runs, its [`Context`] is
 //! therefore also available through these functions. Outside a query they do nothing, or return
-//! `false`.
+//! `false` or zero.
 
 use super::context::Context;
 use super::error::QueryError;
@@ -25,6 +25,8 @@ pub(crate) struct Scope {
     pub(crate) names: Option<Arc<[Box<str>]>>,
     /// See [`counts_from_zero`].
     pub(crate) from_zero: bool,
+    /// See [`skipped_ms`].
+    pub(crate) skipped_ms: i64,
 }
 
 impl Scope {
@@ -97,6 +99,12 @@ pub fn selects(name: &str) -> bool {
 /// when a counter started can then add a sample of zero before its first one.
 pub fn counts_from_zero() -> bool {
     read(|scope| scope.from_zero)
+}
+
+/// Returns how many milliseconds of the query come before the steps that are being evaluated to
+/// estimate its size. A source with several resolutions must use that of the whole query.
+pub fn skipped_ms() -> i64 {
+    read(|scope| scope.skipped_ms)
 }
 
 /// Returns `true` if a source that is still loading should return what it has instead of waiting.

@@ -5,6 +5,7 @@ use super::binary;
 use super::context::Context;
 use super::distribution::Distribution;
 use super::error::{QueryError, Result};
+use super::estimate::Sizing;
 use super::functions;
 use super::notes::Annotations;
 use super::parse::position;
@@ -26,7 +27,7 @@ pub(crate) struct Evaluation<'a> {
     pub(crate) settings: &'a Settings,
     pub(crate) notes: &'a Annotations,
     /// The query text, for the positions in annotations.
-    text: &'a str,
+    pub(crate) text: &'a str,
     /// The current evaluation times. A subquery temporarily replaces them with its own.
     pub(crate) steps: Steps,
     /// The times of `@ start()` and `@ end()`.
@@ -44,8 +45,11 @@ pub(crate) struct Evaluation<'a> {
     pub(crate) quantiles: Option<Vec<f64>>,
     /// Accounts for the memory and samples that the evaluation uses.
     pub(crate) request: Rc<Request>,
-    deadline: Duration,
-    work: u64,
+    pub(crate) sizing: Sizing,
+    /// The number of points in the largest result so far.
+    pub(crate) most_points: usize,
+    pub(crate) deadline: Duration,
+    pub(crate) work: u64,
 }
 
 impl<'a> Evaluation<'a> {
@@ -73,6 +77,8 @@ impl<'a> Evaluation<'a> {
             skipped_histograms: false,
             quantiles: None,
             request: request.clone(),
+            sizing: Sizing::Unknown,
+            most_points: 0,
             deadline: settings.deadline(),
             work: 0,
         }
@@ -106,8 +112,9 @@ impl<'a> Evaluation<'a> {
     }
 
     /// Appends a series to a result and counts its memory, unless it has no points.
-    pub(crate) fn keep(&self, vector: &mut Vec<StepSeries>, series: StepSeries) -> Result<()> {
+    pub(crate) fn keep(&self, vector: &mut Vec<StepSeries>, mut series: StepSeries) -> Result<()> {
         if !series.points.is_empty() {
+            series.points.shrink_to_fit();
             self.request.take(series.bytes())?;
             vector.push(series);
         }
@@ -118,6 +125,10 @@ impl<'a> Evaluation<'a> {
     /// histogram.
     pub(crate) fn push(&self, points: &mut Points, step: usize, value: Sample) -> Result<()> {
         let old_capacity = points.capacity();
+        if points.len() == old_capacity {
+            // Doubling beyond the remaining steps would make the size hard to estimate.
+            points.reserve_exact(old_capacity.min(self.steps.count.saturating_sub(step)));
+        }
         points.push(Point { step: step as u32, value });
         match points.capacity() - old_capacity {
             0 => Ok(()),
@@ -141,7 +152,7 @@ impl<'a> Evaluation<'a> {
         self.check_time()
     }
 
-    fn check_time(&self) -> Result<()> {
+    pub(crate) fn check_time(&self) -> Result<()> {
         self.request.check_until(self.deadline, self.settings.time_limit)
     }
 
@@ -156,6 +167,7 @@ impl<'a> Evaluation<'a> {
         };
         self.request.settle(before, bytes)?;
         self.count_work(points)?;
+        self.most_points = self.most_points.max(points);
         if points as u64 > self.settings.max_points {
             return Err(too_many_points(self.settings.max_points));
         }
@@ -278,7 +290,7 @@ impl<'a> Evaluation<'a> {
             return Ok((steps, Vec::new()));
         }
         let outer = std::mem::replace(&mut self.steps, steps);
-        let Value::Vector(vector) = self.eval(&subquery.inner)? else {
+        let Value::Vector(vector) = self.eval_estimated(&subquery.inner, None)? else {
             let reason = "a subquery requires an instant vector; convert the scalar with vector()";
             return Err(QueryError::invalid(reason));
         };

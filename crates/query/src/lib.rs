@@ -3,7 +3,8 @@
 //! Applications use `tachometer::query`, which has the overview. That module does not re-export
 //! the following items, which are for the other crates of tachometer:
 //!
-//! - [`current`], [`Request`] and [`SharedLabel`] are for sources and for the HTTP API.
+//! - [`current`], [`Request`], [`ResponseLimit`] and [`SharedLabel`] are for sources and for the HTTP API.
+//! - [`bound`] is for queries that are evaluated repeatedly, such as rules.
 //! - [`syntax`] is for code that analyses queries.
 //! - [`calendar`], [`duration`], [`literal`] and [`number`] parse and format values as Prometheus
 //!   does.
@@ -14,12 +15,14 @@
 mod aggregate;
 mod answer;
 mod binary;
+pub mod bound;
 pub mod calendar;
 mod context;
 pub mod current;
 mod distribution;
 pub mod duration;
 mod error;
+mod estimate;
 mod eval;
 mod explain;
 mod format;
@@ -52,7 +55,7 @@ pub use labels::{Label, Labels, METRIC_NAME, SharedLabel};
 pub use language::Language;
 pub use matcher::{MatchOp, Matcher};
 pub use notes::{Notes, noted};
-pub use request::Request;
+pub use request::{Request, ResponseLimit};
 pub use settings::{Bounds, DEFAULT_LOOKBACK, Settings};
 pub use source::{
     Content, Ends, Increase, Metadata, STALE, STALE_BITS, Series, Source, Times, is_stale,

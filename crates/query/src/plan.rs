@@ -292,6 +292,14 @@ pub struct Binary {
     pub at: u32,
 }
 
+impl Binary {
+    /// Returns `true` if an empty left operand makes the result empty, and the right one cannot
+    /// fail.
+    pub(crate) fn skips_rhs_if_empty(&self) -> bool {
+        matches!(self.op, Op::And | Op::Unless) && self.rhs.is_infallible()
+    }
+}
+
 /// How the series of two vectors are matched.
 #[derive(Clone, Debug)]
 pub struct Matching {

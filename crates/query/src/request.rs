@@ -1,5 +1,6 @@
 //! [`Request`]: accounts for the memory, samples and time that a request uses.
 
+use super::answer::SampleRange;
 use super::context::Context;
 use super::error::{QueryError, Result};
 use super::language::Language;
@@ -12,6 +13,17 @@ use std::sync::Weak;
 use std::time::Duration;
 use tachometer_engine::resources::{Room, query_wait};
 
+/// The limit on the response to a range query, which lets a large query be refused early.
+#[derive(Clone, Debug)]
+pub struct ResponseLimit {
+    /// The maximum length of the response.
+    pub max_bytes: usize,
+    /// Returns the length of a part of the result in the response.
+    pub measure: fn(Vec<SampleRange>) -> usize,
+    /// The error for a longer response.
+    pub error: QueryError,
+}
+
 /// Accounts for the memory, samples and time that a request uses: for its selectors, subqueries,
 /// intermediate results and response.
 #[derive(Debug)]
@@ -23,6 +35,9 @@ pub struct Request {
     client: Option<Weak<()>>,
     samples: Cell<u64>,
     bytes: Cell<usize>,
+    /// See [`Request::peak_of`].
+    peak: Cell<usize>,
+    response: RefCell<Option<ResponseLimit>>,
     /// The request's share of the memory budget for all requests.
     room: RefCell<Room>,
     /// The largest size requested from `room`. It never shrinks.
@@ -44,6 +59,8 @@ impl Request {
             client,
             samples: Cell::new(0),
             bytes: Cell::new(0),
+            peak: Cell::new(0),
+            response: RefCell::default(),
             room: RefCell::default(),
             reserved: Cell::new(0),
             is_exhausted: Cell::new(false),
@@ -55,6 +72,30 @@ impl Request {
     pub fn context(self: Rc<Self>) -> Context {
         let (settings, language) = (self.settings.clone(), Language::now());
         Context { settings, language, request: self, notes: Annotations::default() }
+    }
+
+    /// Declares the limit on the response to the request's range queries.
+    pub fn limit_response(&self, limit: ResponseLimit) {
+        self.response.replace(Some(limit));
+    }
+
+    pub(crate) fn response_limit(&self) -> Option<ResponseLimit> {
+        self.response.borrow().clone()
+    }
+
+    /// Calls `work`, and returns its result and the largest number of bytes in use meanwhile.
+    pub(crate) fn peak_of<R>(&self, work: impl FnOnce() -> R) -> (R, usize) {
+        let outer = self.peak.replace(self.bytes());
+        let result = work();
+        (result, self.peak.replace(outer))
+    }
+
+    pub(crate) fn is_exhausted(&self) -> bool {
+        self.is_exhausted.get()
+    }
+
+    pub(crate) fn max_bytes(&self) -> usize {
+        self.max_bytes.get()
     }
 
     pub(crate) fn set_max_bytes(&self, bytes: usize) {
@@ -106,6 +147,7 @@ impl Request {
     pub fn settle(&self, before: usize, kept: usize) -> Result<()> {
         let bytes = before.saturating_add(kept);
         self.bytes.set(bytes);
+        self.peak.set(self.peak.get().max(bytes));
         if !self.is_exhausted.get() && bytes <= self.reserved.get().min(self.max_bytes.get()) {
             return Ok(());
         }
@@ -120,11 +162,15 @@ impl Request {
             return Ok(());
         }
         self.is_exhausted.set(true);
-        Err(QueryError::TooMany {
+        Err(self.too_many_bytes())
+    }
+
+    pub(crate) fn too_many_bytes(&self) -> QueryError {
+        QueryError::TooMany {
             what: "bytes of memory for one request",
             limit: self.max_bytes.get() as u64,
             advice: "select fewer series, use a shorter time range or a longer step, or raise the listener's query_bytes or max_bytes in [queries]",
-        })
+        }
     }
 
     /// Reserves memory for a response, which outlives its request.

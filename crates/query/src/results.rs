@@ -2,6 +2,7 @@
 //! allocating its memory.
 
 use super::error::Result;
+use super::estimate::Sizing;
 use super::eval::{Evaluation, too_many_points};
 
 /// A result is measured before it grows further once it has reached the first size and is projected
@@ -12,6 +13,7 @@ const MEASURE_THRESHOLDS: (usize, usize) = (2 << 20, 32 << 20);
 pub(crate) trait Part {
     fn points(&self) -> usize;
     fn bytes(&self) -> usize;
+    fn shrink_to_fit(&mut self);
 }
 
 impl Evaluation<'_> {
@@ -27,7 +29,8 @@ impl Evaluation<'_> {
     ) -> Result<Vec<P>> {
         let mut count = |evaluation: &mut Self, input: &S, points: &mut usize| {
             let before = evaluation.request.bytes();
-            let part = make(evaluation, input)?;
+            let mut part = make(evaluation, input)?;
+            part.shrink_to_fit();
             *points += part.points();
             if *points as u64 > evaluation.settings.max_points {
                 return Err(too_many_points(evaluation.settings.max_points));
@@ -37,7 +40,7 @@ impl Evaluation<'_> {
             Ok(part)
         };
         let (mut parts, mut points) = (Vec::new(), 0);
-        let (start, mut is_measured) = (self.request.bytes(), false);
+        let (start, mut is_measured) = (self.request.bytes(), self.sizing == Sizing::Fits);
         for (done, input) in series.iter().enumerate() {
             let (bytes, samples) = (self.request.bytes(), self.request.samples());
             let grown = bytes - start;
@@ -68,6 +71,10 @@ impl Part for super::value::StepSeries {
     fn bytes(&self) -> usize {
         self.bytes()
     }
+
+    fn shrink_to_fit(&mut self) {
+        self.points.shrink_to_fit();
+    }
 }
 
 impl Part for super::answer::SampleRange {
@@ -78,5 +85,9 @@ impl Part for super::answer::SampleRange {
     fn bytes(&self) -> usize {
         let histograms = self.histograms.iter().map(|(_, histogram)| histogram.bytes());
         self.floats.capacity() * size_of::<(i64, f64)>() + histograms.sum::<usize>()
+    }
+
+    fn shrink_to_fit(&mut self) {
+        self.floats.shrink_to_fit();
     }
 }

@@ -1,12 +1,13 @@
 //! [`Rules`]: groups of rules with their alerts and recorded series, evaluated when the host says so.
 
 use super::alert::{Alert, AlertState, Transition};
+use super::binding::{Binding, BindingBudget};
 use super::evaluate::{Context, millis};
 use super::file::{Group, RuleFile};
 use super::inputs::Inputs;
 use super::missing::Metrics;
 use super::named::{Named, ended};
-use super::recorded::{Overlay, Recorded};
+use super::recorded::{Layers, Overlay, Recorded};
 use super::replace::Removed;
 use super::seen::reads_any;
 use super::silence::{Silence, Silences};
@@ -15,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::WeakRegistry;
 use tachometer_limits::DEFAULT_RECORDED_RETENTION;
+use tachometer_query::bound::{self, Bind};
 use tachometer_query::{Labels, QueryError, STALE, Sample, Settings, Source};
 
 /// Settings for rule evaluation.
@@ -134,6 +136,7 @@ pub struct RuleState {
     pub(crate) previous: Arc<[Labels]>,
     /// Of a recording rule.
     pub(crate) named: Named,
+    pub(crate) binding: Binding,
     /// The result of the last evaluation.
     pub status: RuleStatus,
     /// The metrics that the rule reads.
@@ -196,6 +199,7 @@ pub struct Rules {
     pub(crate) recorded: Recorded,
     pub(crate) settings: RuleSettings,
     pub(crate) removed: Removed,
+    budget: BindingBudget,
     /// Evaluations of all rules, removed ones among them.
     pub(crate) evaluations: u64,
     /// The time of the last generation, as [`Rules::pass`] was told.
@@ -213,8 +217,19 @@ impl Rules {
     /// [`Rules::replace`].
     pub fn new(files: impl IntoIterator<Item = RuleFile>, settings: RuleSettings) -> Rules {
         let groups = GroupState::of(files, &settings);
-        let (silences, recorded, removed, evaluations, passed_ms, registry) = Default::default();
-        Rules { groups, silences, recorded, settings, removed, evaluations, passed_ms, registry }
+        let (silences, recorded, removed, budget, evaluations, passed_ms, registry) =
+            Default::default();
+        Rules {
+            groups,
+            silences,
+            recorded,
+            settings,
+            removed,
+            budget,
+            evaluations,
+            passed_ms,
+            registry,
+        }
     }
 
     /// Returns the settings that the rules are evaluated with.
@@ -236,24 +251,28 @@ impl Rules {
     /// A rule that exceeds its alert limit keeps its existing alerts, drops the new ones and counts
     /// as failed.
     pub fn evaluate(&mut self, now_ms: i64, source: &dyn Source) -> Evaluation {
-        self.evaluate_each(Duration::ZERO, now_ms, source, true)
+        self.evaluate_each(Duration::ZERO, now_ms, (source, None), true)
     }
 
-    /// As [`Rules::evaluate`], for a caller that evaluates each `tick`, though not exactly: groups whose interval is
-    /// no longer than that are always due. Where the source has got nothing new (`is_fresh`), no alert ends.
+    /// Like [`Rules::evaluate`], for a caller that evaluates about once per `tick`. Groups whose interval is no longer than
+    /// that are always due. No alert resolves unless the source has new data (`is_fresh`).
+    ///
+    /// `bind` binds selectors to the series of `source`. It must be the same in every call.
     pub(crate) fn evaluate_each(
         &mut self,
         tick: Duration,
         now_ms: i64,
-        source: &dyn Source,
+        (source, bind): (&dyn Source, Option<&dyn Bind>),
         is_fresh: bool,
     ) -> Evaluation {
-        let Rules { groups, silences, recorded, settings, removed, evaluations, .. } = self;
+        let Rules { groups, silences, recorded, settings, removed, budget, evaluations, .. } = self;
+        budget.recount(groups.iter().flat_map(|group| &group.rules).map(|state| &state.binding));
+        let bind = bind.map(|base| Layers { recorded: &*recorded, base });
         let mut out = Evaluation::default();
         removed.report(now_ms, silences, &mut out);
         let clock = settings.query.clock.clone();
         let elapsed = || clock.elapsed();
-        // What rules should have recorded that fail, or that read such series.
+        // The series of rules that are failing, or that depend on a failing rule.
         let rules = groups.iter().flat_map(|one| one.group.rules.iter().zip(&one.rules));
         let failing = rules.filter(|(_, state)| state.status.last_error.is_some());
         let mut missing: HashSet<Labels> = failing.map(|(rule, _)| rule.makes()).collect();
@@ -282,8 +301,18 @@ impl Rules {
                 let is_blind = !is_fresh || reads_missing;
                 let restored_ms = state.restored_ms;
                 let inputs = Inputs::new(&overlay);
+                let source: &dyn Source = if rule.is_alert() { &inputs } else { &overlay };
+                let on_read = |has_data: bool| {
+                    if rule.is_alert() {
+                        inputs.note(|| has_data);
+                    }
+                };
+                let bound =
+                    bind.as_ref().map(|bind| bound::Inputs { source, bind, on_read: &on_read });
+                let bound_bytes = state.binding.lock().bytes();
                 let context = Context {
-                    source: if rule.is_alert() { &inputs } else { &overlay },
+                    source,
+                    bound: bound.map(|inputs| (&state.binding, inputs)),
                     settings,
                     now_ms,
                     at_ms,
@@ -303,6 +332,7 @@ impl Rules {
                         samples.map(|samples| (samples, Vec::new(), 0))
                     }
                 };
+                budget.update(&state.binding, bound_bytes);
                 state.has_no_data = inputs.are_absent();
                 if reads_missing || result.is_err() {
                     missing.insert(rule.makes());

@@ -1,6 +1,7 @@
 //! Evaluates one rule: its query, the series it records, its alerts.
 
 use super::alert::{self, Alert, Changes};
+use super::binding::Binding;
 use super::engine::RuleSettings;
 use super::file::Rule;
 use super::named::Named;
@@ -9,7 +10,10 @@ use super::template::{Data, Template};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer_limits::MAX_RULE_ALERTS;
-use tachometer_query::{Answer, InstantSample, Labels, METRIC_NAME, Query, Sample, Source};
+use tachometer_query::bound::Inputs;
+use tachometer_query::{
+    Answer, InstantSample, Labels, METRIC_NAME, Query, QueryError, Sample, Source,
+};
 
 /// The series of alerts that are pending or fire.
 pub(crate) const ALERTS: &str = "ALERTS";
@@ -21,6 +25,8 @@ const SAME_LABELS: &str = "vector contains metrics with the same labelset after 
 /// What a rule is evaluated with.
 pub(crate) struct Context<'a> {
     pub(crate) source: &'a dyn Source,
+    /// The rule's bindings and the series that they read, if the source supports them.
+    pub(crate) bound: Option<(&'a Binding, Inputs<'a>)>,
     pub(crate) settings: &'a RuleSettings,
     pub(crate) now_ms: i64,
     /// When the expression is evaluated, and what it results in is recorded: before that by the group's `query_offset`.
@@ -38,21 +44,18 @@ pub(crate) type Samples = Vec<(Labels, Sample)>;
 
 impl Context<'_> {
     pub(crate) fn ask(&self, query: &Query, at_ms: i64) -> Result<Vec<InstantSample>, String> {
-        match query.instant(self.source, at_ms, &self.settings.query) {
-            Ok(Answer::Vector(samples)) => Ok(samples),
-            Ok(Answer::Scalar { time_ms, value }) => Ok(vec![InstantSample {
-                labels: Labels::empty(),
-                time_ms,
-                value: Sample::Float(value),
-            }]),
-            Ok(_) => Err("rule result is not a vector or scalar".to_owned()),
-            Err(error) => Err(error.to_string()),
-        }
+        samples_of(query.instant(self.source, at_ms, &self.settings.query))
     }
 
-    /// What a recording rule records. `named` is of its last evaluation.
+    /// Evaluates the expression of `rule`.
+    fn results(&self, rule: &Rule) -> Result<Vec<InstantSample>, String> {
+        let Some((binding, inputs)) = self.bound else { return self.ask(&rule.query, self.at_ms) };
+        samples_of(binding.lock().instant(&rule.query, inputs, self.at_ms, &self.settings.query))
+    }
+
+    /// Evaluates a recording rule. `named` has the series of its previous evaluation.
     pub(crate) fn record(&self, rule: &Rule, named: &mut Named) -> Result<Samples, String> {
-        let samples = self.ask(&rule.query, self.at_ms)?;
+        let samples = self.results(rule)?;
         let same = || SAME_LABELS.to_owned() + "rule labels";
         let series = named.series(rule, &samples).ok_or_else(same)?;
         if self.limit > 0 && series.len() as u64 > self.limit {
@@ -62,13 +65,14 @@ impl Context<'_> {
         Ok(series.iter().cloned().zip(values).collect())
     }
 
-    /// Advances an alerting rule's alerts; gives what it records, the changes, and how many alerts had no place.
+    /// Evaluates an alerting rule and updates its alerts. Returns the samples to record, the state changes, and the number
+    /// of alerts that exceeded the limit.
     pub(crate) fn alert(
         &self,
         rule: &Rule,
         active: &mut BTreeMap<Labels, Alert>,
     ) -> Result<(Samples, Changes, usize), String> {
-        let samples = self.ask(&rule.query, self.at_ms)?;
+        let samples = self.results(rule)?;
         let mut now = BTreeMap::new();
         for sample in samples {
             let expand = |template: &Template| self.expand(template, rule, &sample);
@@ -152,6 +156,18 @@ impl Context<'_> {
             external_url: &self.settings.external_url,
             query: &query,
         })
+    }
+}
+
+fn samples_of(answer: Result<Answer, QueryError>) -> Result<Vec<InstantSample>, String> {
+    match answer.map_err(|error| error.to_string())? {
+        Answer::Vector(samples) => Ok(samples),
+        Answer::Scalar { time_ms, value } => Ok(vec![InstantSample {
+            labels: Labels::empty(),
+            time_ms,
+            value: Sample::Float(value),
+        }]),
+        _ => Err("rule result is not a vector or scalar".to_owned()),
     }
 }
 

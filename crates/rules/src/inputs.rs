@@ -25,7 +25,8 @@ impl<'a> Inputs<'a> {
         self.has_read.load(Ordering::Relaxed) && !self.has_found.load(Ordering::Relaxed)
     }
 
-    fn note(&self, has_found: impl FnOnce() -> bool) {
+    /// Records that a selector was read, and whether it found data.
+    pub(crate) fn note(&self, has_found: impl FnOnce() -> bool) {
         self.has_read.store(true, Ordering::Relaxed);
         if !self.has_found.load(Ordering::Relaxed) && has_found() {
             self.has_found.store(true, Ordering::Relaxed);

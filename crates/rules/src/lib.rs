@@ -13,6 +13,8 @@ mod thresholds;
 #[cfg(feature = "rules")]
 mod alert;
 #[cfg(feature = "rules")]
+mod binding;
+#[cfg(feature = "rules")]
 mod cause;
 #[cfg(feature = "rules")]
 mod engine;

@@ -1,6 +1,7 @@
 //! The series that rules record, in memory for later rules and for queries: [`Overlay`] lays them over another source.
 
 pub(crate) mod retention;
+mod selection;
 
 use retention::Reach;
 use std::borrow::Borrow;

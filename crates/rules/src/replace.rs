@@ -7,7 +7,6 @@
 use super::alert::{Alert, AlertState};
 use super::engine::{Evaluation, GroupState, RuleState, Rules};
 use super::file::{Rule, RuleFile};
-use super::missing::Metrics;
 use super::silence::Silences;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::mem;
@@ -102,9 +101,10 @@ impl Rules {
             for (rule, state) in old.group.rules.iter().zip(old.rules) {
                 let place = places.get_mut(&identity(rule)).and_then(VecDeque::pop_front);
                 match (place, &mut new) {
-                    // Its expression may be another.
+                    // The expression may have changed.
                     (Some(place), Some(new)) => {
-                        new.rules[place] = RuleState { metrics: Metrics::default(), ..state };
+                        let (metrics, binding) = Default::default();
+                        new.rules[place] = RuleState { metrics, binding, ..state };
                     }
                     _ => self.removed.take(&old.group.name, &rule.name, state),
                 }

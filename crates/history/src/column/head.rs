@@ -54,6 +54,15 @@ impl Head {
         }
     }
 
+    /// The encoded rows of a histogram's gains.
+    #[cfg(feature = "promql")]
+    pub(crate) fn gains(&self) -> &[u8] {
+        match &self.body {
+            Open::Gains { rows, .. } => rows,
+            Open::Same(_) | Open::Values(_) => &[],
+        }
+    }
+
     /// Adds a row with a number.
     pub(crate) fn push_scalar(
         &mut self,

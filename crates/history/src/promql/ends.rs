@@ -1,6 +1,6 @@
-//! First and last number of a window, their count, and what a counter lost to resets: all that `rate` and its like need.
+//! Reads the latest value of float series, and the [`Ends`] of their windows.
 //!
-//! Read under the store's lock, where columns lie.
+//! Columns are read in place, under the store's lock. Those of series that did not change are not read at all.
 
 use crate::reading::{Cell, Rows, Stretch, stretches};
 use crate::store::Store;
@@ -10,23 +10,160 @@ use crate::store::view::View;
 use std::ops::Range;
 use tachometer_engine::columns::is_counter;
 use tachometer_query::Ends;
+use tachometer_query::current::counts_from_zero;
 
 impl Store {
-    /// What the numbers of a series come to in these rows of `parts`, in the exported unit; `None` if it has none there. `found` is
-    /// kept for its memory. If `zeros` is given, the zeros in those rows count as samples.
-    pub(crate) fn ends<'a>(
+    /// Returns the time of the latest snapshot, if it is in the window and its values are the current ones.
+    pub(super) fn current_time(&self, (from_ms, to_ms): (i64, i64)) -> Option<i64> {
+        // The values of an earlier process are only in columns.
+        self.axis.now().filter(|time| self.layout.id > 0 && (from_ms..=to_ms).contains(time))
+    }
+
+    /// Calls `each` with the key, time and value of each series that the window's last row has. The others have ended.
+    ///
+    /// `selected` is sorted by labels, and equal labels have equal keys. Returns whether there was a value, or `None` if a
+    /// series must be read in the general way.
+    pub(super) fn each_latest<'a, K: Copy + PartialEq>(
         &'a self,
-        series: &'a Series,
-        parts: &[(&Part, Range<usize>)],
-        zeros: Option<&Rows>,
-        found: &mut Vec<Stretch<View<'a>>>,
-    ) -> Option<Ends> {
-        let exported = |cell: Cell<_>| series.key.exported(cell.value());
-        found.clear();
-        let parts = parts.iter().filter_map(|(part, rows)| {
-            Some((*part, rows.clone(), series.view(part.tier, part.block, &self.tiers[part.tier])?))
+        selected: impl Iterator<Item = (&'a Series, K)>,
+        (from_ms, to_ms): (i64, i64),
+        mut each: impl FnMut(K, i64, f64),
+    ) -> Option<bool> {
+        let Some(row_ms) = self.current_time((from_ms, to_ms)) else {
+            let rows = self.even_rows(from_ms.saturating_sub(1), to_ms);
+            let part = rows.parts.last().filter(|part| part.times[part.hi - 1] >= from_ms)?;
+            let window = Window::new(self, vec![(part, part.hi - 1..part.hi)], None);
+            return window.each(selected, |key, ends| each(key, ends.last.0, ends.last.1));
+        };
+        let mut has_data = false;
+        for (series, key) in selected {
+            if series.key.is_histogram() {
+                return None;
+            }
+            let Some(bits) = self.shown(series) else { continue };
+            let time_ms = match self.may_be_scraped(series) {
+                true => self.last_scrape(series, row_ms).filter(|time| *time >= from_ms)?,
+                false => row_ms,
+            };
+            each(key, time_ms, series.key.exported(bits));
+            has_data = true;
+        }
+        Some(has_data)
+    }
+
+    /// Like [`Store::each_latest`], for the ends of each series that has samples in the window.
+    pub(super) fn each_ends<'a, K: Copy + PartialEq>(
+        &self,
+        selected: impl Iterator<Item = (&'a Series, K)>,
+        (from_ms, to_ms): (i64, i64),
+        each: impl FnMut(K, &Ends),
+    ) -> Option<bool> {
+        let rows = self.even_rows(from_ms.saturating_sub(1), to_ms);
+        Window::of(self, &rows).each(selected, each)
+    }
+}
+
+/// The rows of a window, all from one tier.
+pub(super) struct Window<'a> {
+    store: &'a Store,
+    parts: Vec<(&'a Part, Range<usize>)>,
+    /// Set if the zeros from which counters start count as samples.
+    pub(super) zeros: Option<&'a Rows>,
+    /// Set if the window has rows, and they are in the finest tier.
+    pub(super) extent: Option<Extent>,
+    /// The result of [`Window::find`].
+    pub(super) stretches: Vec<Stretch<View<'a>>>,
+}
+
+/// The numbers of a window's rows, and the times of the first and the last.
+#[derive(Clone, Debug)]
+pub(super) struct Extent {
+    pub(super) rows: Range<u64>,
+    first_ms: i64,
+    pub(super) last_ms: i64,
+}
+
+impl Extent {
+    fn of(store: &Store, parts: &[(&Part, Range<usize>)]) -> Option<Extent> {
+        let has_rows = |(part, rows): &&(&Part, Range<usize>)| part.tier == 0 && !rows.is_empty();
+        let (first, start) = parts.iter().find(has_rows).map(|(part, rows)| (part, rows.start))?;
+        let (last, end) = parts.iter().rfind(has_rows).map(|(part, rows)| (part, rows.end))?;
+        let number =
+            |part: &Part, index| Some(store.tiers[0].first_row_of(part.block)? + index as u64);
+        let rows = number(first, start)?..number(last, end)?;
+        Some(Extent { rows, first_ms: first.times[start], last_ms: last.times[end - 1] })
+    }
+}
+
+impl<'a> Window<'a> {
+    pub(super) fn of(store: &'a Store, rows: &'a Rows) -> Window<'a> {
+        let parts = rows.parts.iter().map(|part| (part, part.within(rows.after, i64::MAX)));
+        Window::new(store, parts.collect(), counts_from_zero().then_some(rows))
+    }
+
+    fn new(
+        store: &'a Store,
+        parts: Vec<(&'a Part, Range<usize>)>,
+        zeros: Option<&'a Rows>,
+    ) -> Window<'a> {
+        Window { store, extent: Extent::of(store, &parts), parts, zeros, stretches: Vec::new() }
+    }
+
+    fn each<'s: 'a, K: Copy + PartialEq>(
+        mut self,
+        selected: impl Iterator<Item = (&'s Series, K)>,
+        mut each: impl FnMut(K, &Ends),
+    ) -> Option<bool> {
+        let store = self.store;
+        // A full store drops the older rows of some series.
+        let trimmed = store.trimmed.map_or(i64::MIN, |time| store.axis.shown(time));
+        let complete = self.extent.clone().filter(|extent| trimmed <= extent.first_ms);
+        let mut previous = None;
+        for (series, key) in selected {
+            // A window can have a series under both its old and its new definition.
+            if series.key.is_histogram() || store.may_be_scraped(series) || previous == Some(key) {
+                return None;
+            }
+            let constant = complete.as_ref().and_then(|extent| self.constant(series, extent));
+            if let Some(ends) = constant.or_else(|| self.read(series)) {
+                each(key, &ends);
+                previous = Some(key);
+            }
+        }
+        Some(previous.is_some())
+    }
+
+    /// Returns the ends of a series that has had its current value since before the window.
+    #[inline]
+    fn constant(&self, series: &Series, extent: &Extent) -> Option<Ends> {
+        let is_idle = self.store.tiers[0].staged.is_idle_before(series.place, extent.rows.start);
+        // The current value of a recorded series is not in a row yet.
+        (is_idle && series.in_layout).then(|| {
+            let value = series.key.exported(self.store.values[series.place as usize]);
+            Ends {
+                first: (extent.first_ms, value),
+                last: (extent.last_ms, value),
+                samples: extent.rows.end - extent.rows.start,
+                lost: is_counter(series.key.definition.kind).then_some(0.0),
+            }
+        })
+    }
+
+    /// Finds the stretches of the window in which a series has no break.
+    pub(super) fn find(&mut self, series: &'a Series) {
+        let tiers = &self.store.tiers;
+        let parts = self.parts.iter().filter_map(|(part, rows)| {
+            Some((*part, rows.clone(), series.view(part.tier, part.block, &tiers[part.tier])?))
         });
-        stretches(parts, found);
+        self.stretches.clear();
+        stretches(parts, &mut self.stretches);
+    }
+
+    /// Reads the ends of a series from its columns, in the exported unit. Returns `None` if it has no samples.
+    fn read(&mut self, series: &'a Series) -> Option<Ends> {
+        self.find(series);
+        let (found, zeros) = (&self.stretches, self.zeros);
+        let exported = |cell: Cell<_>| series.key.exported(cell.value());
         let zero_before = |stretch: &Stretch<View<'a>>| {
             let zero = zeros?.zero_before(stretch)?;
             (series.has_zeros() && series.key.needs_zero(stretch.first.value())).then_some(zero)

@@ -129,8 +129,8 @@ impl Store {
         let Some(key) = self.recorded.key(labels) else { return Some(REFUSED) };
         match self.by_key.get(&key) {
             Some(&id) => Some(id),
-            // Rules that make ever new series must not crowd out those of the program.
-            None if self.recorded.bytes > self.max_bytes / 4 => {
+            // Rules with unbounded labels must not crowd out the application's series.
+            None if self.recorded.bytes > self.max_bytes / 4 + self.reserve(&key.definition) => {
                 self.counts.refused += 1;
                 None
             }

@@ -1,7 +1,7 @@
 //! Decides which series the store has when not all of them fit.
 //!
 //! Series may take two thirds of the memory limit, apart from their rows. Series that have ended make room first, then those that
-//! no rule reads. Refused series are admitted as soon as there is room again.
+//! no rule reads. Refused series are admitted as soon as there is room again. The series of alerts have a reserve beyond that.
 
 use crate::column::Origin;
 #[cfg(feature = "promql")]
@@ -19,6 +19,13 @@ use tachometer_engine::naming::Labels;
 const RETRY_GENERATIONS: u64 = 60;
 /// Ended series may take a quarter of the memory limit, or this many bytes if that is more.
 const MIN_ENDED_BYTES: usize = 1 << 20;
+/// The reserve for alerts is the memory limit divided by this number. All series together stay below the three quarters at
+/// which [`Store::fit`] evicts those that rules read.
+const ALERT_RESERVE_DIVISOR: usize = 16;
+
+fn is_alert(definition: &Definition) -> bool {
+    matches!(definition.name.as_str(), "ALERTS" | "ALERTS_FOR_STATE")
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct Admission {
@@ -57,9 +64,9 @@ impl Store {
     }
 
     /// How many milliseconds of a series rules read, or 0 if it has no priority. Tachometer's own metrics
-    /// explain what is missing, so they have priority too.
+    /// explain what is missing, and alerts what went wrong, so they have priority too.
     pub(crate) fn reach(&self, definition: &Definition, labels: &Labels) -> u32 {
-        let own = u32::from(definition.name.starts_with("tachometer_"));
+        let own = u32::from(definition.name.starts_with("tachometer_") || is_alert(definition));
         #[cfg(feature = "promql")]
         if definition.name == SCRAPE_TIME {
             // Any series that a rule reads may take its timestamps from this one.
@@ -87,6 +94,11 @@ impl Store {
     pub(crate) fn series_limit(&self, is_read: bool) -> usize {
         let limit = self.max_bytes / 3 * 2;
         self.admission.ceiling.filter(|_| !is_read).map_or(limit, |ceiling| ceiling.min(limit))
+    }
+
+    /// The memory by which a series may exceed the limits on series, so that a full history still records alerts.
+    pub(crate) fn reserve(&self, definition: &Definition) -> usize {
+        if is_alert(definition) { self.max_bytes / ALERT_RESERVE_DIVISOR } else { 0 }
     }
 
     /// The number of current series that are not stored.
@@ -125,7 +137,8 @@ impl Store {
     /// Adds a series that is in no layout if it fits, and returns its ID or [`REFUSED`].
     pub(crate) fn admit(&mut self, key: Key, origin: Origin) -> u32 {
         let cost = Series::shared_cost(self.tiers.len()) + key.label_bytes();
-        if self.fixed + self.definitions + cost > self.series_limit(false) {
+        let limit = self.series_limit(is_alert(&key.definition)) + self.reserve(&key.definition);
+        if self.fixed + self.definitions + cost > limit {
             self.counts.refused += 1;
             return REFUSED;
         }

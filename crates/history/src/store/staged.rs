@@ -22,7 +22,9 @@ const SLOTS_PER_LINE: usize = 8;
 const MAX_FREE_SLOTS: usize = 64;
 
 const STOPPED: u32 = u32::MAX;
-const IDLE: u32 = u32::MAX - 1;
+/// Marks an idle series. The bits of [`IDLE_ROW`] hold the number of the row at which it became idle.
+const IDLE: u32 = 1 << 31;
+const IDLE_ROW: u32 = (1 << 30) - 1;
 /// The owner of a free slot.
 const FREE: u32 = u32::MAX;
 
@@ -69,15 +71,30 @@ impl Staged {
     pub(crate) fn state(&self, id: u32) -> State {
         match self.states[id as usize] {
             STOPPED => State::Stopped,
-            IDLE => State::Idle,
+            IDLE.. => State::Idle,
             slot => State::Slot(slot as usize),
         }
+    }
+
+    /// Returns the encoded state of a series that becomes idle now.
+    fn idle(&self) -> u32 {
+        IDLE | (self.end as u32 & IDLE_ROW)
+    }
+
+    /// Returns `true` if the series is known to have been idle since before the row with this number, so that this row
+    /// and all later ones repeat its value.
+    #[cfg(feature = "promql")]
+    #[inline]
+    pub(crate) fn is_idle_before(&self, id: u32, row: u64) -> bool {
+        // The count wraps, which only makes the series appear to have been idle for less time.
+        let idle_rows = (self.end as u32).wrapping_sub(self.states[id as usize]) & IDLE_ROW;
+        self.state(id) == State::Idle && u64::from(idle_rows) > self.end - row
     }
 
     /// Makes a series without a slot follow the tier, or stops it.
     pub(crate) fn set_follows(&mut self, id: u32, follows: bool) {
         debug_assert!(!matches!(self.state(id), State::Slot(_)));
-        self.states[id as usize] = if follows { IDLE } else { STOPPED };
+        self.states[id as usize] = if follows { self.idle() } else { STOPPED };
     }
 
     /// Gives a slot to an idle number whose column is up to date.
@@ -95,7 +112,7 @@ impl Staged {
     pub(crate) fn release(&mut self, id: u32) {
         let State::Slot(slot) = self.state(id) else { return };
         if self.take_held(id).is_none() {
-            (self.states[id as usize], self.owners[slot]) = (IDLE, FREE);
+            (self.states[id as usize], self.owners[slot]) = (self.idle(), FREE);
             self.free.push(slot as u32);
         }
     }
@@ -183,7 +200,7 @@ impl Staged {
     pub(crate) fn take_held(&mut self, id: u32) -> Option<Arc<HistogramSnapshot>> {
         let State::Slot(at) = self.state(id) else { return None };
         let (_, histogram) = self.held.get_mut(at)?.take_if(|held| held.0 == id)?;
-        self.states[id as usize] = IDLE;
+        self.states[id as usize] = self.idle();
         self.held_bytes -= weight(&histogram);
         Some(histogram)
     }

@@ -152,6 +152,12 @@ impl Tier {
         (!rows.is_empty()).then(|| Span { block, index: (rows.start - all.start) as u16, rows })
     }
 
+    /// The number of the first row of `block`.
+    #[cfg(feature = "promql")]
+    pub(crate) fn first_row_of(&self, block: u32) -> Option<u64> {
+        Some(self.span_in(block, 0..self.rows)?.rows.start)
+    }
+
     /// The part of `rows` that is in the first block that still has any of them.
     #[inline]
     pub(crate) fn first_span(&self, rows: Range<u64>) -> Option<Span> {

@@ -1,4 +1,4 @@
-//! A column of numbers that is read in place.
+//! A column that is read in place.
 
 use crate::column::chunk::Chunk;
 use crate::column::head::Head;
@@ -49,7 +49,7 @@ impl Waiting<'_> {
 }
 
 impl Series {
-    /// The column of a block in `tier`, whose index is `at`. The series must not be a histogram.
+    /// The column of a block in `tier`, whose index is `at`. It lacks the row of a held histogram.
     pub(crate) fn view<'a>(&'a self, at: usize, block: u32, tier: &'a Tier) -> Option<View<'a>> {
         let track = &self.tracks[at];
         if let Some(chunk) = track.closed(block) {

@@ -144,7 +144,7 @@ pub(crate) fn absent_result(node: &Node, present: &[bool]) -> Vec<StepSeries> {
 }
 
 /// Returns the labels that a selector fixes with exactly one `=` matcher.
-fn absent_labels(node: &Node) -> Labels {
+pub(crate) fn absent_labels(node: &Node) -> Labels {
     let (Node::Selector(selector) | Node::Matrix(selector, _)) = node.bare() else {
         return Labels::empty();
     };

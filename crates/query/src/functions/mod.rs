@@ -4,13 +4,13 @@ mod calendar;
 mod ends;
 mod histogram;
 mod info;
-mod label;
-mod math;
+pub(crate) mod label;
+pub(crate) mod math;
 pub(crate) mod number;
 pub(crate) mod over_time;
-mod range;
-mod rate;
-mod window;
+pub(crate) mod range;
+pub(crate) mod rate;
+pub(crate) mod window;
 
 use super::distribution::Distribution;
 use super::error::{QueryError, Result};
@@ -28,7 +28,7 @@ pub struct Function {
     required: usize,
     /// Whether the last parameter can be repeated.
     is_variadic: bool,
-    rule: Rule,
+    pub(crate) rule: Rule,
 }
 
 /// Every name that [`Function::named`] accepts.
@@ -61,7 +61,7 @@ type Call<T> = fn(&mut Evaluation<'_>, &[Node]) -> Result<Vec<T>>;
 
 /// How a function is evaluated.
 #[derive(Clone, Copy, Debug)]
-enum Rule {
+pub(crate) enum Rule {
     /// Returns one float per step.
     Scalar(Call<f64>),
     Vector(Call<StepSeries>),

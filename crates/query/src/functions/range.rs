@@ -20,17 +20,17 @@ use std::sync::Arc;
 /// A function of one window of a series.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RangeFunction {
-    eval_window: fn(&Window<'_>) -> Option<Sample>,
+    pub(crate) eval_window: fn(&Window<'_>) -> Option<Sample>,
     /// A faster implementation, for functions that only need the window's
     /// [`Ends`](super::super::source::Ends).
-    eval_ends: Option<EndsFunction>,
+    pub(crate) eval_ends: Option<EndsFunction>,
     histograms: HistogramInput,
     /// Whether a window that mixes floats and histograms has no result.
     rejects_mixed: bool,
-    keeps_name: bool,
+    pub(crate) keeps_name: bool,
     /// Whether it measures a counter's increase, so that the counter's initial zero counts as a
     /// sample.
-    from_zero: bool,
+    pub(crate) from_zero: bool,
     /// How it is evaluated with `anchored` or `smoothed`, if it supports them.
     change: Option<Change>,
     /// Validates the parameters. It is only called for windows that contain floats.
@@ -152,6 +152,13 @@ pub(super) fn check_ends(name: &str, ends: AtEnds) -> Result<()> {
 }
 
 impl RangeFunction {
+    /// Returns the factor by which `rate` or `increase` multiplies a counter's increase, or `None`
+    /// for other functions.
+    pub(crate) fn counter_scale(&self, span: Span) -> Option<f64> {
+        let Change::Total { is_counter: true, is_rate } = self.change? else { return None };
+        Some(if is_rate { 1.0 / span.seconds() } else { 1.0 })
+    }
+
     /// Evaluates the function for one window, and adds any annotations.
     fn value(&self, window: &Window<'_>, ends: AtEnds) -> Option<Sample> {
         let is_mixed = !window.floats.is_empty() && !window.histograms.is_empty();

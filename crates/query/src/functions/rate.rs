@@ -62,10 +62,23 @@ fn counter_change(window: &Window<'_>, float_function: EndsFunction, scale: f64)
         }
         _ => return None,
     };
-    let to_zero = (total.count() > 0.0 && !window.span.is_prometheus_2)
-        .then_some(initial_count / total.count());
-    total.scale(extrapolation_factor(window.span, first_ms, last_ms, samples, to_zero) * scale);
+    let times = (first_ms, last_ms);
+    total
+        .scale(histogram_factor(window.span, times, samples, initial_count, total.count()) * scale);
     Some(gauge_sample(total))
+}
+
+/// Returns the factor that extrapolates a histogram's increase to the whole window. The histogram
+/// had `initial` observations in its first sample, and has `gained` more since.
+pub(crate) fn histogram_factor(
+    span: Span,
+    (first_ms, last_ms): (i64, i64),
+    samples: u64,
+    initial: f64,
+    gained: f64,
+) -> f64 {
+    let to_zero = (gained > 0.0 && !span.is_prometheus_2).then_some(initial / gained);
+    extrapolation_factor(span, first_ms, last_ms, samples, to_zero)
 }
 
 /// Returns the increase of the window's histograms, accounting for resets.

@@ -7,8 +7,9 @@ use tachometer::limits::{
     MAX_LABEL_VALUE_BYTES, MAX_QUERY_BYTES, MAX_QUERY_DEPTH, MAX_QUERY_OPERATIONS,
     MAX_QUERY_REGEX_BYTES, MAX_QUERY_REGEXES, MAX_QUERY_STEPS, MAX_QUERY_SUBSTEPS,
 };
-use tachometer::query::{Answer, Query, QueryError, Settings};
+use tachometer::query::{Answer, Context, Query, QueryError, Settings};
 use tachometer::{Clock, Moment};
+use test_support::loopback::NEVER;
 use test_support::promql::memory::Memory;
 
 fn memory() -> Memory {
@@ -130,6 +131,29 @@ fn samples_points_steps_and_labels_are_limited() {
         limit_of(evaluate(&text, &Settings::default()).unwrap_err()),
         MAX_LABEL_VALUE_BYTES as u64
     );
+}
+
+/// A query that is large enough to be estimated is refused only if it does not fit.
+#[test]
+fn an_estimate_accepts_what_fits() {
+    const SERIES: usize = 150;
+    const STEPS: i64 = 10_000;
+    let mut memory = Memory::default();
+    for index in 0..SERIES {
+        memory = memory.with(&[("__name__", "a"), ("x", &index.to_string())], &[(0, 1.0)]);
+    }
+    let points = SERIES as u64 * STEPS as u64;
+    let query = Query::parse("sum(a)").unwrap();
+    let range = |max_points: u64, bytes_per_point: usize| {
+        let settings = Settings { max_points, time_limit: NEVER, ..Settings::default() };
+        let context = Context::new(settings).max_bytes(points as usize * bytes_per_point);
+        query.range_in(&memory, (1, STEPS), 1, &context)
+    };
+    // A point takes 24 bytes.
+    let Ok(Answer::Matrix(sums)) = range(points, 26) else { panic!("it was refused") };
+    assert!(sums[0].floats.iter().copied().eq((1..=STEPS).map(|time| (time, SERIES as f64))));
+    assert_eq!(limit_of(range(points - 1, 26).unwrap_err()), points - 1);
+    assert_eq!(limit_of(range(points, 23).unwrap_err()), 23 * points);
 }
 
 /// A clock that advances by one second each time it is read.

@@ -22,6 +22,7 @@ use tachometer_engine::{Counter, Error, Snapshot};
 use tachometer_history::History;
 use tachometer_history::rules::{Interest, Priority, now_ms, prioritize, record, retention_ms};
 use tachometer_query::Source;
+use tachometer_query::bound::Bind;
 
 /// One evaluation, as followers receive it.
 #[derive(Debug)]
@@ -191,8 +192,9 @@ impl Evaluator {
         let before = rules.evaluations;
         // There may be no later evaluation, so every group is due.
         let tick = if self.mailbox.is_closing() { Duration::MAX } else { self.engine.interval() };
-        let evaluate = || rules.evaluate_each(tick, now_ms, &*self.source, generation.is_some());
-        // The panic hook has reported it; the next generation evaluates the rest.
+        let series = (&*self.source, self.history.as_ref().map(|history| history as &dyn Bind));
+        let evaluate = || rules.evaluate_each(tick, now_ms, series, generation.is_some());
+        // The panic hook has reported the panic. The next snapshot evaluates the remaining rules.
         let evaluation = catch_unwind(AssertUnwindSafe(evaluate)).unwrap_or_else(|_| {
             self.panicked();
             Evaluation::default()
@@ -217,7 +219,7 @@ impl Evaluator {
             file.changed();
         }
         let active = rules.alerts().any(|(_, _, alert)| alert.state != AlertState::Resolved);
-        // By hand, a `stop` during this evaluation could not write it.
+        // With a manual clock, a `stop` during this evaluation could not write the state.
         let last = self.engine.is_by_hand() && self.mailbox.is_stopping();
         if !last && !file.is_due(now_ms, active) {
             return;

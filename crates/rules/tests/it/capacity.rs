@@ -97,6 +97,21 @@ fn series_that_rules_read_replace_others_in_a_full_history() {
 }
 
 #[test]
+fn a_full_history_stores_alerts() {
+    let host = Host::new(256 << 10);
+    let _filler = host.gauges("a_filler", 1_000);
+    let down = host.gauges("z_down", 20);
+    let _manager = host.rules("{alert: Down, expr: z_down == 1}");
+    host.run(3);
+    assert!(reports(&host.engine, "cannot fit"));
+    down[..3].iter().for_each(|gauge| gauge.set(1.0));
+    host.run(3);
+    for name in ["ALERTS", "ALERTS_FOR_STATE"] {
+        assert_eq!(host.ask(&host.history, &format!("count({name} offset 1ms)")), Some(3.0));
+    }
+}
+
+#[test]
 fn rule_inputs_without_room_are_reported() {
     let host = Host::new(64 << 10);
     let _levels = host.gauges("level", 500);

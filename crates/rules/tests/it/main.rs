@@ -1,6 +1,7 @@
 //! Rule files: what is taken and refused, what templates say and what alerts do, each held against a real `promtool`.
 
 mod alert_config;
+mod binding;
 mod capacity;
 mod causes;
 mod culprits;

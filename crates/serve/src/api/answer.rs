@@ -8,8 +8,8 @@ use crate::json::{Json, Value, raw};
 use crate::site::{Body, Long, Place};
 use std::sync::Arc;
 use tachometer_limits::MAX_HTTP_QUERY_ANSWER_BYTES;
-use tachometer_query::Request;
 use tachometer_query::{Answer, Context, Distribution, InstantSample, Sample, SampleRange, Source};
+use tachometer_query::{Request, ResponseLimit, current};
 
 impl Api {
     pub(super) fn instant(
@@ -33,8 +33,26 @@ impl Api {
         let ((start, end), step_ms) = range_of(form)?;
         let context = bounded(context, form)?;
         let limit = limit(form)?;
+        // With a limit on series, only a part of the result is written.
+        if let Some(request) = current::request().filter(|_| limit == usize::MAX) {
+            let max_bytes = MAX_HTTP_QUERY_ANSWER_BYTES;
+            let error = too_long(max_bytes);
+            request.limit_response(ResponseLimit { max_bytes, measure: text_length, error });
+        }
         Ok(cut(query(form)?.range_in(source, (start, end), step_ms, &context)?, limit))
     }
+}
+
+/// Returns the length of `ranges` in a response.
+fn text_length(ranges: Vec<SampleRange>) -> usize {
+    let success = Success { answer: Answer::Matrix(ranges), ending: String::new(), length: 0 };
+    let (mut piece, mut next, mut length) = (Vec::new(), Some((0, 0)), 0);
+    while let Some(place) = next.filter(|_| length <= MAX_HTTP_QUERY_ANSWER_BYTES) {
+        piece.clear();
+        next = success.write(place, &mut piece);
+        length += piece.len();
+    }
+    length
 }
 
 /// The first series of an answer.

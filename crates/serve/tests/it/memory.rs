@@ -132,6 +132,37 @@ fn a_call_stays_within_its_bytes_and_gives_them_back() {
     });
 }
 
+/// With the default limits, which allow a query 256 MiB.
+#[test]
+fn an_oversized_query_is_refused_before_it_allocates() {
+    own_process(|| {
+        let (engine, history) = history();
+        let builder = Listener::builder().query(Arc::new(history), no_timeout());
+        let responder = builder.responder(&engine).unwrap();
+        for (query, step, limit) in [
+            // One operand fits, but not all of them.
+            ("work_total + (work_total + (work_total + (work_total + work_total)))", 0.2, "memory"),
+            // The selected histograms are shared between steps, but the products are not.
+            ("sum(wait{key=~'key-[0-2]'} * 2)", 0.06, "memory"),
+            ("sum(work_total)", 0.06, "points"),
+            ("work_total", 0.15, "response"),
+        ] {
+            let encoded: String = query.bytes().map(|byte| format!("%{byte:02x}")).collect();
+            let range = format!("start={START}&end={}&step={step}", START + 600);
+            let before = HELD.load(Relaxed);
+            MOST.store(before, Relaxed);
+            let target = format!("/api/v1/query_range?query={encoded}&{range}");
+            let answer = responder.respond("GET", &target, []);
+            let most = MOST.load(Relaxed) - before;
+            assert_eq!(answer.status(), 422, "{query}");
+            let body = String::from_utf8_lossy(answer.body());
+            assert!(body.contains(limit), "{query}: {body}");
+            println!("{query}: {:.1} MiB", most as f64 / f64::from(1 << 20));
+            assert!(most < BOUND + BESIDE, "{query}: {most} bytes");
+        }
+    });
+}
+
 /// An answer is kept as points, and written while it is sent. (In the same test: others would count, too.)
 fn a_million_points_are_in_memory_once(engine: &Engine, history: &Arc<History>) {
     let builder = Listener::builder().query(history.clone(), no_timeout());

@@ -1,0 +1,235 @@
+//! The increase of an HDR histogram in a window that moves forward.
+//!
+//! The counts are kept between evaluations, so only the rows that enter and leave the window are read.
+
+use super::ends::Window;
+use crate::column::ALLOCATION;
+use crate::packing::plain::{self, Cursor};
+use crate::reading::Rows;
+use crate::store::Store;
+use crate::store::series::Series;
+use crate::store::view::View;
+use crate::total::exported_bounds;
+use std::ops::Range;
+use tachometer_engine::Kind;
+use tachometer_engine::columns::Gain;
+use tachometer_query::bound::Counts;
+
+/// The maximum distance from the lowest to the highest populated bucket. It covers a ratio of 2³² at the default precision.
+const MAX_BUCKETS: usize = 4096;
+/// The range of buckets grows and shrinks in multiples of this.
+const GRANULE: usize = 16;
+
+/// The window of one histogram, in the finest tier.
+#[derive(Debug, Default)]
+pub(super) struct Sliding {
+    /// The numbers of the rows in which the series has samples. Empty if nothing is known.
+    rows: Range<u64>,
+    /// The times of the first and the last of them.
+    times: (i64, i64),
+    /// The time of the zero from which the series started, if that is in the window.
+    zero: Option<i64>,
+    /// Whether the zero counts as a sample, because the first row already has observations.
+    starts_at_zero: bool,
+    /// The number of observations in the first sample.
+    initial: u64,
+    buckets: Buckets,
+    /// The block and the position at which reading continues, for the rows that leave and those that enter.
+    cursors: [(u32, Cursor); 2],
+    /// Whether the counts have once exceeded what [`Buckets`] can hold.
+    is_too_large: bool,
+}
+
+impl Sliding {
+    /// Moves to `window`, whose last row has the series and for which [`Window::find`] was called. Returns `false` if the
+    /// series must be read in the general way.
+    pub(super) fn advance(
+        &mut self,
+        store: &Store,
+        (series, rows): (&Series, &Rows),
+        window: &Window<'_>,
+    ) -> bool {
+        let ([stretch], Some(extent)) = (&window.stretches[..], &window.extent) else {
+            return false;
+        };
+        if self.is_too_large || series.key.definition.kind != Kind::Histogram {
+            return false;
+        }
+        let numbers = extent.rows.end - stretch.rows as u64..extent.rows.end;
+        let zeros = window.zeros.filter(|_| series.has_zeros());
+        let zero = zeros.and_then(|rows| rows.zero_before(stretch));
+        self.times = (stretch.first.time, stretch.last.time);
+        let is_moved = self.slide(store, series, &numbers, zero).is_some();
+        (self.rows, self.zero) = (numbers, zero);
+        is_moved || self.fill(store, series, rows).is_some()
+    }
+
+    /// Adds the rows that have entered the window and subtracts those that have left. Returns `None` if that is not
+    /// possible, in which case the counts are invalid.
+    fn slide(
+        &mut self,
+        store: &Store,
+        series: &Series,
+        rows: &Range<u64>,
+        zero: Option<i64>,
+    ) -> Option<()> {
+        // Both windows are without a break, so one common row means that there is none between them.
+        let overlaps = self.rows.contains(&rows.start) && self.rows.end <= rows.end;
+        if !overlaps || zero.is_some() && (zero, rows.start) != (self.zero, self.rows.start) {
+            return None;
+        }
+        // The gain of the first row only counts if the first sample is the zero before it.
+        let old_start = self.rows.start + u64::from(!self.starts_at_zero);
+        self.starts_at_zero &= zero.is_some();
+        let start = rows.start + u64::from(!self.starts_at_zero);
+        let Sliding { buckets, cursors: [leaving, entering], initial, .. } = self;
+        let mut is_valid = true;
+        let add = |gain: &Gain| is_valid &= buckets.add(gain).is_some();
+        each_gain(store, series, self.rows.end..rows.end, entering, add)?;
+        let total = buckets.total;
+        let subtract = |gain: &Gain| is_valid &= buckets.subtract(gain).is_some();
+        each_gain(store, series, old_start..start, leaving, subtract)?;
+        *initial = initial.wrapping_add(u64::from(total - buckets.total));
+        buckets.shrink();
+        is_valid.then_some(())
+    }
+
+    /// Computes the counts from all rows of the window.
+    fn fill(&mut self, store: &Store, series: &Series, rows: &Rows) -> Option<()> {
+        let reading = store.read(series, rows)?;
+        let first_count = reading.count_at(self.times.0, u64::MAX);
+        self.starts_at_zero = self.zero.is_some() && first_count > 0;
+        self.initial = if self.starts_at_zero { 0 } else { first_count };
+        (self.buckets, self.cursors) = Default::default();
+        let added = self.buckets.add(&reading.gained(self.first_ms(), self.times.1).to_gain());
+        self.is_too_large = added.is_none();
+        added
+    }
+
+    fn first_ms(&self) -> i64 {
+        self.zero.filter(|_| self.starts_at_zero).unwrap_or(self.times.0)
+    }
+
+    /// Calls `read` with the increase, unless the window has fewer than two samples.
+    pub(super) fn read(&self, series: &Series, read: impl FnOnce(Counts<'_>)) {
+        let samples = self.rows.end - self.rows.start + u64::from(self.starts_at_zero);
+        let Buckets { lowest, counts, total } = &self.buckets;
+        if samples >= 2 {
+            read(Counts {
+                first_ms: self.first_ms(),
+                last_ms: self.times.1,
+                samples,
+                initial: self.initial,
+                total: u64::from(*total),
+                buckets: counts,
+                bounds: &|index| exported_bounds(&series.key.definition, lowest + index),
+            });
+        }
+    }
+
+    /// Forgets the window.
+    pub(super) fn clear(&mut self) {
+        *self = Sliding { is_too_large: self.is_too_large, ..Sliding::default() };
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        size_of::<Sliding>() + self.buckets.counts.capacity() * size_of::<u32>() + ALLOCATION
+    }
+}
+
+/// Calls `each` with the gains of a histogram in these rows of the finest tier. Returns `None` if a row has been dropped.
+fn each_gain(
+    store: &Store,
+    series: &Series,
+    mut rows: Range<u64>,
+    (block, cursor): &mut (u32, Cursor),
+    mut each: impl FnMut(&Gain),
+) -> Option<()> {
+    let tier = &store.tiers[0];
+    while !rows.is_empty() {
+        let span = tier.first_span(rows.clone()).filter(|span| span.rows.start == rows.start)?;
+        if std::mem::replace(block, span.block) != span.block {
+            *cursor = Cursor::default();
+        }
+        let (start, end) = (span.index, span.index + span.len());
+        let each = |_: u32, gain: &Gain| each(gain);
+        match series.view(0, span.block, tier)? {
+            View::Closed(chunk) => {
+                let (precision, rows) = (series.key.definition.precision, start.into()..end.into());
+                chunk.gained_from(cursor, span.block, precision, (rows, true), each);
+            }
+            View::Open(Some(head), _) => {
+                plain::rows_from(head.gains(), cursor, start.into()..end.into(), each);
+            }
+            View::Open(None, _) => {}
+        }
+        rows.start = span.rows.end;
+    }
+    Some(())
+}
+
+/// The counts of a range of adjacent buckets.
+#[derive(Debug, Default)]
+struct Buckets {
+    /// The ordinal of the first bucket.
+    lowest: usize,
+    counts: Vec<u32>,
+    total: u32,
+}
+
+impl Buckets {
+    /// Returns `None` if the range or the total would be too large.
+    fn add(&mut self, gain: &Gain) -> Option<()> {
+        let (Some(first), Some(last)) = (gain.buckets.first(), gain.buckets.last()) else {
+            return Some(());
+        };
+        self.cover(first.0 as usize..last.0 as usize + 1)?;
+        for &(ordinal, count) in &gain.buckets {
+            let count = u32::try_from(count).ok()?;
+            self.total = self.total.checked_add(count)?;
+            *self.counts.get_mut((ordinal as usize).checked_sub(self.lowest)?)? += count;
+        }
+        Some(())
+    }
+
+    /// Returns `None` if the gain was not added before.
+    fn subtract(&mut self, gain: &Gain) -> Option<()> {
+        for &(ordinal, count) in &gain.buckets {
+            let count = u32::try_from(count).ok()?;
+            let bucket = self.counts.get_mut((ordinal as usize).checked_sub(self.lowest)?)?;
+            *bucket = bucket.checked_sub(count)?;
+            self.total -= count;
+        }
+        Some(())
+    }
+
+    /// Extends the range to include `ordinals`.
+    fn cover(&mut self, ordinals: Range<usize>) -> Option<()> {
+        let start = ordinals.start / GRANULE * GRANULE;
+        if self.counts.is_empty() {
+            self.lowest = start;
+        }
+        let (start, old_end) = (start.min(self.lowest), self.lowest + self.counts.len());
+        let len = ordinals.end.next_multiple_of(GRANULE).max(old_end) - start;
+        if len > MAX_BUCKETS {
+            return None;
+        }
+        if len > self.counts.len() {
+            let mut counts = vec![0; len];
+            counts[self.lowest - start..old_end - start].copy_from_slice(&self.counts);
+            (self.lowest, self.counts) = (start, counts);
+        }
+        Some(())
+    }
+
+    /// Drops the empty buckets at both ends once they are more than half of the range, as after an outlier.
+    fn shrink(&mut self) {
+        let is_empty = |granule: &&[u32]| granule.iter().all(|count| *count == 0);
+        let start = GRANULE * self.counts.chunks(GRANULE).take_while(is_empty).count();
+        let rest = &self.counts[start..];
+        let len = rest.len() - GRANULE * rest.rchunks(GRANULE).take_while(is_empty).count();
+        if 2 * len < self.counts.len() {
+            (self.lowest, self.counts) = (self.lowest + start, rest[..len].to_vec());
+        }
+    }
+}

@@ -1,0 +1,217 @@
+//! Evaluates an instant query repeatedly, and does the work on labels only when series change.
+//!
+//! A rule reads the same series every second. [`Bindings`] remembers, for each node of its
+//! expression, which series it selects and how they are grouped and matched. An intermediate result
+//! is then a [`Shape`], which rarely changes, and a list of indices and floats.
+//!
+//! A node is passed to the general evaluator if its operation is not supported here, if it has
+//! histograms, or if it would fail. Results, their order and errors are the same either way.
+
+mod mapping;
+mod operators;
+mod selection;
+mod selectors;
+
+pub use selection::{Bind, Counts, Found, Gained, Selection, Shape};
+
+use crate::answer::{Answer, InstantSample, Query};
+use crate::context::Context;
+use crate::error::{QueryError, Result};
+use crate::eval::{Evaluation, too_many_points};
+use crate::functions::Rule;
+use crate::labels::Labels;
+use crate::plan::{Needs, Node, Type};
+use crate::settings::Settings;
+use crate::source::Source;
+use crate::value::{Sample, Steps};
+use mapping::Mapping;
+use std::fmt;
+
+/// The maximum number of evaluations for which a node stays with the general evaluator before it is
+/// tried again.
+const MAX_PAUSE: u32 = 63;
+
+/// The series that a bound query reads.
+#[derive(Clone, Copy)]
+pub struct Inputs<'a> {
+    /// The source of the general evaluator.
+    pub source: &'a dyn Source,
+    /// Binds selectors to the same series.
+    pub bind: &'a dyn Bind,
+    /// Called with [`Found::has_data`] for each selector that is read through `bind`.
+    pub on_read: &'a dyn Fn(bool),
+}
+
+impl fmt::Debug for Inputs<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Inputs").finish_non_exhaustive()
+    }
+}
+
+/// The state that one query keeps between evaluations.
+///
+/// It must always be used with the same query and the same series.
+#[derive(Default)]
+pub struct Bindings(State);
+
+impl fmt::Debug for Bindings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Bindings").field("bytes", &self.bytes()).finish()
+    }
+}
+
+impl Bindings {
+    /// Returns the same as [`Query::instant`].
+    pub fn instant(
+        &mut self,
+        query: &Query,
+        inputs: Inputs<'_>,
+        time_ms: i64,
+        settings: &Settings,
+    ) -> Result<Answer, QueryError> {
+        let context = Context::implicit(settings);
+        if query.root.returns() == Type::Vector
+            && !query.uses_step_or_range
+            && !inputs.source.evaluates()
+            && !context.notes.is_open()
+        {
+            let _entered = query.enter(&context);
+            let steps = Steps { start_ms: time_ms, step_ms: 1, count: 1 };
+            let general = Evaluation::new(inputs.source, &context, query.text(), steps, None);
+            if let Some(vector) = (Run { general, inputs }).try_bound(&mut self.0, &query.root)? {
+                let sample = |&(index, value): &(u32, f64)| InstantSample {
+                    labels: vector.shape[index as usize].clone(),
+                    time_ms,
+                    value: Sample::Float(value),
+                };
+                return Ok(Answer::Vector(vector.samples.iter().map(sample).collect()));
+            }
+        }
+        query.instant_in(inputs.source, time_ms, &context)
+    }
+
+    /// Estimates the memory that is kept between evaluations.
+    pub fn bytes(&self) -> usize {
+        self.0.bytes()
+    }
+
+    /// Frees the memory, and leaves the next evaluations to the general evaluator.
+    pub fn release(&mut self) {
+        self.0 = State { pause: MAX_PAUSE, ..State::default() };
+    }
+}
+
+/// An instant vector of floats.
+#[derive(Default)]
+struct Vector {
+    shape: Shape,
+    /// The index in `shape` and the value of each sample, in the general evaluator's order.
+    samples: Vec<(u32, f64)>,
+}
+
+/// What one node of the expression keeps between evaluations.
+#[derive(Default)]
+struct State {
+    operands: Option<Box<[State; 2]>>,
+    selection: Option<Box<dyn Selection>>,
+    /// From the series of both operands to the labels by which they are matched.
+    signatures: Mapping,
+    /// From the series of the operands to those of the result.
+    results: Mapping,
+    /// The series of the last result from the general evaluator.
+    general: Shape,
+    /// The number of evaluations until the node is tried again, and the length of its last pause.
+    pause: u32,
+    last_pause: u32,
+}
+
+impl State {
+    fn operand(&mut self, index: usize) -> &mut State {
+        &mut self.operands.get_or_insert_default()[index]
+    }
+
+    fn bytes(&self) -> usize {
+        let operands = self.operands.iter().flat_map(|both| both.iter());
+        operands.map(State::bytes).sum::<usize>()
+            + self.selection.as_ref().map_or(0, |selection| selection.bytes())
+            + self.signatures.bytes()
+            + self.results.bytes()
+            + self.general.first().map_or(0, Labels::bytes) * self.general.len()
+    }
+}
+
+/// The result of a node. `Ok(None)` means that the general evaluator must evaluate it.
+type Outcome = Result<Option<Vector>>;
+
+/// One evaluation of a bound query.
+struct Run<'a> {
+    general: Evaluation<'a>,
+    inputs: Inputs<'a>,
+}
+
+impl Run<'_> {
+    /// Evaluates an operand in either way. Returns `None` if the result has histograms.
+    fn operand(&mut self, state: &mut State, node: &Node, needs: Needs) -> Outcome {
+        if let Some(vector) = self.try_bound(state, node)? {
+            return Ok(Some(vector));
+        }
+        let (vector, _) = self.general.vector_with(node, needs)?;
+        let present = vector.iter().filter(|series| !series.points.is_empty());
+        let floats = present.clone().map(|series| series.points[0].value.as_float());
+        let samples = floats.zip(0..).map(|(value, index)| Some((index, value?)));
+        let Some(samples) = samples.collect() else { return Ok(None) };
+        let labels = present.map(|series| &series.labels);
+        if !labels.clone().eq(&*state.general) {
+            state.general = labels.cloned().collect();
+        }
+        Ok(Some(Vector { shape: state.general.clone(), samples }))
+    }
+
+    /// Evaluates a node from its bindings, and applies the limits to the result.
+    fn try_bound(&mut self, state: &mut State, node: &Node) -> Outcome {
+        if state.pause > 0 {
+            state.pause -= 1;
+            return Ok(None);
+        }
+        let request = self.general.request.clone();
+        let (bytes, samples) = (request.bytes(), request.samples());
+        let Some(vector) = self.dispatch(state, node.bare())? else {
+            request.rewind(bytes, samples);
+            // An attempt wastes work, so attempts become rarer while they keep failing.
+            state.pause = state.last_pause;
+            state.last_pause = (2 * state.last_pause + 1).min(MAX_PAUSE);
+            return Ok(None);
+        };
+        state.last_pause = 0;
+        request.settle(bytes, size_of_val(&*vector.samples))?;
+        self.general.count_work(vector.samples.len())?;
+        if vector.samples.len() as u64 > self.general.settings.max_points {
+            return Err(too_many_points(self.general.settings.max_points));
+        }
+        Ok(Some(vector))
+    }
+
+    fn dispatch(&mut self, state: &mut State, node: &Node) -> Outcome {
+        match node {
+            Node::Selector(selector) => self.latest(state, selector, false),
+            Node::Binary(expr) => self.binary(state, expr),
+            Node::Aggregate(expr) => self.aggregate(state, expr),
+            Node::Call(name, function, args) => match (name.as_str(), function.rule, &args[..]) {
+                (_, Rule::Number(function), _) => self.map(state, function, args),
+                (_, Rule::Range(function), [matrix]) => self.ends(state, function, matrix),
+                ("histogram_quantile", _, [q, inner]) => self.quantile(state, q, inner),
+                ("absent", _, [inner]) => self.absent(state, inner),
+                ("timestamp", _, [inner]) => match inner.bare() {
+                    Node::Selector(selector) => self.latest(state, selector, true),
+                    _ => Ok(None),
+                },
+                _ => Ok(None),
+            },
+            _ => Ok(None),
+        }
+    }
+
+    fn scalar(&mut self, node: &Node) -> Result<f64> {
+        Ok(self.general.scalar(node)?.first().copied().unwrap_or(f64::NAN))
+    }
+}

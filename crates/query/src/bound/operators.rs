@@ -1,0 +1,192 @@
+//! The nodes of a bound query that compute on vectors. The arithmetic is the general evaluator's.
+
+use super::{Outcome, Run, State, Vector};
+use crate::aggregate::Accumulator;
+use crate::binary::apply_to_floats;
+use crate::functions::label::absent_labels;
+use crate::functions::math::NumberFunction;
+use crate::labels::is_metadata;
+use crate::plan::{Aggregate, AggregateOp, Binary, ManySide, Needs, Node, Op, Type};
+use crate::value::Sample;
+
+impl Run<'_> {
+    /// Evaluates a function of each float, such as `abs`.
+    pub(super) fn map(
+        &mut self,
+        state: &mut State,
+        function: NumberFunction,
+        args: &[Node],
+    ) -> Outcome {
+        let vector = self.operand(state.operand(0), &args[0], Needs::FloatsOnly)?;
+        let Some(mut vector) = vector else { return Ok(None) };
+        let mut parameters = [1.0; 2];
+        for (parameter, arg) in parameters.iter_mut().zip(&args[1..]) {
+            *parameter = self.scalar(arg)?;
+        }
+        filter_map(&mut vector.samples, |value| function(value, parameters));
+        state.results.drop_name(&self.general.request, vector)
+    }
+
+    pub(super) fn absent(&mut self, state: &mut State, inner: &Node) -> Outcome {
+        Ok(self.operand(state.operand(0), inner, Needs::All)?.map(|vector| {
+            if !vector.samples.is_empty() {
+                return Vector::default();
+            }
+            Vector { shape: [absent_labels(inner)].into(), samples: vec![(0, 1.0)] }
+        }))
+    }
+
+    pub(super) fn aggregate(&mut self, state: &mut State, expr: &Aggregate) -> Outcome {
+        let param = match &expr.param {
+            None => None,
+            Some(param) if expr.op == AggregateOp::Quantile => Some(self.scalar(param)?),
+            Some(_) => return Ok(None),
+        };
+        let vector = self.operand(state.operand(0), &expr.inner, expr.op.needs())?;
+        let Some(vector) = vector else { return Ok(None) };
+        if vector.samples.is_empty() {
+            return Ok(Some(vector));
+        }
+        let (groups, request) = (&mut state.results, &self.general.request);
+        groups.update_with_shape(request, &[&vector.shape], |name| expr.grouping.keeps(name))?;
+        request.take(groups.count * size_of::<(u32, Accumulator)>())?;
+        // Groups are in order of first appearance.
+        let mut positions = vec![u32::MAX; groups.count];
+        let mut accumulators = Vec::with_capacity(groups.count.min(vector.samples.len()));
+        for (index, value) in vector.samples {
+            let group = groups.ids[0][index as usize];
+            let position = &mut positions[group as usize];
+            if *position == u32::MAX {
+                *position = accumulators.len() as u32;
+                accumulators.push((group, Accumulator::new(expr.op)));
+            }
+            accumulators[*position as usize].1.add(&Sample::Float(value));
+        }
+        let finish = |(group, accumulator): (u32, Accumulator)| {
+            Some((group, accumulator.finish(expr.op, param)?.as_float()?))
+        };
+        let samples = accumulators.into_iter().filter_map(finish).collect();
+        Ok(Some(Vector { shape: groups.shape.clone(), samples }))
+    }
+
+    pub(super) fn binary(&mut self, state: &mut State, expr: &Binary) -> Outcome {
+        if matches!(expr.op, Op::TrimAbove | Op::TrimBelow)
+            || expr.matching.fills()
+            || !expr.matching.include.is_empty()
+        {
+            return Ok(None);
+        }
+        if expr.lhs.returns() == Type::Scalar {
+            let scalar = self.scalar(&expr.lhs)?;
+            let rhs = self.operand(state.operand(1), &expr.rhs, Needs::All)?;
+            let Some(rhs) = rhs else { return Ok(None) };
+            return self.with_scalar(state, expr, rhs, |value| (scalar, value));
+        }
+        let lhs = self.operand(state.operand(0), &expr.lhs, Needs::All)?;
+        let Some(lhs) = lhs else { return Ok(None) };
+        if expr.rhs.returns() == Type::Scalar {
+            let scalar = self.scalar(&expr.rhs)?;
+            return self.with_scalar(state, expr, lhs, |value| (value, scalar));
+        }
+        if lhs.samples.is_empty() && expr.skips_rhs_if_empty() {
+            return Ok(Some(lhs));
+        }
+        let rhs = self.operand(state.operand(1), &expr.rhs, Needs::All)?;
+        let Some(rhs) = rhs else { return Ok(None) };
+        match (expr.op, lhs.samples.is_empty(), rhs.samples.is_empty()) {
+            (Op::Or, true, _) => return Ok(Some(rhs)),
+            (Op::Or | Op::Unless, _, true) => return Ok(Some(lhs)),
+            (_, true, _) | (_, _, true) => return Ok(Some(Vector::default())),
+            _ => {}
+        }
+        let (lhs, rhs) =
+            if expr.matching.side == ManySide::Right { (rhs, lhs) } else { (lhs, rhs) };
+        let keep = |name: &str| expr.matching.labels.keeps(name);
+        state.signatures.update(&self.general.request, &[&lhs.shape, &rhs.shape], keep)?;
+        if expr.op.is_set() {
+            self.set_operation(state, expr.op, lhs, rhs)
+        } else {
+            self.match_vectors(state, expr, lhs, &rhs)
+        }
+    }
+
+    /// `operands` returns the left and the right operand for a value of the vector.
+    fn with_scalar(
+        &self,
+        state: &mut State,
+        expr: &Binary,
+        mut vector: Vector,
+        operands: impl Fn(f64) -> (f64, f64),
+    ) -> Outcome {
+        // A comparison keeps the vector's sample, whichever side the vector is on.
+        let is_filter = expr.op.is_comparison() && !expr.return_bool;
+        filter_map(&mut vector.samples, |value| {
+            let (lhs, rhs) = operands(value);
+            apply_to_floats(expr, lhs, rhs).map(|result| if is_filter { value } else { result })
+        });
+        if is_filter {
+            return Ok(Some(vector));
+        }
+        state.results.drop_name(&self.general.request, vector)
+    }
+
+    fn set_operation(&self, state: &mut State, op: Op, mut lhs: Vector, rhs: Vector) -> Outcome {
+        let State { signatures, results, .. } = state;
+        let signature = |side: usize, index: u32| signatures.ids[side][index as usize] as usize;
+        let mut is_present = vec![false; signatures.count];
+        if op != Op::Or {
+            rhs.samples.iter().for_each(|(index, _)| is_present[signature(1, *index)] = true);
+            lhs.samples.retain(|(index, _)| is_present[signature(0, *index)] == (op == Op::And));
+            return Ok(Some(lhs));
+        }
+        // The series of the left side keep their indices in the union.
+        results.update_with_shape(&self.general.request, &[&lhs.shape, &rhs.shape], |_| true)?;
+        lhs.samples.iter().for_each(|(index, _)| is_present[signature(0, *index)] = true);
+        let added = rhs.samples.iter().filter(|(index, _)| !is_present[signature(1, *index)]);
+        lhs.samples.extend(added.map(|&(index, value)| (results.ids[1][index as usize], value)));
+        Ok(Some(Vector { shape: results.shape.clone(), samples: lhs.samples }))
+    }
+
+    /// Returns `None` if a match is ambiguous, which the general evaluator then reports.
+    fn match_vectors(
+        &self,
+        state: &mut State,
+        expr: &Binary,
+        many: Vector,
+        one: &Vector,
+    ) -> Outcome {
+        let (State { signatures, results, .. }, side) = (state, expr.matching.side);
+        let keeps_name = expr.op.is_comparison() && !expr.return_bool;
+        results.update_with_shape(&self.general.request, &[&many.shape], |name| {
+            (keeps_name || !is_metadata(name))
+                && (side != ManySide::None || expr.matching.labels.includes(name))
+        })?;
+        let mut others = vec![None; signatures.count];
+        for &(index, value) in &one.samples {
+            if others[signatures.ids[1][index as usize] as usize].replace(value).is_some() {
+                return Ok(None);
+            }
+        }
+        let (mut is_matched, mut is_taken) =
+            (vec![false; others.len()], vec![false; results.count]);
+        let mut samples = Vec::with_capacity(many.samples.len());
+        for (index, value) in many.samples {
+            let signature = signatures.ids[0][index as usize] as usize;
+            let Some(other) = others[signature] else { continue };
+            let result = results.ids[0][index as usize];
+            if std::mem::replace(&mut is_taken[result as usize], true)
+                || std::mem::replace(&mut is_matched[signature], true) && side == ManySide::None
+            {
+                return Ok(None);
+            }
+            let (lhs, rhs) = if side == ManySide::Right { (other, value) } else { (value, other) };
+            samples.extend(apply_to_floats(expr, lhs, rhs).map(|value| (result, value)));
+        }
+        Ok(Some(Vector { shape: results.shape.clone(), samples }))
+    }
+}
+
+/// Replaces each value, and removes the samples for which `map` returns `None`.
+fn filter_map(samples: &mut Vec<(u32, f64)>, map: impl Fn(f64) -> Option<f64>) {
+    samples.retain_mut(|(_, value)| map(*value).map(|mapped| *value = mapped).is_some());
+}

@@ -1,0 +1,121 @@
+//! [`Bind`] and [`Selection`], which a source implements so that selectors can be bound to it.
+
+use crate::labels::Labels;
+use crate::matcher::Matcher;
+use crate::source::{Ends, Series};
+use std::fmt;
+use std::sync::Arc;
+
+/// Distinct label sets. Work that depends only on labels is repeated when the allocation changes.
+pub type Shape = Arc<[Labels]>;
+
+/// A source to which selectors can be bound.
+pub trait Bind {
+    /// Returns the selection of the series that satisfy all `matchers`, now and in the future.
+    fn bind(&self, matchers: &Arc<[Matcher]>) -> Box<dyn Selection>;
+}
+
+/// The series of one selector.
+///
+/// Each method reads the window `from_ms..=to_ms`, and calls `each` at most once per series, in
+/// ascending order of their indices in [`Found::shape`]. If it returns `None`, the calls are void
+/// and the evaluator reads the [`Source`](crate::Source) instead.
+pub trait Selection: Send {
+    /// Reads what [`Source::latest`](crate::Source::latest) returns, if those are all floats.
+    fn latest(
+        &mut self,
+        from_ms: i64,
+        to_ms: i64,
+        each: &mut dyn FnMut(u32, i64, f64),
+    ) -> Option<Found>;
+
+    /// Reads what [`Source::ends`](crate::Source::ends) returns.
+    fn ends(&mut self, from_ms: i64, to_ms: i64, each: &mut dyn FnMut(u32, &Ends))
+    -> Option<Found>;
+
+    /// Reads the increase of each series, if they are all histograms.
+    fn increases(
+        &mut self,
+        from_ms: i64,
+        to_ms: i64,
+        each: &mut dyn FnMut(u32, Gained<'_>),
+    ) -> Option<Found>;
+
+    /// Estimates the memory that is kept between reads.
+    fn bytes(&self) -> usize;
+}
+
+/// The outcome of reading a [`Selection`].
+#[derive(Debug)]
+pub struct Found {
+    /// The selected series in ascending order, including those without samples.
+    pub shape: Shape,
+    /// Whether any series had data.
+    pub has_data: bool,
+}
+
+/// The increase of one histogram in a window.
+pub enum Gained<'a> {
+    /// The source has the counts at hand.
+    Counts(Counts<'a>),
+    /// The evaluator must call [`Series::increase`].
+    Series(&'a dyn Series),
+}
+
+impl fmt::Debug for Gained<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Gained::Counts(counts) => counts.fmt(f),
+            Gained::Series(series) => series.labels().fmt(f),
+        }
+    }
+}
+
+/// An [`Increase`](crate::Increase) of HDR buckets, whose bounds are only computed on demand.
+pub struct Counts<'a> {
+    /// The time of the first sample.
+    pub first_ms: i64,
+    /// The time of the last sample.
+    pub last_ms: i64,
+    /// The number of samples, which is at least two.
+    pub samples: u64,
+    /// The number of observations in the first sample.
+    pub initial: u64,
+    /// The sum of `buckets`.
+    pub total: u64,
+    /// The increase of each bucket, in ascending order. Buckets can be empty.
+    pub buckets: &'a [u32],
+    /// Returns the lower and upper bound of the bucket at an index.
+    pub bounds: &'a dyn Fn(usize) -> [f64; 2],
+}
+
+impl fmt::Debug for Counts<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Counts").field("total", &self.total).finish_non_exhaustive()
+    }
+}
+
+impl Counts<'_> {
+    /// Returns the `q`-quantile, for `q` from 0 to 1, of the counts multiplied by `factor`.
+    ///
+    /// It rounds exactly as [`Distribution::quantile`](crate::Distribution::quantile) does.
+    pub(super) fn quantile(&self, q: f64, factor: f64) -> f64 {
+        let is_populated = |count: &u32| *count > 0;
+        let (Some(mut at), Some(last)) = (
+            self.buckets.iter().position(is_populated),
+            self.buckets.iter().rposition(is_populated),
+        ) else {
+            return f64::NAN;
+        };
+        let scaled = |at: usize| f64::from(self.buckets[at]) * factor;
+        let total = self.total as f64 * factor;
+        let (target_rank, mut cumulative) = (total * q, scaled(at));
+        while cumulative < target_rank && at < last {
+            at += 1;
+            cumulative += scaled(at);
+        }
+        let rank = target_rank - (cumulative.min(total) - scaled(at));
+        let [lower, upper] = (self.bounds)(at);
+        lower + (upper - lower) * (rank / scaled(at)).min(1.0)
+    }
+}

@@ -1,0 +1,139 @@
+//! The nodes of a bound query that read a selection.
+
+use super::{Found, Gained, Outcome, Run, Selection, State, Vector};
+use crate::current::Scope;
+use crate::functions::Rule;
+use crate::functions::range::RangeFunction;
+use crate::functions::rate::histogram_factor;
+use crate::functions::window::{Span, Window};
+use crate::plan::{Ends, Node, Selector};
+use crate::source::is_stale;
+
+impl Run<'_> {
+    /// Returns the selection of a selector and the end of its window, unless it is unsupported.
+    fn selection<'s>(
+        &self,
+        state: &'s mut State,
+        selector: &Selector,
+    ) -> Option<(&'s mut dyn Selection, i64)> {
+        if selector.ends != Ends::Samples || !selector.others.is_empty() {
+            return None;
+        }
+        let time = self.general.fixed_time(&selector.shift).unwrap_or(self.general.start_ms);
+        let bind = || self.inputs.bind.bind(&selector.matchers);
+        let selection: &mut dyn Selection = &mut **state.selection.get_or_insert_with(bind);
+        Some((selection, time.saturating_sub(selector.shift.offset_ms)))
+    }
+
+    /// Like [`Run::selection`], for a range selector. Also returns the oldest time in the window.
+    fn range<'s>(
+        &self,
+        state: &'s mut State,
+        matrix: &Node,
+    ) -> Option<(&'s mut dyn Selection, Span, i64)> {
+        let Node::Matrix(selector, range_ms) = matrix.bare() else { return None };
+        let (selection, to_ms) = self.selection(state, selector)?;
+        let settings = self.general.settings;
+        let from_ms = to_ms.saturating_sub(*range_ms);
+        let span = Span { from_ms, to_ms, is_prometheus_2: !settings.left_open };
+        Some((selection, span, settings.oldest(to_ms, *range_ms)))
+    }
+
+    /// Counts the samples that were `read`, and builds the result.
+    fn finish(
+        &mut self,
+        state: &mut State,
+        found: Option<Found>,
+        (samples, read): (Vec<(u32, f64)>, usize),
+        keeps_name: bool,
+    ) -> Outcome {
+        let Some(Found { shape, has_data }) = found else { return Ok(None) };
+        (self.inputs.on_read)(has_data);
+        self.general.read(read)?;
+        let vector = Vector { shape, samples };
+        if keeps_name {
+            return Ok(Some(vector));
+        }
+        state.results.drop_name(&self.general.request, vector)
+    }
+
+    /// Evaluates an instant selector, or the times of its samples.
+    pub(super) fn latest(
+        &mut self,
+        state: &mut State,
+        selector: &Selector,
+        timestamps: bool,
+    ) -> Outcome {
+        let Some((selection, to_ms)) = self.selection(state, selector) else { return Ok(None) };
+        let from_ms = self.general.settings.oldest(to_ms, self.general.settings.lookback_ms());
+        let (mut samples, mut read) = (Vec::new(), 0);
+        let found = selection.latest(from_ms, to_ms, &mut |index, time_ms, value| {
+            read += 1;
+            if !is_stale(value) {
+                samples.push((index, if timestamps { time_ms as f64 / 1000.0 } else { value }));
+            }
+        });
+        self.finish(state, found, (samples, read), !timestamps)
+    }
+
+    /// Evaluates a range function that only needs the ends of each window.
+    pub(super) fn ends(
+        &mut self,
+        state: &mut State,
+        function: RangeFunction,
+        matrix: &Node,
+    ) -> Outcome {
+        let Some(eval_ends) = function.eval_ends else { return Ok(None) };
+        let Some((selection, span, oldest_ms)) = self.range(state, matrix) else { return Ok(None) };
+        let _selecting = Scope { from_zero: function.from_zero, ..Scope::current() }.enter();
+        let (mut samples, mut read, mut knows_resets) = (Vec::new(), 0, true);
+        let found = selection.ends(oldest_ms, span.to_ms, &mut |index, ends| {
+            read += ends.samples as usize;
+            knows_resets &= ends.lost.is_some();
+            samples.extend(eval_ends(ends, span).map(|value| (index, value)));
+        });
+        let found = found.filter(|_| knows_resets || function.counter_scale(span).is_none());
+        self.finish(state, found, (samples, read), function.keeps_name)
+    }
+
+    /// Evaluates `histogram_quantile` of the `rate` or `increase` of native histograms.
+    pub(super) fn quantile(&mut self, state: &mut State, q: &Node, inner: &Node) -> Outcome {
+        let (&Node::Number(q @ 0.0..=1.0), Node::Call(_, function, args)) =
+            (q.bare(), inner.bare())
+        else {
+            return Ok(None);
+        };
+        let (Rule::Range(function), [matrix]) = (function.rule, &args[..]) else { return Ok(None) };
+        let Some((selection, span, oldest_ms)) = self.range(state, matrix) else { return Ok(None) };
+        let Some(scale) = function.counter_scale(span) else { return Ok(None) };
+        let _selecting = Scope { from_zero: function.from_zero, ..Scope::current() }.enter();
+        let (time_ms, notes) = (self.general.start_ms, self.general.notes);
+        let quantile = |gained: Gained<'_>| match gained {
+            Gained::Counts(counts) => {
+                let times = (counts.first_ms, counts.last_ms);
+                let (initial, total) = (counts.initial as f64, counts.total as f64);
+                let factor = histogram_factor(span, times, counts.samples, initial, total);
+                Some(counts.quantile(q, factor * scale))
+            }
+            Gained::Series(series) => {
+                let increase = (function.eval_window)(&Window {
+                    floats: &[],
+                    histograms: &[],
+                    series,
+                    span,
+                    oldest_ms,
+                    time_ms,
+                    parameters: [f64::NAN; 2],
+                    position: "",
+                    notes,
+                })?;
+                Some(increase.as_histogram()?.quantile_with(q, span.is_prometheus_2))
+            }
+        };
+        let mut samples = Vec::new();
+        let found = selection.increases(oldest_ms, span.to_ms, &mut |index, gained| {
+            samples.extend(quantile(gained).map(|value| (index, value)));
+        });
+        self.finish(state, found, (samples, 0), false)
+    }
+}

@@ -1,0 +1,168 @@
+//! Refuses an expression that is too large for its steps before its memory is allocated.
+//!
+//! The expression is first evaluated under a small memory limit, which is enough for most. If that
+//! fails, it is evaluated for a few steps at a time, and the sizes of these slices are added up.
+
+use super::current::Scope;
+use super::error::{QueryError, Result};
+use super::eval::{Evaluation, too_many_points};
+use super::notes::Annotations;
+use super::plan::{Needs, Node};
+use super::request::ResponseLimit;
+use super::value::{Steps, Value};
+
+/// The memory that an expression may use without an estimate.
+const UNESTIMATED_BYTES: usize = 32 << 20;
+/// The memory that the steps of one slice should need.
+const SLICE_BYTES: usize = 8 << 20;
+/// A slice that needs less memory is not representative of the others.
+const REPRESENTATIVE_BYTES: usize = 1 << 20;
+/// The number of steps in the first slice.
+const FIRST_SLICE_STEPS: usize = 16;
+/// Each slice shares this many steps with the previous one. Evaluating them alone shows the cost
+/// that does not depend on the number of steps. A single step would read the source differently.
+const OVERLAP: usize = 2;
+
+/// What is known about the size of an evaluation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Sizing {
+    Unknown,
+    /// It runs under a small memory limit.
+    Trial,
+    /// An estimate has shown that it fits.
+    Fits,
+}
+
+/// The peak memory, the points of the largest intermediate result, and the length of the response.
+type Size = [usize; 3];
+
+impl Evaluation<'_> {
+    /// Like [`Evaluation::eval`], but estimates a large result first. `response` applies if the
+    /// result is that of the whole query.
+    pub(crate) fn eval_estimated(
+        &mut self,
+        node: &Node,
+        response: Option<&ResponseLimit>,
+    ) -> Result<Value> {
+        if self.sizing != Sizing::Unknown
+            || self.steps.count <= OVERLAP
+            || self.request.left() <= UNESTIMATED_BYTES
+        {
+            return self.eval(node);
+        }
+        if let Some((value, _)) = self.trial(node, self.steps, self.notes, UNESTIMATED_BYTES)? {
+            return Ok(value);
+        }
+        self.sizing = self.estimate(node, response)?;
+        let value = self.eval(node);
+        self.sizing = Sizing::Unknown;
+        value
+    }
+
+    /// Evaluates `steps`, and also returns the points of the largest intermediate result. Returns
+    /// `None` if that needs more than `max_bytes`, although the request has more.
+    fn trial(
+        &self,
+        node: &Node,
+        steps: Steps,
+        notes: &Annotations,
+        max_bytes: usize,
+    ) -> Result<Option<(Value, usize)>> {
+        let request = &self.request;
+        let (bytes, samples, limit) = (request.bytes(), request.samples(), request.max_bytes());
+        let is_capped = max_bytes < request.left();
+        let mut trial = Evaluation {
+            steps,
+            notes,
+            sizing: if is_capped { Sizing::Trial } else { Sizing::Unknown },
+            most_points: 0,
+            needs: Needs::All,
+            quantiles: None,
+            request: request.clone(),
+            ..*self
+        };
+        request.set_max_bytes(limit.min(bytes.saturating_add(max_bytes)));
+        let result = trial.eval(node);
+        request.set_max_bytes(limit);
+        self.check_time()?;
+        match result {
+            Err(QueryError::TooMany { .. }) if is_capped && request.is_exhausted() => {
+                request.forgive(bytes, 0);
+                request.rewind(bytes, samples);
+                Ok(None)
+            }
+            result => Ok(Some((result?, trial.most_points))),
+        }
+    }
+
+    /// Measures the `count` steps before the step `end`; see [`Evaluation::trial`].
+    fn measure(
+        &self,
+        node: &Node,
+        (end, count): (usize, usize),
+        response: Option<&ResponseLimit>,
+        max_bytes: usize,
+    ) -> Result<Option<Size>> {
+        let steps = Steps { start_ms: self.steps.time(end - count), count, ..self.steps };
+        let mut scope = Scope { notes: Annotations::default(), ..Scope::current() };
+        let skipped_ms = steps.start_ms.saturating_sub(self.steps.start_ms);
+        scope.skipped_ms = scope.skipped_ms.saturating_add(skipped_ms);
+        let _entered = scope.enter();
+        let (bytes, samples) = (self.request.bytes(), self.request.samples());
+        let (result, peak) =
+            self.request.peak_of(|| self.trial(node, steps, &Annotations::default(), max_bytes));
+        let Some((value, points)) = result? else { return Ok(None) };
+        self.request.rewind(bytes, samples);
+        let length = match (response, value) {
+            (Some(response), Value::Vector(vector)) => {
+                (response.measure)(vector.into_iter().map(|one| one.into_range(&steps)).collect())
+            }
+            _ => 0,
+        };
+        Ok(Some([peak.saturating_sub(bytes), points, length]))
+    }
+
+    /// Fails if the slices together exceed a limit. It starts at the end, where most series are.
+    fn estimate(&self, node: &Node, response: Option<&ResponseLimit>) -> Result<Sizing> {
+        let max_points = usize::try_from(self.settings.max_points).unwrap_or(usize::MAX);
+        let max_length = response.map_or(usize::MAX, |response| response.max_bytes);
+        let limits: Size = [self.request.left(), max_points, max_length];
+        let (mut end, mut count, mut total) = (self.steps.count, FIRST_SLICE_STEPS, None);
+        while end > OVERLAP {
+            let shared = self.measure(node, (end, OVERLAP), response, usize::MAX)?;
+            let shared = shared.unwrap_or_default();
+            // Each slice repeats the fixed cost, so it should be at least as large.
+            let target = SLICE_BYTES.max(shared[0]);
+            let slice = loop {
+                count = count.clamp(OVERLAP + 1, end);
+                let max_bytes =
+                    if count > OVERLAP + 1 { shared[0] + 2 * target } else { usize::MAX };
+                match self.measure(node, (end, count), response, max_bytes)? {
+                    Some(slice) => break slice,
+                    None => count /= 4,
+                }
+            };
+            let added: Size = std::array::from_fn(|at| slice[at].saturating_sub(shared[at]));
+            let total = total.get_or_insert(shared);
+            *total = std::array::from_fn(|at| total[at].saturating_add(added[at]));
+            let [bytes, points, length] = std::array::from_fn(|at| total[at] > limits[at]);
+            if bytes {
+                return Err(self.request.too_many_bytes());
+            } else if points {
+                return Err(too_many_points(self.settings.max_points));
+            } else if let Some(response) = response.filter(|_| length) {
+                return Err(response.error.clone());
+            }
+            end -= count - OVERLAP;
+            let slices_left = (end - OVERLAP) as f64 / (count - OVERLAP) as f64;
+            let is_far_below = |at: usize| {
+                total[at] as f64 + added[at] as f64 * slices_left < limits[at] as f64 / 2.0
+            };
+            if slice[0] >= REPRESENTATIVE_BYTES && (0..limits.len()).all(is_far_below) {
+                return Ok(Sizing::Unknown);
+            }
+            count = count.saturating_mul((target / added[0].max(1)).clamp(1, 8));
+        }
+        Ok(Sizing::Fits)
+    }
+}

@@ -1,0 +1,60 @@
+//! The state that each rule keeps about its series between evaluations, and the limit on its memory.
+
+use std::sync::{Mutex, MutexGuard};
+use tachometer_engine::resources::{Allowance, within_cgroup};
+use tachometer_query::bound::Bindings;
+
+/// The maximum memory for the bindings of all rules. A rule whose bindings do not fit has the same
+/// results, but is slower.
+const MAX_BINDING_BYTES: usize = 256 << 20;
+
+/// The bindings of one rule.
+#[derive(Debug, Default)]
+pub(crate) struct Binding(Mutex<Bindings>);
+
+/// A clone is unbound, because copies of a rule's state are only shown and never evaluated.
+impl Clone for Binding {
+    fn clone(&self) -> Binding {
+        Binding::default()
+    }
+}
+
+impl Binding {
+    pub(crate) fn lock(&self) -> MutexGuard<'_, Bindings> {
+        self.0.lock().unwrap_or_else(|poisoned| {
+            // A panic may have interrupted an update.
+            let mut bindings = poisoned.into_inner();
+            bindings.release();
+            self.0.clear_poison();
+            bindings
+        })
+    }
+}
+
+/// Keeps the bindings of all rules within [`MAX_BINDING_BYTES`] and the memory budget.
+#[derive(Debug, Default)]
+pub(crate) struct BindingBudget {
+    allowance: Allowance,
+    bytes: usize,
+}
+
+impl BindingBudget {
+    /// Counts the bindings of all rules, which may have been replaced since the last call.
+    pub(crate) fn recount<'a>(&mut self, all: impl Iterator<Item = &'a Binding>) {
+        self.bytes = all.map(|binding| binding.lock().bytes()).sum();
+        self.allowance.hold(self.bytes);
+    }
+
+    /// Accounts for a binding whose size was `before` its evaluation, and releases it if it does
+    /// not fit.
+    pub(crate) fn update(&mut self, binding: &Binding, before: usize) {
+        let (mut bindings, others) = (binding.lock(), self.bytes.saturating_sub(before));
+        self.bytes = others + bindings.bytes();
+        if self.bytes > others
+            && self.bytes > self.allowance.ask(self.bytes, within_cgroup(MAX_BINDING_BYTES))
+        {
+            bindings.release();
+            self.bytes = others;
+        }
+    }
+}

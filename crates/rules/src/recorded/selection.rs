@@ -1,0 +1,121 @@
+//! Binds selectors to the recorded series and to the source below them.
+
+use super::{Layers, Map, Recorded, RecordedSeries};
+use std::sync::Arc;
+use tachometer_query::bound::{Bind, Found, Gained, Selection, Shape};
+use tachometer_query::{Ends, Labels, Matcher};
+
+impl Bind for Layers<&Recorded, &dyn Bind> {
+    fn bind(&self, matchers: &Arc<[Matcher]>) -> Box<dyn Selection> {
+        Box::new(Layered {
+            base: self.base.bind(matchers),
+            recorded: self.recorded.clone(),
+            matchers: matchers.clone(),
+            selected: Vec::new(),
+            union: None,
+        })
+    }
+}
+
+/// The selection of an [`Overlay`](super::Overlay).
+struct Layered {
+    base: Box<dyn Selection>,
+    recorded: Recorded,
+    matchers: Arc<[Matcher]>,
+    /// The recorded series that match, in the order of their table.
+    selected: Vec<Arc<RecordedSeries>>,
+    union: Option<Union>,
+}
+
+/// The series of both layers.
+struct Union {
+    base: Shape,
+    shape: Shape,
+    /// For each series of `shape`, its index in `base` and in [`Layered::selected`].
+    indices: Vec<[Option<u32>; 2]>,
+}
+
+impl Union {
+    fn new(base: Shape, selected: &[Arc<RecordedSeries>]) -> Union {
+        let mut recorded: Map<_, _> =
+            selected.iter().map(|series| &series.labels).zip(0..).collect();
+        let below = base.iter().zip(0..);
+        let mut all: Vec<(&Labels, _)> =
+            below.map(|(labels, index)| (labels, [Some(index), recorded.remove(labels)])).collect();
+        all.extend(recorded.into_iter().map(|(labels, index)| (labels, [None, Some(index)])));
+        all.sort_by(|a, b| a.0.cmp(b.0));
+        let indices = all.iter().map(|(_, indices)| *indices).collect();
+        let shape = match all.len() == base.len() {
+            true => base.clone(),
+            false => all.iter().map(|(labels, _)| Labels::clone(labels)).collect(),
+        };
+        Union { base, shape, indices }
+    }
+}
+
+impl Layered {
+    /// Updates the list of recorded series, and returns `true` if there are any.
+    fn select(&mut self) -> bool {
+        let kept = self.recorded.read();
+        let current = || kept.select(&self.matchers).map(|(_, series)| series);
+        if !current().map(Arc::as_ptr).eq(self.selected.iter().map(Arc::as_ptr)) {
+            (self.selected, self.union) = (current().cloned().collect(), None);
+        }
+        !self.selected.is_empty()
+    }
+}
+
+impl Selection for Layered {
+    fn latest(
+        &mut self,
+        from_ms: i64,
+        to_ms: i64,
+        each: &mut dyn FnMut(u32, i64, f64),
+    ) -> Option<Found> {
+        if !self.select() {
+            return self.base.latest(from_ms, to_ms, each);
+        }
+        let mut below = Vec::new();
+        let mut push = |index, time_ms, value| below.push((index, (time_ms, value)));
+        let base = self.base.latest(from_ms, to_ms, &mut push)?.shape;
+        self.union.take_if(|union| !Arc::ptr_eq(&union.base, &base));
+        let union = self.union.get_or_insert_with(|| Union::new(base, &self.selected));
+        let (mut below, mut has_data) = (below.into_iter().peekable(), false);
+        for (&[in_base, in_recorded], index) in union.indices.iter().zip(0..) {
+            let stored = below.next_if(|(index, _)| Some(*index) == in_base);
+            // Recorded samples continue those of the source.
+            let recorded = in_recorded.and_then(|at| self.selected[at as usize].last_until(to_ms));
+            let (time_ms, value) = match (recorded, stored) {
+                (Some((time_ms, sample)), _) if time_ms >= from_ms => (time_ms, sample.as_float()?),
+                (None, Some((_, sample))) => sample,
+                _ => continue,
+            };
+            each(index, time_ms, value);
+            has_data = true;
+        }
+        Some(Found { shape: union.shape.clone(), has_data })
+    }
+
+    fn ends(
+        &mut self,
+        from_ms: i64,
+        to_ms: i64,
+        each: &mut dyn FnMut(u32, &Ends),
+    ) -> Option<Found> {
+        if self.select() { None } else { self.base.ends(from_ms, to_ms, each) }
+    }
+
+    fn increases(
+        &mut self,
+        from_ms: i64,
+        to_ms: i64,
+        each: &mut dyn FnMut(u32, Gained<'_>),
+    ) -> Option<Found> {
+        if self.select() { None } else { self.base.increases(from_ms, to_ms, each) }
+    }
+
+    fn bytes(&self) -> usize {
+        let union = |union: &Union| size_of_val(&*union.shape) + size_of_val(&*union.indices);
+        self.base.bytes() + size_of_val(&*self.selected) + self.union.as_ref().map_or(0, union)
+    }
+}

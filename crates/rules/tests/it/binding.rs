@@ -1,0 +1,316 @@
+//! Bound queries and rules have the results of the general evaluator, while series start, end and reset.
+
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tachometer::catalogue::raft::{RaftMetrics, Rpc, RpcError};
+use tachometer::query::{Answer, Matcher, Query, QueryError, Series, Settings, Source};
+use tachometer::rules::{Evaluation, RuleFile, RuleManager, RuleObserver, Rules};
+use tachometer::{Counter, Engine, Gauge, Histogram, History, ManualClock, Registry, Unit};
+use tachometer_query::bound::{Bindings, Inputs};
+use test_support::by_hand_with;
+use test_support::random::Random;
+
+const START_MS: i64 = 1_700_000_000_000;
+
+struct Host {
+    registry: Registry,
+    clock: ManualClock,
+    engine: Engine,
+    history: History,
+    now_ms: i64,
+    random: Random,
+}
+
+impl Host {
+    fn new(seed: u64) -> Host {
+        let clock = ManualClock::at(Duration::from_millis(START_MS as u64));
+        let registry = Registry::new();
+        let engine = by_hand_with(&registry, &clock);
+        let history = History::builder().start(&engine).unwrap();
+        Host { registry, clock, engine, history, now_ms: START_MS, random: Random::new(seed) }
+    }
+
+    fn snapshot(&mut self) {
+        let step_ms = if self.random.below(8) == 0 { 1 + self.random.below(3_000) } else { 1_000 };
+        self.clock.advance(Duration::from_millis(step_ms));
+        self.now_ms += step_ms as i64;
+        self.engine.refresh();
+    }
+
+    /// Updates, ends and restarts some series. Those of `a="0"` change all the time, and the others ever more rarely.
+    fn work(&mut self) {
+        let Host { registry, random, .. } = self;
+        let metric = |name: &str| registry.metric(name, "Test.");
+        for (a, period) in [("0", 1), ("1", 6), ("2", 90)] {
+            for b in ["x", "y"] {
+                if random.below(period) == 0 {
+                    let counter = metric("jobs_total").family::<Counter, 2>(["a", "b"]).unwrap();
+                    counter.at([a, b]).add(random.below(4));
+                    let value = [0.0, 1.0, 0.1, -2.5, 1e17, f64::NAN][random.below(6) as usize];
+                    let level = metric("level").family::<Gauge, 2>(["a", "b"]).unwrap();
+                    level.handle([a, b]).set(value);
+                    let wait = metric("wait_seconds").unit(Unit::Nanoseconds);
+                    let wait = wait.family::<Histogram, 2>(["a", "b"]).unwrap();
+                    let bits = if random.below(30) == 0 { 36 } else { 12 };
+                    for _ in 0..random.below(4) {
+                        wait.at([a, b]).record(50_000 + random.magnitude(bits));
+                    }
+                }
+                for name in ["jobs_total", "level", "wait_seconds"] {
+                    if random.below(150) == 0 {
+                        registry.unregister_series(name, &[("a", a), ("b", b)]);
+                    }
+                }
+            }
+            if random.below(20) == 0 {
+                let limit = metric("limit").family::<Gauge, 1>(["a"]).unwrap();
+                limit.handle([a]).set(random.below(3) as f64);
+            }
+        }
+        // Counts and ranges that exceed a sliding window, and a histogram with explicit buckets.
+        if random.below(40) == 0 {
+            let large = metric("large").family::<Histogram, 1>(["a"]).unwrap();
+            large.at(["0"]).record_n(random.magnitude(10), 1 << 31);
+            large.at(["1"]).record(random.magnitude(60));
+            let explicit = metric("explicit").float_histogram_family(&["a"], &[1.0, 2.0]).unwrap();
+            explicit.at(&["0"]).record(random.below(3) as f64);
+        }
+    }
+}
+
+fn pick<'a>(random: &mut Random, all: &[&'a str]) -> &'a str {
+    all[random.below(all.len() as u64) as usize]
+}
+
+fn selector(random: &mut Random, names: &[&str], range: &str) -> String {
+    let name = pick(random, names);
+    let matchers = pick(random, &["", "", "", "{a='0'}", "{b!='x'}", "{a=~'1|2'}"]);
+    let shift = pick(random, &["", "", "", "", " offset 3s", " offset 40s", " @ 1700000100"]);
+    format!("{name}{matchers}{range}{shift}")
+}
+
+fn expression(random: &mut Random, depth: u32) -> String {
+    const FLOATS: &[&str] = &["jobs_total", "jobs_total", "level", "level", "limit", "missing"];
+    let range = pick(random, &["[2s]", "[10s]", "[10s]", "[45s]", "[5m]"]);
+    let inner = |random: &mut Random| expression(random, depth - 1);
+    match if depth == 0 { random.below(5) } else { 4 + random.below(9) } {
+        0 => selector(random, FLOATS, ""),
+        1 | 2 => {
+            let all = ["rate", "increase", "delta", "count_over_time", "last_over_time", "changes"];
+            format!("{}({})", pick(random, &all), selector(random, FLOATS, range))
+        }
+        3 => {
+            let names = ["wait_seconds", "wait_seconds", "wait_seconds", "large", "explicit"];
+            let (q, function) =
+                (pick(random, &["0", "0.5", "0.99", "1"]), pick(random, &["rate", "increase"]));
+            format!("histogram_quantile({q}, {function}({}))", selector(random, &names, range))
+        }
+        4 => {
+            let all = ["timestamp(level)", "{__name__=~'level|jobs_total'}", "wait_seconds_count"];
+            let more = ["rate(wait_seconds[10s])", "topk(2, jobs_total)", "vector(time())"];
+            pick(random, &[all, more].concat()).to_owned()
+        }
+        5 => format!("{}({})", pick(random, &["abs", "round", "absent", "sort"]), inner(random)),
+        6 | 7 => {
+            let op = pick(random, &["sum", "sum", "avg", "min", "count", "stddev", "quantile"]);
+            let grouping = pick(random, &["", "by (a)", "without (a)", "by (__name__, b)"]);
+            let q = if op == "quantile" { "0.3, " } else { "" };
+            format!("{op} {grouping} ({q}{})", inner(random))
+        }
+        8 => format!("({} {} 0.5)", inner(random), pick(random, &[">", "<= bool", "*", "!="])),
+        9 => format!("(time() {} {})", pick(random, &[">", "-"]), inner(random)),
+        10 => {
+            let op = pick(random, &["and", "or", "unless"]);
+            let matching = pick(random, &["", "on (a)", "ignoring (a)", "on ()"]);
+            format!("({} {op} {matching} {})", inner(random), inner(random))
+        }
+        _ => {
+            let op = pick(random, &["-", "/", ">=", "== bool"]);
+            let groups = ["on (a) group_left ()", "on (a) group_right ()", "on (a) group_left (b)"];
+            let matching = pick(random, &[["", "", "ignoring (b)"], groups].concat());
+            format!("({} {op} {matching} {})", inner(random), inner(random))
+        }
+    }
+}
+
+/// A history without its shortcuts, which counts how often it is read.
+struct Plain<'a>(&'a History, AtomicUsize);
+
+impl Source for Plain<'_> {
+    fn select(
+        &self,
+        matchers: &[Matcher],
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
+        self.1.fetch_add(1, Relaxed);
+        self.0.select(matchers, from_ms, to_ms)
+    }
+}
+
+/// Evaluates both ways, and compares the order and the exact values. Returns the number of samples, or `None` if the
+/// general evaluator read any series for the bound query.
+fn compare(
+    host: &Host,
+    (query, bindings): &mut (Query, Bindings),
+    settings: &Settings,
+) -> Option<usize> {
+    let source = Plain(&host.history, AtomicUsize::new(0));
+    let inputs = Inputs { source: &source, bind: &host.history, on_read: &|_| {} };
+    let bound = bindings.instant(query, inputs, host.now_ms, settings);
+    let is_bound = source.1.load(Relaxed) == 0;
+    let general = query.instant(&source, host.now_ms, settings);
+    let elapsed_ms = host.now_ms - START_MS;
+    assert_eq!(format!("{bound:?}"), format!("{general:?}"), "{query:?} after {elapsed_ms} ms");
+    is_bound.then_some(if let Ok(Answer::Vector(samples)) = bound { samples.len() } else { 0 })
+}
+
+fn unbound(text: &str) -> (Query, Bindings) {
+    (Query::parse(text).expect(text), Bindings::default())
+}
+
+#[test]
+fn random_expressions_have_the_general_results() {
+    let (mut evaluations, mut bound) = (0, 0);
+    for seed in 0..3 {
+        let mut host = Host::new(seed);
+        let settings = Settings { left_open: seed != 1, ..Settings::default() };
+        let mut queries: Vec<_> =
+            (0..80).map(|index| unbound(&expression(&mut host.random, index % 4))).collect();
+        for _ in 0..300 {
+            host.work();
+            host.snapshot();
+            for query in &mut queries {
+                if host.random.below(6) == 0 {
+                    evaluations += 1;
+                    bound += usize::from(compare(&host, query, &settings).is_some_and(|n| n > 0));
+                }
+            }
+        }
+    }
+    assert!(bound > evaluations / 5, "{bound} of {evaluations} results were bound and not empty");
+}
+
+#[test]
+fn windows_stay_bound_while_they_slide_across_blocks() {
+    let mut host = Host::new(7);
+    let mut queries = [
+        "histogram_quantile(0.9, rate(wait_seconds[20s]))",
+        "histogram_quantile(0.5, increase(wait_seconds[5m]))",
+        "sum without (b) (rate(jobs_total[1m])) / on (a) limit",
+        "count_over_time(level[30s]) unless jobs_total offset 8s > 20",
+    ]
+    .map(unbound);
+    for second in 0..560 {
+        host.work();
+        host.snapshot();
+        for query in &mut queries {
+            let samples = compare(&host, query, &Settings::default());
+            assert!(samples.is_some() || second < 100, "{:?} at {second}", query.0);
+        }
+    }
+}
+
+#[test]
+fn limits_apply_to_bound_queries() {
+    let mut host = Host::new(1);
+    for _ in 0..30 {
+        host.work();
+        host.snapshot();
+    }
+    for (max_samples, max_points) in [(1, 100), (100, 1)] {
+        let settings = Settings { max_samples, max_points, ..Settings::default() };
+        for text in ["sum(level)", "sum(rate(jobs_total[10s]))"] {
+            let mut query = unbound(text);
+            assert!(query.0.instant(&host.history, host.now_ms, &settings).is_err());
+            assert_eq!(compare(&host, &mut query, &settings), Some(0));
+        }
+    }
+}
+
+/// Describes the last evaluation of a manager.
+#[derive(Default)]
+struct Last(Mutex<String>);
+
+impl RuleObserver for Last {
+    fn evaluated(&self, _: i64, evaluation: &Evaluation, rules: &Rules) {
+        // Series that end are in no particular order.
+        let mut recorded: Vec<_> =
+            evaluation.recorded.iter().map(|one| format!("{one:?}")).collect();
+        recorded.sort();
+        let states = tachometer_rules::status::groups(rules).iter().flat_map(|group| &group.rules);
+        let states: Vec<_> = states
+            .map(|state| (state.has_no_data, &state.status.last_error, &state.alerts))
+            .collect();
+        *self.0.lock().unwrap() = format!("{recorded:?} {:?} {states:?}", evaluation.transitions);
+    }
+}
+
+#[test]
+fn the_shipped_rules_have_the_general_results() {
+    let mut host = Host::new(3);
+    let file = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
+    let [general, bound] = [(); 2].map(|()| Arc::new(Last::default()));
+    let builder =
+        |last: &Arc<Last>| RuleManager::builder().file(file.clone()).observer(last.clone());
+    // A manager only binds its rules to the engine's own history.
+    let source = Arc::new(host.history.clone());
+    let _general = builder(&general).start_over(&host.engine, source).unwrap();
+    let manager = builder(&bound).start(&host.engine, &host.history).unwrap();
+    let mut groups = [const { None }; 3];
+    let (mut faults, mut fired) = ([0; 3], std::collections::BTreeSet::new());
+    for second in 1..=400 {
+        let random = &mut host.random;
+        for (index, (group, fault)) in groups.iter_mut().zip(&mut faults).enumerate() {
+            if random.below(25) == 0 {
+                *fault = random.below(8);
+            }
+            if group.is_none() && random.below(5) == 0 {
+                let scope = host.registry.scope([("group", index.to_string())]).unwrap();
+                let raft = RaftMetrics::register(&scope).unwrap();
+                *group = Some((raft.peer("2"), raft, scope));
+            }
+            if let Some((_, _, scope)) = group.take_if(|_| random.below(120) == 0) {
+                scope.unregister();
+            }
+            let Some((peer, raft, _)) = group else { continue };
+            raft.running.set(1.0);
+            raft.last_log_index.set(f64::from(second + 1));
+            raft.current_leader.set(if *fault == 0 { -1.0 } else { 1.0 });
+            raft.leader_changes.add(u64::from(*fault == 1));
+            raft.commit_latency.record(random.below(1_000_000) << if *fault == 2 { 11 } else { 2 });
+            peer.lag_seconds.set(if *fault == 3 { 4.0 } else { 0.0 });
+            peer.requests(Rpc::AppendEntries).ok.inc();
+            if *fault == 4 {
+                peer.requests(Rpc::AppendEntries).failed(RpcError::Timeout);
+            }
+            if *fault != 5 {
+                raft.commit_index.set(f64::from(second));
+                peer.last_heartbeat.set(host.now_ms as f64 / 1e3);
+            }
+        }
+        host.snapshot();
+        assert_eq!(*bound.0.lock().unwrap(), *general.0.lock().unwrap(), "at {second}");
+        manager.read(|rules| fired.extend(rules.alerts().map(|(_, rule, _)| rule.to_owned())));
+    }
+    assert!(fired.len() >= 6, "{fired:?}");
+}
+
+#[test]
+fn a_replaced_expression_is_bound_again() {
+    let mut host = Host::new(0);
+    for (name, value) in [("first", 1.0), ("second", 2.0)] {
+        host.registry.gauge(name, "Test.").unwrap().set(value);
+    }
+    let file = |name: &str| {
+        let text = format!("groups: [{{name: g, rules: [{{alert: A, expr: {name}}}]}}]");
+        RuleFile::parse("rules.yml", &text).unwrap()
+    };
+    let manager = RuleManager::builder().start(&host.engine, &host.history).unwrap();
+    for (name, value) in [("first", 1.0), ("second", 2.0)] {
+        manager.replace([file(name)]);
+        host.snapshot();
+        assert_eq!(manager.read(|rules| rules.alerts().next().unwrap().2.value), value);
+    }
+}
