@@ -50,7 +50,10 @@ impl Evaluation<'_> {
         {
             return self.eval(node);
         }
-        if let Some((value, _)) = self.trial(node, self.steps, self.notes, UNESTIMATED_BYTES)? {
+        if let Some((value, points)) =
+            self.trial(node, self.steps, self.notes, UNESTIMATED_BYTES)?
+        {
+            self.most_points = self.most_points.max(points);
             return Ok(value);
         }
         self.sizing = self.estimate(node, response)?;
@@ -84,7 +87,6 @@ impl Evaluation<'_> {
         request.set_max_bytes(limit.min(bytes.saturating_add(max_bytes)));
         let result = trial.eval(node);
         request.set_max_bytes(limit);
-        self.check_time()?;
         match result {
             Err(QueryError::TooMany { .. }) if is_capped && request.is_exhausted() => {
                 request.forgive(bytes, 0);
@@ -111,6 +113,7 @@ impl Evaluation<'_> {
         let (bytes, samples) = (self.request.bytes(), self.request.samples());
         let (result, peak) =
             self.request.peak_of(|| self.trial(node, steps, &Annotations::default(), max_bytes));
+        self.check_time()?;
         let Some((value, points)) = result? else { return Ok(None) };
         self.request.rewind(bytes, samples);
         let length = match (response, value) {

@@ -155,8 +155,10 @@ fn put<const BITS: u32>(out: &mut Vec<u8>, gain: &Gain) {
 fn take_gain(mut bytes: &[u8], bits: u32, gain: &mut Gain) {
     gain.buckets.clear();
     gain.sum = take_varint(&mut bytes);
-    // A bucket takes one or two bytes, so this avoids growing the list in several steps.
-    gain.buckets.reserve(bytes.len() >> u32::from(bits == WHOLE));
+    if bits == ROW {
+        // Most buckets take one byte. This avoids growing the list in several steps.
+        gain.buckets.reserve(bytes.len());
+    }
     let (mut next, most) = (0u32, (1 << bits) - 1);
     while !bytes.is_empty() {
         let both = take_short(&mut bytes);
