@@ -33,7 +33,8 @@ pub(crate) enum Sizing {
     Fits,
 }
 
-/// The peak memory, the points of the largest intermediate result, and the length of the response.
+/// The memory of results and their operands, the points of the largest result, and the length of the
+/// response. The memory excludes the samples of the series being read, which would hide its growth.
 type Size = [usize; 3];
 
 impl Evaluation<'_> {
@@ -50,9 +51,10 @@ impl Evaluation<'_> {
         {
             return self.eval(node);
         }
-        if let Some((value, points)) =
+        if let Some((value, [bytes, points])) =
             self.trial(node, self.steps, self.notes, UNESTIMATED_BYTES)?
         {
+            self.most_bytes = self.most_bytes.max(bytes);
             self.most_points = self.most_points.max(points);
             return Ok(value);
         }
@@ -62,7 +64,7 @@ impl Evaluation<'_> {
         value
     }
 
-    /// Evaluates `steps`, and also returns the points of the largest intermediate result. Returns
+    /// Evaluates `steps`, and also returns the most bytes and points of any node. Returns
     /// `None` if that needs more than `max_bytes`, although the request has more.
     fn trial(
         &self,
@@ -70,7 +72,7 @@ impl Evaluation<'_> {
         steps: Steps,
         notes: &Annotations,
         max_bytes: usize,
-    ) -> Result<Option<(Value, usize)>> {
+    ) -> Result<Option<(Value, [usize; 2])>> {
         let request = &self.request;
         let (bytes, samples, limit) = (request.bytes(), request.samples(), request.max_bytes());
         let is_capped = max_bytes < request.left();
@@ -78,6 +80,7 @@ impl Evaluation<'_> {
             steps,
             notes,
             sizing: if is_capped { Sizing::Trial } else { Sizing::Unknown },
+            most_bytes: 0,
             most_points: 0,
             needs: Needs::All,
             quantiles: None,
@@ -93,18 +96,19 @@ impl Evaluation<'_> {
                 request.rewind(bytes, samples);
                 Ok(None)
             }
-            result => Ok(Some((result?, trial.most_points))),
+            result => Ok(Some((result?, [trial.most_bytes, trial.most_points]))),
         }
     }
 
-    /// Measures the `count` steps before the step `end`; see [`Evaluation::trial`].
+    /// Measures the `count` steps before the step `end`; see [`Evaluation::trial`]. Also returns
+    /// their peak memory.
     fn measure(
         &self,
         node: &Node,
         (end, count): (usize, usize),
         response: Option<&ResponseLimit>,
         max_bytes: usize,
-    ) -> Result<Option<Size>> {
+    ) -> Result<Option<(Size, usize)>> {
         let steps = Steps { start_ms: self.steps.time(end - count), count, ..self.steps };
         let mut scope = Scope { notes: Annotations::default(), ..Scope::current() };
         let skipped_ms = steps.start_ms.saturating_sub(self.steps.start_ms);
@@ -114,7 +118,7 @@ impl Evaluation<'_> {
         let (result, peak) =
             self.request.peak_of(|| self.trial(node, steps, &Annotations::default(), max_bytes));
         self.check_time()?;
-        let Some((value, points)) = result? else { return Ok(None) };
+        let Some((value, [most_bytes, points])) = result? else { return Ok(None) };
         self.request.rewind(bytes, samples);
         let length = match (response, value) {
             (Some(response), Value::Vector(vector)) => {
@@ -122,7 +126,7 @@ impl Evaluation<'_> {
             }
             _ => 0,
         };
-        Ok(Some([peak.saturating_sub(bytes), points, length]))
+        Ok(Some(([most_bytes.saturating_sub(bytes), points, length], peak.saturating_sub(bytes))))
     }
 
     /// Fails if the slices together exceed a limit. It starts at the end, where most series are.
@@ -133,15 +137,15 @@ impl Evaluation<'_> {
         let (mut end, mut count, mut total) = (self.steps.count, FIRST_SLICE_STEPS, None);
         while end > OVERLAP {
             let shared = self.measure(node, (end, OVERLAP), response, usize::MAX)?;
-            let shared = shared.unwrap_or_default();
+            let (shared, peak) = shared.unwrap_or_default();
             // Each slice repeats the fixed cost, so it should be at least as large.
-            let target = SLICE_BYTES.max(shared[0]);
+            let target = SLICE_BYTES.max(peak);
+            let cap = UNESTIMATED_BYTES.max(peak + target);
             let slice = loop {
                 count = count.clamp(OVERLAP + 1, end);
-                let max_bytes =
-                    if count > OVERLAP + 1 { shared[0] + 2 * target } else { usize::MAX };
+                let max_bytes = if count > OVERLAP + 1 { cap } else { usize::MAX };
                 match self.measure(node, (end, count), response, max_bytes)? {
-                    Some(slice) => break slice,
+                    Some((slice, _)) => break slice,
                     None => count /= 4,
                 }
             };

@@ -46,7 +46,8 @@ pub(crate) struct Evaluation<'a> {
     /// Accounts for the memory and samples that the evaluation uses.
     pub(crate) request: Rc<Request>,
     pub(crate) sizing: Sizing,
-    /// The number of points in the largest result so far.
+    /// The most memory that was in use at the end of a node, and the most points in its result.
+    pub(crate) most_bytes: usize,
     pub(crate) most_points: usize,
     pub(crate) deadline: Duration,
     pub(crate) work: u64,
@@ -78,6 +79,7 @@ impl<'a> Evaluation<'a> {
             quantiles: None,
             request: request.clone(),
             sizing: Sizing::Unknown,
+            most_bytes: 0,
             most_points: 0,
             deadline: settings.deadline(),
             work: 0,
@@ -165,6 +167,7 @@ impl<'a> Evaluation<'a> {
                 (points + series.points.len(), bytes + series.bytes())
             }),
         };
+        self.most_bytes = self.most_bytes.max(self.request.bytes());
         self.request.settle(before, bytes)?;
         self.count_work(points)?;
         self.most_points = self.most_points.max(points);

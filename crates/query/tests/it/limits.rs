@@ -150,9 +150,9 @@ fn an_estimate_accepts_what_fits() {
         query.range_in(&memory, (1, STEPS), 1, &context)
     };
     // A point takes 24 bytes.
-    let Ok(Answer::Matrix(sums)) = range(points, 26) else { panic!("it was refused") };
+    let Ok(Answer::Matrix(sums)) = range(points, 28) else { panic!("it was refused") };
     assert!(sums[0].floats.iter().copied().eq((1..=STEPS).map(|time| (time, SERIES as f64))));
-    assert_eq!(limit_of(range(points - 1, 26).unwrap_err()), points - 1);
+    assert_eq!(limit_of(range(points - 1, 28).unwrap_err()), points - 1);
     assert_eq!(limit_of(range(points, 23).unwrap_err()), 23 * points);
 }
 
