@@ -12,8 +12,8 @@ use crate::json::{Json, Value, raw};
 use crate::service::{Body, Position, StreamingBody};
 use std::sync::Arc;
 use tachometer_limits::MAX_HTTP_QUERY_ANSWER_BYTES;
-use tachometer_query::Request;
 use tachometer_query::{Answer, Context, Distribution, InstantSample, Sample, SampleRange, Source};
+use tachometer_query::{Request, ResponseLimit, current};
 
 impl Api {
     pub(super) fn instant(
@@ -37,8 +37,26 @@ impl Api {
         let ((start, end), step_ms) = parse_range(form)?;
         let context = with_client_limits(context, form)?;
         let limit = limit(form)?;
+        // With a limit on series, only a part of the result is written.
+        if let Some(request) = current::request().filter(|_| limit == usize::MAX) {
+            let max_bytes = MAX_HTTP_QUERY_ANSWER_BYTES;
+            let error = response_too_large(max_bytes);
+            request.limit_response(ResponseLimit { max_bytes, measure: text_length, error });
+        }
         Ok(truncate(query(form)?.range_in(source, (start, end), step_ms, &context)?, limit))
     }
+}
+
+/// Returns the length of `ranges` in a response.
+fn text_length(ranges: Vec<SampleRange>) -> usize {
+    let success = Success { answer: Answer::Matrix(ranges), ending: String::new(), length: 0 };
+    let (mut piece, mut next, mut length) = (Vec::new(), Some((0, 0)), 0);
+    while let Some(place) = next.filter(|_| length <= MAX_HTTP_QUERY_ANSWER_BYTES) {
+        piece.clear();
+        next = success.write(place, &mut piece);
+        length += piece.len();
+    }
+    length
 }
 
 /// Keeps the first `limit` series of a result.
