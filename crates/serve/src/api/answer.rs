@@ -49,12 +49,12 @@ impl Api {
 
 /// Returns the length of `ranges` in a response.
 fn text_length(ranges: Vec<SampleRange>) -> usize {
-    let success = Success { answer: Answer::Matrix(ranges), ending: String::new(), length: 0 };
-    let (mut piece, mut next, mut length) = (Vec::new(), Some((0, 0)), 0);
-    while let Some(place) = next.filter(|_| length <= MAX_HTTP_QUERY_ANSWER_BYTES) {
-        piece.clear();
-        next = success.write(place, &mut piece);
-        length += piece.len();
+    let success = SuccessBody { answer: Answer::Matrix(ranges), suffix: String::new(), length: 0 };
+    let (mut chunk, mut next, mut length) = (Vec::new(), Some((0, 0)), 0);
+    while let Some(position) = next.filter(|_| length <= MAX_HTTP_QUERY_ANSWER_BYTES) {
+        chunk.clear();
+        next = success.write(position, &mut chunk);
+        length += chunk.len();
     }
     length
 }

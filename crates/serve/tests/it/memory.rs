@@ -154,16 +154,16 @@ fn an_oversized_query_is_refused_before_it_allocates() {
         ] {
             let encoded: String = query.bytes().map(|byte| format!("%{byte:02x}")).collect();
             let range = format!("start={START}&end={}&step={step}", START + 600);
-            let before = HELD.load(Relaxed);
-            MOST.store(before, Relaxed);
+            let before = ALLOCATED.load(Relaxed);
+            PEAK.store(before, Relaxed);
             let target = format!("/api/v1/query_range?query={encoded}&{range}");
             let answer = responder.respond("GET", &target, []);
-            let most = MOST.load(Relaxed) - before;
+            let most = PEAK.load(Relaxed) - before;
             assert_eq!(answer.status(), 422, "{query}");
             let body = String::from_utf8_lossy(answer.body());
             assert!(body.contains(limit), "{query}: {body}");
             println!("{query}: {:.1} MiB", most as f64 / f64::from(1 << 20));
-            assert!(most < BOUND + BESIDE, "{query}: {most} bytes");
+            assert!(most < QUERY_LIMIT + SLACK, "{query}: {most} bytes");
         }
     });
 }
