@@ -197,6 +197,12 @@ pub struct RaftArgs {
     #[arg(value_parser = isolation, conflicts_with_all = ["compare", "overhead"])]
     pub isolate_follower: Option<Duration>,
 
+    /// Delay each append request to one follower. Requests time out after one heartbeat interval
+    /// [default duration: 30ms].
+    #[arg(long, value_name = "DURATION", num_args = 0..=1, default_missing_value = "30ms")]
+    #[arg(value_parser = duration, conflicts_with_all = ["compare", "overhead"])]
+    pub slow_follower: Option<Duration>,
+
     /// Take a Raft snapshot on every node at this interval, in addition to those triggered by log
     /// size.
     #[arg(long, value_name = "DURATION", value_parser = duration, allow_hyphen_values = true)]
@@ -214,6 +220,7 @@ impl RaftArgs {
             folder: None,
             kill_leader_every: None,
             isolate_follower: None,
+            slow_follower: None,
             snapshot_every: None,
         }
     }

@@ -166,7 +166,14 @@ impl System for Groups {
 
 fn config(args: &RaftArgs, metrics: Option<&Registry>, sample_every: NonZeroU32) -> ClusterConfig {
     let (metrics, parent_folder) = (metrics.cloned(), args.folder.clone());
-    ClusterConfig { metrics, parent_folder, sample_every, ..ClusterConfig::new(args.log) }
+    let follower_delay = args.slow_follower;
+    ClusterConfig {
+        metrics,
+        parent_folder,
+        sample_every,
+        follower_delay,
+        ..ClusterConfig::new(args.log)
+    }
 }
 
 /// Starts the faults that the flags request.

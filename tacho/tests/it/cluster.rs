@@ -18,6 +18,7 @@ use tacho::raft::cluster::Cluster;
 use tacho::raft::config::{ClusterConfig, LogKind, NODES};
 use tacho::raft::kills;
 use tacho::raft::network::Network;
+use tacho::raft::router::Router;
 use tacho::raft::types::{NodeId, Value, Vote};
 use tacho::system::System as _;
 use tacho::timeline::Timeline;
@@ -271,4 +272,19 @@ async fn a_cluster_without_metrics_measures_nothing() {
         assert!(!probe.is_recording() && probe.stamp() == Stamp::NONE);
     }
     cluster.shutdown().await.expect("the cluster stops");
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_the_node_after_the_leader_is_a_slow_follower() {
+    let delay = Duration::from_millis(30);
+    let router = Arc::new(Router::new(NODES).with_follower_delay(Some(delay)));
+    for (node, peer, expected) in [(1, 2, delay), (1, 3, Duration::ZERO), (3, 1, delay)] {
+        let mut link = Network { node, router: router.clone() }.new_client(peer, &()).await;
+        let vote = Vote::new_committed(1, node);
+        let request =
+            AppendEntriesRequest { vote, prev_log_id: None, entries: vec![], leader_commit: None };
+        let began = tokio::time::Instant::now();
+        let response = link.append_entries(request, RPCOption::new(delay * 2)).await;
+        assert_eq!((response.is_err(), began.elapsed()), (true, expected), "no node is running");
+    }
 }

@@ -68,7 +68,7 @@ impl Cluster {
         };
         let slots = (1..=NODES).map(slot).collect::<Result<_, tachometer::Error>>();
         let slots = Mutex::new(slots.context("the nodes' metrics cannot be registered")?);
-        let router = Arc::new(Router::new(NODES));
+        let router = Arc::new(Router::new(NODES).with_follower_delay(config.follower_delay));
         let cluster = Self { config: Arc::new(config), router, slots, folder };
         if let Err(error) = cluster.initialize().await {
             // The first error is the one to report.

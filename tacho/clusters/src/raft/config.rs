@@ -74,6 +74,8 @@ pub struct ClusterConfig {
     pub sample_every: NonZeroU32,
     pub snapshot_after_entries: u64,
     pub snapshot_after_bytes: u64,
+    /// The delay of each append request to one follower: the node after the leader.
+    pub follower_delay: Option<Duration>,
 }
 
 impl ClusterConfig {
@@ -87,6 +89,7 @@ impl ClusterConfig {
             sample_every: DEFAULT_SAMPLE_EVERY,
             snapshot_after_entries: SNAPSHOT_AFTER_ENTRIES,
             snapshot_after_bytes: SNAPSHOT_AFTER_BYTES,
+            follower_delay: None,
         }
     }
 

@@ -71,6 +71,9 @@ impl RaftNetwork<Types> for Link {
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
     ) -> Result<AppendEntriesResponse<NodeId>, CallError<RaftError<NodeId>>> {
+        if let Some(delay) = self.local.router.append_delay(self.local.node, self.peer) {
+            tokio::time::sleep(delay).await;
+        }
         // The hook encloses openraft's own call, whose time the profiler's control run subtracts.
         self.map_remote_error(attribute(true, self.endpoint()?.raft.append_entries(request)).await)
     }

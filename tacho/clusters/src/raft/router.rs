@@ -55,6 +55,7 @@ pub struct Router {
     /// The term and ID of the latest leader that any node has seen, encoded by [`pack`].
     leader: AtomicU64,
     proposal_delay_ms: AtomicU64,
+    follower_delay: Option<Duration>,
 }
 
 impl fmt::Debug for Router {
@@ -67,7 +68,23 @@ impl Router {
     /// Creates a router for nodes 1 to `nodes`, all disconnected.
     pub fn new(nodes: u64) -> Self {
         let ports = (0..=nodes).map(|_| Port::default()).collect();
-        Self { ports, leader: AtomicU64::new(0), proposal_delay_ms: AtomicU64::new(0) }
+        Self {
+            ports,
+            leader: AtomicU64::new(0),
+            proposal_delay_ms: AtomicU64::new(0),
+            follower_delay: None,
+        }
+    }
+
+    /// Delays each append request from a leader to the node after it.
+    pub fn with_follower_delay(self, follower_delay: Option<Duration>) -> Self {
+        Self { follower_delay, ..self }
+    }
+
+    /// Returns the delay of an append request from `leader` to `follower`, if there is one.
+    pub fn append_delay(&self, leader: NodeId, follower: NodeId) -> Option<Duration> {
+        let nodes = self.ports.len() as NodeId - 1;
+        self.follower_delay.filter(|_| follower == leader % nodes + 1)
     }
 
     pub fn connect(&self, endpoint: Endpoint) {
