@@ -158,7 +158,8 @@ fn an_oversized_query_is_refused_before_it_allocates() {
             let body = String::from_utf8_lossy(answer.body());
             assert!(body.contains(limit), "{query}: {body}");
             println!("{query}: {:.1} MiB", most as f64 / f64::from(1 << 20));
-            assert!(most < BOUND + BESIDE, "{query}: {most} bytes");
+            // A process of 25 MiB stays below 64 MiB.
+            assert!(most < (64 - 25) << 20, "{query}: {most} bytes");
         }
     });
 }
