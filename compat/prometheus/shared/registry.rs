@@ -261,7 +261,7 @@ impl Registry {
         family
     }
 
-    /// Tells this registry from all others that exist at the same time.
+    /// Returns an ID that is unique among the registries that currently exist.
     pub(crate) fn address(&self) -> usize {
         Arc::as_ptr(&self.0).addr()
     }

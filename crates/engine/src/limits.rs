@@ -1,4 +1,5 @@
-//! Limits of the engine: of registration, families and cuts. What happens at each is told in `tachometer::limits`.
+//! The engine's limits on registration, families and cuts. `tachometer::limits` documents the
+//! behaviour at each limit.
 
 use std::time::Duration;
 

@@ -20,7 +20,7 @@ use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::snapshot::{Columns, Snapshot, SnapshotExt as _};
 
-/// Which metrics are summed over which labels.
+/// The metrics to sum, and the labels to sum each of them over.
 #[derive(Clone, Debug, Default)]
 pub struct SumOver(Vec<(String, String)>);
 
@@ -59,8 +59,9 @@ impl SumOver {
     }
 }
 
-/// Whether `counter` has the counts of a summary, or of a histogram that is exported as separate series. It then keeps its
-/// labels, like the quantiles and the sum, which cannot be summed.
+/// Whether `counter` holds the counts of a summary, or of a histogram that is exported as separate
+/// series. Such a counter keeps its labels, to match the quantiles and the sum, which cannot be
+/// aggregated.
 fn is_part(layout: &Layout, counter: &FamilyLayout) -> bool {
     let is_external = |family: &FamilyLayout| {
         family.series.iter().any(|series| matches!(series.source, ValueSource::Outside(_)))
@@ -219,7 +220,8 @@ impl Follower {
         }
     }
 
-    /// Takes the baseline of each series that has resumed out of its sum, because the series has those values again.
+    /// Subtracts the baseline of each resumed series from its sum, because the series' own value
+    /// includes that baseline again.
     fn release_resumed(&self, seen: &mut Seen, before: &Columns) {
         for new in &seen.latest.columns().layout.families {
             let definition = &new.definition;

@@ -1,4 +1,4 @@
-//! Tells a handle where to record.
+//! Binds a handle to the slot that it records in.
 //!
 //! A `static` handle is registered by the first thread that uses it, while other threads may be using it too. Its [`Binding`] holds a
 //! [`Route`]: one word with the slot and everything else that an update must know.

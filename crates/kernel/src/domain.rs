@@ -12,10 +12,11 @@ use crossbeam_utils::CachePadded;
 use std::ptr::null_mut;
 use std::sync::atomic::{AtomicBool, AtomicU8};
 
-/// What a shard's pools have open to begin with. The cut opens more when they run out.
+/// The initial accessible size of a shard's pools. The cut grows a pool when it is exhausted.
 const POOL_BYTES: usize = 256 << 10;
 const POOL_BYTES_PER_HISTOGRAM: usize = 512;
-/// The head and the blocks of a histogram whose values span five decades, at the default precision.
+/// The size of the head and blocks of a histogram whose values span five orders of magnitude, at
+/// the default precision.
 const BUSY_HISTOGRAM_BYTES: usize = 10 << 10;
 /// The most that the shared pools have open in advance, unless a thread was prepared explicitly. A later `mlockall` makes it resident.
 const SHARED_POOL_BYTES: usize = 16 << 20;
@@ -169,7 +170,8 @@ fn open_shard(shard: &Shard, extent: Extent) {
     }
 }
 
-/// What a thread that fills its journal is expected to need of a pool, in a process with this many histograms.
+/// Estimates the pool size that a thread needs once its journal is full, given the number of
+/// histograms in the process.
 pub(crate) fn busy_pool_bytes(histograms: usize) -> usize {
     BUSY_HISTOGRAM_BYTES * histograms.min(MANY_HISTOGRAMS)
 }

@@ -1,4 +1,5 @@
-//! The epoch: one word that says which snapshot an update belongs to, and what the cut is doing.
+//! The epoch: a single word that holds the phase of the cut and determines the snapshot that an
+//! update belongs to.
 
 use crate::sync::{AtomicU64, Ordering};
 

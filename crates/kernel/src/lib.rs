@@ -7,8 +7,9 @@
 //!
 //! # The protocol
 //!
-//! Time is divided into *epochs*. Each thread has a *shard* with two *banks*. A bank holds the thread's changes in one epoch, a
-//! *state* that says whether the thread is inside it, and *gates* that allow the fast path.
+//! Time is divided into *epochs*. Each thread has a *shard* with two *banks*. A bank holds the
+//! thread's changes in one epoch, a *state* that is set while the thread is writing to it, and
+//! *gates* that enable the fast path.
 //!
 //! - **Fast update:** set the state · light barrier · check the gate · write · clear the state (release).
 //! - **Slow update:** load the epoch · take a bank for it · set the state · open the gates, unless the cut is closing them · fence ·

@@ -7,7 +7,8 @@ use crate::slots::Slots;
 use crate::sync::barrier::{self, Mode};
 use std::cell::Cell;
 
-/// What a real process takes from its configuration and its system. Each word of a pool makes an execution slower.
+/// The settings that a real process derives from its configuration and the operating system. Keep
+/// pools small: each word slows down every execution of the model.
 #[derive(Clone, Copy, Debug)]
 pub struct Settings {
     /// How recording threads and cuts are ordered.

@@ -37,7 +37,8 @@ pub struct Table {
     untimed: AtomicUsize,
 }
 
-/// The right to end one operation: its slot, or an index beyond the table if it has none.
+/// The right to end one operation. It holds the operation's slot, or an out-of-range index if no
+/// slot was assigned.
 #[derive(Debug)]
 pub struct Ticket(usize);
 

@@ -54,7 +54,8 @@ impl<T> Publisher<T> {
                 if left.is_zero() {
                     return None;
                 }
-                // What was published since the look rang before we had the lock.
+                // Check again: a value published since the last check sent its notification before
+                // we took the lock.
                 if !Arc::ptr_eq(&self.latest(), &latest) {
                     break;
                 }

@@ -105,8 +105,9 @@ impl Shard {
         }
     }
 
-    /// Makes the links of the first `histograms` and the first `bytes` of the pools resident. From now on, the owner keeps whatever it
-    /// has used.
+    /// Prefaults the links of the first `histograms` histograms and the first `bytes` bytes of each
+    /// pool. It also marks the shard as prepared, so its memory is not released while the owner is
+    /// alive.
     pub(crate) fn prefault_pools(&self, histograms: usize, bytes: usize) {
         self.is_prepared.store(true, Ordering::Relaxed);
         let start = self.arena.plan.pool_start();

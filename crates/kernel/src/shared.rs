@@ -228,7 +228,7 @@ impl Shared {
 #[derive(Debug)]
 pub(crate) struct Guests(pub(crate) [AtomicU64; 2]);
 
-/// What a guest adds to the count.
+/// The amount that a thread without a shard adds to the count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u64)]
 pub(crate) enum Visit {

@@ -17,12 +17,12 @@ use std::sync::atomic::Ordering;
 
 /// The slot of either class for `static` handles for which there is no other. Their updates are counted together.
 pub const SINK: usize = 0;
-/// The slot of a histogram whose values nobody reads.
+/// The slot of a histogram whose values are discarded.
 pub const NOWHERE: usize = 1;
 /// The part of each journal that a registering thread makes resident: room for 16 values of each histogram.
 const JOURNAL_BYTES_PER_HISTOGRAM: usize = 128;
 
-/// What a slot holds.
+/// The kind of metric that a slot stores.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Class {
     /// A counter or a gauge.
@@ -34,7 +34,7 @@ pub enum Class {
 /// Neighbouring slots of one class.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Range {
-    /// What the slots hold.
+    /// The class of the slots.
     pub class: Class,
     /// The first slot.
     pub slot: usize,
@@ -47,7 +47,7 @@ pub struct Range {
 pub enum Full {
     /// All slots of a class are taken.
     TooMany {
-        /// What was requested.
+        /// The name of the requested resource.
         what: &'static str,
         /// How many there can be.
         limit: usize,
@@ -198,7 +198,8 @@ impl Slots {
         }
     }
 
-    /// Has `wake` called once, if it still exists, when the process begins to [need polls](Slots::needs_polls).
+    /// Registers `wake` to be called once when the process starts to [need
+    /// polls](Slots::needs_polls), unless it has been dropped by then.
     pub fn watch_histograms(&mut self, wake: Weak<dyn Fn() + Send + Sync>) {
         self.watchers.retain(|wake| wake.strong_count() > 0);
         self.watchers.push(wake);

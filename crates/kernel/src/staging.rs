@@ -32,7 +32,8 @@ pub(crate) const KEPT_CUTS: u64 = if MODEL { 2 } else { 16 };
 const WANTED: u64 = u64::MAX - 1;
 const IN_USE: u64 = u64::MAX;
 
-/// The staging area of a shard. Only its owner calls the methods, inside an update, except where they say otherwise.
+/// The staging area of a shard. Unless documented otherwise, only the shard's owner calls these
+/// methods, and only inside an update.
 #[derive(Debug)]
 pub(crate) struct Staging {
     small: Log,
@@ -59,7 +60,8 @@ impl Staging {
         is_pushed
     }
 
-    /// Moves the updates from the small log to the large one. If there is none, asks for it and returns `false`.
+    /// Moves the updates from the small log to the large one. If the large log is not available,
+    /// requests it and returns `false`.
     #[cold]
     fn grow(&self, log: &mut Log) -> bool {
         let take = |loan| match loan {

@@ -42,14 +42,14 @@ pub enum Error {
     InvalidSetting {
         /// The name of the setting.
         setting: &'static str,
-        /// What is wrong with the value, and what was expected.
+        /// A description of the problem and of the expected value.
         reason: String,
     },
     /// The snapshot does not contain the requested series.
     NoSuchSeries {
         /// The requested series.
         asked: String,
-        /// What the snapshot contains instead.
+        /// A hint that describes the snapshot's actual contents.
         advice: String,
     },
     /// Two histograms of different precision cannot be merged or subtracted bucket by bucket.
@@ -73,7 +73,7 @@ pub enum Error {
         what: &'static str,
         /// The location of the error: a line and column, or the path to a value.
         at: String,
-        /// What was found, and what was expected.
+        /// A description of the actual and the expected input.
         reason: String,
     },
     /// A condition was not met before the timeout.

@@ -60,12 +60,13 @@ pub enum ValueSource {
     Resumed(Arc<(ValueSource, Predecessor)>),
 }
 
-/// An earlier registration that a series continues. To readers, both are the same series.
+/// An earlier registration that a series continues. Readers treat the two as one series.
 #[derive(Clone, Debug)]
 pub struct Predecessor {
     identity: Identity,
     created_ns: u64,
-    /// Its final value, for readers that have seen it end.
+    /// The final value of the earlier registration. Readers that saw it end compute increases from
+    /// this value.
     pub baseline: Option<Baseline>,
 }
 
@@ -258,7 +259,8 @@ impl SeriesLayout {
         }
     }
 
-    /// Describes this series to one that continues it. The baseline is this series' own.
+    /// Returns this series as the [`Predecessor`] of a later registration. The baseline is copied
+    /// from this series; it is not its current value.
     pub fn to_predecessor(&self) -> Predecessor {
         let baseline = self.baseline().cloned();
         Predecessor { identity: self.identity(), created_ns: self.created_ns, baseline }

@@ -86,7 +86,7 @@ pub struct Values {
 pub enum Baseline {
     /// The value of a counter or the sum of a summary, in the exported unit.
     Count(f64),
-    /// The value of a counter of integers without a unit.
+    /// The value of an integer counter that has no unit.
     Integer(u64),
     /// The contents of a histogram.
     Histogram(Arc<HistogramSnapshot>),
@@ -177,7 +177,8 @@ impl Foreign {
         Some(Page::of(self).values().scalars[at])
     }
 
-    /// Replaces the value of a counter or a gauge. It has ended, so nothing else sets its page.
+    /// Replaces the value of a counter or a gauge. The series must have ended, so that its page has
+    /// no other writer.
     pub fn set_number(&self, value: f64) {
         let (page, Place::Scalar(at)) = (Page::of(self), self.place) else { return };
         let mut values = Values::clone(&page.values());

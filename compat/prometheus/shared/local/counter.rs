@@ -6,7 +6,8 @@ use crate::core::{Atomic, AtomicF64, AtomicU64, GenericCounter, GenericCounterVe
 use std::cell::Cell;
 use std::fmt;
 
-/// A counter of one thread. What has not been flushed when it is dropped is lost.
+/// A counter for use by one thread. Increments that have not been flushed are lost when it is
+/// dropped.
 pub struct GenericLocalCounter<P: Atomic> {
     shared: GenericCounter<P>,
     pending: Cell<P::T>,

@@ -15,7 +15,8 @@ pub struct LocalHistogram {
     counts: Box<[Cell<u64>]>,
     count: Cell<u64>,
     sum: Cell<f64>,
-    /// It is borrowed already only if a global allocator records here, whose values then have only their buckets.
+    /// Borrowing fails only on reentry, when a global allocator records in this histogram. Such
+    /// values are counted in `counts` but not in the HDR buckets.
     detail: RefCell<LocalDetail>,
 }
 

@@ -7,7 +7,7 @@ use std::ops::Deref;
 
 pub(crate) use std::vec::Vec as List;
 
-/// What the getter of a [`Child`] refers to.
+/// The type that the getter of a [`Child`] returns a reference to.
 pub(crate) type Shown<T> = T;
 pub(crate) type Special = ();
 pub(crate) type TypeField = MetricType;

@@ -1,4 +1,5 @@
-//! What the aggregator's thread does between snapshots: it sleeps, and reads the threads' journals if they could fill up.
+//! The aggregator thread's work between snapshots: it sleeps, and polls the threads' journals if
+//! they could fill up.
 
 use crate::budget::processor::{Work, Working};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};

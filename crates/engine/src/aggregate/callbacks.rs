@@ -81,7 +81,7 @@ impl Callback {
     }
 }
 
-/// What the calls for one snapshot returned.
+/// The callback results for one snapshot.
 #[derive(Debug, Default)]
 pub(super) struct Results {
     /// One value per callback. It is NaN if the callback panicked, timed out or was skipped.

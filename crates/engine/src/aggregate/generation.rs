@@ -40,7 +40,7 @@ pub(super) struct Generations {
     pub(super) spare: Option<Arc<Snapshot>>,
     /// Whether the columns of `spare` have caught up with those of `base`.
     pub(super) is_spare_current: bool,
-    /// Whether snapshots tell what histograms gained: from the first subscriber on.
+    /// Whether snapshots include the increase of each histogram. Set once there is a subscriber.
     pub(super) tells: bool,
 }
 
@@ -205,7 +205,8 @@ fn count(cutter: &Cutter, slot: usize, kind: Kind) -> u64 {
     }
 }
 
-/// How often something was recorded through a refused handle, over all of its series. What goes up and down keeps no count.
+/// Returns the number of updates made through a rejected handle, across all of its series. Metrics
+/// that can decrease do not track this.
 fn recorded(cutter: &Cutter, rejected: &Rejected) -> u64 {
     let Rejected { bound, kind, .. } = rejected;
     match bound.range() {

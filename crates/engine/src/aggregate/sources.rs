@@ -7,7 +7,7 @@ use tachometer_model::definition::is_histogram;
 use tachometer_model::layout::{Changes, Layout, Position, SeriesLayout, ValueSource};
 use tachometer_model::snapshot::columns::grow;
 
-/// The slot of a scalar that has none, and the scalar of a slot that none shows.
+/// Marks a scalar without a slot, or a slot without an exported scalar.
 const NONE: u32 = u32::MAX;
 
 /// The source of one value.

@@ -8,7 +8,7 @@ use std::time::Duration;
 /// The value of an alert's `severity` label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Severity {
-    /// `none`: the alert says nothing about the node's health, as with a dead man's switch.
+    /// `none`: the alert does not affect the node's health, as with a dead man's switch.
     None,
     /// `warning`: the problem needs attention but is not urgent.
     Warning,

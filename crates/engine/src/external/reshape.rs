@@ -1,6 +1,8 @@
-//! Converts an external histogram to the shape of an existing metric with its name, so that it can join that metric.
+//! Converts an external histogram to the bucket layout of an existing metric with the same name, so
+//! that it can become a series of that metric.
 //!
-//! The count and the sum are kept. A value that is known only by its bucket counts as that bucket's upper bound.
+//! The count and the sum are preserved. A value that is known only by its bucket is treated as that
+//! bucket's upper bound.
 
 use crate::{Definition, HistogramSnapshot, Kind};
 use tachometer_model::definition::{DefinitionExt as _, shape_of};
@@ -18,8 +20,8 @@ pub(crate) fn can_reshape(from: &Definition, to: &Definition) -> bool {
     }
 }
 
-/// Returns `histogram` as one of the metric `target`, if that is necessary and possible. `last` is the previous result for
-/// the same series.
+/// Converts `histogram` to the bucket layout of the metric `target`. Returns `None` if the
+/// conversion is unnecessary or impossible. `last` is the previous result for the same series.
 pub(super) fn reshape(
     histogram: &HistogramSnapshot,
     target: &Definition,
@@ -74,7 +76,8 @@ fn to_hdr(
     else {
         return whole;
     };
-    // Differences subtract the sums of each octave, so the increase of the sum must go to the octaves of the new values.
+    // Deltas subtract the sum of each power-of-two range separately, so the increase in the total
+    // sum must be assigned to the ranges that received the new values.
     let added: Vec<_> = HistogramSnapshot::new(precision, unit, added).cells().ordinals().collect();
     let mut next = last.clone();
     match next.merge(&assemble(&added, histogram.sum().saturating_sub(last.sum()))) {

@@ -16,7 +16,7 @@ use tachometer_model::snapshot::histogram::HistogramExt as _;
 pub struct SeriesKey<'a> {
     /// The name of its metric.
     pub name: &'a str,
-    /// What follows the name in a part of a histogram or summary, such as `_sum`.
+    /// The suffix of a component series of a histogram or summary, such as `_sum`.
     pub suffix: &'static str,
     /// Its labels, always in the same order.
     pub labels: &'a [(String, String)],
@@ -168,7 +168,8 @@ impl<'a> Update<'a> {
         self.set_one(key, kind, value, &describe, is_counted_here);
     }
 
-    /// Converts `histogram` if it joins a metric of another shape, and returns it with that metric.
+    /// Converts `histogram` if it belongs to a metric with a different bucket layout. Returns the
+    /// result and that metric's definition.
     fn reshaped(
         &mut self,
         key: SeriesKey<'_>,
@@ -367,7 +368,7 @@ impl Entry {
                 }
                 // A NaN must not hide a later reset.
                 self.total = total.zip(self.total).map(|(now, then)| now.max(then));
-                // A counter of integers cannot show NaN, and zero would be a reset.
+                // An integer counter cannot represent NaN, and zero would look like a reset.
                 if !(number.is_nan() && placed.definition().kind == Kind::Counter) {
                     values.scalars[at] = number;
                 }

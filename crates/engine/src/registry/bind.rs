@@ -109,7 +109,8 @@ impl Registry {
         })
     }
 
-    /// Registers one series without a slot; where it is registered already, `found` says what to make of it.
+    /// Registers one series without a slot. If the series is already registered, `found` determines
+    /// the result.
     fn bind_one(
         &self,
         definition: &Definition,

@@ -8,7 +8,8 @@ use std::sync::Arc;
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::Slots;
 
-/// Why a standalone series ends. That decides whether a later registration can [continue](super::resume) it.
+/// The reason why a standalone series ends. It determines whether a later registration can
+/// [continue](super::resume) the series.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Ending {
     /// It was removed from its map. A new series with its labels starts from zero.

@@ -138,7 +138,7 @@ impl Inner {
         }
     }
 
-    /// What is to be called before a cut. Takes the cutter's lock.
+    /// Returns the hooks to call before a cut. Takes the cutter's lock.
     pub(crate) fn collectors(&self) -> Vec<Hook> {
         let (mut all, mut dead) = (Vec::new(), Vec::new());
         let no_fork = locks::cutter();
@@ -177,7 +177,7 @@ mod tests {
     use std::time::Duration;
 
     #[test]
-    fn what_an_owner_has_called_before_snapshots_goes_with_it() {
+    fn snapshot_hooks_are_removed_with_their_owner() {
         let registry = Registry::new();
         let clock = ManualClock::at(Duration::ZERO);
         let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();

@@ -8,8 +8,8 @@ use tachometer_model::durations::second_of_pair;
 use tachometer_model::layout::ValueSource;
 
 impl Inner {
-    /// Switches every paired histogram that has its first duration to billionths. Called after each cut, with a function that tells
-    /// whether a slot has values.
+    /// Switches each paired histogram to billionths once it has recorded its first duration. Called
+    /// after each cut; `has_values` returns whether a slot is non-empty.
     pub(crate) fn find_first_durations(&self, has_values: impl Fn(usize) -> bool) {
         let mut last: Option<String> = None;
         loop {

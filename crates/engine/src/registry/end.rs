@@ -19,7 +19,8 @@ use tachometer_kernel::cut::Cutter;
 use tachometer_kernel::locks;
 use tachometer_model::layout::ValueSource;
 
-/// What was taken out of a registry. It must be dropped outside the locks, because a callback's destructor may use the registry.
+/// The items removed from a registry. Drop this outside the locks, because a callback's destructor
+/// may use the registry.
 #[derive(Debug, Default)]
 #[must_use]
 pub(crate) struct Removed {
@@ -243,8 +244,9 @@ impl Tables {
         true
     }
 
-    /// Sets the ended quantile `to` to that of its own values and those of the later `from`. If the values are unknown, as for
-    /// another library's summary, the later quantile wins.
+    /// Sets the ended quantile series `to` to the quantile of its own values combined with those of
+    /// the later series `from`. If the values are unknown, as for another library's summary, the
+    /// later quantile is used.
     fn merge_quantile(&mut self, from: &Life, to: &Life) {
         let (ValueSource::Outside(later), ValueSource::Outside(shown)) =
             (from.source(0), to.source(0))
@@ -288,7 +290,7 @@ impl Tables {
 impl Life {
     /// Whether the final value of this registration cannot be added to that of `shown`, and needs a snapshot of its own.
     fn must_follow(&self, shown: &Life) -> bool {
-        // The totals of a standalone series are also what its handles read.
+        // The handles of a standalone series read the same totals, so they must not be modified.
         let is_float = |it: &Borrowed| *it.series().of() == Type::FloatCounter;
         self.can_return()
             || shown.borrowed().is_some_and(|shown| {

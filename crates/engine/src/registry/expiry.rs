@@ -55,7 +55,7 @@ pub trait Sweep: Send + Sync + fmt::Debug {
 // Each member of a family has one, next to some flags that can use its padding.
 #[repr(Rust, packed)]
 pub struct Idle {
-    /// What the series had counted at the last generation.
+    /// The series' count at the last snapshot.
     value: u64,
     /// When it was last in use; zero before its first generation.
     active_ns: u64,
@@ -113,7 +113,8 @@ impl Idle {
         is_due: impl FnOnce(Duration) -> bool,
     ) -> Step {
         let now = u64::try_from(generation.now.as_nanos()).unwrap_or(u64::MAX).max(1);
-        // The clock of an engine that took the registry over begins anew, and idle times with it.
+        // The clock restarts when another engine takes over the registry, so idle times restart
+        // too.
         self.active_ns = self.active_ns.min(now);
         if used || self.active_ns == 0 {
             self.active_ns = now;
@@ -169,7 +170,7 @@ pub fn unbind(
     let Some(series) = family.and_then(|it| it.series.get(&Key::of(&labels))) else {
         return false;
     };
-    // Under the lock, nobody can be given another hold.
+    // No new holder can be added while the lock is held.
     if !Arc::ptr_eq(&series.life, bound.life()) || bound.has_other_holders() {
         return false;
     }

@@ -3,8 +3,9 @@
 //! A page holds the values of many series and is replaced in one piece, so a snapshot has all values of one update or none. Each
 //! series keeps its place on the page for as long as it lives.
 //!
-//! The application's own metrics come first. An external series is evicted if the application registers the same series, or its
-//! name with another definition. [`Placed::is_evicted`] tells its table.
+//! The application's metrics take precedence. An external series is evicted if the application
+//! registers the same series, or the same name with a different definition. Its table detects this
+//! with [`Placed::is_evicted`].
 
 use super::held::Flag;
 use super::interner::Key;

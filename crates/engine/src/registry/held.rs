@@ -80,12 +80,13 @@ pub(crate) fn retire_detail(detail: u32, precision: Precision) {
     }
 }
 
-/// What the series of one registration share. Retires their slots when the last series and the last handle are gone.
+/// The state that the series of one registration share. Retires their slots when the last series
+/// and the last handle are dropped.
 #[derive(Debug)]
 pub(crate) struct Life {
     /// See [`Life::id`]. Seven bytes leave room for the flags in the same word.
     id: [u8; 7],
-    /// What the slots were allocated for. It decides how they are written.
+    /// The definition that the slots were allocated for. It determines how they are written.
     pub(super) definition: Arc<Definition>,
     /// The scope that it was registered through; `None` if it is not a registration of its own.
     pub(super) scope: Option<Arc<Scope>>,
@@ -157,7 +158,7 @@ fn narrow(slot: usize) -> u32 {
 /// Returns a new [ID](Life::id).
 pub(super) fn next_registration_id() -> u64 {
     static IDS: AtomicU64 = AtomicU64::new(1);
-    // Relaxed: only unique. At ten million a second, 56 bits last for two centuries.
+    // Relaxed: IDs only need to be unique. At ten million a second, 56 bits last for two centuries.
     IDS.fetch_add(1, Ordering::Relaxed)
 }
 
@@ -194,7 +195,8 @@ impl Life {
         }
     }
 
-    /// A number that is unique in the process, and never zero. That of a standalone counter changes when its value falls.
+    /// Returns a non-zero ID that is unique in the process. A standalone counter gets a new ID when
+    /// its value decreases.
     pub(super) fn id(&self) -> u64 {
         let mut bytes = [0; 8];
         bytes[..self.id.len()].copy_from_slice(&self.id);
@@ -380,7 +382,7 @@ impl HeldSlot {
         }
     }
 
-    /// What the slot was allocated for.
+    /// Returns the definition that the slot was allocated for.
     #[inline]
     pub(crate) fn definition(&self) -> &Arc<Definition> {
         &self.life.definition

@@ -121,7 +121,8 @@ impl Bucket {
 }
 
 impl Sets {
-    /// Returns the set with this `hash` that `is_it`. If there is none, adds the one that `make` returns.
+    /// Returns the set with this `hash` for which `is_it` returns `true`. If no set matches, adds
+    /// the one that `make` returns.
     fn intern(
         &mut self,
         hash: u64,

@@ -4,7 +4,8 @@
 //! family, [`sweep`] removes its idle members, [`remove`] those that the application names, and [`overflow`] deals with updates that
 //! find no room.
 //!
-//! A full family says so in a flag, so that a flood of label values reaches the overflow series without a lock.
+//! A flag marks a family as full, so that a flood of label values reaches the overflow series
+//! without taking a lock.
 
 pub(crate) mod encoding;
 mod hold;
@@ -48,7 +49,7 @@ pub(crate) struct Members {
     definition: Arc<Definition>,
     /// Shared between the scopes of a metric.
     keys: Arc<[String]>,
-    /// For each of `keys`, or empty if all labels are strings.
+    /// The encoding of each label in `keys`, or empty if all labels are strings.
     encodings: &'static [Encoding],
     /// Its constant labels, interned.
     scope: Labels,
@@ -83,7 +84,7 @@ pub(crate) struct Members {
     refused: bool,
 }
 
-/// What an update needs of a series.
+/// The part of a series' state that updates access.
 #[derive(Debug)]
 pub(crate) struct Member {
     hash: u64,
@@ -129,9 +130,9 @@ struct Tenant {
     member: Arc<Member>,
     bound: HeldSlot,
     idle: Idle,
-    /// Somebody had a handle of it.
+    /// Whether a handle to the series was ever created.
     had_handle: bool,
-    /// It goes with its last handle.
+    /// Whether the series is removed when its last handle is dropped.
     owned: bool,
     /// It goes as soon as it has no handle and no new record; asking for it again ends that.
     forgotten: bool,
@@ -242,7 +243,8 @@ impl Members {
         lock(&self.tenants)
     }
 
-    /// Lets the members go whose label `key` is `value`, as soon as nobody has a handle of them or records in them.
+    /// Removes the members whose label `key` is `value`, once they have no handles and are no
+    /// longer updated.
     pub(crate) fn forget(&self, key: &str, value: &str) {
         let Some(nth) = self.keys.iter().position(|own| own == key) else { return };
         let Some(value) = self.encoding(nth).parse(value) else { return };
@@ -251,7 +253,7 @@ impl Members {
         for tenant in &mut tenants.all {
             if has_value(&tenant.member.key, nth, value) {
                 tenant.forgotten = true;
-                // From now on, the flag tells that the gauge was set again.
+                // Clear the flag, so that it detects whether the gauge is set again.
                 tenant.member.is_touched.store(false, Ordering::Relaxed);
             }
         }
@@ -266,8 +268,9 @@ impl Members {
         self.home.request_sweep();
     }
 
-    /// The member of `values`, which joins now if there is room and comes back if it was leaving. For a `handle`, it is said
-    /// whether the member belongs to it.
+    /// Returns the member for `values`. Creates it if the family has capacity, and cancels its
+    /// removal if one is pending. `handle` is `Some` if the caller creates a handle, and
+    /// `Some(true)` if that handle owns the member.
     fn join(&self, values: &[Packed<'_>], handle: Option<bool>) -> Option<HeldSlot> {
         let (had_handle, owned) = (handle.is_some(), handle == Some(true));
         let registry = self.home.registry.upgrade()?;

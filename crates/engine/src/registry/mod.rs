@@ -1,4 +1,4 @@
-//! Registries: which series exist, under which names and labels, and in which slots they count.
+//! Registries, which map the names and labels of series to their slots.
 //!
 //! A registry is a namespace. All registries of a process share its shards, slots and cuts; tests and tenants get one of
 //! their own, and a program that does not care uses [`Registry::global`], where `static` handles register on first use.

@@ -1,12 +1,16 @@
 //! Decides whether a [standalone](crate::standalone) counter or histogram continues an earlier series or starts a new one.
 //!
-//! Unlike other series, a standalone one can be reset, and keeps its value while it is unregistered. The rules are applied after
-//! each cut, so these series stay in the cut:
+//! Unlike other series, a standalone series can be reset, and it keeps its value while it is
+//! unregistered. The following rules are applied after each cut, so that these series remain part
+//! of the consistent cut:
 //!
-//! - A counter that is reset starts a new series only if it is below its value in the last snapshot, as in Prometheus. Programs
-//!   mirror a total by resetting a counter and adding the total.
-//! - For the same reason, a series that is created after its map was cleared continues the old one if no count is lower.
-//! - A series that is registered again continues itself. Its final value is the baseline for readers that have seen it end.
+//! - A counter that is reset starts a new series only if its value is lower than in the last
+//!   snapshot, as in Prometheus. Programs often mirror an external total by resetting a counter and
+//!   then adding the total.
+//! - For the same reason, a series that is recreated after its map was cleared continues the old
+//!   series, unless one of its counts is lower.
+//! - A series that is unregistered and registered again remains the same series. Readers that saw
+//!   it end use its final value as the baseline.
 
 use super::held::{Flag, next_registration_id};
 use super::interner::Key;
@@ -24,7 +28,8 @@ use tachometer_model::layout::{FamilyLayout, Labels, Predecessor, SeriesLayout, 
 use tachometer_model::page::Baseline;
 use tachometer_model::snapshot::Columns;
 
-/// How often a standalone counter of this process was reset or widened. Relaxed: it is used under the cutter's lock.
+/// The number of times that a standalone counter in this process was reset or widened to a float.
+/// Relaxed: it is accessed only under the cutter's lock.
 static DISCONTINUITIES: AtomicU64 = AtomicU64::new(0);
 
 /// Makes each engine compare its counters with its last snapshot after the next cut.
@@ -32,14 +37,14 @@ pub(crate) fn note_discontinuity(_locked: &Cutter) {
     DISCONTINUITIES.fetch_add(1, Ordering::Relaxed);
 }
 
-/// The state of these rules in one registry.
+/// The resumption state of one registry.
 #[derive(Debug, Default)]
 pub(super) struct Resumption {
     /// The value of [`DISCONTINUITIES`] at the last snapshot.
     discontinuities: u64,
     /// The series that were unregistered and still exist.
     absent: BTreeMap<AbsentKey, (Weak<Series>, Predecessor)>,
-    /// The size of `absent` at which the series that were dropped are pruned.
+    /// When `absent` reaches this size, the entries of dropped series are removed.
     prune_at: usize,
     /// The registrations that were given a baseline since the last cut.
     resumed: Vec<Weak<Life>>,
@@ -66,12 +71,13 @@ fn is_below(series: &Series, bits: u64, predecessor: &Predecessor) -> bool {
     }
 }
 
-/// Only a reset makes a float counter a number again after it was NaN.
+/// Whether a float counter was reset. A change from NaN to a number counts, because only a reset
+/// can cause it.
 fn has_fallen(now: f64, then: f64) -> bool {
     now < then || then.is_nan() && !now.is_nan()
 }
 
-/// Describes `series` with its value in `columns` as the baseline.
+/// Returns `series` as a predecessor whose baseline is its value in `columns`.
 fn final_state(kind: Kind, series: &SeriesLayout, columns: &Columns) -> Predecessor {
     let mut predecessor = series.to_predecessor();
     predecessor.baseline = Some(match kind {
@@ -83,7 +89,8 @@ fn final_state(kind: Kind, series: &SeriesLayout, columns: &Columns) -> Predeces
 }
 
 impl Resumption {
-    /// If the series of `registration` was unregistered before and has not been reset, makes it continue from there.
+    /// Makes `registration` continue its series' previous registration, if the series was
+    /// unregistered earlier and has not been reset since.
     pub(super) fn resume(&mut self, registration: &Arc<Life>) {
         let Some(borrowed) = registration.borrowed().filter(|_| !self.absent.is_empty()) else {
             return;
@@ -107,7 +114,8 @@ impl Resumption {
 }
 
 impl Inner {
-    /// Applies the rules after a cut. The first `due` registrations had ended before it, and `last` is the previous snapshot.
+    /// Applies the resumption rules after a cut. `due` is the number of registrations that ended
+    /// before the cut, and `last` is the previous snapshot.
     pub(crate) fn settle_borrowed(&self, due: usize, cutter: &Cutter, last: &Columns) {
         let mut tables = self.lock();
         if !tables.had_external {
@@ -135,8 +143,9 @@ impl Inner {
         }
     }
 
-    /// Restarts the standalone counters of `family` that have fallen since `last`. Those that were widened get a baseline,
-    /// because readers do not compare values of different kinds.
+    /// Restarts the standalone counters of `family` that have decreased since `last`. Counters that
+    /// were widened to floats get a baseline instead, because readers do not compare values of
+    /// different kinds.
     fn compare_counters(&self, family: &FamilyLayout, cutter: &Cutter, last: &Columns) {
         let (name, kind) = (&family.definition.name, family.definition.kind);
         let is_widened =
@@ -172,8 +181,8 @@ impl Inner {
         }
     }
 
-    /// Keeps the final values in `columns` of those among the first `due` ended series that can be registered again. The
-    /// caller holds the cutter's lock.
+    /// Saves the final value, from `columns`, of each of the first `due` ended series that can be
+    /// registered again. The caller holds the cutter's lock.
     pub(crate) fn keep_final_values(&self, due: usize, columns: &Columns) {
         let (mut absent, mut names) = (BTreeMap::new(), BTreeSet::new());
         for start in (0..due).step_by(CHUNK) {
@@ -196,7 +205,8 @@ impl Inner {
 }
 
 impl Life {
-    /// Whether this is a standalone counter or histogram that was unregistered, and that the application still has.
+    /// Whether this is an unregistered standalone counter or histogram that the application still
+    /// holds, and so could register again.
     pub(super) fn can_return(&self) -> bool {
         self.is(Flag::Excluded)
             && is_cumulative(self.definition.kind)
@@ -224,7 +234,7 @@ impl Tables {
         }
     }
 
-    /// Makes a standalone series a new one to readers.
+    /// Gives a standalone series a new identity, so that readers treat it as a new series.
     fn restart(&mut self, registration: &Arc<Life>) {
         let Some(borrowed) = registration.borrowed() else { return };
         let Some(family) = self.families.get(&registration.definition.name) else { return };
@@ -240,7 +250,8 @@ impl Tables {
         }
     }
 
-    /// Replaces `ended` by the registration that waits behind it, if that continues it.
+    /// Replaces `ended` with the next queued registration for the same labels, if that registration
+    /// continues it.
     fn supersede(&mut self, ended: &Arc<Life>, cutter: &Cutter) {
         let Some(old) = ended.borrowed() else { return };
         let Some(family) = self.families.get(&ended.definition.name) else { return };

@@ -1,4 +1,5 @@
-//! What was registered through each view of a registry, so that unregistering or sweeping a scope does not look at the others.
+//! Tracks the registrations of each scope, so that unregistering or sweeping one scope does not
+//! scan the others.
 
 use super::attached::Attached;
 use super::members::Members;
@@ -13,7 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use tachometer_model::layout::Labels;
 
-/// What the series and handles of one scope share.
+/// The state that the series and handles of one scope share.
 #[derive(Debug)]
 pub(super) struct Scope {
     pub(super) registry: Weak<Inner>,
@@ -37,7 +38,7 @@ impl Scope {
 
     /// Notes that a handle was dropped, which a member of a family may be waiting for.
     pub(super) fn note_release(&self) {
-        // Release: whoever sees the number sees that the slot has one holder less.
+        // Release: a thread that sees the new count also sees that the slot has one holder fewer.
         self.releases.fetch_add(1, Ordering::Release);
         self.request_sweep();
     }
@@ -57,7 +58,7 @@ impl Scope {
     }
 }
 
-/// What a scope has registered and not unregistered.
+/// The current registrations of a scope.
 #[derive(Debug)]
 pub(super) struct Contents {
     pub(super) scope: Arc<Scope>,

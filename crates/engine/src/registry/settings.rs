@@ -1,8 +1,9 @@
-//! What a registry says of metrics that leave it open: how finely histograms tell values apart, how many series a family
-//! may have.
+//! A registry's defaults for metrics that do not specify their own: the precision of histograms,
+//! and the maximum number of series in a family.
 //!
-//! Made before the first histogram or family asks, and final from then on: a handle that recorded with one shape must
-//! never meet another. The first to ask does so under the registry's lock, so that no answer can differ from an earlier one.
+//! The settings become final when the first histogram or family reads them, because a handle that
+//! recorded with one bucket layout must never see another. The first read happens under the
+//! registry's lock, so all reads return the same settings.
 
 use super::{Buckets, Kind, Precision, Registry};
 use crate::Error;
@@ -182,7 +183,8 @@ impl Registry {
         Ok(())
     }
 
-    /// How finely the metric `name`, which itself says `given`, tells values apart. From now on this is final.
+    /// Returns the precision of the metric `name`, whose own setting is `given`. The settings are
+    /// final after this call.
     pub(crate) fn precision_of(
         &self,
         kind: Kind,
@@ -234,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_pattern_is_refused() {
+    fn invalid_patterns_are_rejected() {
         for good in ["*", "raft_*", "raft", "a:b"] {
             check_pattern(good).unwrap();
         }

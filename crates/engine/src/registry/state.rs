@@ -51,13 +51,13 @@ pub(crate) struct Tables {
     /// The histograms whose series have a [pair of slots](tachometer_model::durations). The value
     /// is the definition that snapshots use once the histogram has recorded a duration.
     pub(super) paired: BTreeMap<String, Option<Arc<Definition>>>,
-    /// What was registered through each view.
+    /// The registrations of each scope.
     pub(super) scopes: Scopes,
     /// The registrations that have [ended](super::end) and are still shown, oldest first.
     pub(super) ended: VecDeque<Arc<Life>>,
     /// The families of up-down counters that have an overflow series.
     pub(super) overflowed: List<Weak<Members>>,
-    /// What has changed since the latest layout.
+    /// The changes since the latest layout.
     pub(super) edits: EditLog,
     pub(super) labels: Interner,
     pub(super) member_keys: RecentKeys,
@@ -73,26 +73,28 @@ pub(crate) struct Tables {
     pub(super) epoch: u32,
     pub(crate) rejected: Vec<Rejected>,
     pub(crate) settings: settings::Settings,
-    /// What is called before each cut.
+    /// The hooks that are called before each cut.
     pub(super) collectors: List<Hook>,
     /// The callbacks to run when an engine starts.
     pub(super) deferred: Vec<Deferred>,
-    /// What lets idle series of a facade go after each cut.
+    /// The sweepers that expire an adapter's idle series after each cut.
     pub(super) sweepers: List<Weak<dyn expiry::Sweep>>,
     /// The fork generation in which an engine runs on this registry.
     pub(crate) running: Option<u64>,
     /// The last complete snapshot of the engine that ran before, with its fork generation. It has the creation times of the series.
     pub(super) left: Option<(u64, Arc<dyn Any + Send + Sync>)>,
-    /// What the bundles registered here say of themselves.
+    /// The descriptions of the bundles that are registered here.
     pub(super) bundles: Vec<Arc<crate::declare::Bundle>>,
-    /// Drawn at random: tells its counts from those of another registry or process.
+    /// A random ID that distinguishes this registry's counts from those of another registry or
+    /// process.
     pub(super) run: Option<u64>,
 }
 
 #[derive(Debug)]
 pub(crate) struct Family {
     pub(crate) definition: Arc<Definition>,
-    /// What snapshots show. That includes series which have ended, until their final values were shown.
+    /// The series that snapshots include. An ended series stays until its final value has been
+    /// published.
     pub(crate) series: SortedMap<Key, Series>,
     /// The series that were registered, oldest first, while one of the same labels had ended and was still shown.
     pub(super) waiting: BTreeMap<Key, Vec<Series>>,
@@ -295,7 +297,7 @@ impl Tables {
                     self.edits.push(|| Edit::add(&family.definition, shown, labels, &series));
                     family.series.insert(Key::of(labels), series);
                 }
-                // What the ended series has counted must be shown first.
+                // The final value of the ended series must be published first.
                 // The sum of a summary is an external gauge, and stays with its count.
                 Some(ended) if is_cumulative(definition.kind) || ended.is_external() => {
                     family.waiting.entry(Key::of(labels)).or_default().push(series);

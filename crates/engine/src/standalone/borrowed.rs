@@ -1,4 +1,4 @@
-//! A standalone series as one registry holds it.
+//! The state of a standalone series in one registry.
 
 use super::cells::Series;
 use super::inclusion::View;
@@ -14,9 +14,9 @@ use tachometer_model::layout::{Predecessor, ValueSource};
 pub(crate) struct Borrowed {
     series: Arc<Series>,
     view: Weak<View>,
-    /// Whether it has ended, but must stay until a snapshot has shown it.
+    /// Whether the series has ended but must be kept until a snapshot has included it.
     pub(crate) is_deferred: AtomicBool,
-    /// Whether it is a counter of integers in a family of float counters.
+    /// Whether the series is an integer counter in a family of float counters.
     is_widened: AtomicBool,
     /// Allocated on first use, because most series never need it.
     lineage: OnceBox<Mutex<Lineage>>,
@@ -59,17 +59,17 @@ impl Borrowed {
         }
     }
 
-    /// Makes snapshots show a counter of integers as a float.
+    /// Makes snapshots report an integer counter as a float counter.
     pub(crate) fn widen(&self) {
         self.is_widened.store(true, Ordering::Relaxed);
     }
 
-    /// Makes the series the same as `predecessor` to readers.
+    /// Makes readers treat the series as a continuation of `predecessor`.
     pub(crate) fn continue_from(&self, predecessor: Predecessor) {
         self.lineage().predecessor = Some(predecessor);
     }
 
-    /// Makes the series a new one to readers, with the registration ID `id`.
+    /// Makes readers treat the series as a new one, with the registration ID `id`.
     pub(crate) fn restart(&self, id: u64) {
         *self.lineage() = Lineage { restarted_id: Some(id), predecessor: None };
     }
@@ -83,7 +83,7 @@ impl Borrowed {
         lock(self.lineage.get_or_init(Box::default))
     }
 
-    /// Whether a handle, a map or another registry also has the slots.
+    /// Whether a handle, a map or another registry also references the series.
     pub(crate) fn is_shared(&self) -> bool {
         Arc::strong_count(&self.series) > 1
     }

@@ -1,4 +1,4 @@
-//! Collects the detail of a histogram's values outside the engine, for a local histogram that is flushed later.
+//! Buffers the HDR bucket counts (the *detail*) of a local histogram until it is flushed.
 
 use super::cells::{DETAIL_PRECISION, Series};
 use std::collections::HashMap;
@@ -7,10 +7,11 @@ use tachometer_model::definition::shape_of;
 
 /// The HDR buckets of values that have not been [added](Series::add_buckets) to their histogram yet.
 ///
-/// It has one entry for each bucket in use, and stays empty unless an engine shows the histogram.
+/// It has one entry for each non-empty bucket, and stays empty unless an engine exports the
+/// histogram.
 #[derive(Debug, Default)]
 pub struct LocalDetail {
-    /// By octave and index.
+    /// Keyed by power-of-two range and by index within that range.
     buckets: HashMap<(usize, usize), Bucket, foldhash::fast::FixedState>,
 }
 
@@ -22,7 +23,7 @@ struct Bucket {
 }
 
 impl LocalDetail {
-    /// Notes a value of `series`.
+    /// Buffers a value that was observed for `series`.
     #[inline]
     pub fn observe(&mut self, series: &Series, value: f64) {
         if let Some(value) = series.bucket_cells(series.slot).in_detail(value) {
@@ -43,7 +44,8 @@ impl LocalDetail {
         self.buckets.clear();
     }
 
-    /// The updates that give the HDR histogram in `slot` the same counts and the same extremes.
+    /// Returns updates that add the buffered counts to the HDR histogram in `slot`, preserving the
+    /// minimum and the maximum.
     pub(super) fn updates(&self, slot: u32) -> impl Iterator<Item = Update> + Clone {
         let values = self.buckets.values().flat_map(|it| [(it.min, 1), (it.max, it.count - 1)]);
         values.filter(|(_, n)| *n > 0).map(move |(value, n)| Update::Record { slot, value, n })

@@ -16,7 +16,7 @@ use tachometer_kernel::sync::held::{Held, lock};
 use tachometer_kernel::table::Table;
 use tachometer_model::definition::detail_unit;
 
-/// What the series of a metric hold.
+/// The type of value that the series of a metric store.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Type {
     /// A total of `u64`.
@@ -62,7 +62,7 @@ impl Type {
     }
 }
 
-/// What the series of one metric share.
+/// The state that all series of one metric share.
 pub(super) struct Common {
     pub(super) of: Type,
     pub(super) bounds: Bounds,

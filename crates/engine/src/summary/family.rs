@@ -67,7 +67,7 @@ struct Series {
     value: Option<CollectedValue>,
 }
 
-/// What handles write to.
+/// The state that handles write to.
 #[derive(Debug)]
 pub(super) struct Recorded {
     sketch: Sketch,

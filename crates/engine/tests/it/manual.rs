@@ -1,6 +1,6 @@
-//! An engine driven by hand, on a clock that the test moves: the same records give the same pages byte for byte; labels of
-//! the engine and of scopes; numbers in their exported unit; what was recorded between two snapshots and in one
-//! generation alone; threads that were idle over many cuts.
+//! Tests an engine with manual snapshots and a manual clock: reproducible scrape responses, engine
+//! and scope labels, exported units, deltas between snapshots, per-snapshot values, and threads
+//! that stay idle over many cuts.
 
 use std::time::Duration;
 use tachometer::{
@@ -129,7 +129,7 @@ fn labels_of_engines_and_scopes() {
 }
 
 #[test]
-fn what_was_recorded_between_two_snapshots() {
+fn delta_contains_the_updates_between_two_snapshots() {
     let (registry, clock) = (Registry::new(), ManualClock::at(START));
     let engine = by_hand_with(&registry, &clock);
     let counter = registry.counter("count_total", "Counted.").unwrap();

@@ -126,7 +126,7 @@ fn each_refusal_has_its_cause() {
 }
 
 #[test]
-fn a_float_counter_that_joins_an_integer_counter_shows_its_whole_part() {
+fn a_float_counter_that_joins_an_integer_counter_is_truncated() {
     let (registry, engine) = stand();
     registry.counter("a_total", "Mine.").unwrap().add(1);
     let (mut table, mut last) = (Table::new(&registry, Origin::Scraped), engine.refresh());
@@ -142,7 +142,7 @@ fn a_float_counter_that_joins_an_integer_counter_shows_its_whole_part() {
 }
 
 #[test]
-fn a_histogram_joins_one_of_the_application_that_has_another_shape() {
+fn an_external_histogram_is_converted_to_the_buckets_of_the_application() {
     let collected = |rounds: u64| {
         // Each round has 0.25, 0.75 and 3.
         let (buckets, sum) = (vec![(0.5, rounds), (1.0, 2 * rounds)], 4.0 * rounds as f64);
@@ -181,7 +181,7 @@ fn a_histogram_joins_one_of_the_application_that_has_another_shape() {
 }
 
 #[test]
-fn merging_histograms_with_different_bounds_invents_nothing() {
+fn merging_histograms_with_different_bounds_keeps_only_known_counts() {
     let (registry, engine) = stand();
     let of = |name, buckets: &[(f64, u64)], sum| {
         family(name, [("a", CollectedValue::Histogram { buckets: buckets.into(), sum, count: 3 })])

@@ -120,7 +120,7 @@ impl<const DISTINCT: bool> LabelEnum for Index<DISTINCT> {
 }
 
 #[test]
-fn values_without_room_or_without_a_text_go_to_the_overflow_series() {
+fn excess_or_invalid_values_go_to_the_overflow_series() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let metric = registry.metric("sent_total", "Messages.").limit(1);

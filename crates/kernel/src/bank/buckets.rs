@@ -1,10 +1,13 @@
 //! Dense buckets, which take a bounded amount of memory however many values are recorded.
 //!
-//! A histogram's head has its extremes, and a directory with one entry for each position of a value's highest bit. An entry has the sum
-//! of its values and the *layout* of its *block* of counts, so the fast path is the same for every precision.
+//! A histogram's *head* stores its minimum, its maximum and a directory with one entry for each
+//! position of a value's highest bit. An entry stores the sum of its values and the *layout* of its
+//! *block* of counts, so the fast path is the same for every precision.
 //!
-//! A thread's own counts have 32 bits, so that more of them fit in the CPU's caches. A count never wraps or moves: from 2³¹ on, it
-//! refuses values. They go to a shared bank, whose counts have 64 bits. So a cut that peeks never sees a count fall.
+//! Counts in a thread's own bank are 32 bits wide, so that more of them fit in the CPU's caches.
+//! Once a count reaches 2³¹, further values go to a shared bank, whose counts are 64 bits wide. A
+//! count never wraps and is never moved, so a cut that reads a bank without draining it never sees
+//! a count decrease.
 
 use super::Read;
 use super::pool::{MAX, MIN, Pool, acquire, follow, publish};
@@ -15,15 +18,15 @@ use crate::storage::layout::{
 };
 use crate::sync::Ordering;
 
-/// Entry: the [`Layout`] of its block.
+/// The offset, within a directory entry, of the [`Layout`] of its block.
 const LAYOUT: usize = 0;
-/// Entry: the sum of its values, modulo 2⁶⁴.
+/// The offset, within a directory entry, of the sum of its values modulo 2⁶⁴.
 const SUM: usize = 8;
 
-/// Where the counts of a block are, or zero if there is no block.
+/// The location and bucket width of a block, or zero if the block is not allocated.
 ///
-/// The low six bits are the width of a bucket, as a power of two. From bit 8 on follows the offset at which the block would begin if its
-/// buckets began at the value zero.
+/// Bits 0 to 5 are the base-2 logarithm of the bucket width. Bits 8 and above are the offset at
+/// which the block would start if its first bucket were that of the value zero.
 #[derive(Clone, Copy, Debug)]
 struct Layout(u64);
 
@@ -36,21 +39,25 @@ impl Layout {
         (self.0 % 64) as u32
     }
 
-    /// The offset in the bank of count number `index`, if counts have `bytes` each.
+    /// Returns the offset in the bank of the count at `index`, where each count takes `bytes`
+    /// bytes.
     #[inline(always)]
     fn offset(self, index: u64, bytes: usize) -> usize {
         (self.0 >> 8) as usize + bytes * index as usize
     }
 }
 
-/// The offset of a different entry for each position of the highest bit.
+/// Returns the offset of the directory entry for `value`. Each position of the highest set bit has
+/// its own entry.
 ///
-/// CPUs without `lzcnt` execute it as `bsr`, which gives other numbers that work just as well. `bsr` is slow on many AMD CPUs.
+/// CPUs without `lzcnt` execute it as `bsr`, which orders the entries differently but is equally
+/// correct. `bsr` is not used directly because it is slow on many AMD CPUs.
 #[inline(always)]
 fn entry_offset(value: u64) -> usize {
     let index: u64;
     #[cfg(all(target_arch = "x86_64", not(any(miri, tachometer_loom))))]
-    // SAFETY: the instruction exists in one of its two meanings, and writes only a register and the flags.
+    // SAFETY: every x86-64 CPU executes this as either `lzcnt` or `bsr`. Both write only a register
+    // and the flags.
     unsafe {
         std::arch::asm!("lzcnt {0}, {0}", inout(reg) value | 1 => index, options(pure, nomem, nostack));
     }
@@ -61,13 +68,15 @@ fn entry_offset(value: u64) -> usize {
     DIRECTORY + ENTRY_BYTES * index as usize
 }
 
-/// The head of a histogram in the calling thread's own bank. It is empty if the histogram has none.
+/// Returns the head of a histogram in the calling thread's own bank, or the empty head if it is not
+/// allocated.
 #[inline(always)]
 pub(crate) fn own_head(bank: Cells, slot: usize) -> Cells {
     follow(bank, bank.read_own(head(slot)))
 }
 
-/// Records a value in the calling thread's own bank, if [`own_head`] has a block for it whose count has room.
+/// Records a value in the calling thread's own bank. Returns `false` if `head`, from [`own_head`],
+/// has no block for the value, if the count is full, or if `n` is not between 1 and 2³¹.
 #[inline(always)]
 pub(crate) fn try_record(bank: Cells, head: Cells, value: u64, n: u64) -> bool {
     let entry = head.at(entry_offset(value));
@@ -88,13 +97,14 @@ pub(crate) fn try_record(bank: Cells, head: Cells, value: u64, n: u64) -> bool {
     true
 }
 
-/// Records a value in the calling thread's own bank. Returns `false` if the pool or the count has no room.
+/// Records a value in the calling thread's own bank. Returns `false` if the pool or the count is
+/// full.
 pub(crate) fn record(pool: Pool<'_>, slot: usize, shape: Shape, value: u64, n: u64) -> bool {
     block_for(pool, slot, shape, value, false)
         .is_some_and(|(head, _)| try_record(pool.bank, head, value, n))
 }
 
-/// Records a value in a shared bank. Returns `false` if the pool has no room.
+/// Records a value in a shared bank. Returns `false` if the pool is full.
 pub(crate) fn record_shared(pool: Pool<'_>, slot: usize, shape: Shape, value: u64, n: u64) -> bool {
     let Some((head, layout)) = block_for(pool, slot, shape, value, true) else { return false };
     pool.bank.word(layout.offset(value >> layout.shift(), 8)).fetch_add(n, Ordering::Relaxed);
@@ -108,7 +118,8 @@ pub(crate) fn record_shared(pool: Pool<'_>, slot: usize, shape: Shape, value: u6
     true
 }
 
-/// The head of a histogram and the layout of the block for `value`, which are allocated if necessary.
+/// Returns the head of a histogram and the layout of the block for `value`, allocating them if
+/// necessary.
 fn block_for(
     pool: Pool<'_>,
     slot: usize,
@@ -124,7 +135,8 @@ fn block_for(
             let shift = shape.octave(value);
             let indices = indices((value | 1).ilog2(), shift);
             let link = pool.allocate(bytes * (indices.end - indices.start) as usize)?;
-            // A pool begins further into its bank than any block is long, so this is positive.
+            // This cannot underflow: the offset of the pool in its bank exceeds the length of any
+            // block.
             let base = EMPTY as u64 + link - bytes as u64 * indices.start;
             publish(word, base << 8 | flag | u64::from(shift))
         }
@@ -133,12 +145,13 @@ fn block_for(
     Some((head, Layout(layout)))
 }
 
-/// What `value >> shift` can be for values whose highest bit is at `position`. The first block has the values 0 and 1.
+/// Returns the range of `value >> shift` over the values whose highest bit is at `position`. The
+/// first block covers both 0 and 1.
 fn indices(position: u32, shift: u32) -> std::ops::Range<u64> {
     if position == 0 { 0..2 } else { 1 << (position - shift)..2 << (position - shift) }
 }
 
-/// The most bytes of a shared pool that one histogram needs.
+/// Returns the maximum number of bytes that one histogram can use in a shared pool.
 pub(crate) fn most_bytes(shape: Shape) -> usize {
     if cfg!(tachometer_loom) {
         // A model sizes its pools for the values that it records.
@@ -156,7 +169,7 @@ pub(crate) struct Block<'a> {
     pub(crate) lowest: u64,
     pub(crate) buckets: &'a [u64],
     pub(crate) sum: u64,
-    /// Those of all blocks of the histogram.
+    /// The minimum and maximum of the whole histogram in this bank, not only of this block.
     pub(crate) extremes: Extremes,
 }
 

@@ -23,7 +23,7 @@ pub(crate) fn try_append(bank: Cells, slot: usize, value: u64) -> bool {
     if head >= bank.read_own(JOURNAL_END) || value >> (u64::BITS - SLOT_BITS) != 0 {
         return false;
     }
-    // The aggregator had the next line last, so it is not in this CPU's cache.
+    // The aggregator was the last to access the next cache line, so it is not in this CPU's cache.
     bank.prefetch_for_write::<{ JOURNAL + 64 }>(head as usize);
     bank.store(JOURNAL + head as usize, value << SLOT_BITS | slot as u64);
     bank.word(JOURNAL_HEAD).store(head + 8, order(Site::JournalHead, Ordering::Release));

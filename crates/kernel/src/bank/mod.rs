@@ -1,12 +1,14 @@
-//! What a bank holds: the changes of one epoch. Each module has both the writing and the reading side of one structure.
+//! The contents of a bank, which buffers the changes of one epoch. Each module implements both the
+//! writer and the reader of one structure.
 //!
-//! - [`scalars`]: what counters gained, and which scalars changed.
+//! - [`scalars`]: counter increments, and marks for the scalars that changed.
 //! - [`journal`]: histogram values, in the order in which they were recorded.
 //! - [`buckets`]: dense histogram buckets, for values that come faster than the journal is read.
 //! - [`exemplars`]: the traces of some values.
 //!
-//! Writers are inside an update. Unless a function says otherwise, its accesses are relaxed, because the end of the update publishes
-//! them to the cut and the return of the bank publishes the cut's.
+//! Writers run inside an update. Accesses are relaxed unless documented otherwise: the end of the
+//! update publishes the writer's stores to the cut, and freeing the bank publishes the cut's stores
+//! to the writer.
 
 pub(crate) mod buckets;
 pub(crate) mod exemplars;

@@ -17,7 +17,8 @@ const NEXT: usize = 0;
 const SLOT: usize = 8;
 /// Head: the link to its newest exemplar.
 pub(super) const EXEMPLARS: usize = 16;
-/// Head: the smallest and the largest value in its blocks. Without values, they are `u64::MAX` and zero.
+/// Head: the minimum and maximum of the values in its blocks, or `u64::MAX` and zero if it is
+/// empty.
 pub(super) const MIN: usize = 24;
 pub(super) const MAX: usize = 32;
 
@@ -58,7 +59,8 @@ impl Pool<'_> {
         Some((self.arena.plan.pool_start() - EMPTY) as u64 + used.ok()?)
     }
 
-    /// The head of a histogram whose slot is open, allocated now if it has none.
+    /// Returns the head of a histogram, allocating it on first use. The histogram's slot must be
+    /// open.
     pub(super) fn head(self, slot: usize) -> Option<Cells> {
         let entry = self.bank.word(head(slot));
         let link = match acquire(entry) {

@@ -1,4 +1,4 @@
-//! Counter deltas, and the marks that tell the cut which lines of scalars to read.
+//! Counter deltas, and the dirty marks that select the lines of scalars that the cut reads.
 
 use super::Read;
 use crate::floats;

@@ -27,9 +27,11 @@ const MOST_TURNS: u32 = if cfg!(tachometer_loom) { 3 } else { 64 };
 const TORN_TURNS: u32 = 16;
 /// A pool is kept for the next epoch if its blocks had this many values on average.
 const HOT_VALUES: u64 = 64;
-/// A larger pool does not stay in the CPU's cache, so its thread is faster with the journal.
+/// The largest pool that stays in the CPU's cache. Above this size, a thread records faster through
+/// its journal.
 const CACHED_POOL_BYTES: usize = 64 << 10;
-/// Such a pool is kept only if it had this many values, which would fill the journal sixteen times.
+/// A pool above [`CACHED_POOL_BYTES`] is kept only if it received at least this many values, enough
+/// to fill the journal sixteen times.
 const SATURATED_VALUES: u64 = 1 << 20;
 
 /// The outcome of a cut.
@@ -321,7 +323,8 @@ impl Cutter {
         banks.map(|bank| self.read_journal(bank)).max().unwrap_or(0) as f64 / JOURNAL_BYTES as f64
     }
 
-    /// How much cuts and polls have read so far, in full journals.
+    /// Returns the total amount of journal data that cuts and polls have read, as a multiple of one
+    /// journal's capacity.
     pub fn journals_read(&self) -> f64 {
         self.journal_bytes as f64 / JOURNAL_BYTES as f64
     }
@@ -347,7 +350,7 @@ impl Cutter {
         self.scalars.changes.in_last(self.cuts().checked_sub(since)?)
     }
 
-    /// The counts of a histogram, unless it has none.
+    /// Returns the counts of a histogram, or `None` if they have not been allocated.
     pub fn counts(&self, slot: usize) -> Option<&SharedCounts> {
         self.histograms.counts(slot)
     }

@@ -40,8 +40,9 @@ impl Exemplars {
         }
     }
 
-    /// The latest of each octave, ascending. What was found since the last call is stamped `now`; if nothing was, this is
-    /// the same list as before.
+    /// Returns the latest exemplar of each power-of-two range, in ascending order. Exemplars found
+    /// since the last call get the timestamp `now`. Without new exemplars, the previous list is
+    /// returned.
     pub(super) fn latest(&mut self, now: Duration) -> Option<Arc<[Exemplar]>> {
         if !self.found.is_empty() {
             let before = self.latest.as_deref().unwrap_or_default();

@@ -53,7 +53,8 @@ impl Histograms {
         &mut self.all[slot]
     }
 
-    /// The counts of a histogram that is about to get a batch of this many `values`, which are within `extremes`.
+    /// Returns the counts of a histogram, so that the caller can add a batch of `values` values
+    /// that lie within `extremes`.
     fn change(&mut self, slot: usize, extremes: Extremes, values: usize) -> &mut SharedCounts {
         self.get(slot).recent.widen(extremes);
         let histogram = &mut self.all[slot];
@@ -62,7 +63,8 @@ impl Histograms {
         histogram.counts.get_or_insert_with(empty)
     }
 
-    /// The buckets of a histogram that is about to get values within `extremes`.
+    /// Returns the buckets of a histogram, so that the caller can add values that lie within
+    /// `extremes`.
     fn change_buckets(&mut self, slot: usize, extremes: Extremes) -> &mut Counts {
         self.change(slot, extremes, usize::MAX).make_mut()
     }

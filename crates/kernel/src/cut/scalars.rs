@@ -34,7 +34,8 @@ pub(super) struct Scalars {
     /// The first slots of the lines whose gauges must be read, and for each line whether it is among them.
     marked: Vec<u32>,
     is_marked: Vec<bool>,
-    /// What was added from banks that could not be drained, and is taken back before the next cut.
+    /// The deltas that were added from banks that could not be drained. They are subtracted again
+    /// before the next cut.
     provisional: Vec<(usize, u64)>,
     pub(super) changes: Changes,
 }

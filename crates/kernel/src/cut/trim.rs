@@ -47,8 +47,8 @@ impl Trimmer {
         used.is_large |= journal_bytes > KEPT_JOURNAL_BYTES || pool_bytes > 0;
     }
 
-    /// Trims the free banks that have been idle: everything if their thread has ended, and otherwise their histogram storage, unless
-    /// the thread was prepared.
+    /// Releases the memory of free banks that have been idle. If the thread has exited, all of it
+    /// is released. Otherwise only the histogram storage is, and a prepared thread keeps that too.
     pub(super) fn trim(&mut self, cut: u64) {
         self.banks.retain(|_, used| {
             let Stamped { shard, index } = used.bank;

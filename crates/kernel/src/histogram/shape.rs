@@ -13,13 +13,13 @@ pub struct Shape {
 }
 
 impl Shape {
-    /// That of histograms that do not say.
+    /// The default shape, for histograms that do not specify a precision.
     pub const COMMON: Shape = Shape::new(2);
 
     /// The shape for 1 to 3 significant figures.
     #[inline]
     pub const fn new(figures: u8) -> Self {
-        // The smallest power of two that tells 2 * 10^figures values apart, halved: 16, 128, 1024.
+        // Half of the smallest power of two that is at least 2 * 10^figures: 16, 128, 1024.
         let half_bits = match figures {
             1 => 4,
             2 => 7,

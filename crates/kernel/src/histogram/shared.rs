@@ -1,4 +1,4 @@
-//! Counts that snapshots share, and that take a few more values without being copied.
+//! Histogram counts that are shared between snapshots and can be appended to without a copy.
 
 use super::{Counts, Extremes, Shape};
 use crate::prefetch;
@@ -8,18 +8,21 @@ use std::ops::Deref;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
-/// The capacity of a log.
+/// The maximum number of values in a log.
 const LOG_VALUES: usize = 64;
 /// The value of [`Inner::claimed`] while no handle may append.
 const CLOSED: usize = usize::MAX;
 
 /// A [`Counts`] with cheap clones.
 ///
-/// Most histograms of a large program gain only a few values between two snapshots, and copying their buckets each time would
-/// dominate the aggregator's work. A handle therefore stands for shared buckets plus a prefix of a shared, append-only *log* of
-/// values. Appending does not change what other handles stand for. The log is added to the buckets when it is full.
+/// Most histograms of a large program receive only a few values between two snapshots, and copying
+/// their buckets each time would dominate the aggregator's work. A handle therefore consists of
+/// shared buckets plus a prefix of a shared, append-only *log* of values. Appending does not affect
+/// other handles, because their prefixes stay the same. When the log is full, it is merged into the
+/// buckets.
 ///
-/// The methods of this type read the log. Dereferencing builds the merged buckets, and keeps them as long as this handle lives.
+/// The methods of this type read the log directly. Dereferencing builds the merged buckets and
+/// caches them in this handle.
 pub struct SharedCounts {
     inner: Arc<Inner>,
     /// The number of logged values that belong to this handle.
@@ -31,7 +34,8 @@ pub struct SharedCounts {
 /// later clones, which another thread can obtain only by synchronizing.
 #[repr(C)]
 struct Inner<Log: ?Sized = [AtomicU64]> {
-    /// The number of entries in use, or [`CLOSED`]. It is next to the reference counts, which are needed at the same time.
+    /// The number of log entries in use, or [`CLOSED`]. It is the first field so that it is
+    /// adjacent to the `Arc`'s reference counts, which are accessed at the same time.
     claimed: AtomicUsize,
     counts: Counts,
     log: Log,
@@ -50,12 +54,12 @@ impl SharedCounts {
         SharedCounts { inner, len: 0, merged: OnceLock::new() }
     }
 
-    /// Creates an empty histogram that expects about `values` values at a time.
+    /// Creates an empty histogram that is sized for batches of about `values` values.
     pub(crate) fn expecting(shape: Shape, values: usize) -> Self {
         SharedCounts::sized_for(Counts::new(shape), values)
     }
 
-    /// Adds a log to `counts` if it would last for two batches of this many `values`.
+    /// Wraps `counts`, and allocates a log only if two batches of `values` values would fit in it.
     fn sized_for(counts: Counts, values: usize) -> Self {
         if values <= LOG_VALUES / 2 { Self::with_log::<LOG_VALUES>(counts) } else { counts.into() }
     }
@@ -88,7 +92,8 @@ impl SharedCounts {
         extremes
     }
 
-    /// The bytes that its clones share. Merged buckets are not included.
+    /// Returns the size in bytes of the allocations that clones share, excluding the cached merged
+    /// buckets.
     pub fn heap(&self) -> usize {
         2 * size_of::<usize>() + size_of_val(&*self.inner) + self.inner.counts.heap()
     }
@@ -111,7 +116,8 @@ impl SharedCounts {
         })
     }
 
-    /// The values that were added to a clone of `earlier` to give this, if they are all in the log.
+    /// Returns the values recorded since `earlier`, or `None` unless both handles share a log and
+    /// `earlier` is a prefix of `self`.
     #[inline]
     pub fn logged_since(&self, earlier: &Self) -> Option<impl Iterator<Item = u64> + Clone> {
         let continues = Arc::ptr_eq(&self.inner, &earlier.inner) && self.len >= earlier.len;
@@ -124,7 +130,7 @@ impl SharedCounts {
         Arc::ptr_eq(&self.inner, &other.inner) && self.len == other.len
     }
 
-    /// Returns the merged buckets without keeping them.
+    /// Returns the merged buckets without caching them.
     pub fn to_counts(&self) -> Cow<'_, Counts> {
         match self.merged.get() {
             _ if self.len == 0 => Cow::Borrowed(&self.inner.counts),
@@ -159,13 +165,15 @@ impl SharedCounts {
         }
         let Inner { claimed, counts, .. } = self.unshare(values.len());
         counts.record_all(values);
-        // Only buckets can saturate, so a full log must not reach the limits.
+        // Bucket arithmetic saturates, but adding the log to the count and the sum does not. Reopen
+        // the log only if it cannot make them overflow.
         if counts.count() < u64::MAX / 2 && counts.sum() < u128::MAX / 2 {
             *claimed.get_mut() = 0;
         }
     }
 
-    /// Adds the log to buckets that no other handle has, and closes it. A copy is sized for batches of this many `values`.
+    /// Copies the buckets if they are shared, merges the log into them and closes the log. A copy
+    /// is sized for batches of `values` values.
     fn unshare(&mut self, values: usize) -> &mut Inner {
         if Arc::get_mut(&mut self.inner).is_none() {
             *self = SharedCounts::sized_for(self.to_counts().into_owned(), values);
@@ -177,7 +185,7 @@ impl SharedCounts {
         inner
     }
 
-    /// [Requests](prefetch) the memory that cloning, dropping and counting need, and the end of the log.
+    /// [Prefetches](prefetch) the reference counts, the totals and the next log entry.
     #[inline]
     pub fn prefetch(&self) {
         prefetch::reference_counts(&self.inner);
@@ -187,7 +195,7 @@ impl SharedCounts {
         }
     }
 
-    /// [Requests](prefetch) the buckets, unless new values go to a log.
+    /// [Prefetches](prefetch) the buckets, unless new values go to a log.
     #[inline]
     pub fn prefetch_buckets(&self) {
         if self.inner.log.is_empty() {

@@ -44,7 +44,8 @@ fn cpu_time(get: GetTimes, of: HANDLE) -> Duration {
     Duration::from_nanos((ticks(system) + ticks(user)) * 100)
 }
 
-/// A clock that nobody can set. On Linux it includes the time that the machine was suspended.
+/// Reads a clock that cannot be adjusted. On Linux it includes the time that the machine was
+/// suspended.
 ///
 /// It can go back when the process is moved to another machine.
 pub fn uptime() -> Duration {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-/// The system's ID of the calling thread; 1 where it has none that fits.
+/// Returns the operating system's ID for the calling thread, or 1 if no 32-bit ID is available.
 pub(crate) fn id() -> u32 {
     #[cfg(target_os = "linux")]
     // SAFETY: takes no arguments.
@@ -22,10 +22,10 @@ pub(crate) fn id() -> u32 {
     1
 }
 
-/// Whether [`id`] tells threads apart.
+/// Whether [`id`] is unique to each thread on this platform.
 pub(crate) const HAS_IDS: bool = cfg!(any(target_os = "linux", target_os = "macos", windows));
 
-/// What the scheduler knows about a thread.
+/// The scheduling state of a thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Activity {
     /// It runs, waits for a CPU or waits for a page, and has used this much CPU time.

@@ -24,7 +24,7 @@ pub struct Access {
     not_send: PhantomData<*const ()>,
 }
 
-/// What ends an [`Access`].
+/// The action to take when an [`Access`] ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Exit {
     /// The bank returns to this state: zero, or that of the group that the update is part of.
@@ -144,7 +144,7 @@ impl Target {
         from.shard.staging.drain(|update| self.write(update, is_commit));
     }
 
-    /// Tells the cut that a group was open across its flip.
+    /// Reports to the cut that a group was open across its flip.
     pub(super) fn report(self, overlap: u64) {
         let shared = || domain().shared().map(|shared| shared.pool(self.epoch).bank);
         if let Some(bank) = self.seat.map(|seat| seat.bank).or_else(shared) {

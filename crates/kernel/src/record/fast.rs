@@ -33,7 +33,8 @@ fn enter_with<const GATE: usize>(slot: impl FnOnce() -> u32) -> Option<(Cells, u
     // Every state but zero is above every gate.
     let slot = u64::from(slot());
     if bank.is_above::<GATE>(slot + state) {
-        // The sum has the same value, but would make the update's addresses wait for the state that the last update stored.
+        // Return `slot`, not `slot + state`. They are equal here, but the sum would make the
+        // update's addresses depend on the previous update's store to the state.
         return Some((bank, slot as usize));
     }
     leave(bank, state);
@@ -129,7 +130,7 @@ fn record_quickly(bank: Cells, slot: usize, value: u64, n: u64) -> bool {
         || n == 1 && journal::try_append(bank, slot, value)
 }
 
-/// `extern "C"` tells the compiler that it does not unwind, so a caller need not keep its group in memory.
+/// An `extern "C"` function cannot unwind, so a caller need not keep its group in memory.
 #[cold]
 #[inline(never)]
 extern "C" fn record_slowly(slot: usize, value: u64, n: u64, state: u64) {

@@ -110,7 +110,8 @@ impl Group {
     /// It is called once for each group, and not while the thread has an [`Access`].
     #[inline(always)]
     pub unsafe fn close(&self) {
-        // If the gate is still open, nothing that the group has seen comes after the flip, and whoever sees the flip sees its gauges.
+        // If the gate is still open, nothing that the group has observed comes after the flip, and
+        // any thread that observes the flip also observes the group's gauges.
         barrier::light();
         match self.bank.is_open::<GAUGE_GATE>() {
             true => leave(self.bank, 0),
@@ -119,7 +120,8 @@ impl Group {
     }
 }
 
-// `extern "C"` tells the compiler that these do not unwind, so a caller need not keep its group in memory.
+// These functions are `extern "C"` and cannot unwind, so a caller need not keep its group in
+// memory.
 
 #[cold]
 #[inline(never)]
@@ -189,7 +191,7 @@ fn report_if_torn(target: Target) {
     }
 }
 
-/// If not, whoever sees the flip also sees everything that the thread has written so far.
+/// If not, any thread that observes the flip also observes all of this thread's writes so far.
 fn has_flipped(target: Target) -> bool {
     fence(Ordering::SeqCst);
     domain().epoch.load().number() != target.epoch

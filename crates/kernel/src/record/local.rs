@@ -115,7 +115,8 @@ impl Local {
         chosen
     }
 
-    /// The thread's shard, taken now if it has none. That makes system calls, but neither allocates nor locks.
+    /// Returns the thread's shard, acquiring one on first use. That makes system calls, but neither
+    /// allocates nor locks.
     pub(super) fn shard(&self) -> Option<&'static Shard> {
         match self.ownership.get() {
             Ownership::Owns(shard) | Ownership::Orphan(shard) => return Some(shard),

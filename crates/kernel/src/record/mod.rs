@@ -29,7 +29,8 @@ pub use local::{ThreadState, is_staging};
 pub(crate) use prepare::prepare_thread;
 pub use sparse::apply_shared;
 
-/// Proof that the thread is inside an update, which every cut waits for. What it reads meanwhile is not freed.
+/// Proof that the thread is inside an update. Every cut waits for the update, so memory that the
+/// thread reads during it is not freed.
 pub trait Inside: sealed::Sealed {}
 impl Inside for Entry {}
 impl Inside for Access {}

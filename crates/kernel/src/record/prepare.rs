@@ -6,7 +6,7 @@ use crate::platform;
 use crate::shard::Shard;
 use crate::sync::barrier;
 
-/// Gives the calling thread a shard, if there is one for it.
+/// Assigns a shard to the calling thread, if one is available.
 pub(crate) fn prepare_thread() -> Option<&'static Shard> {
     if !cfg!(tachometer_loom) {
         barrier::prepare();

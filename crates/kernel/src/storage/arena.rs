@@ -80,7 +80,8 @@ pub(crate) struct Arena {
     base: Cells,
     pub(crate) plan: Plan,
     pub(crate) banks: [Cells; 2],
-    // What is open. Stores release and loads acquire, so whoever sees a size may access that much.
+    // The accessible sizes. Stores use release and loads use acquire ordering, so a thread that
+    // observes a size may access that much memory.
     scalars: AtomicUsize,
     histograms: AtomicUsize,
     pool: AtomicUsize,

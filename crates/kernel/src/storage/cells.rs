@@ -160,7 +160,8 @@ impl Cells {
     #[inline(always)]
     fn narrow(self, offset: usize) -> &'static AtomicU32 {
         debug_assert!(offset.is_multiple_of(4));
-        // SAFETY: the type's invariant, for half the alignment.
+        // SAFETY: follows from the type's invariant; a 32-bit count needs only half the alignment
+        // of a word.
         unsafe { self.0.add(offset).cast().as_ref() }
     }
 
@@ -191,7 +192,7 @@ impl Cells {
         count
     }
 
-    /// Requests the cache line at `START + offset`, which the thread will soon write. Does nothing except on x86-64.
+    /// Prefetches the cache line at `START + offset` for writing. Does nothing except on x86-64.
     #[inline(always)]
     pub(crate) fn prefetch_for_write<const START: usize>(self, offset: usize) {
         #[cfg(all(target_arch = "x86_64", not(miri)))]

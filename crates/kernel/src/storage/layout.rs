@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! 0        header: the state, the gates and the journal's position share the first cache line
-//! EMPTY    never written: what a link of zero leads to
+//! EMPTY    never written: the target of a null link
 //! MARKS    one byte for each line of scalars
 //! HEADS    one link for each histogram
 //! JOURNAL  a ring of histogram values
@@ -14,7 +14,7 @@ use crate::limits::{MAX_HISTOGRAMS, MAX_SCALARS};
 
 const MODEL: bool = cfg!(tachometer_loom);
 
-/// What the thread is doing in this bank: zero, [`UPDATING`], [`GROUPED`] or [`STAGED`].
+/// The thread's state in this bank: zero, [`UPDATING`], [`GROUPED`] or [`STAGED`].
 pub(crate) const STATE: usize = 0;
 /// Counters below this slot may use the fast path. Zero closes a gate.
 pub(crate) const SCALAR_GATE: usize = 8;
@@ -60,11 +60,12 @@ pub(crate) const DIRECTORY: usize = if MODEL { 40 } else { 64 };
 /// The size of one entry of the directory.
 pub(crate) const ENTRY_BYTES: usize = 16;
 pub(crate) const HEAD_BYTES: usize = DIRECTORY + ENTRY_BYTES * POSITIONS;
-/// The size of a bucket's count in a thread's own bank. A model has only whole words.
+/// The size of a bucket's count in a thread's own bank. The loom model supports only whole words.
 pub(crate) const NARROW_BYTES: usize = if MODEL { 8 } else { 4 };
 /// Allocations from the pool are multiples of this.
 pub(crate) const POOL_UNIT: usize = if MODEL { 8 } else { 64 };
-/// Links are relative to this offset. It looks like a head without blocks.
+/// Links are relative to this offset, so a null link leads to memory that reads as a head without
+/// blocks.
 pub(crate) const EMPTY: usize = if MODEL { 96 } else { 128 };
 
 /// Scalars that share a mark: one cache line of cells.

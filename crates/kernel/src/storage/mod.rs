@@ -1,6 +1,7 @@
 //! The memory that threads record in.
 //!
-//! [`Cells`] does the pointer arithmetic, [`layout`] says what is where, and an [`arena`] is a reservation with two banks.
+//! [`Cells`] does the pointer arithmetic, [`layout`] defines the offsets, and an [`arena`] is a
+//! reservation with two banks.
 
 pub(crate) mod arena;
 #[cfg(not(tachometer_loom))]

@@ -61,7 +61,7 @@ pub(crate) fn light() {
     modelled::light();
 }
 
-/// The half of a thread that has no open gate to tell it the mode.
+/// The light half of the barrier, for a thread that cannot infer the mode from an open gate.
 pub(crate) fn light_in_any_mode() {
     match mode() {
         Mode::Membarrier => light(),

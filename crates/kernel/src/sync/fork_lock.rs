@@ -41,7 +41,7 @@ impl<T> ForkLock<T> {
 impl<T: Send> AcrossForks for ForkLock<T> {
     fn hold(&'static self) {
         let guard = self.lock();
-        // SAFETY: we hold the lock, so nobody else is here.
+        // SAFETY: we hold the lock, so access is exclusive.
         unsafe { *self.held.get() = Some(guard) };
     }
 

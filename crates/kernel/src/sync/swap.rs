@@ -1,6 +1,7 @@
 //! Under loom, in the place of `arc_swap::ArcSwap`: a pointer with the orderings that arc-swap promises.
 //!
-//! What was stored is never freed, which spares the model arc-swap's debts; that machinery is arc-swap's to prove.
+//! Stored values are never freed, so the model can omit arc-swap's debt tracking. Verifying that
+//! mechanism is left to arc-swap.
 
 use super::weaken::{Site, order};
 use super::{AtomicPtr, Ordering};

@@ -34,7 +34,7 @@ pub enum Site {
     GuestRecheck,
     /// The release by which a guest leaves.
     GuestLeave,
-    /// The mark that tells the cut which scalars changed.
+    /// The dirty mark from which the cut finds the scalars that changed.
     Mark,
     /// The release store that publishes journal entries.
     JournalHead,

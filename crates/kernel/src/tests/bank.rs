@@ -151,7 +151,7 @@ fn the_fast_path_accepts_the_values_of_existing_blocks() {
 }
 
 #[test]
-fn a_narrow_count_refuses_what_does_not_fit() {
+fn a_narrow_count_rejects_values_once_it_is_full() {
     let (pool, shape, most) = (pool(1 << 16), Shape::COMMON, 1 << 31);
     let record = |value, n| buckets::record(pool, 3, shape, value, n);
     assert!(!record(100, most + 1) && record(101, most - 1) && record(101, most));

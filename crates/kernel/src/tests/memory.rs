@@ -1,4 +1,4 @@
-//! What is reserved, opened and returned.
+//! Tests for reserving, opening and releasing memory.
 
 use super::*;
 use crate::histogram::Shape;

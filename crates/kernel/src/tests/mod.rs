@@ -208,7 +208,7 @@ fn histogram() -> u32 {
     allot(Class::Histogram(2), 1)
 }
 
-/// A cut that waits for nobody.
+/// Takes a cut without waiting for any thread.
 fn cut() -> Cut {
     locks::cut(&mut locks::cutter(), Duration::ZERO)
 }

@@ -1,4 +1,4 @@
-//! Forks, and what the system says about threads.
+//! Tests for forks and for the thread states that the operating system reports.
 
 use super::*;
 use crate::platform::thread::Activity;
@@ -98,7 +98,7 @@ fn a_group_stays_open_in_a_forked_child() {
 }
 
 #[test]
-fn the_scheduler_tells_running_threads_from_blocked_ones() {
+fn scheduler_state_distinguishes_running_and_blocked_threads() {
     let (own, worker) = (platform::thread::id(), Worker::new());
     let before = crate::thread_time();
     let Activity::Runnable(used) = platform::thread::activity(own) else { panic!("it is running") };
@@ -146,7 +146,7 @@ fn a_process_that_loses_membarrier_continues_with_fences() {
 }
 
 #[test]
-fn a_thread_without_address_space_is_told_so() {
+fn preparing_a_thread_fails_without_address_space() {
     fresh(|| {
         sizes::configure(None, 0);
         scalar();

@@ -37,7 +37,8 @@ pub struct Columns {
     pub leftovers: Leftovers,
 }
 
-/// The allocations of the rows that [`Columns::catch_up`] has replaced. The next snapshot is likely to change about as many rows.
+/// The allocations of the rows that [`Columns::catch_up`] replaced. They are kept for reuse,
+/// because the next snapshot is likely to change about as many rows.
 #[derive(Debug, Default)]
 pub struct Leftovers {
     histograms: VecDeque<Arc<HistogramSnapshot>>,
@@ -124,7 +125,7 @@ impl Columns {
         self.exemplars.push(row.exemplars);
     }
 
-    /// Replaces a row, and returns its histogram.
+    /// Replaces a row and returns the previous histogram.
     #[inline]
     pub fn set(&mut self, at: usize, row: HistogramRow) -> Arc<HistogramSnapshot> {
         self.cumulative[at].take();

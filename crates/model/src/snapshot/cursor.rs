@@ -33,7 +33,8 @@ pub struct Cursor {
     matching: Matching,
 }
 
-/// What a [`Cursor`] keeps of a snapshot. Other values are always reported as [`Change::Started`].
+/// The values that a [`Cursor`] retains from a snapshot. Other values are always reported as
+/// [`Change::Started`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tracked {
     /// Only which series exist.
@@ -52,8 +53,8 @@ struct State {
     layout: Arc<Layout>,
     generation: u64,
     unix_time: Duration,
-    /// Which values are kept. Without them, the reader gets whole values, even for a series that
-    /// resumes another.
+    /// Whether each kind of value is retained. If not, the reader gets totals instead of increases,
+    /// even for a series that resumes another.
     has_scalars: bool,
     has_histograms: bool,
     scalars: Vec<u64>,

@@ -1,4 +1,4 @@
-//! What was recorded between two snapshots.
+//! The difference between two snapshots.
 
 use super::SnapshotExt as _;
 use super::{HistogramSnapshot, Snapshot, Value};

@@ -1,4 +1,4 @@
-//! What histograms gained between two snapshots.
+//! The increase in histogram buckets between two snapshots.
 
 use super::HistogramSnapshot;
 use crate::snapshot::histogram::HistogramExt as _;

@@ -77,7 +77,8 @@ impl HistogramSnapshot {
         }
     }
 
-    /// Lets go of the buckets of a histogram that will only be overwritten. Returns the allocation of its explicit counts.
+    /// Drops the buckets of a histogram that is about to be overwritten. Returns the allocation of
+    /// its explicit counts for reuse.
     pub(super) fn release(&mut self) -> Option<Arc<[u64]>> {
         static EMPTY: LazyLock<SharedCounts> = LazyLock::new(|| Counts::new(Shape::COMMON).into());
         self.counts = EMPTY.clone();

@@ -13,7 +13,7 @@ use tachometer::{
     Temporality, TextEncoder,
 };
 
-/// Encodes a snapshot, tells the encoder whether it was delivered, and decodes it.
+/// Encodes a snapshot, reports to the encoder whether it was delivered, and decodes it.
 type Transport = Box<dyn FnMut(&Arc<Snapshot>, bool) -> Samples>;
 type Selector = fn(Kind, Part) -> bool;
 

@@ -133,7 +133,8 @@ pub fn increases(earlier: &State, later: &State) -> Increases {
     later.iter().filter(|((metric, _), _)| !metric.kind.is_level()).map(increase).collect()
 }
 
-/// What the counters and histograms received after the first of `states`, including those that have ended since.
+/// Returns the increase of each counter and histogram since the first of `states`, including series
+/// that have since ended.
 pub fn totals(states: &[&State]) -> Increases {
     let mut totals = Increases::new();
     for at in 1..states.len() {

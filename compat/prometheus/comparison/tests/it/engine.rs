@@ -1,4 +1,4 @@
-//! What an engine's snapshots show of a registry.
+//! Tests how a registry appears in an engine's snapshots.
 
 use crate::{assert_has_lines, manual_engine, page};
 use ours14::core::{Collector, Desc, Describer};

@@ -13,12 +13,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::{fmt, mem};
 use tachometer_kernel::sync::held::Busy;
 
-/// What [`Family`](crate::Family) and [`TypedFamily`](crate::TypedFamily) share. `K` is the array of label names.
+/// The state and logic common to [`Family`](crate::Family) and [`TypedFamily`](crate::TypedFamily).
+/// `K` is the array of label names.
 pub(super) struct Declared<K> {
     members: OnceBox<Arc<Members>>,
-    /// Where an ignored setter moves `members`, so that the next use takes the slow path and logs a warning.
+    /// A setter that is called after registration moves `members` here, so that the next use takes
+    /// the slow path and logs a warning.
     parked: OnceBox<Arc<Members>>,
-    /// Whether `members` is set. A `const fn` cannot ask the cell.
+    /// Whether `members` is set. This is a separate flag because a `const fn` cannot read a
+    /// `OnceBox`.
     is_bound: AtomicBool,
     ignored: IgnoredSetters,
     name: &'static str,
@@ -49,7 +52,7 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
         }
     }
 
-    /// A family that is registered already. `keys` are placeholders.
+    /// Wraps a family that is already registered. `keys` are placeholders.
     pub(super) fn from_members(members: Arc<Members>, keys: K) -> Self {
         let mut family = Self::new(members.definition().kind, "", "", keys, &[]);
         family.is_bound = AtomicBool::new(true);
@@ -63,7 +66,8 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
     pub(super) const fn accepts(&mut self, setter: Setter) -> bool {
         if mem::replace(&mut self.is_bound, AtomicBool::new(false)).into_inner() {
             let members = mem::replace(&mut self.members, OnceBox::new());
-            // A `const fn` cannot drop. The cell is empty unless an earlier setter was ignored and logged.
+            // A `const fn` cannot drop the old cell. It is empty, so nothing leaks, unless an
+            // earlier setter was ignored and logged.
             mem::forget(mem::replace(&mut self.parked, members));
         } else if self.ignored.is_empty() {
             return true;
@@ -98,8 +102,9 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
         self.members.get().or_else(|| self.parked.get())
     }
 
-    /// The members, for a record. `None` if the family is not registered and the thread is already inside the engine, as it is when a
-    /// global allocator records during a registration.
+    /// Returns the members for an update. Returns `None` if the family is not registered and the
+    /// thread is already inside the engine, which happens when a global allocator records during a
+    /// registration.
     #[inline(always)]
     pub(super) fn members_for_record(&self) -> Option<&Members> {
         self.members.get().or_else(|| self.bind_for_record()).map(|members| &**members)
@@ -129,8 +134,9 @@ impl<K: AsRef<[&'static str]>> Declared<K> {
         })
     }
 
-    /// A handle for the slot that `join` returns. Inside the engine, where `join` would wait for this thread's own locks, a handle
-    /// for the overflow series.
+    /// Returns a handle for the slot that `join` returns. If the thread is already inside the
+    /// engine, `join` would deadlock on the thread's own locks, so this returns a handle for the
+    /// overflow series instead.
     pub(super) fn handle_from<M: Metric>(
         &self,
         join: impl FnOnce(&Members) -> Option<HeldSlot>,

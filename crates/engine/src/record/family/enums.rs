@@ -254,9 +254,10 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
         }
     }
 
-    /// The route to the series at `index`, or to a sink if there is none.
+    /// Returns the route to the series at `index`, or to a sink if that series does not exist.
     ///
-    /// `extern "C"` tells the compiler that it does not unwind. Nothing in a registration panics.
+    /// It is `extern "C"` so that the compiler can assume that it does not unwind. Registration
+    /// never panics.
     #[cold]
     #[inline(never)]
     extern "C" fn route_to(&self, index: usize) -> Route {

@@ -62,7 +62,7 @@ impl<'a, M: Metric, const N: usize> Lookup<'a, M, N> {
     }
 }
 
-/// Updates the series of `values` by the general path, and creates it if necessary.
+/// The slow path: updates the series with the label values `values`, creating it if necessary.
 #[cold]
 #[inline(never)]
 fn apply_slowly(
@@ -86,7 +86,7 @@ fn apply_slowly(
         return;
     }
     let Some(_busy) = Busy::begin() else {
-        // As in `bind_for_record`.
+        // The thread is already inside the engine, so creating the series could deadlock.
         return access.apply(update(members.overflow().slot() as u32));
     };
     drop(access);

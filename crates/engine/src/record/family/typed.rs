@@ -44,7 +44,7 @@ pub struct TypedFamily<M: Metric, L: TypedLabels> {
 
 impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
     /// Creates a family for use in a `static`. It registers itself in [`Registry::global`](crate::Registry::global) on first use.
-    /// `keys` has the name of each label.
+    /// `keys` contains the label names.
     pub const fn new(name: &'static str, help: &'static str, keys: L::Names<'static>) -> Self {
         let declared = Declared::new(M::KIND, name, help, keys, L::ENCODINGS);
         TypedFamily { declared, metric: PhantomData }
@@ -119,7 +119,8 @@ impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
         L::with_packed(values, |values| self.declared.handle_from(|members| members.handle(values)))
     }
 
-    /// Returns a handle that owns a series; see [`Family::member`](crate::Family::member).
+    /// Returns a handle whose series is removed after its last handle is dropped; see
+    /// [`Family::member`](crate::Family::member).
     pub fn member(&self, values: L::Values<'_>) -> M {
         L::with_packed(values, |values| self.declared.handle_from(|members| members.own(values)))
     }

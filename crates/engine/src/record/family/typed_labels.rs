@@ -91,7 +91,7 @@ pub trait TypedLabels: sealed::Labels + 'static {
     fn with_packed<T>(values: Self::Values<'_>, then: impl FnOnce(&[Packed<'_>]) -> T) -> T;
 }
 
-/// The family of a lookup. Other crates cannot construct it.
+/// The family in which a lookup searches. Other crates cannot construct this type.
 #[derive(Debug)]
 pub struct Target<'a>(pub(super) Option<&'a Members>);
 

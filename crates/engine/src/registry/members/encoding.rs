@@ -9,18 +9,19 @@ use std::collections::BTreeSet;
 /// How the values of one label are stored in keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Encoding {
-    /// As they are.
+    /// As text.
     Text,
     /// As a `u64`.
     Unsigned,
     /// As the bits of an `i64`.
     Signed,
-    /// As an index into these texts.
+    /// As an index into this list of names.
     OneOf(&'static [&'static str]),
 }
 
 impl Encoding {
-    /// The encoding of the label at `nth`. A family of strings has no `encodings`.
+    /// Returns the encoding of the label at index `nth`. `encodings` is empty if all labels are
+    /// strings.
     pub(super) fn nth(encodings: &[Encoding], nth: usize) -> Encoding {
         encodings.get(nth).copied().unwrap_or(Encoding::Text)
     }
@@ -40,7 +41,7 @@ impl Encoding {
         }
     }
 
-    /// Whether a series can have `value`.
+    /// Whether `value` is valid: an enum index must be in range, and the text must not be too long.
     pub(super) fn admits(self, value: Packed<'_>) -> bool {
         let text = match self {
             Encoding::OneOf(texts) => texts.get(value.as_number() as usize).copied(),
@@ -49,7 +50,7 @@ impl Encoding {
         text.is_some_and(|text| text.len() <= MAX_LABEL_VALUE_BYTES)
     }
 
-    /// The text of a value that it [admits](Encoding::admits).
+    /// Formats a [valid](Encoding::admits) value as text.
     pub(super) fn format(self, value: Packed<'_>) -> Cow<'_, str> {
         match self {
             Encoding::Text => value.as_text().into(),
@@ -59,7 +60,8 @@ impl Encoding {
         }
     }
 
-    /// The value that is [formatted](Encoding::format) as `text`, if there is one.
+    /// The inverse of [`Encoding::format`]. Returns `None` if no value is formatted exactly as
+    /// `text`.
     pub(super) fn parse(self, text: &str) -> Option<Packed<'_>> {
         let number = match self {
             Encoding::Text => return Some(Packed::text(text)),

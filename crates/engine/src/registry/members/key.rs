@@ -1,6 +1,6 @@
 //! Keys: label values in a form that is quick to hash and to compare.
 //!
-//! A key has one 16-byte *field* for each value, whose first byte says what it holds:
+//! A key has one 16-byte *field* for each value. The first byte of a field is a tag:
 //!
 //! | First byte | Rest of the field |
 //! |---|---|
@@ -8,7 +8,8 @@
 //! | [`LONG`] | The length and the hash of a longer text. The text follows in further fields. |
 //! | [`NUMBER`] | An integer, or the index of an enum's variant. |
 //!
-//! A lookup [packs](Packed) each value into two registers. Hashing it is then one multiplication, and checking it two comparisons.
+//! A lookup [packs](Packed) each value into two registers. Hashing a value then takes one
+//! multiplication, and checking it takes two comparisons.
 
 use foldhash::fast::{FixedState, RandomState};
 use std::collections::HashMap;
@@ -22,8 +23,8 @@ pub(crate) type Field = [u8; FIELD_BYTES];
 const LONG: u8 = 0xFF;
 const NUMBER: u8 = 0xFE;
 
-/// Nothing is secret in a hash, so fixed seeds are enough. No field begins with the low byte of the second one, so that factor of the
-/// hash is never zero.
+/// The hashes need not be secret, so fixed seeds are enough. The low byte of the second seed is not
+/// a valid tag, so the factor `head ^ SEEDS[1]` in [`hash_of`] is never zero.
 const SEEDS: [u64; 2] = [0xD1B5_4A32_D192_ED03, 0x9E37_79B9_7F4A_7C9D];
 
 /// A label value and its field.
@@ -36,7 +37,7 @@ pub struct Packed<'a> {
 }
 
 impl<'a> Packed<'a> {
-    /// Reads a short text from both ends, with loads that may overlap.
+    /// Packs a string. A short string is read with loads from both ends, which may overlap.
     #[inline(always)]
     pub(crate) fn text(text: &'a str) -> Self {
         let (bytes, len) = (text.as_bytes(), text.len());
@@ -125,7 +126,7 @@ pub(crate) fn key_of(values: &[Packed<'_>]) -> Box<[Field]> {
     key.into()
 }
 
-/// Whether `key` is that of `values`.
+/// Whether `key` is the key of `values`.
 #[inline(always)]
 pub(crate) fn is_key(mut key: &[Field], values: &[Packed<'_>]) -> bool {
     for value in values {
@@ -181,12 +182,13 @@ pub(super) fn has_value(key: &[Field], nth: usize, value: Packed<'_>) -> bool {
     parts_of(key).nth(nth).is_some_and(|(part, _)| is_key(part, &[value]))
 }
 
-/// [`RecentKeys`] starts again when it has this many keys.
+/// [`RecentKeys`] is cleared when it reaches this many keys.
 const MOST_RECENT: usize = 448;
-/// It does not keep longer keys.
+/// The maximum number of fields in a key that [`RecentKeys`] caches.
 const MOST_RECENT_FIELDS: usize = 12;
 
-/// The keys of the latest members, by hash. The same label values tend to occur in many families and scopes, which then share a key.
+/// A cache of the keys of recently created members, by hash. The same label values tend to occur in
+/// many families and scopes, which can then share one allocation.
 #[derive(Debug, Default)]
 pub(in crate::registry) struct RecentKeys(HashMap<u64, Arc<[Field]>, RandomState>);
 
@@ -217,7 +219,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_tell_values_apart_where_joining_or_padding_would_not() {
+    fn keys_distinguish_values_that_collide_when_joined_or_padded() {
         let lists: [&[&str]; 7] =
             [&["ab", "c"], &["a", "bc"], &["a", ""], &["a"], &["a\0"], &[""], &[]];
         for (stored, asked) in lists.iter().flat_map(|one| lists.map(|other| (*one, other))) {
@@ -246,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn long_texts_with_the_same_hash_are_told_apart() {
+    fn long_texts_with_the_same_hash_have_different_keys() {
         let stored = Packed::text("a text of more than 15 bytes");
         let colliding = Packed { text: "a text of more than 15 byteS", ..stored };
         assert!(!is_key(&key_of(&[stored]), &[colliding]));

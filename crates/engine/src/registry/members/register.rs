@@ -43,7 +43,7 @@ impl Options {
         encodings: &[],
     };
 
-    /// What the metric `name` is in `registry`.
+    /// Returns the definition of the metric `name`, with the defaults of `registry` applied.
     pub(crate) fn definition(
         &self,
         registry: &Registry,

@@ -1,19 +1,23 @@
-//! Remembers which members the application has removed, so that a timer can tell a removed series from an expired one.
+//! Tracks the members that the application has removed, so that a timer can distinguish a removed
+//! series from an expired one.
 
 use once_cell::race::OnceBox;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering, fence};
 
-/// The number of removals that a family remembers. A timer that outlasts more takes its expired series for a removed one.
+/// The number of removals that a family remembers. If more occur while a timer runs, the timer
+/// treats an expired series as removed.
 const REMEMBERED: u32 = 1 << 10;
 /// The entry for a removal of all members.
 pub(super) const ALL: u64 = 0;
 
-/// The removals of one family. Expiry does not count. Writers hold the family's mutex, and readers take no lock.
+/// The explicit removals of one family, excluding expiry. Writers hold the family's mutex, and
+/// readers take no lock.
 #[derive(Debug, Default)]
 pub(super) struct Removals {
-    /// Their number, modulo 2³².
+    /// The number of removals, modulo 2³².
     count: AtomicU32,
-    /// The hashes of the latest members, in a ring. Only a family that needs it has one.
+    /// A ring buffer with the hashes of the most recently removed members. It is allocated only if
+    /// the family needs it.
     hashes: OnceBox<Box<[AtomicU64]>>,
 }
 
@@ -24,17 +28,19 @@ impl Removals {
         self.count.load(Ordering::Relaxed)
     }
 
-    /// Counts the removal of the member with `hash`, before it is taken out of the table.
+    /// Records the removal of the member with `hash`. Call this before removing it from the table.
     pub(super) fn push(&self, hash: u64, keeps_hash: bool) {
         let count = self.count();
         if keeps_hash {
             let ring = || Box::new((0..REMEMBERED).map(|_| AtomicU64::new(ALL)).collect());
-            // Release: a reader that sees an overwritten entry also sees the count that outdates it.
+            // Release: a reader that sees an overwritten entry also sees a count that shows the
+            // ring has wrapped.
             self.hashes.get_or_init(ring)[(count % REMEMBERED) as usize]
                 .store(hash, Ordering::Release);
         }
         self.count.store(count.wrapping_add(1), Ordering::Release);
-        // A lookup that misses the member has acquired its removal, and then sees the count.
+        // Orders the count before the removal from the table. A lookup that misses the member
+        // acquires that removal, and therefore sees the new count.
         fence(Ordering::Release);
     }
 

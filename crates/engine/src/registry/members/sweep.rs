@@ -33,7 +33,7 @@ impl Members {
             // Other metrics may have freed slots, so the next new label tries again.
             self.is_full.store(false, Ordering::Relaxed);
         }
-        // Relaxed: whoever sets it later is served by the next generation.
+        // Relaxed: a store that this load misses is handled after the next snapshot.
         let (departures, let_go) = (self.departures.load(Ordering::Relaxed), self.home.releases());
         if self.expire_after.is_none() && [NONE, let_go].contains(&departures) {
             return;

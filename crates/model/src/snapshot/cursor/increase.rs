@@ -186,7 +186,7 @@ mod tests {
     use crate::definition::explicit_definition;
 
     #[test]
-    fn differences_tell_whether_a_count_fell() {
+    fn differences_detect_a_decreased_count() {
         let large = 1 << 63;
         for (is, was, rose) in [
             (&[5, 7, 0, 9][..], &[5, 6, 0, 0][..], true),

@@ -20,7 +20,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 96, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn what_is_told_is_what_a_comparison_finds(
+    fn reported_gains_match_a_comparison_of_snapshots(
         figures in 0usize..3,
         steps in vec(vec((values(), any::<bool>()), 3), 1..8),
     ) {
@@ -59,7 +59,8 @@ proptest! {
         let mut gain = Gain::default();
         let counts: std::collections::HashMap<_, _> = after.cells().ordinals().collect();
         let rose = before.cells().ordinals().all(|(at, count)| counts.get(&at).is_some_and(|now| *now >= count));
-        // An octave that fell in one bucket as much as it rose in another, in number and sum, is none of an engine's.
+        // An engine never produces a power-of-two range in which one bucket falls and another rises
+        // while the count and the sum stay the same.
         let totals = |of: &HistogramSnapshot| -> std::collections::HashMap<usize, (u64, u128)> {
             of.counts().octaves().map(|of| (of.index, (of.count, of.sum))).collect()
         };

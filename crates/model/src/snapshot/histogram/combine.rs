@@ -14,9 +14,11 @@ impl HistogramSnapshot {
     /// [`Unit::Nanoseconds`]. An empty histogram of [`Unit::None`] is compatible with any unit and
     /// takes that of `other`, so it can serve as an accumulator.
     ///
-    /// If all values are in HDR buckets, the result keeps [explicit buckets](HistogramSnapshot::explicit) only if both have
-    /// the same bounds. If some values are known only by their explicit bucket, the result has no minimum or maximum, and
-    /// keeps those bounds at which the counts of both are known. A count that comes from HDR buckets has their precision.
+    /// If all values are in HDR buckets, the result keeps its [explicit
+    /// buckets](HistogramSnapshot::explicit) only if both histograms have the same bounds. If some
+    /// values are known only by their explicit bucket, the result has no minimum or maximum, and
+    /// keeps only the bounds at which both histograms have a known count. A count that is derived
+    /// from HDR buckets is accurate to their precision.
     ///
     /// # Errors
     /// Returns [`Error::ShapeMismatch`] if the precisions differ, and [`Error::UnitMismatch`] if
@@ -49,7 +51,8 @@ impl HistogramSnapshot {
         Ok(())
     }
 
-    /// Adds the counts of both at the bounds where they are known. Returns `None` if all values are in HDR buckets.
+    /// Adds the cumulative counts of the two histograms at each bound where both are known. Returns
+    /// `None` if all values are in HDR buckets.
     fn plus_at_common_bounds(&self, other: &Self) -> Option<ExplicitBuckets> {
         let candidates = self.coarse().or(other.coarse())?.bounds();
         let (mut bounds, mut cumulative) = (Vec::new(), Vec::<u64>::new());
