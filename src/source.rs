@@ -76,7 +76,7 @@
 //!
 //! | Sample | In the engine |
 //! |---|---|
-//! | Counter | A [float counter](crate::Kind::FloatCounter). If the application has an integer counter of that name, the series becomes part of that metric and shows its whole part |
+//! | Counter | A [float counter](crate::Kind::FloatCounter). If the application has an integer counter of that name, the series becomes part of that metric and is truncated to an integer |
 //! | Gauge, state set or unknown type | A gauge |
 //! | Info | An info metric if the name ends in `_info` and the value is 1, otherwise a gauge |
 //! | tachometer histogram | A histogram with identical buckets. It exports the `le` bounds of all sources that have the metric |
@@ -86,8 +86,9 @@
 //! | Native histogram | `NAME_count`, `NAME_sum`, and `le` buckets if the response also has them. The native buckets are available only to receivers |
 //! | Summary | `NAME{quantile}` as a [summary](crate::Kind::Summary), `NAME_sum` as a gauge, `NAME_count` as a float counter |
 //!
-//! A tachometer histogram that has the name of a float histogram, or the reverse, is converted to the existing metric's
-//! buckets. So is a float histogram whose bounds differ from those of the application's.
+//! A source's histogram is converted to the buckets of an existing metric with the same name if one
+//! is a tachometer histogram and the other is a float histogram. A float histogram is also converted
+//! if the application has one with the same name and different bounds.
 //!
 //! A counter or histogram that decreases is treated as reset at the source. Its series ends and a
 //! new one begins, so rates and pushed deltas are never negative.

@@ -191,7 +191,8 @@ fn report_if_torn(target: Target) {
     }
 }
 
-/// If not, any thread that observes the flip also observes all of this thread's writes so far.
+/// Whether the cut has flipped past the epoch of `target`. If not, any thread that observes the flip
+/// also observes all of this thread's writes so far.
 fn has_flipped(target: Target) -> bool {
     fence(Ordering::SeqCst);
     domain().epoch.load().number() != target.epoch

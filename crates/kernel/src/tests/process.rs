@@ -146,7 +146,7 @@ fn a_process_that_loses_membarrier_continues_with_fences() {
 }
 
 #[test]
-fn preparing_a_thread_fails_without_address_space() {
+fn a_thread_without_address_space_gets_an_error() {
     fresh(|| {
         sizes::configure(None, 0);
         scalar();
