@@ -1,8 +1,10 @@
 //! The history as a source of PromQL queries: series with names and labels, in exported units.
 //!
-//! A query reads one tier, the finest that reaches back to its beginning: PromQL extrapolates by the average distance of
-//! samples, which means nothing where some are 1 s and some 15 s apart. So a query beyond the finest tier does not see what
-//! came after the coarser tier's last step. Instant queries at the last generation are answered from that alone.
+//! A query reads a single tier: the finest one that reaches back to its start. PromQL extrapolates
+//! by the average interval between samples, which is meaningless if some are 1 s and others 15 s
+//! apart. A query that reaches beyond the finest tier therefore does not see data newer than the
+//! coarser tier's last step. Instant queries at the time of the latest snapshot read only that
+//! snapshot.
 
 mod classic;
 mod ends;
@@ -37,7 +39,7 @@ use windows::Windows;
 /// Histograms of one series beyond this size are only kept once all of them are known to fit into the request.
 const UNMEASURED_HISTOGRAM_BYTES: usize = 8 << 20;
 
-/// A series of a history, as a query reads it. It holds the columns of the time that was asked for.
+/// A series of a history, as a query reads it. It holds the columns for the queried time range.
 struct Queried {
     labels: Labels,
     reading: Reading,
@@ -45,9 +47,9 @@ struct Queried {
     zeros: Vec<i64>,
     /// The times of its samples, if they are not those of the rows.
     scrapes: Option<Scrapes>,
-    /// How many it had at each time, once somebody asks.
+    /// A histogram's cumulative count at each time, computed on first use.
     counts: OnceLock<Vec<(i64, u64)>>,
-    /// What windows came to, and how many bytes those may take.
+    /// The cache of results for windows, and its size limit in bytes.
     windows: (Arc<Windows>, usize),
 }
 
@@ -195,7 +197,7 @@ impl Source for History {
         for series in store.series.iter().flatten() {
             let name = series.key.definition.name.as_str();
             if metric.is_none_or(|metric| metric == name) {
-                // After an upgrade, a metric is what it was last.
+                // If an upgrade changed a metric, use its latest definition.
                 let last = all.entry(name).or_insert(series);
                 if !last.live && (series.live || series.seen > last.seen) {
                     *last = series;
@@ -229,8 +231,9 @@ type Parts = (classic::Asked, Option<Arc<Definition>>);
 impl History {
     /// Returns `None` if no parts of a histogram belong in the selection.
     ///
-    /// Series that have the very name of a part hide those of an HDR histogram, which can be the same values at other bounds. They
-    /// do not hide those of a float histogram, whose samples format 1 may have as separate series.
+    /// A series with exactly the name of a part hides that part of an HDR histogram, which may hold
+    /// the same values with other bounds. It does not hide the parts of a float histogram, whose
+    /// samples format 1 may have stored as separate series.
     fn parts(
         &self,
         store: &Store,
@@ -258,7 +261,7 @@ impl History {
 }
 
 impl Queried {
-    /// Calls `each` with what a histogram had at each time, added up by `add`.
+    /// Calls `each` with a histogram's cumulative value at each time. `add` accumulates the value.
     fn each<T: Default>(
         &self,
         (from_ms, to_ms): (i64, i64),
@@ -290,7 +293,8 @@ impl Queried {
         });
     }
 
-    /// The first and the last time from `from_ms` to `to_ms` at which the series was there, and in how many rows.
+    /// Returns the first and last times in `from_ms..=to_ms` at which the series is present, and
+    /// the number of such rows.
     fn seen(&self, from_ms: i64, to_ms: i64) -> Option<(i64, i64, u64)> {
         let found = self.reading.stretches(from_ms.saturating_sub(1), to_ms);
         let rows = found.iter().map(|stretch| stretch.rows as u64).sum();
@@ -315,7 +319,7 @@ impl Queried {
         let points = scrapes.within(from_ms, to_ms);
         let [first, .., last] = points else { return None };
         if self.reading.stretches(first.row - 1, last.row).len() > 1 {
-            // After a failed scrape, only the values tell whether the target was restarted.
+            // After a failed scrape, a restart of the target can only be detected from the values.
             let mut all = Vec::new();
             self.histograms(from_ms, to_ms, &mut all);
             return Increase::of(&all);
@@ -350,7 +354,7 @@ impl Series for Queried {
                 out.pop_if(|last| last.0 == zero);
                 out.push((zero, 0.0));
             }
-            // A histogram has no numbers here, but it ends.
+            // A histogram has no float samples, but it still gets a staleness marker when it ends.
             let number = value.filter(|_| !key.is_histogram()).map(|value| key.exported(value));
             if asked(time) && (number.is_some() || there && value.is_none()) {
                 out.push((time, number.unwrap_or(STALE)));

@@ -1,4 +1,5 @@
-//! Reads windows: takes rows and columns out of the store under its lock, and reads them without it.
+//! Reads windows. Rows and columns are collected under the store's lock, and decoded after it is
+//! released.
 
 use crate::column::chunk::Chunk;
 use crate::column::{Origin, Run};
@@ -19,14 +20,14 @@ use tachometer_query::current::skipped_ms;
 #[derive(Clone, Debug)]
 pub(crate) struct Rows {
     pub(crate) parts: Arc<[Part]>,
-    /// Rows at or before this are there to go on from.
+    /// The exclusive start of the window. Rows at or before this time only serve as a baseline.
     pub(crate) after: i64,
-    /// When all series were zero, if these rows begin with the first row that the store ever had.
+    /// The time at which all series were zero, if these rows start with the store's very first row.
     #[cfg_attr(not(feature = "promql"), allow(dead_code, reason = "only queries need it"))]
     pub(crate) start: Option<i64>,
 }
 
-/// One series' columns of a reading.
+/// The columns of one series in a set of rows.
 #[derive(Clone, Debug)]
 pub(crate) struct Reading {
     pub(crate) key: Key,
@@ -36,20 +37,21 @@ pub(crate) struct Reading {
     pub(crate) rows: Rows,
     /// One for each part of the rows.
     columns: Box<[Option<Chunk>]>,
-    /// What a histogram had in the last row, if that is the tier's last.
+    /// A histogram's cumulative value in the last row, if that is the newest row of its tier.
     latest: Option<Arc<HistogramSnapshot>>,
     /// See [`Series::has_resumed`].
     has_resumed: bool,
 }
 
 impl Store {
-    /// The rows behind `after` up to `to`, both as readers see them.
+    /// Returns the rows later than `after`, up to and including `to`. Both are times as readers see
+    /// them.
     pub(crate) fn rows(&self, after: i64, to: i64) -> Rows {
         let after = self.trimmed.map_or(after, |trimmed| after.max(self.axis.shown(trimmed)));
         self.shown_rows(self.parts(self.axis.placed(after), self.axis.placed(to)), after)
     }
 
-    /// With times as readers see them.
+    /// Builds [`Rows`] from `parts`, converting stored times to the times that readers see.
     fn shown_rows(&self, mut parts: Vec<Part>, after: i64) -> Rows {
         for part in parts.iter_mut().filter(|_| self.axis.is_shifted()) {
             part.times = part.times.iter().map(|&time| self.axis.shown(time)).collect();
@@ -79,7 +81,7 @@ impl Store {
         self.shown_rows(parts, shown_after)
     }
 
-    /// The columns of a series; `None` if it has none in these rows.
+    /// Returns the columns of `series`, or `None` if it has no data in `rows`.
     pub(crate) fn read(&self, series: &Series, rows: &Rows) -> Option<Reading> {
         let column = |part: &Part| series.column(part.tier, part.block, &self.tiers[part.tier]);
         let columns: Box<[_]> = rows.parts.iter().map(column).collect();
@@ -97,7 +99,8 @@ impl Store {
         })
     }
 
-    /// What a histogram had in the last of the rows, if that is its tier's last.
+    /// Returns a histogram's cumulative value in the last of `rows`, if that is the newest row of
+    /// its tier.
     fn latest(&self, series: &Series, rows: &Rows) -> Option<Arc<HistogramSnapshot>> {
         let part = rows.parts.last().filter(|part| part.hi == part.times.len())?;
         let tier = &self.tiers[part.tier];
@@ -108,7 +111,7 @@ impl Store {
 }
 
 impl Reading {
-    /// What it takes of memory, as if nothing was shared.
+    /// Returns the memory use in bytes, counting shared data in full.
     #[cfg(feature = "promql")]
     pub(crate) fn heap(&self) -> usize {
         let columns: usize = self.columns.iter().flatten().map(Chunk::heap).sum();
@@ -119,7 +122,8 @@ impl Reading {
         self.rows.parts.iter().zip(self.columns.iter().map(Option::as_ref))
     }
 
-    /// Calls `each` with the time of all rows, and the series' number, if it was there. A histogram's is 0.
+    /// Calls `each` with the time of every row and the series' value, or `None` where the series is
+    /// absent. The value of a histogram is 0.
     pub(crate) fn scalars(&self, mut each: impl FnMut(i64, Option<u64>)) {
         for (part, chunk) in self.parts() {
             let mut next = part.lo;
@@ -169,7 +173,8 @@ impl Reading {
             rose += (exported(first.value()) - exported(last.value())).max(0.0);
         }
         if self.key.definition.kind == Kind::Gauge {
-            // Format 1 stored some counters as gauges, whose falls do not start a new run.
+            // Format 1 stored some counters as gauges, for which a decrease does not start a new
+            // run.
             let mut before = None;
             self.scalars(|time, value| {
                 let value = value.map(exported);
@@ -183,14 +188,15 @@ impl Reading {
         rose
     }
 
-    /// The last row before each interruption and the first after it, for those that end after `after`.
+    /// Returns the rows just before and after each interruption that ends later than `after`.
     fn gaps(&self, after: i64) -> impl Iterator<Item = (Cell<&Chunk>, Cell<&Chunk>)> {
         let stretches = if self.has_resumed { self.stretches(after, i64::MAX) } else { Vec::new() };
         let resumed = stretches.into_iter().filter(|stretch| stretch.origin == Origin::Unknown);
         resumed.filter_map(|stretch| Some((stretch.before?, stretch.first)))
     }
 
-    /// What a histogram gained during each interruption that ends after `after`, as a histogram of `of`.
+    /// Returns a histogram's increase during each interruption that ends later than `after`,
+    /// converted to the definition `of`.
     pub(crate) fn gained_in_gaps(&self, after: i64, of: &Definition) -> Vec<HistogramSnapshot> {
         let is = &self.key.definition;
         let contents = |cell: Cell<&Chunk>| {
@@ -239,7 +245,7 @@ impl Reading {
         })
     }
 
-    /// The part, column, run and row of `time`, at which the series was there.
+    /// Returns the part, column, run and row at `time`. The series must be present at that time.
     fn place(&self, time: i64) -> Option<(&Part, &Chunk, Run, usize)> {
         let at = self.rows.parts.partition_point(|part| part.times[part.hi - 1] < time);
         let (part, chunk) = (self.rows.parts.get(at)?, self.columns[at].as_ref()?);
@@ -248,20 +254,22 @@ impl Reading {
         Some((part, chunk, runs.filter(|run| usize::from(run.start) <= row).last()?, row))
     }
 
-    /// What a histogram had at this time, if that is the tier's last and it was there.
+    /// Returns a histogram's cumulative value at `time`, if that is the newest row of the tier and
+    /// contains the series.
     pub(crate) fn latest_at(&self, time: i64) -> Option<&HistogramSnapshot> {
         let last = self.rows.parts.last().and_then(|part| part.times.last())?;
         self.latest.as_deref().filter(|_| *last == time)
     }
 
-    /// How many values a histogram had at `time`, at which it was there. Where a block begins with `enough`, that is the answer.
+    /// Returns a histogram's cumulative count at `time`, when the series must be present. May stop
+    /// early and return a partial count once that is nonzero and at least `enough`.
     #[cfg(feature = "promql")]
     pub(crate) fn count_at(&self, time: i64, enough: u64) -> u64 {
         let Some((part, chunk, run, row)) = self.place(time) else { return 0 };
         let count = |gain: &Gain| explicit::count(gain, &self.key.definition);
         let (mut next, precision) = (usize::from(run.start), self.key.definition.precision);
         let mut total = chunk.base_at(next, run.origin, precision).map_or(0, |base| count(&base));
-        // Mostly the first few rows have enough.
+        // The first few rows usually reach `enough`.
         let mut many = 4;
         while next <= row && (total == 0 || total < enough) {
             let rows = next..row.min(next + many) + 1;
@@ -272,7 +280,7 @@ impl Reading {
         total
     }
 
-    /// How many values a histogram had in each row that has it.
+    /// Returns a histogram's cumulative count in each row in which it is present.
     #[cfg(feature = "promql")]
     pub(crate) fn counts(&self) -> Vec<(i64, u64)> {
         let mut counts = Vec::new();
@@ -282,12 +290,14 @@ impl Reading {
         counts
     }
 
-    /// What a histogram gained in the rows after `after` up to `to`: where the rows begin and end, or within.
+    /// Returns a histogram's increase over the rows later than `after`, up to and including `to`.
     pub(crate) fn gained(&self, after: i64, to: i64) -> Total {
         let precision = self.key.definition.precision;
         let mut total = Total::default();
         let base = |chunk: &Chunk| chunk.base(precision).unwrap_or_default();
-        // What this part begins with is to be added. Where the next block's beginning is, too, neither is looked at.
+        // The index of the part whose base (its cumulative value at the start of the block) must
+        // still be added. If that part would also subtract its base, the two cancel and the base is
+        // not decoded.
         let mut owed = None;
         for (index, (part, chunk)) in self.parts().enumerate() {
             let Some(chunk) = chunk else { continue };
@@ -296,13 +306,13 @@ impl Reading {
             let hi = part.hi.min(part.times.partition_point(|&time| time <= to));
             let is_owed = owed == Some(index);
             let goes_on = hi == rows && self.goes_on_behind(index);
-            // Of the last part the same, up to the tier's last row.
+            // For the last part, the tier's latest value takes the place of the next block's base.
             let is_last = index + 1 == self.columns.len() && hi == rows && self.is_unbroken(index);
             let latest = self.latest.as_ref().filter(|_| is_last);
-            // Of a block the fewer rows are read: those before the window, or those within.
+            // Decode whichever is fewer: the block's rows before the window, or those within it.
             if (goes_on || latest.is_some()) && (is_owed || lo < rows / 2) {
-                // What was gained to the end of a block is what the next one begins with, or what the histogram has now, less
-                // what this one did and what its rows before had.
+                // The increase up to the end of a block is the next block's base (or the latest
+                // value), minus this block's base and the increases in its rows before the window.
                 if !is_owed {
                     total.sub(&base(chunk));
                 }
@@ -328,11 +338,13 @@ impl Reading {
         total
     }
 
-    /// The first row of a part of which a window that begins after `after` has what was gained in it.
+    /// Returns the first row of part `index` whose increase belongs to a window that starts after
+    /// `after`.
     pub(crate) fn first_counted(&self, index: usize, after: i64) -> usize {
         let (part, chunk) = (&self.rows.parts[index], &self.columns[index]);
         let lo = part.lo.max(part.times.partition_point(|&time| time <= after));
-        // The first row that is kept, and none before it: what it gained lies before the window's bounds.
+        // If no earlier row is retained, the first row is the baseline, and its own increase lies
+        // outside the window.
         if index > 0 || part.times[part.lo] <= after {
             return lo;
         }
@@ -342,8 +354,8 @@ impl Reading {
         lo + usize::from(at.next().is_some_and(goes_on))
     }
 
-    /// Whether a series is in a part's block to its end without a break, and goes on in the next one: then all that the
-    /// block's rows gained is the difference between what the two begin with.
+    /// Returns `true` if the series is continuous to the end of the part's block and continues in
+    /// the next block. The block's total increase is then the difference between the two bases.
     fn goes_on_behind(&self, index: usize) -> bool {
         let (part, next) = (&self.rows.parts[index], self.rows.parts.get(index + 1));
         let then = self.columns.get(index + 1).and_then(Option::as_ref);
@@ -353,7 +365,8 @@ impl Reading {
             && then.continues(next.block)
     }
 
-    /// Whether a series is in a part's block to its end, once it is there.
+    /// Returns `true` if the series has a single run in the part's block, which lasts to the end of
+    /// the block.
     fn is_unbroken(&self, index: usize) -> bool {
         let (part, chunk) = (&self.rows.parts[index], &self.columns[index]);
         let rows = part.times.len();
@@ -361,8 +374,8 @@ impl Reading {
         runs.next().is_some_and(|run| run.end() == rows) && runs.next().is_none()
     }
 
-    /// Calls `each` with the time of each row of parts from `first` on that has the histogram, and with all that it had, added up by
-    /// `add`.
+    /// Calls `each` with the time and the cumulative value of every row that contains the
+    /// histogram, starting at part `first`. `add` accumulates the value.
     #[cfg(feature = "promql")]
     pub(crate) fn cumulative<T: Default>(
         &self,
@@ -379,7 +392,7 @@ impl Reading {
                 rows.map(move |row| (row, run))
             };
             let mut rows = chunk.runs(part.block, part.times.len()).flat_map(rows).peekable();
-            // Goes on to a row, the last of which `gain` is.
+            // Advances to row `to`, whose increase is `gain`.
             let mut go_on = |to: usize, gain: Option<&Gain>| {
                 while let Some((row, run)) = rows.next_if(|(row, _)| *row <= to) {
                     if row == usize::from(run.start) {
@@ -400,9 +413,10 @@ impl Reading {
     }
 }
 
-/// A series' numbers in a block.
+/// The values of one series in one block.
 pub(crate) trait Column: Copy {
-    /// Calls `each` with those runs of the `rows` of `block` in which the series was there.
+    /// Calls `each` with every run in which the series is present. `rows` is the number of rows in
+    /// `block`.
     fn runs(self, block: u32, rows: usize, each: impl FnMut(Run));
     /// See [`Chunk::value`].
     fn value(self, index: usize) -> u64;
@@ -418,24 +432,24 @@ impl Column for &Chunk {
     }
 }
 
-/// Rows that go on from one another, in all of which a series was there.
+/// Consecutive rows in which a series is present, without a restart or reset.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Stretch<C> {
-    /// What came before them.
+    /// How the first row relates to the series' earlier values.
     pub(crate) origin: Origin,
-    /// The last row before them in which the series was there.
+    /// The last earlier row in which the series is present.
     pub(crate) before: Option<Cell<C>>,
     pub(crate) first: Cell<C>,
     pub(crate) last: Cell<C>,
     pub(crate) rows: usize,
 }
 
-/// A series in one row. Its number is read when it is asked for.
+/// A series in one row. Its value is decoded on demand.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Cell<C> {
     pub(crate) time: i64,
     column: C,
-    /// How many numbers the column has before it.
+    /// The index of the value in the column.
     index: usize,
 }
 
@@ -445,8 +459,9 @@ impl<C: Column> Cell<C> {
     }
 }
 
-/// Adds where a series was there without a break to `found`: mostly one stretch. A counter that fell begins another one, so the ends of
-/// stretches are all that increases and rates need. Of each part those rows are looked at that come with it.
+/// Appends the stretches of a series to `found`. There is usually only one. A counter reset starts
+/// a new stretch, so increases and rates need only the ends of each. Only the given range of rows
+/// is examined in each part.
 pub(crate) fn stretches<'a, C: Column>(
     parts: impl Iterator<Item = (&'a Part, Range<usize>, C)>,
     found: &mut Vec<Stretch<C>>,
@@ -482,7 +497,7 @@ pub(crate) fn stretches<'a, C: Column>(
     }
 }
 
-/// What came before a row of a run.
+/// Returns how `row` of `run` relates to the series' earlier values.
 pub(crate) fn origin(run: Run, row: usize) -> Origin {
     if row == usize::from(run.start) { run.origin } else { Origin::Continues }
 }

@@ -6,7 +6,8 @@ use tachometer_engine::{Definition, HistogramSnapshot, Precision};
 #[cfg(feature = "promql")]
 use tachometer_query::{Bucket, Distribution, explicit_distribution};
 
-/// What was gained as queries see it, in the exported unit. `counted` are the buckets that have counts, by ordinal.
+/// Converts an increase to the distribution that queries see, in the exported unit. `counted`
+/// yields the ordinal and count of each populated bucket.
 #[cfg(feature = "promql")]
 pub(crate) fn distribution(
     counted: impl Iterator<Item = (usize, u64)>,
@@ -37,10 +38,11 @@ pub(crate) fn exported_bounds(of: &Definition, ordinal: usize) -> [f64; 2] {
     [low, high].map(|end| end as f64 / of.unit.divisor() as f64)
 }
 
-/// Gains, added up.
+/// The sum of several increases of a histogram.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Total {
-    /// By ordinal. Wraps, as differences are added one side after the other.
+    /// The count of each bucket, by ordinal. Arithmetic wraps, because a subtraction may precede
+    /// the matching addition.
     counts: Vec<u64>,
     /// For a float histogram, the bits of an `f64`.
     pub(crate) sum: u128,
@@ -69,17 +71,17 @@ impl Total {
         }
     }
 
-    /// The buckets that have counts, by ordinal.
+    /// Returns the ordinal and count of each populated bucket.
     fn counted(&self) -> impl Iterator<Item = (usize, u64)> {
         const TOGETHER: usize = 16;
-        // Nearly all have none, and are passed over together.
+        // Nearly all buckets are empty, so they are skipped in groups.
         let groups = self.counts.chunks(TOGETHER).enumerate();
         let groups = groups.filter(|(_, counts)| counts.iter().fold(0, |all, one| all | one) > 0);
         let all = groups.flat_map(|(at, counts)| (at * TOGETHER..).zip(counts.iter().copied()));
         all.filter(|(_, count)| *count > 0)
     }
 
-    /// The same, with the buckets that have counts alone.
+    /// Converts the total to a sparse [`Gain`], which has only the populated buckets.
     pub(crate) fn to_gain(&self) -> Gain {
         let mut buckets = Vec::new();
         // `collect` would advance the nested iterators one item at a time, which is several times slower.
@@ -93,9 +95,11 @@ impl Total {
         distribution(self.counted(), self.sum, of)
     }
 
-    /// The values of the histogram `from` as a histogram of `to`. They move by no more than the precision of either.
+    /// Converts the total from the definition `from` to a histogram of the definition `to`. Values
+    /// shift by no more than the coarser of the two precisions.
     ///
-    /// If `from` is a float histogram, `to` must be one too, and have none but its bounds.
+    /// If `from` is a float histogram, `to` must be one too, and its bounds must be a subset of
+    /// those of `from`.
     pub(crate) fn converted(&self, from: &Definition, to: &Definition) -> HistogramSnapshot {
         let [had, has] = [from, to].map(|one| one.unit.divisor());
         let Some(buckets) = explicit::buckets(to) else {
@@ -128,12 +132,12 @@ impl Total {
                 (self.counted().collect(), self.sum as f64 / had as f64)
             }
         };
-        // A sum that has become NaN says nothing about a range without values.
+        // A range without values has a sum of 0, even if the cumulative sum has become NaN.
         let sum = if counts.iter().all(|count| *count == 0) && sum.is_nan() { 0.0 } else { sum };
         Split { counts, detail: moved(detail, from, to) }.histogram(to, sum)
     }
 
-    /// As a histogram. Its minimum and maximum are those of its buckets.
+    /// Converts the total to a histogram, whose minimum and maximum are derived from its buckets.
     pub(crate) fn histogram(&self, of: &Definition) -> HistogramSnapshot {
         match explicit::buckets(of) {
             Some(buckets) => {

@@ -1,4 +1,4 @@
-//! What a program reads of the history: the series of one metric within a span of time.
+//! The API for reading the history: the series of one metric within a time range.
 
 use crate::column::Origin;
 use crate::reading::{Cell, Reading, Rows, Stretch};
@@ -17,7 +17,7 @@ use tachometer_engine::{Buckets, Definition, Error, HistogramSnapshot, Kind};
 /// [`Window::bounds`] returns the actual bounds.
 #[derive(Clone, Debug)]
 pub struct Window {
-    /// What the metric is now: its precision and unit may have changed with an upgrade.
+    /// The metric's current definition. An upgrade may have changed its precision and unit.
     of: Arc<Definition>,
     rows: Rows,
     series: Vec<Reading>,

@@ -1,7 +1,7 @@
-//! Refuses an expression that is too large for its steps before its memory is allocated.
+//! Estimates the size of a range query, to reject an oversized one before allocating its memory.
 //!
-//! The expression is first evaluated under a small memory limit, which is enough for most. If that
-//! fails, it is evaluated for a few steps at a time, and the sizes of these slices are added up.
+//! The expression is first evaluated under a small memory limit, which most queries fit. If it
+//! exceeds that limit, it is evaluated in slices of a few steps, and their sizes are added up.
 
 use super::current::Scope;
 use super::error::{QueryError, Result};
@@ -13,33 +13,35 @@ use super::value::{Steps, Value};
 
 /// The memory that an expression may use without an estimate.
 const UNESTIMATED_BYTES: usize = 32 << 20;
-/// The memory that the steps of one slice should need.
+/// The target memory use of one slice.
 const SLICE_BYTES: usize = 8 << 20;
-/// A slice that needs less memory is not representative of the others.
+/// The minimum memory use of a slice whose size is extrapolated to the remaining steps.
 const REPRESENTATIVE_BYTES: usize = 1 << 20;
 /// The number of steps in the first slice.
 const FIRST_SLICE_STEPS: usize = 16;
-/// Each slice shares this many steps with the previous one. Evaluating them alone shows the cost
-/// that does not depend on the number of steps. A single step would read the source differently.
+/// The number of steps that each slice shares with the previous one. Evaluating only these steps
+/// measures the fixed cost of a slice. One step is not enough, because a single-step query reads
+/// the source differently.
 const OVERLAP: usize = 2;
 
 /// What is known about the size of an evaluation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Sizing {
     Unknown,
-    /// It runs under a small memory limit.
+    /// The evaluation is running under a small memory limit.
     Trial,
-    /// An estimate has shown that it fits.
+    /// An estimate has shown that the evaluation fits the limits.
     Fits,
 }
 
-/// The memory of results and their operands, the points of the largest result, and the length of the
-/// response. The memory excludes the samples of the series being read, which would hide its growth.
+/// The size of an evaluation: the memory of results and their operands, the number of points in the
+/// largest result, and the length of the response. The memory excludes the samples of the series
+/// being read, which would mask the growth per step.
 type Size = [usize; 3];
 
 impl Evaluation<'_> {
-    /// Like [`Evaluation::eval`], but estimates a large result first. `response` applies if the
-    /// result is that of the whole query.
+    /// Like [`Evaluation::eval`], but estimates the size first if the result is large. Pass
+    /// `response` if `node` is the root of the query.
     pub(crate) fn eval_estimated(
         &mut self,
         node: &Node,
@@ -64,8 +66,9 @@ impl Evaluation<'_> {
         value
     }
 
-    /// Evaluates `steps`, and also returns the most bytes and points of any node. Returns
-    /// `None` if that needs more than `max_bytes`, although the request has more.
+    /// Evaluates `steps` within `max_bytes`. Returns the value, and the maximum bytes and points of
+    /// any node. Returns `None` if the evaluation exceeds `max_bytes` and the request's own limit
+    /// is higher.
     fn trial(
         &self,
         node: &Node,
@@ -100,8 +103,8 @@ impl Evaluation<'_> {
         }
     }
 
-    /// Measures the `count` steps before the step `end`; see [`Evaluation::trial`]. Also returns
-    /// their peak memory.
+    /// Returns the size and the peak memory of the `count` steps before step `end`. Returns `None`
+    /// in the same case as [`Evaluation::trial`].
     fn measure(
         &self,
         node: &Node,
@@ -129,7 +132,8 @@ impl Evaluation<'_> {
         Ok(Some(([most_bytes.saturating_sub(bytes), points, length], peak.saturating_sub(bytes))))
     }
 
-    /// Fails if the slices together exceed a limit. It starts at the end, where most series are.
+    /// Adds up the sizes of the slices, and fails if the total exceeds a limit. Starts with the
+    /// latest steps, which usually have the most series.
     fn estimate(&self, node: &Node, response: Option<&ResponseLimit>) -> Result<Sizing> {
         let max_points = usize::try_from(self.settings.max_points).unwrap_or(usize::MAX);
         let max_length = response.map_or(usize::MAX, |response| response.max_bytes);
@@ -138,7 +142,8 @@ impl Evaluation<'_> {
         while end > OVERLAP {
             let shared = self.measure(node, (end, OVERLAP), response, usize::MAX)?;
             let (shared, peak) = shared.unwrap_or_default();
-            // Each slice repeats the fixed cost, so it should be at least as large.
+            // Every slice pays the fixed cost, so the cost of its steps should be at least as
+            // large.
             let target = SLICE_BYTES.max(peak);
             let cap = UNESTIMATED_BYTES.max(peak + target);
             let slice = loop {

@@ -12,7 +12,7 @@ const MAX_BINDING_BYTES: usize = 256 << 20;
 #[derive(Debug, Default)]
 pub(crate) struct Binding(Mutex<Bindings>);
 
-/// A clone is unbound, because copies of a rule's state are only shown and never evaluated.
+/// A clone has no bindings, because copies of a rule's state are only read and never evaluated.
 impl Clone for Binding {
     fn clone(&self) -> Binding {
         Binding::default()
@@ -39,14 +39,15 @@ pub(crate) struct BindingBudget {
 }
 
 impl BindingBudget {
-    /// Counts the bindings of all rules, which may have been replaced since the last call.
+    /// Recomputes the total size of the bindings, because rules may have been replaced since the
+    /// last call.
     pub(crate) fn recount<'a>(&mut self, all: impl Iterator<Item = &'a Binding>) {
         self.bytes = all.map(|binding| binding.lock().bytes()).sum();
         self.allowance.hold(self.bytes);
     }
 
-    /// Accounts for a binding whose size was `before` its evaluation, and releases it if it does
-    /// not fit.
+    /// Updates the total after a rule was evaluated, and releases the rule's bindings if they do
+    /// not fit. `before` is their size before the evaluation.
     pub(crate) fn update(&mut self, binding: &Binding, before: usize) {
         let (mut bindings, others) = (binding.lock(), self.bytes.saturating_sub(before));
         self.bytes = others + bindings.bytes();

@@ -1,4 +1,4 @@
-//! [`Rules`]: groups of rules with their alerts and recorded series, evaluated when the host says so.
+//! [`Rules`]: groups of rules with their alerts and recorded series, evaluated on demand.
 
 use super::alert::{Alert, AlertState, Transition};
 use super::binding::{Binding, BindingBudget};
@@ -97,7 +97,7 @@ impl Evaluation {
         self.transitions.push(Transition { time_ms, group, rule, from, to, alert, is_silenced });
     }
 
-    /// Records a sample, for later rules and for the host.
+    /// Records a sample, for later rules and for the application.
     fn record(&mut self, recorded: &Recorded, labels: Labels, time_ms: i64, sample: Sample) {
         recorded.write().append(&labels, time_ms, sample.clone());
         self.recorded.push((labels, time_ms, sample));
@@ -130,11 +130,12 @@ pub struct RuleState {
     pub left_out: usize,
     /// Whether the last evaluation of an alerting rule found none of the series that it selects.
     pub has_no_data: bool,
-    /// When alerts of an earlier process were taken over.
+    /// The time at which alerts were restored from an earlier process.
     pub(crate) restored_ms: Option<i64>,
-    /// The series of its last evaluation, to end those that it no longer records.
+    /// The series of the last evaluation, kept in order to end those that the rule no longer
+    /// records.
     pub(crate) previous: Arc<[Labels]>,
-    /// Of a recording rule.
+    /// The cached output series of a recording rule.
     pub(crate) named: Named,
     pub(crate) binding: Binding,
     /// The result of the last evaluation.
@@ -164,14 +165,14 @@ pub struct GroupState {
     pub interval: Duration,
     /// One for each rule of the group.
     pub rules: Vec<RuleState>,
-    /// Which of the intervals since 1970 it was last evaluated in.
+    /// The index of the interval of the last evaluation, counted from the Unix epoch.
     pub(crate) slot: Option<i64>,
     /// The time of the last evaluation, in milliseconds since the Unix epoch, and its duration.
     pub last: Option<(i64, Duration)>,
 }
 
 impl GroupState {
-    /// The groups of files, none of which was evaluated yet.
+    /// Creates the initial state for the groups of `files`.
     pub(crate) fn of(
         files: impl IntoIterator<Item = RuleFile>,
         settings: &RuleSettings,
@@ -195,20 +196,20 @@ impl GroupState {
 pub struct Rules {
     pub(crate) groups: Vec<GroupState>,
     pub(crate) silences: Silences,
-    /// What rules recorded; later evaluations go on writing to a clone.
+    /// The series that rules have recorded. Clones share the data, so they see later evaluations.
     pub(crate) recorded: Recorded,
     pub(crate) settings: RuleSettings,
     pub(crate) removed: Removed,
     budget: BindingBudget,
-    /// Evaluations of all rules, removed ones among them.
+    /// The total number of rule evaluations, including those of removed rules.
     pub(crate) evaluations: u64,
-    /// The time of the last generation, as [`Rules::pass`] was told.
+    /// The time of the last snapshot, as passed to [`Rules::pass`].
     #[cfg_attr(
         not(feature = "history"),
         allow(dead_code, reason = "only a manager tells the time by itself")
     )]
     pub(crate) passed_ms: Option<i64>,
-    /// What the process registers, if a manager knows it.
+    /// The application's registry, if a manager has provided it.
     pub(crate) registry: Option<WeakRegistry>,
 }
 

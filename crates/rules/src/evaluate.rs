@@ -15,31 +15,32 @@ use tachometer_query::{
     Answer, InstantSample, Labels, METRIC_NAME, Query, QueryError, Sample, Source,
 };
 
-/// The series of alerts that are pending or fire.
+/// The name of the series for pending and firing alerts.
 pub(crate) const ALERTS: &str = "ALERTS";
-/// The series that say since when they are active.
+/// The name of the series that holds the time at which each alert became active.
 pub(crate) const ALERTS_FOR_STATE: &str = "ALERTS_FOR_STATE";
 
 const SAME_LABELS: &str = "vector contains metrics with the same labelset after applying ";
 
-/// What a rule is evaluated with.
+/// The inputs and settings for evaluating one rule.
 pub(crate) struct Context<'a> {
     pub(crate) source: &'a dyn Source,
     /// The rule's bindings and the series that they read, if the source supports them.
     pub(crate) bound: Option<(&'a Binding, Inputs<'a>)>,
     pub(crate) settings: &'a RuleSettings,
     pub(crate) now_ms: i64,
-    /// When the expression is evaluated, and what it results in is recorded: before that by the group's `query_offset`.
+    /// The time at which the expression is evaluated and its results are recorded: `now_ms` minus
+    /// the group's `query_offset`.
     pub(crate) at_ms: i64,
     /// The group's limit; 0 for none.
     pub(crate) limit: u64,
-    /// Whether data are missing, so that nothing is known to be over.
+    /// Whether input data is missing, in which case no alert may resolve.
     pub(crate) is_blind: bool,
-    /// When the rule's alerts were taken over from an earlier process.
+    /// The time at which the rule's alerts were restored from an earlier process.
     pub(crate) restored_ms: Option<i64>,
 }
 
-/// What a rule records.
+/// The samples that a rule records.
 pub(crate) type Samples = Vec<(Labels, Sample)>;
 
 impl Context<'_> {
@@ -88,7 +89,8 @@ impl Context<'_> {
         let delays = (millis(rule.wait), millis(rule.keep_firing));
         let lookback_ms = millis(self.settings.query.lookback);
         let is_gone = |alert: &Alert| alert.is_active() && !now.contains_key(&alert.labels);
-        // A server that evaluates by itself remembers what was before this process.
+        // A remote server that evaluates the query itself still has the data from before this
+        // process started.
         let is_new = !self.source.evaluates()
             && self.restored_ms.is_some_and(|at| {
                 (0..patience_ms(&rule.query, lookback_ms))
@@ -121,7 +123,7 @@ impl Context<'_> {
         Ok((out, changes, left_out))
     }
 
-    /// How many alerts a rule may have.
+    /// Returns the maximum number of alerts for one rule.
     pub(crate) fn most_alerts(&self) -> usize {
         let own = usize::try_from(self.limit).ok().filter(|limit| *limit > 0);
         own.map_or(MAX_RULE_ALERTS, |limit| limit.min(MAX_RULE_ALERTS))

@@ -23,18 +23,19 @@
 //! its size is the size of its type, and commit latency is measured from the leader's append, which
 //! excludes the time in openraft's own queue.
 //!
-//! Of the ways to write, only [`ProbedRaft::client_write`] is counted in `raft_proposals_total`. Count the others through
-//! [`Probe::metrics`]. With an application's own type of membership, a quorum is taken to be a majority of the voters, and only the
-//! leader knows the learners.
+//! Only writes through [`ProbedRaft::client_write`] are counted in `raft_proposals_total`. Count
+//! other writes through [`Probe::metrics`]. If the application defines its own membership type, the
+//! adapter assumes that a quorum is a majority of the voters, and only the leader reports learners.
 //!
 //! The series of a member (`node_state{node}` and all series with a `peer` or `follower` label)
 //! follow the cluster membership. They are created when the member is first seen and removed when
 //! it leaves (see [`Family::member`](tachometer_engine::Family::member)). If it rejoins, they start
 //! from zero.
 //!
-//! Log writes, applies and snapshot installations are shown as in progress in
-//! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics), whose alert fires if one hangs. A log that makes entries
-//! durable after `append` has returned needs an [`AppendTimer`] for that.
+//! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics) tracks the log
+//! writes, applies and snapshot installations in progress, and its alert fires if one hangs. If the
+//! log makes entries durable after `append` has returned, use an [`AppendTimer`] to track its
+//! writes.
 //!
 //! # Cost
 //!
@@ -124,10 +125,10 @@ impl<C: RaftTypeConfig, K: Contents<C>> Probe<C, K> {
 
     /// Unregisters the probe's series, for example when its group moves to another node.
     ///
-    /// The gauges are updated a last time, and the series end as described for
+    /// The gauges are updated one last time, and the series end as described for
     /// [`Registry::unregister`]. That includes the series of other probes in the same scope. The
-    /// probe's wrappers keep working, but what they record is no longer shown. Register a new probe
-    /// if the group returns.
+    /// probe's wrappers keep working, but their updates are no longer exported. Register a new
+    /// probe if the group returns.
     pub fn unregister(&self) {
         if let Some(shared) = &self.shared {
             shared.unregister();

@@ -78,7 +78,7 @@ debug_as! { ProbedLink, transport }
 
 type Responses<'s, C> = BoxStream<'s, Result<StreamResponse<C>, RPCError<C>>>;
 
-// The separate traits cannot be implemented here, because that would overlap with openraft's blanket implementations.
+// Implementing the individual `Net*` traits would conflict with openraft's blanket implementations.
 impl<C, N, K> network::RaftNetworkV2<C> for ProbedLink<C, N, K>
 where
     C: RaftTypeConfig,

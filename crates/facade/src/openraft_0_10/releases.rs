@@ -1,8 +1,9 @@
 //! Bridges the one difference between 0.10.0-alpha.37 and 0.10.2 that affects this adapter: the response to an append-entries request.
 //!
-//! 0.10.2 has `AppendResult` for single requests and for streams. The pre-release has a different type for each. `cfg` cannot see the
-//! version of a dependency, so each block below imports everything from openraft: if that includes `AppendResult`, it shadows the
-//! pre-release's type of the same name.
+//! 0.10.2 uses `AppendResult` for both single requests and streams, while the pre-release has a
+//! different type for each. `cfg` cannot test the version of a dependency, so each module below
+//! defines `AppendResult` as an alias of the pre-release's type. An inner block then glob-imports
+//! from openraft, which shadows the alias if openraft has that name.
 
 #![allow(dead_code, deprecated, unused_imports, reason = "each release uses a part")]
 
@@ -49,7 +50,8 @@ pub(super) fn rejection<C: RaftTypeConfig>(response: &StreamResponse<C>) -> Opti
     })
 }
 
-/// Converts the response to a single request. The pre-release's type has an inherent method of this name, which takes precedence.
+/// Converts a single request's response into a stream response. This is a no-op in 0.10.2. The
+/// pre-release's type has an inherent method of the same name, which takes precedence.
 pub(super) trait IntoStreamResult<Id>: Sized {
     fn into_stream_result(self, _previous: Option<Id>, _last: Option<Id>) -> Self {
         self

@@ -1,7 +1,8 @@
 //! Pairs the requests of an append-entries stream with its responses.
 //!
-//! Responses are in order, but a transport may merge or split requests. A response therefore answers the oldest open request, and
-//! further ones up to the entry that it acknowledges.
+//! Responses arrive in order, but a transport may merge or split requests. A response therefore
+//! completes the oldest pending request, and any later requests up to the entry that it
+//! acknowledges.
 
 use crate::consensus::locked;
 use crate::openraft_common::{Connection, Request};
@@ -18,7 +19,8 @@ pub(super) struct Link<Id, K> {
     pub sampler: Mutex<Sampler>,
 }
 
-/// The requests of one stream. The transport may read them on another task than the one that reads the responses.
+/// The pending requests of one stream. The transport may read requests and responses on different
+/// tasks.
 pub(super) struct AppendStream<Id, K> {
     link: Arc<Link<Id, K>>,
     timeout: Duration,
@@ -29,7 +31,8 @@ pub(super) struct AppendStream<Id, K> {
 struct Open {
     /// The attempt to open the stream, which counts as a request if it fails before the transport has read one.
     opening: Option<Request>,
-    /// The last entry of each request that is not fully acknowledged, and the request until its first response.
+    /// The requests that are not fully acknowledged, each with the index of its last entry. The
+    /// `Request` is taken when its first response arrives.
     requests: VecDeque<(Option<u64>, Option<Request>)>,
 }
 
@@ -75,7 +78,8 @@ impl<Id, K> AppendStream<Id, K> {
         }
     }
 
-    /// Called with a rejection, which is a response like any other, or with an error of the transport. Both end the stream.
+    /// Called when a rejection (`Ok`) or a transport error (`Err`) ends the stream. A rejection
+    /// counts as a successful RPC.
     pub fn ended(&self, result: Result<(), RpcError>) {
         let oldest = locked(&self.open).requests.iter_mut().find_map(|(_, it)| it.take());
         let failure =

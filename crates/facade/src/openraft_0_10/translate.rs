@@ -34,7 +34,8 @@ pub(super) fn vote<C: RaftTypeConfig>(vote: &C::Vote) -> Vote<C::NodeId> {
     }
 }
 
-/// Returns `None` if the application has its own type of membership.
+/// Downcasts to openraft's `Membership`. Returns `None` if the application defines its own
+/// membership type.
 fn standard<C: RaftTypeConfig>(
     stored: &StoredMembershipOf<C>,
 ) -> Option<&Membership<C::NodeId, C::Node>> {
@@ -64,7 +65,7 @@ fn status<C: RaftTypeConfig>(metrics: &RaftMetrics<C>) -> Option<Status<C::NodeI
     let stored = &*metrics.membership_config;
     let index = |id| index_of::<C>(id).unwrap_or(0);
     let mut roles = roles::<C>(stored);
-    // This is the only source of the learners in an application's own type of membership.
+    // With a custom membership type, the replication state is the only source of learners.
     for id in metrics.replication.iter().flat_map(|all| all.keys()).filter(|id| **id != metrics.id)
     {
         roles.entry(id.clone()).or_insert(false);
@@ -107,7 +108,7 @@ pub(super) fn follow<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>>(
     let metrics = raft.metrics();
     let identity = std::ptr::from_ref(&*metrics.borrow_watched()).addr();
     let read = move || {
-        // A receiver only reports that the node is gone once it has seen the last value.
+        // A receiver reports a closed channel only after it has seen the last value.
         let mut metrics = metrics.clone();
         let _ = metrics.changed().now_or_never();
         let is_gone = matches!(metrics.changed().now_or_never(), Some(Err(_)));

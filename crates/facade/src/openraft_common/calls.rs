@@ -8,13 +8,13 @@ use std::time::Duration;
 use tachometer_catalogue::raft::{Direction, Outcome, RaftMetrics, Rpc, RpcError};
 use tachometer_engine::Stamp;
 
-/// The metrics of a connection to one peer. The peer's series exist for at least as long as it does.
+/// The metrics of a connection to one peer. It keeps the peer's series registered.
 pub(crate) struct Connection<Id, K> {
     pub state: Arc<ProbeState<Id, K>>,
     member: Arc<Member>,
 }
 
-/// A request without a result.
+/// A request in flight.
 pub(crate) struct Request {
     rpc: Rpc,
     timeout: Duration,
@@ -55,13 +55,14 @@ impl<Id, K> Connection<Id, K> {
         group.add(&metrics.append_entries_sent_bytes, bytes);
     }
 
-    /// Starts a request that is awaited in place.
+    /// Starts a request, and returns a guard that abandons it if dropped without a result.
     #[inline]
     pub fn call(&self, rpc: Rpc, timeout: Duration, weight: u32) -> Call<'_, Id, K> {
         Call { connection: self, request: Some(Request::start(rpc, timeout, weight)) }
     }
 
-    /// Starts the transfer of a whole snapshot, whose timeouts are up to the transport.
+    /// Starts the transfer of a whole snapshot. It has no timeout here, because the transport
+    /// enforces its own.
     pub fn snapshot_transfer(&self) -> Call<'_, Id, K> {
         self.call(Rpc::InstallSnapshot, Duration::MAX, 1)
     }
@@ -86,7 +87,8 @@ impl<Id, K> Connection<Id, K> {
         }
     }
 
-    /// Called when openraft drops a request, which is how it enforces a timeout. One that is dropped earlier is not counted.
+    /// Called when openraft drops a request, which is how it enforces timeouts. A request that is
+    /// dropped before its timeout is not counted.
     pub fn abandon(&self, request: Request) {
         if Duration::from_nanos(request.started.elapsed_ns()) >= request.timeout {
             self.finish(request, Err(RpcError::Timeout));
@@ -112,7 +114,8 @@ impl<'a, Id, K> Call<'a, Id, K> {
         }
     }
 
-    /// Records the end of a snapshot transfer. An error without a reason was caused by this node, and does not count against the peer.
+    /// Records the end of a snapshot transfer. `Err(None)` is a local failure, which is not counted
+    /// against the peer.
     pub fn finish_snapshot(self, result: Result<(), Option<RpcError>>) {
         let outcome = if result.is_ok() { Outcome::Ok } else { Outcome::Error };
         self.connection.state.metrics.snapshot_transfers.at((Direction::Send, outcome)).inc();

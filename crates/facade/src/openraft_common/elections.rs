@@ -1,7 +1,8 @@
 //! Derives elections and the current leader from the votes that a node saves.
 //!
-//! openraft's metrics channel coalesces changes, so a campaign can go unnoticed there. But every vote is saved before it takes effect:
-//! the node's own uncommitted vote starts a campaign, its own committed vote wins it, and any other vote loses it. That is exact.
+//! openraft's metrics channel coalesces changes, so it can miss a campaign. Saved votes give an
+//! exact count, because every vote is saved before it takes effect. The node's own uncommitted vote
+//! starts a campaign, its own committed vote wins it, and any other vote loses it.
 
 use super::NodeId;
 use super::state::{ProbeState, number};
@@ -26,7 +27,8 @@ pub(crate) struct Vote<Id> {
 
 pub(crate) struct Elections<Id> {
     is_leader: AtomicBool,
-    /// The bits of the stamp of the last pre-vote since the node heard from a leader, or [`NO_PRE_VOTE`].
+    /// The time of the last pre-vote, as the bits of a [`Stamp`], or [`NO_PRE_VOTE`] if the node
+    /// has heard from a leader since.
     pre_voted_at: AtomicU64,
     progress: Mutex<Progress<Id>>,
 }
@@ -54,14 +56,15 @@ impl<Id> Default for Elections<Id> {
 }
 
 impl<Id> Elections<Id> {
-    /// Whether this node leads, as far as it knows.
+    /// Returns `true` if this node believes that it is the leader.
     #[inline]
     pub fn is_leader(&self) -> bool {
         // Relaxed: it only decides what is recorded, and publishes nothing.
         self.is_leader.load(Ordering::Relaxed)
     }
 
-    /// Called when the node asks for a pre-vote. It has then given up on its leader, although it saves no vote and still reports that leader.
+    /// Called when the node requests a pre-vote. The node has then given up on its leader, although
+    /// openraft saves no vote and still reports that leader.
     pub fn pre_vote_sent(&self) {
         // Relaxed: see `is_leader`.
         self.pre_voted_at.store(Stamp::now().to_bits(), Ordering::Relaxed);
@@ -83,7 +86,8 @@ impl<Id> Elections<Id> {
         bits != NO_PRE_VOTE && Duration::from_nanos(Stamp::from_bits(bits).elapsed_ns()) < limit
     }
 
-    /// Called when the node stops: it no longer leads, and its campaign is void.
+    /// Called when the node stops. Clears its leadership, and discards its campaign without
+    /// counting it.
     pub fn stopped(&self) {
         // Relaxed: see `is_leader`.
         self.is_leader.store(false, Ordering::Relaxed);
@@ -93,7 +97,8 @@ impl<Id> Elections<Id> {
 }
 
 impl<Id: NodeId, K> ProbeState<Id, K> {
-    /// Called with the vote that was saved before a start: a former leader may lead again without a new vote.
+    /// Called at startup with the last saved vote, because a former leader can resume leading
+    /// without a new vote.
     pub fn vote_restored(&self, vote: Vote<Id>) {
         let mut progress = locked(&self.elections.progress);
         progress.campaign = None;

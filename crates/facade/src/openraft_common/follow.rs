@@ -1,4 +1,5 @@
-//! Reads a node's metrics channel before each snapshot and sets the gauges. Waiting for changes would cost more: there is one for every entry.
+//! Reads a node's metrics channel before each snapshot and sets the gauges. Subscribing to changes
+//! would cost more, because the channel changes with every entry.
 
 use super::NodeId;
 use super::state::{ProbeState, number};
@@ -12,7 +13,8 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 use tachometer_catalogue::raft::NodeState;
 
-/// A peer counts as down once it has not responded to its leader for both this time and this number of heartbeats.
+/// A peer is considered down once it has not responded to its leader for this duration or for
+/// [`SILENT_HEARTBEATS`] heartbeats, whichever is longer.
 const SILENCE: Duration = Duration::from_secs(1);
 const SILENT_HEARTBEATS: u32 = 5;
 
@@ -30,16 +32,18 @@ pub(crate) struct Status<Id> {
     pub snapshot_index: u64,
     pub purged_index: u64,
     pub roles: Roles<Id>,
-    /// The sets of voters, of each of which a quorum needs a majority.
+    /// The sets of voters. A quorum needs a majority of each set.
     pub configs: Vec<BTreeSet<Id>>,
     /// On a leader, the last entry that each member has confirmed.
     pub replication: Option<BTreeMap<Id, Option<u64>>>,
 }
 
 impl<Id: NodeId, K> ProbeState<Id, K> {
-    /// Returns a function that updates the gauges from `read`. It returns `false` once `read` finds the node stopped.
+    /// Returns a function that updates the gauges from `read`. The function returns `false` once
+    /// the node has stopped.
     ///
-    /// `identity` is the same for all probes that follow this node, and differs from that of any other running node.
+    /// `identity` uniquely identifies the running node, so that probes that follow the same node
+    /// can share state.
     pub fn updater<R: Fn() -> Option<Status<Id>>>(
         self: &Arc<Self>,
         heartbeat: Duration,
@@ -65,7 +69,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         }
     }
 
-    /// Called when the node stops. Its knowledge of other members is void.
+    /// Called when the node stops. Stops following it, and resets the gauges of all members.
     pub(crate) fn stopped(&self) {
         self.followed.stop(|| self.show_stopped());
     }
@@ -100,7 +104,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         metrics.current_term.set(status.term as f64);
         metrics.current_leader.set(status.leader.as_ref().map_or(NO_LEADER, number));
         metrics.last_log_index.set(status.last_log_index as f64);
-        // openraft 0.9 only reports a commit by saving it, so after a restart the applied entries are all that is known.
+        // openraft 0.9 reports a commit only by saving it, so after a restart the applied index is
+        // the best known lower bound.
         let committed = self.commit_index().max(status.committed).max(status.last_applied);
         metrics.commit_index.set(committed as f64);
         self.count_committed(committed, counted);
@@ -115,8 +120,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         self.members.show_last_responses();
     }
 
-    /// Sets the state of each member: this node's from its own report, the leader's from the current leader, others' from the
-    /// membership, as long as they answer.
+    /// Sets the state of each member. This node reports its own state and the current leader, and
+    /// the other states come from the membership. On a leader, a peer that does not respond has no
+    /// state.
     fn show_members(&self, status: &Status<Id>, silence: Duration) {
         let roles = &status.roles;
         for id in roles.keys() {
@@ -176,7 +182,7 @@ fn responds(peer: &Peer, silence: Duration) -> bool {
     peer.silence.has_answered() && peer.silence.duration() <= silence
 }
 
-/// The highest index that a majority of each of `configs` holds.
+/// Returns the highest index that is replicated to a majority of every set in `configs`.
 fn quorum_index<N>(configs: &[BTreeSet<N>], matched: impl Fn(&N) -> u64) -> u64 {
     let held_by_majority = |voters: &BTreeSet<N>| {
         let mut indexes: Vec<u64> = voters.iter().map(&matched).collect();
@@ -191,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_quorum_index_is_what_a_majority_of_each_config_holds() {
+    fn the_quorum_index_needs_a_majority_of_every_config() {
         let matched = |id: &u64| id * 10;
         let config = |ids: &[u64]| ids.iter().copied().collect::<BTreeSet<u64>>();
         assert_eq!(quorum_index(&[config(&[9])], matched), 90);

@@ -25,7 +25,8 @@ impl<Id, K> LogHooks<Id, K> {
 }
 
 impl<Id: NodeId, K> LogHooks<Id, K> {
-    /// Called with the last purged and the last entry of the log at startup. No entries are read, because that would delay the start.
+    /// Called at startup with the indices of the last purged entry and the last entry. Reads no
+    /// entries, because that would delay startup.
     pub fn state_read(&mut self, purged: Option<u64>, last: Option<u64>, entry_bytes: usize) {
         let is_first = !std::mem::replace(&mut self.is_restored, true);
         let Some(shared) = self.shared.as_ref().filter(|_| is_first) else { return };
@@ -62,7 +63,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         if shared.is_stamped || shared.is_paused() {
             return;
         }
-        // Entries without a time of proposal are timed from their append.
+        // Entries without a proposal timestamp are timed from their append.
         let mut marks = locked(&shared.marks);
         if shared.elections.is_leader() {
             let latency = &shared.metrics.commit_latency;
@@ -211,7 +212,8 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
         SnapshotBuild { shared, started, trigger }
     }
 
-    /// Records the installation of a snapshot of the entries up to `last`. `membership` is the index and the roles of its membership.
+    /// Records the installation of a snapshot that ends at entry `last`. `membership` is the log
+    /// index and the roles of the snapshot's membership.
     pub fn installed(
         &self,
         last: u64,
@@ -239,7 +241,7 @@ pub(crate) struct Apply<'a, Id, K> {
     apply: Operation<'a>,
     /// Only the leader records commits, so that each is counted once.
     leads: bool,
-    /// The time of the commit, on a leader whose entries carry their time of proposal.
+    /// The time of the commit. Set only on a leader whose entries have proposal timestamps.
     at: Option<Stamp>,
     commands: u64,
 }

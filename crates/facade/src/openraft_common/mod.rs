@@ -1,4 +1,5 @@
-//! The logic that the adapters for openraft 0.9 and 0.10 share. Nothing here names a type of openraft: each adapter translates its version's calls.
+//! The logic shared by the adapters for openraft 0.9 and 0.10. This module uses no openraft types;
+//! each adapter translates those of its version.
 
 #![cfg_attr(
     not(all(feature = "openraft-base", feature = "openraft-0-10")),
@@ -36,7 +37,8 @@ pub(crate) trait NodeId: Clone + Ord + Display {}
 
 impl<Id: Clone + Ord + Display> NodeId for Id {}
 
-/// Implements `Debug` for a wrapper by what it wraps. `RaftTypeConfig` must be in scope.
+/// Implements `Debug` for a wrapper by printing the wrapped value. `RaftTypeConfig` must be in
+/// scope.
 macro_rules! debug_as {
     ($wrapper:ident, $inner:ident) => {
         impl<C: RaftTypeConfig, T: std::fmt::Debug, K> std::fmt::Debug for $wrapper<C, T, K> {

@@ -29,7 +29,8 @@ pub(crate) struct ProbeState<Id, K> {
     pub applies: Operations,
     pub snapshot_installs: Operations,
     pub marks: Mutex<Marks>,
-    /// The members as of the last applied membership, and the highest index of one whose changes were counted.
+    /// The roles in the last applied membership, and the log index of the latest membership whose
+    /// changes were counted.
     applied_members: Mutex<(Roles<Id>, Option<u64>)>,
     commit_index: AtomicU64,
     /// The last entry that was counted as committed, or was in the log when the process started.
@@ -37,7 +38,7 @@ pub(crate) struct ProbeState<Id, K> {
     followed_nodes: Arc<FollowedNodes>,
     trigger: AtomicU8,
     is_paused: AtomicBool,
-    /// The last term that the node led.
+    /// The last term in which the node was the leader.
     leadership: Mutex<Option<Leadership>>,
     pub followed: Arc<Followed>,
     /// Updates `followed` before each snapshot.
@@ -127,14 +128,16 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         }
     }
 
-    /// Called when a node starts with entries up to `index` in its log. At the first start these do not count as committed: most were
-    /// before, and openraft reports them again.
+    /// Called when a node starts with entries up to `index` in its log. On the probe's first start,
+    /// these entries are excluded from the committed count: openraft reports them again, although
+    /// most were committed earlier.
     pub fn found(&self, index: u64) {
         // Relaxed: see `count_committed`.
         let _ = self.counted_upto.compare_exchange(0, index, Ordering::Relaxed, Ordering::Relaxed);
     }
 
-    /// Returns the last counted entry that this probe shares with all others that follow the running node `identity`.
+    /// Returns the index of the last entry counted as committed, shared by all probes that follow
+    /// the node `identity`.
     pub fn counted_by_all(&self, identity: usize) -> Arc<AtomicU64> {
         let mut nodes = locked(&self.followed_nodes.0);
         nodes.retain(|_, counted| counted.strong_count() > 0);
@@ -145,15 +148,17 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         counted
     }
 
-    /// Counts entries up to `index` as committed, unless this probe or another did before: a restarted node begins at a lower index.
+    /// Counts entries up to `index` as committed, skipping those that any probe has already
+    /// counted. This matters because a restarted node begins at a lower index.
     pub fn count_committed(&self, index: u64, by_all: &AtomicU64) {
-        // Relaxed: what each call adds follows from these words alone, which publish nothing else.
+        // Relaxed: the increment depends only on these two atomics, which publish no other data.
         let own = self.counted_upto.fetch_max(index, Ordering::Relaxed);
         let before = own.max(by_all.fetch_max(index, Ordering::Relaxed));
         self.metrics.entries_committed.add(index.saturating_sub(before));
     }
 
-    /// Called while the node leads in `term` with a log that ends at `last`.
+    /// Returns the node's leadership of `term`. The first call in a term records the current time
+    /// and `last`, the last index of the log.
     pub fn leadership(&self, term: u64, last: u64) -> Leadership {
         let mut leadership = locked(&self.leadership);
         let known = leadership.filter(|leadership| leadership.term == term);
@@ -164,7 +169,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         }))
     }
 
-    /// Sets the reason of the next snapshot, which is otherwise the log's size.
+    /// Sets the trigger of the next snapshot. The default is the log size.
     pub fn expect_snapshot(&self, trigger: SnapshotTrigger) {
         // Relaxed: it only selects a label. The request itself goes through a channel.
         self.trigger.store(trigger as u8, Ordering::Relaxed);
@@ -181,7 +186,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         locked(&self.applied_members).0 = roles;
     }
 
-    /// Counts the changes when the state machine applies the membership at `index`, unless it has done so before a restart.
+    /// Counts the changes in the membership applied at `index`, unless they were counted before a
+    /// restart.
     pub fn membership_applied(&self, index: Option<u64>, roles: Roles<Id>) {
         let (before, counted) = &mut *locked(&self.applied_members);
         if index > *counted {
@@ -192,7 +198,8 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 }
 
-/// The running nodes that probes of one scope follow, each with the last entry that any of them counted as committed.
+/// The running nodes that the probes of one scope follow. Maps each node's identity to the last
+/// entry counted as committed.
 #[derive(Default)]
 struct FollowedNodes(Mutex<HashMap<usize, Weak<AtomicU64>>>);
 
@@ -208,7 +215,7 @@ pub(crate) fn recording<Id: NodeId, K>(
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Leadership {
     term: u64,
-    /// The last entry of its log when it was first seen to lead.
+    /// The last index of the node's log when it was first observed as the leader.
     pub from: u64,
     pub began: Stamp,
 }

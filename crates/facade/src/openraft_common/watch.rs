@@ -1,8 +1,9 @@
 //! Decides on which thread a node's metrics are read.
 //!
-//! Normally the thread that takes a snapshot reads them just before it. In a single-threaded build of openraft, node IDs need
-//! not be `Send` or `Sync`, so only the node's own thread may read them: before each snapshot made on that thread, and from a task
-//! every [`POLL_INTERVAL`] for snapshots made elsewhere.
+//! Normally, the thread that takes a snapshot reads the metrics just before it. In a
+//! single-threaded build of openraft, node IDs need not be `Send` or `Sync`, so only the node's own
+//! thread may read them. It does so before each snapshot that it takes, and in a task that runs
+//! every [`POLL_INTERVAL`] for snapshots taken on other threads.
 //!
 //! A dependency's features are not visible to `cfg`, but they are to the type system. Each adapter passes its updater as a trait object
 //! with openraft's `OptionalSend + OptionalSync`, which is `Send + Sync` exactly when openraft requires that of IDs.
@@ -32,7 +33,7 @@ impl Followed {
         }
     }
 
-    /// Follows a node in place of any earlier one.
+    /// Starts following a node, replacing the previous one.
     pub fn start(&self, update: Update) {
         *locked(&self.0) = Some(update);
     }
@@ -83,7 +84,8 @@ fn find_local(token: &Arc<()>) -> Option<LocalUpdate> {
     LOCAL.try_with(|local| Some(local.borrow().iter().find(is_wanted)?.1.clone())).ok()?
 }
 
-/// Selects `for_any_thread` at compile time: the inherent method if its bounds hold, else that of [`ThreadBound`].
+/// Detects at compile time whether an updater is `Send + Sync`. If it is, `for_any_thread` resolves
+/// to the inherent method, and otherwise to the method of [`ThreadBound`].
 #[allow(dead_code, reason = "unused in a single-threaded build of openraft")]
 pub(crate) struct Candidate<'a, W: ?Sized>(pub &'a Arc<W>);
 

@@ -1,18 +1,21 @@
-//! What rows added to a histogram, as plain bytes: buckets with counts, and the exact sum.
+//! A byte-aligned encoding of a histogram's increase in each row: the populated buckets and the
+//! exact sum.
 //!
-//! Most buckets take one byte: the distance from the bucket before in the upper bits, a small count in the lower ones. A row
-//! begins with its length, so that a reader skips rows before its window.
+//! Most buckets take one byte, with the distance from the previous bucket in the upper bits and a
+//! small count in the lower bits. Each row starts with its length, so that a reader can skip the
+//! rows before its window.
 
 use std::ops::Range;
 use tachometer_engine::columns::Gain;
 
-/// Bits of a small count: of a row, whose buckets have a few values each, and of all that a histogram had.
+/// The number of bits for an inline count. The buckets of a row have few values each, so they get
+/// fewer bits than those of a cumulative histogram.
 const ROW: u32 = 2;
 const WHOLE: u32 = 11;
-/// Bytes that are written together.
+/// The number of bytes that are buffered before they are appended.
 const SOME: usize = 64;
 
-/// Appends a row: how many rows after the last one that has something, and what.
+/// Appends the increase `gain`, which comes `rows` rows after the previous non-empty row.
 pub(crate) fn push(out: &mut Vec<u8>, rows: u32, gain: &Gain) {
     varint(out, rows.into());
     let start = out.len();
@@ -23,7 +26,7 @@ pub(crate) fn push(out: &mut Vec<u8>, rows: u32, gain: &Gain) {
         out[start] = length as u8;
         return;
     }
-    // Room for a longer length, which is then known to take as much.
+    // The length needs more than one byte, so move the row to make space for it.
     let more = (64 - (length as u64).leading_zeros() as usize).div_ceil(7) - 1;
     out.extend_from_slice(&[0; 9][..more]);
     out.copy_within(start + 1..start + 1 + length, start + 1 + more);
@@ -40,7 +43,7 @@ pub(crate) struct Cursor {
     row: u32,
 }
 
-/// Calls `each` with those of these rows in which something was added, and what.
+/// Calls `each` with the number and the increase of every non-empty row in `rows`.
 pub(crate) fn rows(bytes: &[u8], rows: Range<u32>, each: impl FnMut(u32, &Gain)) {
     rows_from(bytes, &mut Cursor::default(), rows, each);
 }
@@ -86,14 +89,14 @@ pub(crate) fn sum(mut bytes: &[u8], rows: Range<u32>) -> u128 {
     sum
 }
 
-/// Reads the next row: how many rows after the last one it is.
+/// Reads the next row into `gain`, and returns its distance from the previous row.
 pub(crate) fn take(bytes: &mut &[u8], gain: &mut Gain) -> u32 {
     let (after, body) = next(bytes);
     take_gain(body, ROW, gain);
     after
 }
 
-/// What a histogram had before its rows.
+/// Encodes a histogram's cumulative value before its first row.
 pub(crate) fn whole(gain: &Gain) -> Vec<u8> {
     let mut out = Vec::with_capacity(16 + 2 * gain.buckets.len());
     put::<WHOLE>(&mut out, gain);
@@ -101,7 +104,7 @@ pub(crate) fn whole(gain: &Gain) -> Vec<u8> {
     out
 }
 
-/// Reads what [`whole`] wrote.
+/// Decodes the output of [`whole`].
 pub(crate) fn take_whole(bytes: &[u8]) -> Gain {
     // A bucket mostly takes two bytes.
     let mut gain = Gain { buckets: Vec::with_capacity(bytes.len() / 2), sum: 0 };
@@ -109,7 +112,7 @@ pub(crate) fn take_whole(bytes: &[u8]) -> Gain {
     gain
 }
 
-/// How many rows after the last one the next one is, and its bytes.
+/// Returns the next row's distance from the previous row, and its bytes.
 fn next<'a>(bytes: &mut &'a [u8]) -> (u32, &'a [u8]) {
     let after = take_short(bytes) as u32;
     let length = take_short(bytes).min(bytes.len() as u64) as usize;
@@ -118,14 +121,16 @@ fn next<'a>(bytes: &mut &'a [u8]) -> (u32, &'a [u8]) {
     (after, body)
 }
 
-/// The sum, and the buckets to the end: in one number how many lie between a bucket and the one before, and its count less
-/// one, if that is less than all ones of `BITS`; else what it is more follows.
+/// Writes the sum, followed by one varint per bucket. Its upper bits hold the gap to the previous
+/// bucket, and its lower `BITS` bits hold the count minus one. If those bits are all ones, a second
+/// varint holds the rest of the count.
 fn put<const BITS: u32>(out: &mut Vec<u8>, gain: &Gain) {
     varint(out, gain.sum);
     let (mut next, most) = (0, (1 << BITS) - 1);
     let mut rest = gain.buckets.as_slice();
     while !rest.is_empty() {
-        // One code for numbers of one byte and of two: a branch would be mispredicted half of the time.
+        // One code path handles varints of one and two bytes, because a branch would be
+        // mispredicted half of the time.
         let (mut some, mut used, mut done) = ([0; SOME + 1], 0, 0);
         for &(ordinal, count) in rest.iter().take(SOME / 2) {
             let (gap, more) = (ordinal - next, count - 1);
@@ -180,7 +185,7 @@ pub(crate) fn varint(out: &mut Vec<u8>, mut value: u128) {
     out.push(value as u8);
 }
 
-/// A varint that mostly has one byte or two; read without a branch between the two.
+/// Reads a varint that usually has one or two bytes, without branching between those cases.
 #[inline]
 fn take_short(bytes: &mut &[u8]) -> u64 {
     match **bytes {

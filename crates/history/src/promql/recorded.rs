@@ -1,8 +1,9 @@
-//! What rules record, kept as the engine's own series are: in each tier, and on disk.
+//! Stores the series that rules record in every tier and on disk, like the engine's own series.
 //!
-//! Rules are evaluated after a generation was appended, so what they record of it is in the next row; who asks what is now has it at
-//! once. A series stays as it was recorded last until it ends, or until nothing was recorded for as long as a query looks back. It is in
-//! no layout: an alert that begins or ends costs the other series nothing.
+//! Rules are evaluated after a snapshot has been appended, so their results are stored in the next
+//! row. Queries for the current value see them immediately. A series keeps its last recorded value
+//! until it ends, or until it has not been recorded for the query lookback period. Recorded series
+//! are not part of any layout, so an alert that starts or ends adds no work for other series.
 
 use crate::column::Origin;
 use crate::store::series::{Key, Series};
@@ -18,23 +19,24 @@ use tachometer_query::{Labels, METRIC_NAME, Sample, is_stale};
 #[derive(Debug, Default)]
 pub(crate) struct Recorded {
     places: HashMap<Labels, Place, foldhash::fast::RandomState>,
-    /// How many of them there is no room for.
+    /// The number of series that were refused for lack of capacity.
     pub(crate) refused: usize,
-    /// The memory that the others take in the store, apart from their rows.
+    /// The memory that the stored series use, excluding their rows.
     bytes: usize,
-    /// Whether refused series ask for room again in the next recording.
+    /// Whether the next recording tries to admit refused series again.
     retry: bool,
-    /// One for each name.
+    /// The definition of each metric name.
     definitions: BTreeMap<String, Arc<Definition>>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Place {
-    /// In the store.
+    /// The ID of the series in the store.
     id: u32,
-    /// What it adds to [`Recorded::bytes`], or `None` if there is no room for it.
+    /// The series' share of [`Recorded::bytes`], or `None` if it was refused for lack of capacity.
     bytes: Option<u32>,
-    /// The generation that it was recorded of last, and its time.
+    /// The generation of the snapshot for which the series was last recorded. `after` is that
+    /// snapshot's time.
     seen: u64,
     after: Option<i64>,
 }
@@ -49,7 +51,7 @@ impl Recorded {
         }
     }
 
-    /// Has refused series ask for room again when they are next recorded.
+    /// Tries to admit refused series again when they are next recorded.
     pub(crate) fn retry_refused(&mut self) {
         self.retry = true;
     }
@@ -59,7 +61,8 @@ impl Recorded {
         (self.places.len() - self.refused) * 2 * size_of::<(Labels, Place)>()
     }
 
-    /// What a series is to the store; `None` if none of the engine's could be called so.
+    /// Returns the store's key for a series, or `None` if the engine would reject its name or
+    /// labels.
     fn key(&mut self, labels: &Labels) -> Option<Key> {
         let name = labels.metric()?;
         check_metric_name(name).ok()?;
@@ -79,7 +82,7 @@ impl Recorded {
     }
 }
 
-/// A series, when it was recorded in milliseconds, and its value.
+/// The labels of a series, the time of the recording in milliseconds, and the value.
 pub type Record = (Labels, i64, Sample);
 
 impl Store {
@@ -114,7 +117,7 @@ impl Store {
             id
         });
         let series = self.series.get_mut(id as usize).and_then(Option::as_mut);
-        // What the program has itself counts.
+        // If the application has a series with the same key, that series takes precedence.
         if let Some(series) = series.filter(|series| !series.in_layout) {
             if !std::mem::replace(&mut series.live, true) {
                 self.restart(id, Origin::New);
@@ -123,8 +126,8 @@ impl Store {
         }
     }
 
-    /// The ID of a series that was not recorded until now: [`REFUSED`] if its labels cannot be stored, and `None` if there is
-    /// no room.
+    /// Returns the ID for a newly recorded series: [`REFUSED`] if its labels cannot be stored, or
+    /// `None` if the store has no capacity for it.
     fn place_recorded(&mut self, labels: &Labels) -> Option<u32> {
         let Some(key) = self.recorded.key(labels) else { return Some(REFUSED) };
         match self.by_key.get(&key) {
@@ -145,13 +148,14 @@ impl Store {
         self.admission.has_ended = true;
         let series = self.series.get_mut(place.id as usize).and_then(Option::as_mut);
         if let Some(series) = series.filter(|series| !series.in_layout) {
-            // Coarser tiers may have yet to show it, however short it was.
+            // Even a short-lived series must still be written to the coarser tiers.
             (series.live, series.seen) = (false, place.seen);
             self.leaving.push(place.id);
         }
     }
 
-    /// Ends what rules no longer record, before a row at `time` that comes after the one at `last`.
+    /// Ends the series that rules no longer record. Called before appending a row at `time`; `last`
+    /// is the time of the previous row.
     pub(crate) fn end_unheard(&mut self, last: Option<i64>, time: i64) {
         let most = HISTORY_GAP.as_millis() as i64;
         let is_over = |place: &Place| {

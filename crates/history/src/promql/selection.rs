@@ -1,4 +1,5 @@
-//! Binds a selector to the IDs of its series, which are looked up again only when the store adds or removes a series.
+//! Binds a selector to the IDs of its series. The IDs are looked up again only when the store adds
+//! or removes a series.
 
 use super::Queried;
 use super::ends::Window;
@@ -50,7 +51,7 @@ struct Entry {
 }
 
 impl Selected {
-    /// Follows the series that the store has added and removed.
+    /// Updates the entries if the store has added or removed series since the last call.
     fn update(&mut self, history: &History, store: &Store) -> Option<()> {
         let mut known = history.shared.held.known();
         let cache = known.windows(store);
@@ -90,7 +91,8 @@ impl Selected {
         self.entries.iter().filter_map(move |entry| Some((store.get(entry.id)?, entry.index)))
     }
 
-    /// Completes a read. Returns `None` if the selector also has the classic series of a histogram.
+    /// Completes a read. Returns `None` if the selector also matches a histogram's classic series,
+    /// such as `_bucket`.
     fn found(&self, history: &History, store: &Store, has_data: bool) -> Option<Found> {
         let parts = history.parts(store, &self.matchers, !has_data).ok()?;
         parts.is_none().then(|| Found { shape: self.shape.clone(), has_data })
@@ -157,7 +159,7 @@ impl Selection for Bound {
                 let queried = Queried::new((series, labels), (reading, None), &selected.cache);
                 each(entry.index, Gained::Series(&queried));
             }
-            // The window has a series under both its old and its new definition.
+            // Fall back if the window contains a series under both its old and its new definition.
             if previous.replace(entry.index) == Some(entry.index) {
                 return None;
             }

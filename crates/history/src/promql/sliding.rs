@@ -17,32 +17,35 @@ use tachometer_query::bound::Counts;
 
 /// The maximum distance from the lowest to the highest populated bucket. It covers a ratio of 2³² at the default precision.
 const MAX_BUCKETS: usize = 4096;
-/// The range of buckets grows and shrinks in multiples of this.
+/// The range of buckets grows and shrinks by multiples of this many buckets.
 const GRANULE: usize = 16;
 
 /// The window of one histogram, in the finest tier.
 #[derive(Debug, Default)]
 pub(super) struct Sliding {
-    /// The numbers of the rows in which the series has samples. Empty if nothing is known.
+    /// The numbers of the window's rows in which the series has samples. Empty before the first
+    /// read.
     rows: Range<u64>,
-    /// The times of the first and the last of them.
+    /// The times of the first and last of `rows`.
     times: (i64, i64),
-    /// The time of the zero from which the series started, if that is in the window.
+    /// The time of the synthetic zero sample at the start of the series, if it is in the window.
     zero: Option<i64>,
-    /// Whether the zero counts as a sample, because the first row already has observations.
+    /// Whether `zero` is the first sample. This is the case if the first row already has
+    /// observations.
     starts_at_zero: bool,
     /// The number of observations in the first sample.
     initial: u64,
     buckets: Buckets,
-    /// The block and the position at which reading continues, for the rows that leave and those that enter.
+    /// The block and position of the next row to leave the window, and of the next row to enter it.
     cursors: [(u32, Cursor); 2],
-    /// Whether the counts have once exceeded what [`Buckets`] can hold.
+    /// Whether the counts have ever exceeded the capacity of [`Buckets`].
     is_too_large: bool,
 }
 
 impl Sliding {
-    /// Moves to `window`, whose last row has the series and for which [`Window::find`] was called. Returns `false` if the
-    /// series must be read in the general way.
+    /// Advances to `window`. Returns `false` if the caller must read the series without a sliding
+    /// window. The caller must have called [`Window::find`], and the series must be present in the
+    /// window's last row.
     pub(super) fn advance(
         &mut self,
         store: &Store,
@@ -73,12 +76,13 @@ impl Sliding {
         rows: &Range<u64>,
         zero: Option<i64>,
     ) -> Option<()> {
-        // Both windows are without a break, so one common row means that there is none between them.
+        // The series is continuous within each window, so it is continuous across both if they
+        // share a row.
         let overlaps = self.rows.contains(&rows.start) && self.rows.end <= rows.end;
         if !overlaps || zero.is_some() && (zero, rows.start) != (self.zero, self.rows.start) {
             return None;
         }
-        // The gain of the first row only counts if the first sample is the zero before it.
+        // The first row's increase is included only if the window starts with the zero sample.
         let old_start = self.rows.start + u64::from(!self.starts_at_zero);
         self.starts_at_zero &= zero.is_some();
         let start = rows.start + u64::from(!self.starts_at_zero);
@@ -127,7 +131,7 @@ impl Sliding {
         }
     }
 
-    /// Forgets the window.
+    /// Discards the counts, so that the next read recomputes them.
     pub(super) fn clear(&mut self) {
         *self = Sliding { is_too_large: self.is_too_large, ..Sliding::default() };
     }
@@ -137,7 +141,8 @@ impl Sliding {
     }
 }
 
-/// Calls `each` with the gains of a histogram in these rows of the finest tier. Returns `None` if a row has been dropped.
+/// Calls `each` with the histogram's increase in each of `rows` in the finest tier. Returns `None`
+/// if a row has been dropped.
 fn each_gain(
     store: &Store,
     series: &Series,
@@ -178,7 +183,7 @@ struct Buckets {
 }
 
 impl Buckets {
-    /// Returns `None` if the range or the total would be too large.
+    /// Adds `gain`. Returns `None` if the range of buckets or the total would become too large.
     fn add(&mut self, gain: &Gain) -> Option<()> {
         let (Some(first), Some(last)) = (gain.buckets.first(), gain.buckets.last()) else {
             return Some(());
@@ -192,7 +197,7 @@ impl Buckets {
         Some(())
     }
 
-    /// Returns `None` if the gain was not added before.
+    /// Subtracts `gain`. Returns `None` if a count would become negative.
     fn subtract(&mut self, gain: &Gain) -> Option<()> {
         for &(ordinal, count) in &gain.buckets {
             let count = u32::try_from(count).ok()?;

@@ -53,7 +53,8 @@ impl Ids {
     }
 }
 
-/// How a new layout differs from the store's. If the engine does not say, all series count as removed and added.
+/// The difference between a new layout and the store's. If the engine provides no list of changes,
+/// all series count as removed and added.
 #[derive(Debug)]
 pub(super) struct Relayout<'a> {
     /// The IDs of the series that the store already has.
@@ -73,7 +74,8 @@ impl Relayout<'_> {
 }
 
 impl Store {
-    /// Finds the series of a layout. If it `readmits`, refused series are tried again.
+    /// Looks up the series of `layout` in the store. If `readmits` is set, refused series are tried
+    /// again.
     pub(super) fn find<'a>(&self, layout: &'a Layout, readmits: bool) -> Relayout<'a> {
         // The series that were removed may make room for refused ones.
         let is_complete = !readmits && self.admission.refused == 0;
@@ -136,7 +138,8 @@ impl Store {
         }
     }
 
-    /// Whether a series of a new layout begins anew although a coarser tier has not shown it to the end.
+    /// Returns `true` if the new layout restarts a series whose last value has not yet been written
+    /// to every coarser tier.
     pub(super) fn begins_anew(&self, relayout: &Relayout<'_>) -> bool {
         let coarser = self.tiers.get(1..).unwrap_or_default();
         let shown = coarser.iter().map(|tier| tier.shown).min().unwrap_or(u64::MAX);
@@ -148,7 +151,8 @@ impl Store {
         })
     }
 
-    /// Takes over a new layout. The one before is still here, and keeps its identities apart from the new ones.
+    /// Switches to a new layout. The previous layout is still alive at this point, so its
+    /// identities cannot collide with new ones.
     pub(super) fn adopt(&mut self, layout: &Arc<Layout>, relayout: Relayout<'_>, origin: Origin) {
         let Relayout { ids, added, mut removed } = relayout;
         for &id in &removed {
@@ -166,14 +170,16 @@ impl Store {
                 None => {}
             }
         }
-        // A series can move to another key: a histogram's first duration changes its unit, and it
-        // loses the engine's labels while another series has them. What it had before is under the old key.
+        // A series can move to another key: a histogram's first duration changes its unit, and a
+        // series loses the engine's labels while another series has them. Its earlier values stay
+        // under the old key.
         removed.retain(|&id| self.get(id).is_some_and(|series| !series.live));
         let had_values = self.had_values(&removed);
         for (id, entry) in restarted {
             self.resume(id, entry, had_values.get(&entry.1.identity()) == Some(&true));
         }
-        // What has come back no longer leaves: before this, all tiers have shown what it was.
+        // A series that has returned is no longer leaving. All tiers already have its earlier
+        // values.
         let has_ended = |series: &[Option<Series>], id: u32| {
             series[id as usize].as_ref().is_some_and(|series| !series.live)
         };
@@ -207,19 +213,21 @@ impl Store {
         }
     }
 
-    /// Whether `id` was this very series in the last snapshot.
+    /// Returns `true` if `id` referred to this same series in the last snapshot.
     fn continues(&self, id: u32, one: &SeriesLayout) -> bool {
         self.get(id).is_some_and(|series| {
             series.identity == one.identity() && series.seen + 1 == self.counts.generations
         })
     }
 
-    /// Makes a known series that of the layout again. If it `has_moved`, its values so far were counted under another key.
+    /// Links a stored series to its entry in the new layout. If `has_moved` is set, its values so
+    /// far were counted under another key.
     fn resume(&mut self, id: u32, (definition, one): Entry<'_>, has_moved: bool) {
         let continues = self.continues(id, one);
         let Some(series) = &mut self.series[id as usize] else { return };
         let restart = if series.identity == Identity::NOBODY {
-            // A log knows it, and the program may say more of it by now.
+            // The series did not come from this engine (it was loaded from disk, for example), so
+            // the application's definition may be more recent.
             series.key.definition = definition.clone();
             Some(self.anew)
         } else {
@@ -249,7 +257,7 @@ impl Store {
         self.enter(id, one);
     }
 
-    /// Marks a series as one of the layout.
+    /// Marks a series as part of the current layout.
     fn enter(&mut self, id: u32, one: &SeriesLayout) {
         if let Some(series) = &mut self.series[id as usize] {
             (series.live, series.in_layout) = (true, true);

@@ -1,4 +1,4 @@
-//! One series: its name and labels, what it shows now, and its columns in each tier.
+//! One series: its name and labels, its current value, and its columns in each tier.
 
 use crate::column::chunk::Chunk;
 use crate::column::head::Head;
@@ -12,12 +12,12 @@ use tachometer_engine::columns::{Gain, Identity, is_histogram};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Definition, HistogramSnapshot, Kind};
 
-/// What tells series apart, over time: one that expired and came back is the same.
+/// Identifies a series over time. A series that expires and returns has the same key.
 #[derive(Clone, Debug)]
 pub(crate) struct Key {
     pub(crate) definition: Arc<Definition>,
     pub(crate) labels: Labels,
-    /// Whether it is the gauge that holds the sum of a summary. This does not tell series apart.
+    /// Whether this is the gauge that holds the sum of a summary. Ignored when keys are compared.
     pub(crate) is_summary_sum: bool,
 }
 
@@ -47,7 +47,7 @@ impl Key {
         is_histogram(self.definition.kind)
     }
 
-    /// What the bits of a number say, in the recorded unit.
+    /// Decodes the bits of a stored value, in the recorded unit.
     pub(crate) fn number(&self, bits: u64) -> f64 {
         match self.definition.kind {
             Kind::Counter => bits as f64,
@@ -81,7 +81,7 @@ impl Key {
 #[derive(Debug)]
 pub(crate) struct Series {
     pub(crate) key: Key,
-    /// Its number in the store.
+    /// The ID of the series in the store.
     pub(crate) place: u32,
     /// The number of series that were inserted up to this one. Unlike `place`, it is never reused.
     pub(crate) serial: u64,
@@ -92,7 +92,8 @@ pub(crate) struct Series {
     /// Whether it is known to be zero when it starts, unlike a scraped series.
     #[cfg_attr(not(feature = "promql"), allow(dead_code, reason = "only queries need it"))]
     pub(crate) starts_at_zero: bool,
-    /// Whether it has returned with its total after an interruption, so that what it counted meanwhile is known.
+    /// Whether the series has resumed with its cumulative total after an interruption, so that the
+    /// increase during the gap is known.
     pub(crate) has_resumed: bool,
     #[cfg(feature = "promql")]
     pub(crate) clock: crate::promql::scrapes::Clock,
@@ -100,9 +101,10 @@ pub(crate) struct Series {
     pub(crate) in_layout: bool,
     pub(crate) class: Class,
     pub(crate) identity: Identity,
-    /// Whether the last generation has it.
+    /// Whether the series is in the latest snapshot.
     pub(crate) live: bool,
-    /// The last generation that had it, once it is no longer live.
+    /// The generation of the last snapshot that contained the series. Valid once it is no longer
+    /// live.
     pub(crate) seen: u64,
     /// The current value of a histogram, and its index in the snapshot in which it last changed.
     pub(crate) histogram: Option<Arc<HistogramSnapshot>>,
@@ -159,7 +161,7 @@ impl Series {
         self.tracks.iter_mut().map(|track| track.set_mark(None)).sum()
     }
 
-    /// Whether history has nothing of it any more.
+    /// Returns `true` if the history no longer has any data for the series.
     pub(crate) fn is_spent(&self) -> bool {
         !self.live
             && self.tracks.iter().all(|track| track.chunks.is_empty() && track.head.is_empty())

@@ -16,40 +16,42 @@ const _: () = assert!(SHORTEST_BLOCK.0 > crate::limits::HISTORY_STAGED_ROWS);
 /// A tier: rows of one resolution.
 #[derive(Debug, Default)]
 pub(crate) struct Tier {
-    /// Rows stand at least so far apart, in milliseconds; in the finest tier each generation is a row.
+    /// The minimum time between rows, in milliseconds. The finest tier has a row for every
+    /// snapshot.
     pub(crate) step: i64,
-    /// How far back it reaches, in milliseconds.
+    /// The retention, in milliseconds.
     pub(crate) span: i64,
-    /// Whether columns of closed blocks are packed to the fewest bytes. Those of the finest tier leave soon and are read most:
-    /// they stay nearly as they grew, unless there is no other.
+    /// Whether the columns of closed blocks are fully compressed. Those of the finest tier expire
+    /// soon and are read most often, so they are barely compressed, unless it is the only tier.
     pub(crate) dense: bool,
     /// Closed blocks.
     blocks: VecDeque<Closed>,
-    /// Bytes of them.
+    /// The size of the closed blocks, in bytes.
     packed: usize,
-    /// The number of the first of them.
+    /// The number of the oldest closed block.
     pub(crate) first_block: u32,
     /// Times of the open block's rows.
     open: Vec<i64>,
     /// About how many bytes the columns of the open block take.
     pub(crate) open_bytes: isize,
-    /// Rows there ever were.
+    /// The total number of rows ever appended.
     pub(crate) rows: u64,
-    /// The generation that the last row shows.
+    /// The generation of the snapshot in the last row.
     pub(crate) shown: u64,
     /// The generation in which the last block closed.
     pub(crate) closed_at: u64,
-    /// How many generations the last row came after the one before.
+    /// The number of snapshots between the last two rows.
     pub(crate) pace: u64,
-    /// Rows that their series' columns do not have yet.
+    /// Rows that have not yet been written to the columns of their series.
     pub(crate) staged: Staged,
     /// The series that changed or started since the last row.
     pub(crate) changed: IdSet,
-    /// Which series is the next to let go what has aged, and how many are still to do so.
+    /// The progress of the sweep that drops expired blocks: the next series to visit, and the
+    /// number of series remaining.
     pub(crate) aging: (usize, usize),
 }
 
-/// The times of a closed block, packed: evenly spaced ones take next to nothing.
+/// The compressed times of a closed block. Evenly spaced times need almost no space.
 #[derive(Debug)]
 struct Closed {
     first: i64,
@@ -105,13 +107,13 @@ pub(crate) struct Part {
     pub(crate) block: u32,
     /// Times of all rows of the block.
     pub(crate) times: Arc<[i64]>,
-    /// The rows that are meant: `lo..hi`.
+    /// The selected rows are `lo..hi`.
     pub(crate) lo: usize,
     pub(crate) hi: usize,
 }
 
 impl Part {
-    /// Those of the rows that are meant which lie after `after` and up to `to`.
+    /// Returns the selected rows that are later than `after`, up to and including `to`.
     pub(crate) fn within(&self, after: i64, to: i64) -> Range<usize> {
         let lo = self.times.partition_point(|&time| time <= after);
         lo..self.hi.min(self.times.partition_point(|&time| time <= to))
@@ -127,7 +129,7 @@ impl Tier {
         self.first_block + self.blocks.len() as u32
     }
 
-    /// Adds a row to the open block; where it stands.
+    /// Adds a row to the open block, and returns its position.
     pub(crate) fn push(&mut self, time: i64) -> RowPlace {
         self.open.push(time);
         self.rows += 1;
@@ -168,7 +170,7 @@ impl Tier {
         self.span_in(self.first_block + at as u32, rows)
     }
 
-    /// Whether the open block is to be closed, in a store with this memory limit.
+    /// Returns `true` if the open block should be closed, given the store's memory limit.
     pub(crate) fn is_full(&self, max_bytes: usize) -> bool {
         let is_large = self.open_bytes >= SHORTEST_BLOCK.1.max((max_bytes / 8) as isize);
         self.open.len() >= if is_large { SHORTEST_BLOCK.0 } else { HISTORY_BLOCK_ROWS }
@@ -188,7 +190,7 @@ impl Tier {
         (self.first_block + at as u32, first)
     }
 
-    /// Closes the open block; the number of it.
+    /// Closes the open block, and returns its number.
     pub(crate) fn close(&mut self) -> u32 {
         let number = self.open_block();
         let start = self.rows - self.open.len() as u64;
@@ -220,7 +222,7 @@ impl Tier {
         self.aging = (0, 0);
     }
 
-    /// Bytes of the times, and of rows that wait.
+    /// Returns the size in bytes of the times and the staged rows.
     pub(crate) fn heap(&self) -> usize {
         let places = (self.blocks.capacity() - self.blocks.len()) * size_of::<Closed>();
         self.packed + 8 * self.open.capacity() + places + self.staged.heap()
@@ -257,7 +259,8 @@ impl Tier {
         }
     }
 
-    /// Adds the rows behind `after` up to `to` to `parts`, newest first, and if `before` is asked for the one before them.
+    /// Appends the rows later than `after`, up to and including `to`, to `parts`, newest first. If
+    /// `before` is set, also includes the preceding row.
     pub(crate) fn parts(
         &self,
         tier: usize,

@@ -1,4 +1,4 @@
-//! [`Mapping`]: which series agree in a subset of their labels.
+//! [`Mapping`] groups series by a subset of their labels.
 
 use super::{Shape, Vector};
 use crate::error::Result;
@@ -7,8 +7,8 @@ use crate::request::Request;
 use crate::value::LabelSetIds;
 use std::sync::Arc;
 
-/// Assigns an ID to each series of one or two shapes. Series have the same ID if they agree in the
-/// labels that are kept.
+/// Assigns an ID to each series of one or two shapes. Two series get the same ID if their retained
+/// labels are equal.
 #[derive(Default)]
 pub(super) struct Mapping {
     inputs: Vec<Shape>,
@@ -16,7 +16,7 @@ pub(super) struct Mapping {
     pub(super) ids: Vec<Vec<u32>>,
     /// The number of distinct IDs.
     pub(super) count: usize,
-    /// The kept labels of each ID, if [`Mapping::update_with_shape`] made the mapping.
+    /// The retained labels of each ID. Only [`Mapping::update_with_shape`] sets this.
     pub(super) shape: Shape,
     shape_bytes: usize,
 }
@@ -71,8 +71,8 @@ impl Mapping {
         Ok(())
     }
 
-    /// Moves samples from the first input to the mapping's shape. Returns `None` if two of them
-    /// would have the same labels.
+    /// Converts the indices of `samples` from the first input's shape to the mapping's shape.
+    /// Returns `None` if two samples would have the same labels.
     pub(super) fn apply(&self, mut samples: Vec<(u32, f64)>) -> Option<Vector> {
         let ids = &self.ids[0];
         // If all IDs are distinct, they equal the indices.

@@ -1,4 +1,4 @@
-//! Evaluates an instant query repeatedly, and does the work on labels only when series change.
+//! Evaluates an instant query repeatedly, processing labels only when the set of series changes.
 //!
 //! A rule reads the same series every second. [`Bindings`] remembers, for each node of its
 //! expression, which series it selects and how they are grouped and matched. An intermediate result
@@ -27,16 +27,16 @@ use crate::value::{Sample, Steps};
 use mapping::Mapping;
 use std::fmt;
 
-/// The maximum number of evaluations for which a node stays with the general evaluator before it is
-/// tried again.
+/// The maximum number of evaluations for which a node falls back to the general evaluator before
+/// bound evaluation is retried.
 const MAX_PAUSE: u32 = 63;
 
 /// The series that a bound query reads.
 #[derive(Clone, Copy)]
 pub struct Inputs<'a> {
-    /// The source of the general evaluator.
+    /// The source that the general evaluator reads.
     pub source: &'a dyn Source,
-    /// Binds selectors to the same series.
+    /// Binds selectors to the series of `source`.
     pub bind: &'a dyn Bind,
     /// Called with [`Found::has_data`] for each selector that is read through `bind`.
     pub on_read: &'a dyn Fn(bool),
@@ -61,7 +61,7 @@ impl fmt::Debug for Bindings {
 }
 
 impl Bindings {
-    /// Returns the same as [`Query::instant`].
+    /// Evaluates `query` at `time_ms`, with the same result as [`Query::instant`].
     pub fn instant(
         &mut self,
         query: &Query,
@@ -95,7 +95,7 @@ impl Bindings {
         self.0.bytes()
     }
 
-    /// Frees the memory, and leaves the next evaluations to the general evaluator.
+    /// Frees the bindings. The next several evaluations use the general evaluator.
     pub fn release(&mut self) {
         self.0 = State { pause: MAX_PAUSE, ..State::default() };
     }
@@ -109,18 +109,19 @@ struct Vector {
     samples: Vec<(u32, f64)>,
 }
 
-/// What one node of the expression keeps between evaluations.
+/// The state that one node of the expression keeps between evaluations.
 #[derive(Default)]
 struct State {
     operands: Option<Box<[State; 2]>>,
     selection: Option<Box<dyn Selection>>,
-    /// From the series of both operands to the labels by which they are matched.
+    /// Maps the series of both operands to the labels by which they are matched.
     signatures: Mapping,
-    /// From the series of the operands to those of the result.
+    /// Maps the series of the operands to the series of the result.
     results: Mapping,
     /// The series of the last result from the general evaluator.
     general: Shape,
-    /// The number of evaluations until the node is tried again, and the length of its last pause.
+    /// The number of evaluations left until bound evaluation is retried. `last_pause` is the
+    /// backoff that the next failure will use.
     pause: u32,
     last_pause: u32,
 }
@@ -150,7 +151,8 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    /// Evaluates an operand in either way. Returns `None` if the result has histograms.
+    /// Evaluates an operand from its bindings, or falls back to the general evaluator. Returns
+    /// `None` if the result contains histograms.
     fn operand(&mut self, state: &mut State, node: &Node, needs: Needs) -> Outcome {
         if let Some(vector) = self.try_bound(state, node)? {
             return Ok(Some(vector));
@@ -177,7 +179,7 @@ impl Run<'_> {
         let (bytes, samples) = (request.bytes(), request.samples());
         let Some(vector) = self.dispatch(state, node.bare())? else {
             request.rewind(bytes, samples);
-            // An attempt wastes work, so attempts become rarer while they keep failing.
+            // A failed attempt wastes work, so back off exponentially.
             state.pause = state.last_pause;
             state.last_pause = (2 * state.last_pause + 1).min(MAX_PAUSE);
             return Ok(None);

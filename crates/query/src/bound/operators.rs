@@ -1,4 +1,5 @@
-//! The nodes of a bound query that compute on vectors. The arithmetic is the general evaluator's.
+//! Bound evaluation of functions, aggregations and binary operators. The arithmetic is shared with
+//! the general evaluator.
 
 use super::{Outcome, Run, State, Vector};
 use crate::aggregate::Accumulator;
@@ -10,7 +11,7 @@ use crate::plan::{Aggregate, AggregateOp, Binary, ManySide, Needs, Node, Op, Typ
 use crate::value::Sample;
 
 impl Run<'_> {
-    /// Evaluates a function of each float, such as `abs`.
+    /// Applies a function, such as `abs`, to each sample.
     pub(super) fn map(
         &mut self,
         state: &mut State,
@@ -110,7 +111,8 @@ impl Run<'_> {
         }
     }
 
-    /// `operands` returns the left and the right operand for a value of the vector.
+    /// Applies a binary operator to a vector and a scalar. `operands` maps a value of the vector to
+    /// the left and right operands.
     fn with_scalar(
         &self,
         state: &mut State,

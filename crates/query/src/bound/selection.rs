@@ -6,7 +6,8 @@ use crate::source::{Ends, Series};
 use std::fmt;
 use std::sync::Arc;
 
-/// Distinct label sets. Work that depends only on labels is repeated when the allocation changes.
+/// A list of distinct label sets. Shapes are compared by pointer, so a new allocation invalidates
+/// everything that was computed from the labels.
 pub type Shape = Arc<[Labels]>;
 
 /// A source to which selectors can be bound.
@@ -17,11 +18,11 @@ pub trait Bind {
 
 /// The series of one selector.
 ///
-/// Each method reads the window `from_ms..=to_ms`, and calls `each` at most once per series, in
-/// ascending order of their indices in [`Found::shape`]. If it returns `None`, the calls are void
-/// and the evaluator reads the [`Source`](crate::Source) instead.
+/// Each method reads the window `from_ms..=to_ms` and calls `each` at most once per series, in
+/// ascending order of the index in [`Found::shape`]. If a method returns `None`, the evaluator
+/// discards the values passed to `each` and reads the [`Source`](crate::Source) instead.
 pub trait Selection: Send {
-    /// Reads what [`Source::latest`](crate::Source::latest) returns, if those are all floats.
+    /// Reads the same samples as [`Source::latest`](crate::Source::latest). Supports only floats.
     fn latest(
         &mut self,
         from_ms: i64,
@@ -29,11 +30,11 @@ pub trait Selection: Send {
         each: &mut dyn FnMut(u32, i64, f64),
     ) -> Option<Found>;
 
-    /// Reads what [`Source::ends`](crate::Source::ends) returns.
+    /// Reads the same values as [`Source::ends`](crate::Source::ends).
     fn ends(&mut self, from_ms: i64, to_ms: i64, each: &mut dyn FnMut(u32, &Ends))
     -> Option<Found>;
 
-    /// Reads the increase of each series, if they are all histograms.
+    /// Reads the increase of each series. Supports only histograms.
     fn increases(
         &mut self,
         from_ms: i64,
@@ -56,7 +57,7 @@ pub struct Found {
 
 /// The increase of one histogram in a window.
 pub enum Gained<'a> {
-    /// The source has the counts at hand.
+    /// The source has already computed the bucket counts.
     Counts(Counts<'a>),
     /// The evaluator must call [`Series::increase`].
     Series(&'a dyn Series),

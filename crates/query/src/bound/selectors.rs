@@ -1,4 +1,4 @@
-//! The nodes of a bound query that read a selection.
+//! Bound evaluation of selectors, and of the functions that read a selector directly.
 
 use super::{Found, Gained, Outcome, Run, Selection, State, Vector};
 use crate::current::Scope;
@@ -10,7 +10,8 @@ use crate::plan::{Ends, Node, Selector};
 use crate::source::is_stale;
 
 impl Run<'_> {
-    /// Returns the selection of a selector and the end of its window, unless it is unsupported.
+    /// Returns a selector's selection and the end of its window, or `None` if the selector cannot
+    /// be bound.
     fn selection<'s>(
         &self,
         state: &'s mut State,
@@ -39,7 +40,7 @@ impl Run<'_> {
         Some((selection, span, settings.oldest(to_ms, *range_ms)))
     }
 
-    /// Counts the samples that were `read`, and builds the result.
+    /// Counts `read` samples against the query's limit, and builds the result.
     fn finish(
         &mut self,
         state: &mut State,
@@ -57,7 +58,8 @@ impl Run<'_> {
         state.results.drop_name(&self.general.request, vector)
     }
 
-    /// Evaluates an instant selector, or the times of its samples.
+    /// Evaluates an instant selector. If `timestamps` is set, returns the times of the samples
+    /// instead of their values.
     pub(super) fn latest(
         &mut self,
         state: &mut State,
@@ -76,7 +78,7 @@ impl Run<'_> {
         self.finish(state, found, (samples, read), !timestamps)
     }
 
-    /// Evaluates a range function that only needs the ends of each window.
+    /// Evaluates a range function that needs only the first and last samples of each window.
     pub(super) fn ends(
         &mut self,
         state: &mut State,

@@ -1,4 +1,5 @@
-//! [`Evaluator`]: shared by a manager's thread, its handle and its readers; and the course of one evaluation.
+//! [`Evaluator`], which runs each evaluation and is shared by a manager's thread, handle and
+//! readers.
 
 use super::conditions::Conditions;
 use super::mailbox::{Mailbox, Word};
@@ -31,7 +32,7 @@ pub struct Round<'a> {
     pub generation: Option<u64>,
     /// The time of the evaluation, in milliseconds since the Unix epoch.
     pub now_ms: i64,
-    /// What the evaluation changed.
+    /// The result of the evaluation.
     pub evaluation: &'a Evaluation,
 }
 
@@ -43,9 +44,9 @@ pub trait Follower: Send + Sync {
 
 /// Evaluates a manager's rules. It is shared by the manager's thread, its handle and its readers.
 pub struct Evaluator {
-    /// What rules read.
+    /// The source that rules query.
     pub(super) source: Arc<dyn Source>,
-    /// The same, if it keeps the engine's generations: it says when each was.
+    /// The same source, if it is the engine's history. It provides the time of each snapshot.
     pub(super) history: Option<History>,
     pub(super) engine: EngineHandle,
     /// Locked for as long as an evaluation takes.
@@ -56,7 +57,7 @@ pub struct Evaluator {
     pub(super) observers: Vec<Arc<dyn RuleObserver>>,
     pub(super) followers: Mutex<Vec<Weak<dyn Follower>>>,
     pub(super) mailbox: Mailbox,
-    /// The last generation's time, and when it came on the monotonic clock.
+    /// The time of the last snapshot, and the monotonic time at which it arrived.
     pub(super) last: Mutex<Option<(i64, Duration)>>,
     /// None if the engine does not record its own metrics.
     pub(super) own: Option<Manager>,
@@ -73,7 +74,7 @@ impl fmt::Debug for Evaluator {
 
 impl Subscriber for Evaluator {
     fn published(&self, snapshot: &Snapshot) {
-        // The history has it already: see `Subscribers`.
+        // The history has already stored this snapshot; see `Subscribers`.
         let now_ms = match &self.history {
             Some(history) => now_ms(history),
             None => Some(millis(snapshot.unix_time())),
@@ -139,7 +140,8 @@ impl Evaluator {
         }
     }
 
-    /// Tells the history and the recorded series what `rules` read, and reports what the history cannot provide.
+    /// Configures the history and the recorded series for the data that `rules` read, and reports
+    /// any that the history cannot provide.
     pub(super) fn adopt(&self, rules: &mut Rules) {
         let Some(history) = &self.history else { return };
         let retention = Duration::from_millis(retention_ms(history).unsigned_abs());
@@ -157,7 +159,7 @@ impl Evaluator {
         (recorded.reach, recorded.is_in_history) = (Reach::of(&rules.groups), true);
     }
 
-    /// The thread.
+    /// The main loop of the manager's thread.
     fn run(&self) {
         let mut times = Times::default();
         loop {
@@ -174,7 +176,8 @@ impl Evaluator {
         }
     }
 
-    /// The engine's time, but never before the last generation's plus the time since.
+    /// Returns the engine's time, but at least the time of the last snapshot plus the time elapsed
+    /// since.
     pub(super) fn clock_ms(&self) -> i64 {
         let now = self.engine.now();
         let last = *self.last.lock().unwrap_or_else(PoisonError::into_inner);
@@ -260,13 +263,14 @@ impl Evaluator {
         }
     }
 
-    /// The state has changed, and must be written.
+    /// Marks the state as changed, so that it will be written.
     pub(super) fn changed(&self) {
         self.state.iter().for_each(StateFile::changed);
     }
 
     fn write(&self, file: &StateFile, mut rules: MutexGuard<'_, Rules>, now_ms: i64) {
-        // Of one that this process gets hold of only now: what another one left there.
+        // If this process has only now acquired the file, restore the state that the previous owner
+        // left in it.
         if let Ok((Some(state), _)) = file.take() {
             rules.restore(state, now_ms);
         }
@@ -280,7 +284,8 @@ impl Evaluator {
         }
     }
 
-    /// Writes the state; not while rules are evaluated by hand, which then writes it at its end.
+    /// Writes the state. With a manual clock, does nothing during an evaluation, which writes the
+    /// state when it ends.
     pub(super) fn save(&self) {
         let Some(file) = &self.state else { return };
         let rules = match self.rules.try_lock() {

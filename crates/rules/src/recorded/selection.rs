@@ -1,4 +1,4 @@
-//! Binds selectors to the recorded series and to the source below them.
+//! Binds selectors to both the recorded series and the underlying source.
 
 use super::{Layers, Map, Recorded, RecordedSeries};
 use std::sync::Arc;
@@ -83,7 +83,7 @@ impl Selection for Layered {
         let (mut below, mut has_data) = (below.into_iter().peekable(), false);
         for (&[in_base, in_recorded], index) in union.indices.iter().zip(0..) {
             let stored = below.next_if(|(index, _)| Some(*index) == in_base);
-            // Recorded samples continue those of the source.
+            // A recorded sample takes precedence over the source's, which is older.
             let recorded = in_recorded.and_then(|at| self.selected[at as usize].last_until(to_ms));
             let (time_ms, value) = match (recorded, stored) {
                 (Some((time_ms, sample)), _) if time_ms >= from_ms => (time_ms, sample.as_float()?),

@@ -1,4 +1,5 @@
-//! Bound queries and rules have the results of the general evaluator, while series start, end and reset.
+//! Checks that bound queries and rules match the general evaluator while series start, end and
+//! reset.
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
@@ -38,7 +39,8 @@ impl Host {
         self.engine.refresh();
     }
 
-    /// Updates, ends and restarts some series. Those of `a="0"` change all the time, and the others ever more rarely.
+    /// Updates, ends and restarts random series. Series with `a="0"` are updated in every call, and
+    /// the others less often.
     fn work(&mut self) {
         let Host { registry, random, .. } = self;
         let metric = |name: &str| registry.metric(name, "Test.");
@@ -134,7 +136,7 @@ fn expression(random: &mut Random, depth: u32) -> String {
     }
 }
 
-/// A history without its shortcuts, which counts how often it is read.
+/// Wraps a history to disable its fast paths and count its reads.
 struct Plain<'a>(&'a History, AtomicUsize);
 
 impl Source for Plain<'_> {
@@ -149,8 +151,9 @@ impl Source for Plain<'_> {
     }
 }
 
-/// Evaluates both ways, and compares the order and the exact values. Returns the number of samples, or `None` if the
-/// general evaluator read any series for the bound query.
+/// Asserts that the bound and general evaluators return the same values in the same order. Returns
+/// the number of samples, or `None` if the bound query fell back to the general evaluator to read a
+/// series.
 fn compare(
     host: &Host,
     (query, bindings): &mut (Query, Bindings),
@@ -171,7 +174,7 @@ fn unbound(text: &str) -> (Query, Bindings) {
 }
 
 #[test]
-fn random_expressions_have_the_general_results() {
+fn random_expressions_match_the_general_evaluator() {
     let (mut evaluations, mut bound) = (0, 0);
     for seed in 0..3 {
         let mut host = Host::new(seed);
@@ -248,7 +251,7 @@ impl RuleObserver for Last {
 }
 
 #[test]
-fn the_shipped_rules_have_the_general_results() {
+fn the_shipped_rules_match_the_general_evaluator() {
     let mut host = Host::new(3);
     let file = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
     let [general, bound] = [(); 2].map(|()| Arc::new(Last::default()));

@@ -1,4 +1,5 @@
-//! Rule files: what is taken and refused, what templates say and what alerts do, each held against a real `promtool`.
+//! Tests of rule file validation, template expansion and alert behaviour, checked against a real
+//! `promtool`.
 
 mod alert_config;
 mod binding;

@@ -130,7 +130,8 @@ pub struct Counts {
     pub hook_samples: u64,
     /// All samples, including those in hooks.
     pub samples: u64,
-    /// The calls of [`Stamp::now`](crate::clock::Stamp::now), as of each thread's last sample.
+    /// The number of calls to [`Stamp::now`](crate::clock::Stamp::now), as of each thread's last
+    /// sample.
     pub clock_reads: u64,
 }
 
@@ -228,13 +229,13 @@ pub(crate) mod tests {
             let profiler = Profiler::start().unwrap();
             let (start, mut hook_time, mut reads) = (thread_time(), Duration::ZERO, 0_u64);
             while profiler.counts().samples < SAMPLES {
-                // The period varies, so that it cannot lock to the scheduler's tick.
+                // Vary the period, so that it cannot synchronize with the scheduler's tick.
                 let span = Duration::from_micros(20 + reads * 37 % 101);
                 let entered = thread_time();
                 in_hook(|| spin(span));
                 hook_time += thread_time() - entered;
                 spin(3 * span);
-                // Sleeping inside a hook takes no CPU time, and so must not attract samples.
+                // Sleeping inside a hook takes no CPU time, so it must not be sampled.
                 if reads.is_multiple_of(100) {
                     in_hook(|| std::thread::sleep(Duration::from_millis(20)));
                 }
