@@ -1,4 +1,4 @@
-//! The builder of a history: its settings, their limits, and the start.
+//! [`HistoryBuilder`], which validates the settings of a history and starts it.
 
 use crate::conditions::Conditions;
 use crate::held::{Held, StartState, Waiting};

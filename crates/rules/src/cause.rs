@@ -180,9 +180,9 @@ fn tally<T: Ord>(items: impl Iterator<Item = T>) -> BTreeMap<T, usize> {
 
 /// The nodes that are cut off from their peers.
 ///
-/// Such a node has lost its quorum somewhere, and in most groups in which it accuses any peer, it
-/// accuses several that no other node accuses. A node that merely shares a few groups with two dead
-/// peers does not qualify.
+/// A node is cut off if two conditions hold. It has lost its quorum in some group. And in most of
+/// the groups in which it accuses a peer, it accuses several peers that no other node accuses. The
+/// second condition excludes a node that merely shares a few groups with two dead peers.
 fn cut_off<'a>(reports: &[Report<'a>], is_down: impl Fn(Node<'a>) -> bool) -> BTreeSet<Host<'a>> {
     let pairs = accusations(reports, |one| Some(one.origin));
     let accusers = tally(pairs.iter().map(|(_, accused)| *accused));
@@ -378,7 +378,7 @@ enum Key<'a> {
     Process(&'a str),
     /// A node, with its process if several processes use its name.
     Node(Host<'a>, Option<&'a str>),
-    /// The name of a complaint for which no node is to blame.
+    /// An alert name, for complaints that are not attributed to any node.
     Complaint(Cluster<'a>, Option<&'a str>),
     /// All labels other than [`GROUPS`].
     Other(Vec<(&'a str, &'a str)>),

@@ -1,4 +1,5 @@
-//! Notes whether a rule's selectors found any data. A rule without data has no alerts, which does not mean that all is well.
+//! Tracks whether a rule's selectors found any data. A rule without data has no alerts, but that
+//! does not mean that the system is healthy.
 
 use super::seen::is_there;
 use std::sync::Arc;
@@ -8,7 +9,7 @@ use tachometer_query::{
     Times,
 };
 
-/// A source that notes what one rule reads from another.
+/// Wraps a source to track whether one rule's reads find data.
 pub(crate) struct Inputs<'a> {
     source: &'a dyn Source,
     has_read: AtomicBool,

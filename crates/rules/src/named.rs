@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn two_results_that_would_be_one_series_are_refused_each_time() {
+    fn results_with_duplicate_labels_are_rejected_in_every_evaluation() {
         let (rule, mut named) = (rule("labels: {node: ''}"), Named::default());
         assert_eq!(named.series(&rule, &results(&["1"])).unwrap().len(), 1);
         for _ in 0..2 {

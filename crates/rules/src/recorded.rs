@@ -1,4 +1,5 @@
-//! The series that rules record, in memory for later rules and for queries: [`Overlay`] lays them over another source.
+//! Keeps the series that rules record in memory, for later rules and for queries. [`Overlay`]
+//! combines them with another source.
 
 pub(crate) mod retention;
 mod selection;
@@ -62,13 +63,15 @@ impl Series for RecordedSeries {
     }
 }
 
-/// Recorded series by labels. Clones share them: queries read while rules are evaluated.
+/// The recorded series, by labels. Clones share the data, so that queries can read it while rules
+/// are evaluated.
 #[derive(Clone, Debug, Default)]
 pub struct Recorded(Arc<RwLock<Kept>>);
 
 #[derive(Debug, Default)]
 pub(crate) struct Kept {
-    /// By the metric's name: nearly all queries ask for one, and mostly for one that no rule records.
+    /// Indexed by metric name, because nearly all queries select one name, and usually one that no
+    /// rule records.
     series: Map<Box<str>, Map<Labels, Arc<RecordedSeries>>>,
     pub(crate) dropped: u64,
     /// How often a limit has refused a series or shortened the retention.
@@ -76,7 +79,7 @@ pub(crate) struct Kept {
     pub(crate) reach: Reach,
     /// Whether a history stores the float samples too.
     pub(crate) is_in_history: bool,
-    /// Whether those samples are kept only as far back as rules read them.
+    /// Whether the float samples are retained only as far back as rules read them.
     is_lean: bool,
     allowance: Allowance,
     /// Whether the series exceed the memory limit even without older samples.
@@ -94,7 +97,7 @@ impl Recorded {
 }
 
 impl Kept {
-    /// The series that all `matchers` take.
+    /// Returns the series that satisfy all `matchers`.
     fn select(
         &self,
         matchers: &[Matcher],
@@ -107,13 +110,13 @@ impl Kept {
         all.filter(move |(labels, _)| others.clone().all(|matcher| matcher.matches(labels)))
     }
 
-    /// How many there are.
+    /// Returns the number of series.
     fn len(&self) -> usize {
         self.series.values().map(HashMap::len).sum()
     }
 
-    /// Appends a sample. Drops and counts one that is not later than the last of its series, or of a new series
-    /// beyond the limit.
+    /// Appends a sample. It is dropped and counted if it is not newer than the last sample of its
+    /// series, or if it would add a series beyond the limit.
     pub(crate) fn append(&mut self, labels: &Labels, time_ms: i64, sample: Sample) {
         let name = labels.metric().unwrap_or_default();
         let series = match self.series.get(name).and_then(|named| named.get(labels)) {
@@ -144,7 +147,7 @@ impl Kept {
         }
     }
 
-    /// Gives all samples times that differ by so much.
+    /// Shifts the timestamps of all samples by the same amount.
     #[cfg_attr(
         not(feature = "history"),
         allow(dead_code, reason = "only a manager tells the time by itself")
@@ -164,7 +167,7 @@ impl Kept {
 /// recorded samples continue that series.
 pub type Overlay<'a> = Layers<&'a Recorded, &'a dyn Source>;
 
-/// An [`Overlay`] that borrows, or owns, what it is made of.
+/// The generic form of [`Overlay`], which can either borrow or own its layers.
 #[derive(Clone, Copy)]
 pub struct Layers<R, B> {
     pub(crate) recorded: R,
@@ -213,7 +216,7 @@ where
         Ok(out)
     }
 
-    /// The source's, unless a recorded series is selected.
+    /// Delegates to the underlying source, unless a recorded series is selected.
     fn ends(
         &self,
         matchers: &[Matcher],
@@ -274,7 +277,8 @@ where
         Ok(values)
     }
 
-    /// By the source below, unless the query selects a recorded series, which that source does not have.
+    /// Delegates to the underlying source, unless the query selects a recorded series, which that
+    /// source does not have.
     fn evaluate(
         &self,
         query: &Query,
@@ -296,14 +300,14 @@ where
     }
 }
 
-/// A series that the source has, and that rules record.
+/// A series that is both in the underlying source and recorded by rules.
 struct Joined {
     earlier: Arc<dyn Series>,
     later: Arc<RecordedSeries>,
 }
 
 impl Joined {
-    /// Reads the source's samples up to the first recorded one, then the recorded.
+    /// Reads the source's samples up to the first recorded sample, and then the recorded samples.
     fn read(&self, from_ms: i64, to_ms: i64, mut read: impl FnMut(&dyn Series, i64, i64)) {
         let samples = self.later.samples.read().unwrap_or_else(PoisonError::into_inner);
         let seam = samples.front().map_or(to_ms, |(first, _)| to_ms.min(first.saturating_sub(1)));

@@ -1,4 +1,4 @@
-//! Replaces the rules when files are loaded again, without a gap.
+//! Replaces the rules when files are reloaded, without interrupting their alerts.
 //!
 //! As in Prometheus, a rule with the same file, group, name and labels keeps its alerts and its status, whatever else
 //! changed; several such rules are paired in order. The next evaluation resolves the alerts and ends the series of
@@ -15,12 +15,12 @@ use tachometer_query::Labels;
 /// Alerts and series of removed rules, until the next evaluation.
 #[derive(Debug, Default)]
 pub(crate) struct Removed {
-    /// Alerts that are pending or fire, with group and rule.
+    /// The pending and firing alerts, each with the names of its group and rule.
     alerts: Vec<(String, String, Alert)>,
     series: HashSet<Labels>,
 }
 
-/// By which a rule is recognised: kind, name, and labels as written.
+/// Identifies a rule across reloads: its kind, name and unexpanded labels.
 type Identity = (bool, String, Vec<(String, String)>);
 
 fn identity(rule: &Rule) -> Identity {

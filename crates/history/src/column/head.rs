@@ -1,4 +1,5 @@
-//! A growing column: of the open block, or of a closed one whose columns were not all closed yet.
+//! A column that is still growing. It belongs to the open block, or to a closed block whose columns
+//! have not all been finished.
 
 #[cfg(feature = "promql")]
 use crate::column::Run;
@@ -9,10 +10,11 @@ use crate::packing::plain;
 use std::sync::Arc;
 use tachometer_engine::columns::{Gain, prefetch};
 
-/// A column that grows: of the open block, or of one that has closed without the series having come to it.
+/// A column that is still growing. Its block is either open, or has closed since the series was
+/// last visited.
 #[derive(Clone, Debug)]
 pub(crate) struct Head {
-    /// Which block it is of, once it has a row.
+    /// The number of the column's block. Valid once the column has a row.
     pub(crate) block: u32,
     runs: Runs,
     body: Open,
@@ -32,19 +34,19 @@ impl Head {
         self.runs.first.len == 0
     }
 
-    /// In which rows the series was there.
+    /// Returns the runs of rows in which the series is present.
     #[cfg(feature = "promql")]
     pub(crate) fn runs(&self) -> impl Iterator<Item = Run> {
         self.runs.iter()
     }
 
-    /// In how many.
+    /// Returns the number of rows in which the series is present.
     #[cfg(feature = "promql")]
     pub(crate) fn len(&self) -> usize {
         self.runs.len()
     }
 
-    /// The number in one of them.
+    /// Returns the value at `index`, counting only the rows in which the series is present.
     #[cfg(feature = "promql")]
     pub(crate) fn value(&self, index: usize) -> u64 {
         match &self.body {
@@ -63,7 +65,7 @@ impl Head {
         }
     }
 
-    /// Adds a row with a number.
+    /// Adds a row with a scalar value.
     pub(crate) fn push_scalar(
         &mut self,
         (block, row): (u32, u16),
@@ -78,7 +80,8 @@ impl Head {
         self.runs.push(row, origin);
     }
 
-    /// Adds one or more rows that continue the last one. If `reads`, the column is only read afterwards.
+    /// Adds one or more rows that continue the last one. Set `reads` if the column will only be
+    /// read afterwards.
     pub(crate) fn extend_scalars(
         &mut self,
         (block, row): (u32, u16),
@@ -128,7 +131,8 @@ impl Head {
         }
     }
 
-    /// Adds `rows` rows that continue the last one, in which a histogram gained nothing. `base` is what it has.
+    /// Adds `rows` rows that continue the last one, in which a histogram did not change. `base` is
+    /// its cumulative value.
     pub(crate) fn repeat_histogram(
         &mut self,
         (block, row): (u32, u16),
@@ -142,8 +146,9 @@ impl Head {
         self.runs.extend(row, rows);
     }
 
-    /// A row of a histogram: `gain` since the row before, or all that it has if it is new. `before` is what it had, or what
-    /// it has now if its origin is unknown.
+    /// Adds a row of a histogram. `gain` is the increase since the previous row, or the whole value
+    /// of a new series. `before` is the previous cumulative value, or the current one if the origin
+    /// is unknown.
     pub(crate) fn push_histogram(
         &mut self,
         (block, row): (u32, u16),
@@ -162,13 +167,13 @@ impl Head {
         self.runs.push(row, origin);
     }
 
-    /// Sets what a histogram gained in `row`, which must come after all rows that have a gain.
+    /// Sets a histogram's increase in `row`, which must come after all rows that have one.
     #[inline]
     pub(crate) fn set_gain(&mut self, row: u16, gain: &Gain, stagger: usize) {
         if let Open::Gains { rows, last, .. } = &mut self.body
             && !gain.is_empty()
         {
-            // As many bytes as it may take, nearly always.
+            // An estimate of the encoded size, which is almost never exceeded.
             let most = 4 * gain.buckets.len() + 24;
             let some = if gain.buckets.len() > 2 { 256 } else { 64 };
             if rows.capacity() - rows.len() < most {
@@ -200,14 +205,14 @@ impl Head {
         body + self.runs.heap()
     }
 
-    /// Packs what a histogram had when the block began.
+    /// Compresses the histogram's cumulative value at the start of the block.
     pub(crate) fn settle(&mut self) {
         if let Open::Gains { base: base @ Base::Live(_), .. } = &mut self.body {
             *base = base.packed();
         }
     }
 
-    /// As a column that does not change any more.
+    /// Converts the column to an immutable [`Chunk`], or returns `None` if it is empty.
     pub(crate) fn finish(self) -> Option<Chunk> {
         let body = match self.body {
             _ if self.runs.first.len == 0 => return None,
@@ -218,7 +223,7 @@ impl Head {
         Some(Chunk::new(self.block, self.runs, body))
     }
 
-    /// About how many bytes of numbers are packed in the time that packing it will take.
+    /// Estimates the cost of compressing the column, as the equivalent number of bytes of scalars.
     pub(crate) fn work(&self, dense: bool) -> usize {
         match &self.body {
             Open::Gains { rows, .. } => gains_work(rows.len(), self.runs.len(), dense),

@@ -180,9 +180,9 @@ impl Encoder {
         }
     }
 
-    /// Adds a series to the row: its change, or its whole value if it does not continue or the
-    /// store has dropped what came `before`. A series that the segment [has](Encoder::has) stays in
-    /// its rows, and needs this only when it changes.
+    /// Adds a series to the row. Writes its change, or its whole value if it has restarted or the
+    /// store has dropped its previous value (`before`). A series that the segment already
+    /// [has](Encoder::has) carries over to later rows, and needs this call only when it changes.
     ///
     /// `key` is called only if the segment has no number for the series yet.
     pub(crate) fn show<'k>(

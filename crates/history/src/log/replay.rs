@@ -27,13 +27,13 @@ use tachometer_engine::columns::Gain;
 #[derive(Clone, Debug, Default)]
 struct SeriesState {
     histogram: Histogram,
-    /// The number of the row after the last one that gave a histogram a value or a gain.
+    /// One more than the number of the last row that set or increased the histogram.
     given: u64,
     began: i64,
     unknown: bool,
     /// Whether the last row contains the series.
     is_present: bool,
-    /// The last segment that had it.
+    /// The last segment that contained the series.
     segment: u32,
     /// The number of the row after its last one, once the series has ended.
     end: u64,
@@ -332,7 +332,7 @@ impl<'a> Replay<'a> {
         self.store.release_slots(self.tier);
     }
 
-    /// Completes a store that is only read.
+    /// Finishes loading a read-only store.
     pub(super) fn finish(&mut self) {
         self.finish_tier();
         let store = &mut *self.store;

@@ -57,13 +57,13 @@ impl Pieces {
         self.pack(joined, floats);
     }
 
-    /// Adds numbers unpacked, for a column that is read at once.
+    /// Appends values without compressing them, for a column that is about to be read.
     pub(crate) fn append(&mut self, values: &[u64]) {
         self.tail.reserve_exact(values.len());
         self.tail.extend_from_slice(values);
     }
 
-    /// Adds a piece of these numbers.
+    /// Compresses `values` into a new piece.
     fn pack(&mut self, values: &[u64], floats: bool) {
         let (mut short, mut long) = ([0; 2 * FULL_PIECE], Vec::new());
         let scratch = short.get_mut(..values.len()).unwrap_or_else(|| {

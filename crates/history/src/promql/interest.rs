@@ -68,7 +68,7 @@ pub(crate) struct Interests {
 }
 
 impl Interests {
-    /// Adds an interest for as long as the result exists.
+    /// Adds an interest, which stays in effect until the returned [`Priority`] is dropped.
     pub(crate) fn add(&mut self, interest: Interest) -> Priority {
         let owner = Arc::new(());
         self.all.push(Arc::new(interest));

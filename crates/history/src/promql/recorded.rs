@@ -56,7 +56,8 @@ impl Recorded {
         self.retry = true;
     }
 
-    /// The memory for the series that are stored. The number of refused ones depends on the rules alone.
+    /// Returns the memory used for the stored series. Refused series are excluded, because their
+    /// number depends only on the rules.
     pub(crate) fn heap(&self) -> usize {
         (self.places.len() - self.refused) * 2 * size_of::<(Labels, Place)>()
     }

@@ -18,7 +18,7 @@ use tachometer_query::{METRIC_NAME, MatchOp, Matcher, QueryError};
 /// A sample is repeated at this interval until the next scrape, so that it stays within the default
 /// lookback of five minutes.
 const REPEAT_MS: i64 = 4 * 60_000;
-/// How long after a scrape its row is looked for, in addition to the step of the coarsest tier.
+/// The maximum delay between a scrape and its row, in addition to the step of the coarsest tier.
 const DELAY_MS: i64 = 5 * 60_000;
 
 /// The ID of the series that holds another series' scrape times.
@@ -131,7 +131,8 @@ impl Scrapes {
         if self.points[earlier..].iter().any(|point| point.is_scrape) {
             return row;
         }
-        // The scrape supersedes repeats and markers from while it was in progress.
+        // The scrape replaces the repeated values and staleness markers added while it was in
+        // progress.
         self.points.truncate(earlier);
         self.ends.truncate(self.ends.partition_point(|end| *end < time));
         time

@@ -1,7 +1,8 @@
-//! Decides which series the store has when not all of them fit.
+//! Decides which series to store when they do not all fit.
 //!
-//! Series may take two thirds of the memory limit, apart from their rows. Series that have ended make room first, then those that
-//! no rule reads. Refused series are admitted as soon as there is room again. The series of alerts have a reserve beyond that.
+//! Series may use two thirds of the memory limit, excluding their rows. Ended series are evicted
+//! first, followed by those that no rule reads. Refused series are admitted as soon as there is
+//! capacity again. The series of alerts have an additional reserve.
 
 use crate::column::Origin;
 #[cfg(feature = "promql")]
@@ -33,7 +34,7 @@ pub(crate) struct Admission {
     pub(crate) interests: Interests,
     /// The number of series of the layout that are refused.
     pub(crate) refused: usize,
-    /// Whether rules read one of them.
+    /// Whether rules read any of the refused series.
     pub(crate) refuses_rule_inputs: bool,
     /// The number of series that were ever inserted.
     pub(crate) inserted: u64,
@@ -41,7 +42,8 @@ pub(crate) struct Admission {
     pub(crate) removed: u64,
     /// Whether series may have ended since their memory was last checked.
     pub(crate) has_ended: bool,
-    /// A lower limit for series that no rule reads, after some of them had to make room for rows.
+    /// A reduced memory limit for series that no rule reads, set after some were evicted to make
+    /// space for rows.
     ceiling: Option<usize>,
     /// The generation before which refused series are not tried again.
     retry_at: u64,
@@ -63,8 +65,9 @@ impl Store {
         self.series.get(id as usize)?.as_ref()
     }
 
-    /// How many milliseconds of a series rules read, or 0 if it has no priority. Tachometer's own metrics
-    /// explain what is missing, and alerts what went wrong, so they have priority too.
+    /// Returns how far back rules read a series, in milliseconds, or 0 if it has no priority.
+    /// Self-monitoring metrics and alerts also have priority, because they explain missing data and
+    /// incidents.
     pub(crate) fn reach(&self, definition: &Definition, labels: &Labels) -> u32 {
         let own = u32::from(definition.name.starts_with("tachometer_") || is_alert(definition));
         #[cfg(feature = "promql")]
@@ -264,7 +267,8 @@ impl Store {
         live
     }
 
-    /// Like [`Store::evict`], at any time. Returns `true` if a series was removed.
+    /// Like [`Store::evict`], but also recounts the refused series and delays their readmission.
+    /// Returns `true` if a series was removed.
     pub(crate) fn shed(&mut self, target: usize, most: Eviction) -> bool {
         let before = self.fixed;
         self.evict(target, Eviction::Ended);
@@ -278,7 +282,8 @@ impl Store {
         self.fixed < before
     }
 
-    /// Removes the series that ended first if ended series take too much, so that churn does not displace all rows.
+    /// If ended series use too much memory, removes those that ended earliest, so that churn does
+    /// not displace all rows.
     pub(crate) fn limit_ended(&mut self) {
         let most = (self.max_bytes / 4).max(MIN_ENDED_BYTES);
         if std::mem::take(&mut self.admission.has_ended) && self.fixed > most {

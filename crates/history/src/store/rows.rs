@@ -39,7 +39,7 @@ impl Store {
         }
         let row = self.begin_row(tier, time);
         let pace = self.counts.generations.saturating_sub(shown).max(1);
-        // The log needs whole rows, and so does a block that closes.
+        // Logging a row and closing a block both need the row to be complete.
         let closes = self.tiers[tier].is_full(self.max_bytes);
         let holds = pace >= MIN_HOLD_INTERVAL && self.log.is_none() && !closes;
         let begins_segment = self.log.as_mut().is_some_and(|log| log.begin(tier, time));
@@ -248,7 +248,7 @@ impl Store {
         }
     }
 
-    /// Adds all complete rows that a series lacks to its columns.
+    /// Writes all of a series' completed staged rows to its columns.
     #[inline]
     pub(crate) fn catch_up(&mut self, at: usize, id: u32) {
         let Store { series, tiers, gain, .. } = self;
@@ -288,7 +288,7 @@ impl Store {
         }
     }
 
-    /// Makes a series start again in the next row of each tier, after `origin`.
+    /// Restarts a series in the next row of each tier, with the given `origin`.
     pub(crate) fn restart(&mut self, id: u32, origin: Origin) {
         for tier in 0..self.tiers.len() {
             self.stop(tier, id);

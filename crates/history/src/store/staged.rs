@@ -1,4 +1,4 @@
-//! The rows of a tier that the series' columns do not have yet.
+//! Buffers the rows of a tier that have not yet been written to the columns of their series.
 //!
 //! Visiting a series costs three cache misses, whether it receives one value or 32, and most series do not change in a row. A
 //! series therefore *follows* its tier: it is in every new row until it is stopped, and its column is brought up to date later.
@@ -28,14 +28,14 @@ const IDLE_ROW: u32 = (1 << 30) - 1;
 /// The owner of a free slot.
 const FREE: u32 = u32::MAX;
 
-/// Where the rows are that a series' column lacks.
+/// The location of the rows that have not yet been written to a series' column.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
-    /// The series does not follow the tier, so it lacks none.
+    /// The series does not follow the tier, so it has no unwritten rows.
     Stopped,
-    /// They repeat its last value.
+    /// The unwritten rows repeat the series' last value.
     Idle,
-    /// They are in this slot. For a histogram, it is the index among the held ones.
+    /// The unwritten rows are in this slot. For a histogram, this is an index into `held`.
     Slot(usize),
 }
 
@@ -50,13 +50,13 @@ pub(crate) struct Staged {
     next: Vec<u64>,
     /// The last rows, by slot. Earlier rows may have fewer slots.
     rows: VecDeque<Vec<u64>>,
-    /// The number of complete rows that the tier ever had.
+    /// The total number of rows that the tier has completed.
     pub(crate) end: u64,
     /// The number of rows after which each slot is flushed.
     pub(crate) period: usize,
     /// The histograms that changed in the last row, with their IDs.
     held: Vec<Option<(u32, Arc<HistogramSnapshot>)>>,
-    /// Their size, counted as if only the history had them.
+    /// The size of the held histograms, counting shared data in full.
     held_bytes: usize,
 }
 
@@ -97,7 +97,7 @@ impl Staged {
         self.states[id as usize] = if follows { self.idle() } else { STOPPED };
     }
 
-    /// Gives a slot to an idle number whose column is up to date.
+    /// Assigns a slot to an idle scalar series whose column is up to date.
     pub(crate) fn activate(&mut self, id: u32) -> usize {
         let slot = self.free.pop().unwrap_or_else(|| {
             self.owners.push(FREE);
@@ -154,7 +154,8 @@ impl Staged {
         lines.flat_map(move |line| line..slots.min(line + SLOTS_PER_LINE))
     }
 
-    /// Whether most slots are free, so that it pays to release all and start again.
+    /// Returns `true` if most slots are free, so that it is worth releasing and renumbering all of
+    /// them.
     pub(crate) fn is_sparse(&self) -> bool {
         self.free.len() > MAX_FREE_SLOTS.max(self.slots() / 2)
     }
@@ -218,7 +219,7 @@ impl Staged {
         *self = Staged { states, end: self.end, ..Staged::default() };
     }
 
-    /// Its memory, apart from the state of each series.
+    /// Returns the memory use in bytes, excluding the state of each series.
     pub(crate) fn heap(&self) -> usize {
         let row = |row: &Vec<u64>| if row.is_empty() { 0 } else { 8 * row.capacity() + ALLOCATION };
         let rows: usize = self.rows.iter().chain([&self.next]).map(row).sum();

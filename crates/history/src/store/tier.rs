@@ -176,7 +176,8 @@ impl Tier {
         self.open.len() >= if is_large { SHORTEST_BLOCK.0 } else { HISTORY_BLOCK_ROWS }
     }
 
-    /// The number of rows of a closed block. Of any other block it is the maximum.
+    /// Returns the number of rows in `block` if it is closed, and otherwise the maximum for a
+    /// block.
     pub(crate) fn rows_of(&self, block: u32) -> usize {
         let closed =
             block.checked_sub(self.first_block).and_then(|at| self.blocks.get(at as usize));

@@ -61,17 +61,19 @@ pub(crate) struct Track {
     /// The columns of closed blocks, by time.
     pub(crate) chunks: VecDeque<Chunk>,
     pub(crate) head: Head,
-    /// The number of the row after the last one in its columns.
+    /// One more than the number of the last row in the columns.
     pub(super) end: u64,
-    /// The number in that last row.
+    /// The scalar value in the last row.
     pub(super) value: u64,
-    /// The histogram in that last row.
+    /// The histogram in the last row.
     pub(super) mark: Option<Arc<HistogramSnapshot>>,
-    /// The origin of its next row, if that does not continue the last one.
+    /// The origin of the next row, if it does not continue the last one.
     broken: Option<Origin>,
-    /// Whether that is only because all rows were dropped. A log still has them.
+    /// Whether `broken` is set only because all rows were dropped from memory. The log still has
+    /// them.
     cleared: bool,
-    /// Whether its tier is not the finest, whose marks the engine keeps alive.
+    /// Whether the tier is a coarser one. If so, `mark` counts as the history's memory; in the
+    /// finest tier, the engine keeps it alive anyway.
     is_coarse: bool,
 }
 
@@ -99,35 +101,36 @@ impl Track {
         chunk.filter(|chunk| chunk.first <= block)
     }
 
-    /// The column of a block, if it still grows.
+    /// Returns the column of `block`, if it is still growing.
     pub(super) fn open(&self, block: u32) -> Option<&Head> {
         Some(&self.head).filter(|head| !head.is_empty() && head.block == block)
     }
 
-    /// Whether its columns end with the last of `rows` rows.
+    /// Returns `true` if the columns include the last row of a tier that has `rows` rows.
     pub(crate) fn has_row(&self, rows: u64) -> bool {
         rows > 0 && self.end == rows
     }
 
-    /// Makes its next row start again, after `origin`.
+    /// Restarts the series in its next row, with the given `origin`.
     pub(crate) fn breaks(&mut self, origin: Origin) {
         (self.broken, self.cleared) = (Some(origin), false);
     }
 
-    /// Returns the origin of `row`, which is its next one, and whether the log should record that
-    /// origin.
+    /// Returns the origin of `row`, which must be the series' next row, and whether the log should
+    /// record that origin.
     pub(super) fn take_origin(&mut self, row: RowPlace) -> (Origin, bool) {
         let unbroken = if self.has_row(row.number) { Origin::Continues } else { Origin::New };
         (self.broken.take().unwrap_or(unbroken), !std::mem::take(&mut self.cleared))
     }
 
-    /// Like [`Track::take_origin`], for a row to which a log gives this origin.
+    /// Like [`Track::take_origin`], for a row that was loaded from the log with `origin`.
     pub(crate) fn take_logged_origin(&mut self, origin: Origin) -> Origin {
         self.cleared = false;
         self.broken.take().filter(|_| origin == Origin::Continues).unwrap_or(origin)
     }
 
-    /// Turns to `block`, and calls `add` to add rows to its column up to the row number `end`.
+    /// Advances to `block`, and calls `add` to append the rows before row number `end` to its
+    /// column.
     fn append(
         &mut self,
         tier: &Tier,
@@ -143,7 +146,7 @@ impl Track {
         grown
     }
 
-    /// Adds the rows that a series with this `state` lacks, apart from a held histogram.
+    /// Writes the staged rows of a series in `state` to its columns, except for a held histogram.
     pub(super) fn catch_up(&mut self, tier: &Tier, class: Class, state: State) -> SizeChange {
         let (mut grown, end) = (SizeChange::default(), lacking_end(tier, class, state));
         while let Some(span) = tier.first_span(self.end..end) {
@@ -166,8 +169,8 @@ impl Track {
         grown
     }
 
-    /// Adds the lacking rows of `span` to `head`, and returns the last number. If `reads`, the
-    /// column is only read afterwards.
+    /// Adds the staged rows of `span` to `head`, and returns the last value. Set `reads` if the
+    /// column will only be read afterwards.
     pub(super) fn extend(
         &self,
         head: &mut Head,
@@ -192,7 +195,7 @@ impl Track {
         self.value
     }
 
-    /// Adds a row with a number.
+    /// Adds a row with a scalar value.
     pub(crate) fn push_scalar(
         &mut self,
         (tier, row): (&Tier, RowPlace),
@@ -360,7 +363,7 @@ impl Track {
     }
 }
 
-/// The number of the row after those that [`Track::extend`] can add to a series in this state.
+/// Returns the exclusive end of the rows that [`Track::extend`] can add to a series in `state`.
 pub(super) fn lacking_end(tier: &Tier, class: Class, state: State) -> u64 {
     match (class, state) {
         (_, State::Stopped) => 0,

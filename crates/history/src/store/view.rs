@@ -12,11 +12,11 @@ use crate::store::track::lacking_end;
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum View<'a> {
     Closed(&'a Chunk),
-    /// A column that still grows, and the rows that it lacks.
+    /// A growing column, and the staged rows that have not been written to it.
     Open(Option<&'a Head>, Waiting<'a>),
 }
 
-/// The rows of one block that a series' column lacks.
+/// The rows of one block that have not yet been written to a series' column.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Waiting<'a> {
     values: Values<'a>,

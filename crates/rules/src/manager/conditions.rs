@@ -54,7 +54,8 @@ impl Conditions {
         self.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Notes a snapshot that waits for evaluation, and whether it replaces one that was waiting.
+    /// Records that a snapshot is waiting for evaluation. `skips` is set if it replaces another
+    /// waiting snapshot.
     pub(super) fn arrived(&self, now_ms: i64, skips: bool) {
         if !skips {
             self.last().waiting_ms = now_ms;

@@ -112,7 +112,7 @@ fn a_full_history_stores_alerts() {
 }
 
 #[test]
-fn rule_inputs_without_room_are_reported() {
+fn refused_rule_inputs_are_reported() {
     let host = Host::new(64 << 10);
     let _levels = host.gauges("level", 500);
     let _manager = host.rules("{alert: High, expr: level > 1}");

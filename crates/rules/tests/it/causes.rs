@@ -34,7 +34,7 @@ fn one(node: &str, alerts: &[&str]) -> (Option<String>, Vec<String>) {
 }
 
 #[test]
-fn a_follower_that_was_cut_off_is_the_culprit_though_it_accuses_all_others() {
+fn an_isolated_follower_is_the_cause_although_its_alerts_name_all_peers() {
     let alerts = [
         "RaftNoLeader replica=2 component=consensus severity=critical",
         "RaftFollowerLag replica=1 follower=2 component=consensus severity=warning",

@@ -1,12 +1,13 @@
-//! The shipped rules for Raft on injected faults, through the catalogue's own handles, an engine and its history. One process
-//! has a replica of a group for each fault, and of one without.
+//! Tests the shipped Raft rules against injected faults, using the catalogue's handles, an engine
+//! and its history. The process has one replica for each fault and one healthy replica, each in its
+//! own group.
 
 use crate::lab::Lab;
 use tachometer::Registry;
 use tachometer::catalogue::raft::{Outcome, PeerMetrics, RaftMetrics, Rpc, RpcError};
 use tachometer::rules::{RAFT_RULES, RuleFile};
 
-/// When the faults are there, in seconds.
+/// The seconds during which the faults are active.
 const FAULT: std::ops::Range<i64> = 120..220;
 
 struct Replica {
@@ -21,7 +22,7 @@ impl Replica {
         Replica { fault, peer: raft.peer("2"), raft }
     }
 
-    /// A second of work, with the replica's fault if it is time for it.
+    /// Simulates one second of work, including the replica's fault if it is active.
     fn work(&self, second: i64) {
         let Replica { fault, raft, peer } = self;
         let is = |name: &str| *fault == name && FAULT.contains(&second);
@@ -68,7 +69,8 @@ fn each_fault_fires_its_alert_and_no_other() {
     let (begin, end) = (FAULT.start + 1, FAULT.end + 1);
     let expected = [
         ("RaftNoLeader", "group=leader", begin + 5..=begin + 5, end..=end),
-        // The first election and three changes, one each ten seconds; the last ones leave the five minutes.
+        // Fires after the first election and three leader changes, ten seconds apart. Resolves when
+        // the last changes leave the five-minute window.
         ("RaftLeaderFlapping", "group=flapping", begin + 20..=begin + 20, end + 255..=end + 285),
         ("RaftFollowerLag", "follower=2,group=lag_seconds", begin + 10..=begin + 10, end..=end),
         (
@@ -77,10 +79,11 @@ fn each_fault_fires_its_alert_and_no_other() {
             begin + 10..=begin + 10,
             end..=end,
         ),
-        // No change within 15 s, then 10 s more.
+        // Fires after 15 s without a change, plus a `for` of 10 s.
         ("RaftCommitsStalled", "group=stalled", begin + 24..=begin + 26, end..=end + 1),
         ("RaftCommitLatencyHigh", "group=latency", begin + 30..=begin + 33, end + 12..=end + 16),
-        // One in twenty of a minute: 11 s; then 15 s more. It ends when none fails any more.
+        // The error ratio over a minute reaches 5 % after 11 s, and `for` adds 15 s. Resolves when
+        // RPCs stop failing.
         ("RaftRpcErrors", "group=errors,peer=2", begin + 23..=begin + 30, end + 2..=end + 4),
     ];
     lab.check(&expected);
@@ -100,13 +103,13 @@ fn an_engine_that_is_stuck_is_noticed() {
     };
     work(&mut lab, 60);
     assert_eq!(lab.incidents, []);
-    // After the look-back of five minutes, there is no sample to be old.
+    // After the five-minute lookback, no sample is left whose age could be measured.
     (0..400).for_each(|_| lab.step_without_snapshot());
     assert_eq!(lab.incident("RaftDataStale", "group=none"), (71, Some(360)));
     assert_eq!(lab.incident("RaftDataAbsent", ""), (370, None));
     work(&mut lab, 5);
     assert_eq!(lab.incident("RaftDataAbsent", ""), (370, Some(461)));
-    // Meanwhile the other rules speak of what was last seen: the commits that stood still.
+    // Meanwhile, the other rules evaluate the last samples, in which commits appear stalled.
     let others = lab.incidents.iter().filter(|i| !i.rule.starts_with("RaftData"));
     let others: Vec<_> = others.map(|i| i.rule.as_str()).collect();
     assert!(others.iter().all(|rule| *rule == "RaftCommitsStalled"), "{:#?}", lab.incidents);
