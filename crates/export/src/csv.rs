@@ -82,6 +82,7 @@ impl Encoder for CsvEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
+        snapshot.columns().demand_buckets();
         let layout = &snapshot.columns().layout;
         if self.rows.fit(layout, usize::MAX, identity) {
             let name = |bound| format!("le_{bound}");

@@ -81,6 +81,7 @@ impl Encoder for GraphiteEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
+        snapshot.columns().demand_buckets();
         let layout = &snapshot.columns().layout;
         if self.rows.fit(layout, MAX_GRAPHITE_PATH_BYTES, identity) {
             let tag = |bound| format!(";le={}", number::canonical(bound));

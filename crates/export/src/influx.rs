@@ -135,6 +135,7 @@ impl Encoder for InfluxEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
+        snapshot.columns().demand_buckets();
         let layout = &snapshot.columns().layout;
         if self.rows.fit(layout, MAX_INFLUX_KEY_BYTES, identity) {
             let is_wanted =

@@ -88,6 +88,9 @@ const REJECTED_HELP: &str =
 /// sink has a writer, that call flushes a full buffer, so memory use depends on the largest series
 /// rather than on the size of the whole output.
 ///
+/// Where an encoder is said not to allocate, that holds for snapshots from `refresh`. A periodic
+/// snapshot leaves some work on changed histograms to its first reader, which allocates.
+///
 /// ```
 /// use std::io::Write as _;
 /// use tachometer::{Encoder, Sink, Snapshot};

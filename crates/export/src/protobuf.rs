@@ -124,6 +124,7 @@ impl Encoder for ProtobufEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
+        snapshot.columns().demand_buckets();
         let layout = &snapshot.columns().layout;
         let ProtobufEncoder { template, summaries, families, kept, writer } = self;
         if template.begin(layout) {

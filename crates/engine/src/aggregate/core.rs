@@ -138,6 +138,7 @@ impl Core {
             spare: None,
             is_spare_current: false,
             tells: false,
+            demand: Arc::default(),
         };
         Ok(Core {
             registry,

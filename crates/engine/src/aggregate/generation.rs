@@ -4,6 +4,7 @@
 //! release the cutter; call the gauges' callbacks. The engine decides when, and publishes what comes of it.
 
 use super::callbacks::{Callback, Callbacks};
+use super::core::is_tick;
 use super::histograms;
 use super::sources::{Source, Sources};
 use super::time::{Clock, Moment};
@@ -19,7 +20,7 @@ use tachometer_model::page::PageReader;
 use tachometer_model::page::Place;
 use tachometer_model::snapshot::Header;
 use tachometer_model::snapshot::SnapshotExt as _;
-use tachometer_model::snapshot::columns::Columns;
+use tachometer_model::snapshot::columns::{Columns, Demand};
 use tachometer_model::snapshot::gain::Gains;
 use tachometer_model::snapshot::straggler::stragglers_of;
 
@@ -42,6 +43,7 @@ pub(super) struct Generations {
     pub(super) is_spare_current: bool,
     /// Whether snapshots include the increase of each histogram. Set once there is a subscriber.
     pub(super) tells: bool,
+    pub(super) demand: Arc<Demand>,
 }
 
 /// A snapshot, and what making it was like.
@@ -108,6 +110,11 @@ impl Generations {
             reasons,
         };
         let panics = self.call_back(&mut columns, callbacks);
+        columns.demand = self.demand.clone();
+        // A requested snapshot is likely to be encoded, and most periodic ones are not.
+        if !is_tick() {
+            columns.meet_demand();
+        }
         let snapshot = Arc::new(Snapshot::new(header, columns));
         self.layout = Some(layout);
         if cut.is_complete() {

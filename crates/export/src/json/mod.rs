@@ -92,6 +92,7 @@ impl Encoder for JsonEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
+        snapshot.columns().demand_buckets();
         if self.template.begin(&snapshot.columns().layout) {
             for (index, family) in snapshot.columns().layout.families.iter().enumerate() {
                 self.template.fixed.extend_from_slice(if index == 0 { b"\n" } else { b",\n" });

@@ -312,6 +312,7 @@ impl Encoder for OtlpEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
+        snapshot.columns().demand_buckets();
         // A cumulative request counts as delivered, unless the same snapshot is encoded again.
         if self.settings.temporality == Temporality::Delta || self.cursor.is_staged(snapshot) {
             self.cursor.rollback();

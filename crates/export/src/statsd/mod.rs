@@ -301,6 +301,7 @@ impl Encoder for StatsdEncoder {
     }
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
+        snapshot.columns().demand_buckets();
         self.fit(snapshot);
         let (dialect, columns) = (self.dialect, snapshot.columns());
         let (diff, increase) = (self.cursor.diff(snapshot), &mut self.increase);

@@ -7,6 +7,7 @@ use crate::definition::is_histogram;
 use crate::layout::{Layout, Position};
 use crate::snapshot::histogram::HistogramExt as _;
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use tachometer_kernel::histogram::Extremes;
 use tachometer_kernel::prefetch;
@@ -35,6 +36,16 @@ pub struct Columns {
     pub gains: Gains,
     /// Empty in a published snapshot.
     pub leftovers: Leftovers,
+    /// Shared by all snapshots of an engine.
+    pub demand: Arc<Demand>,
+}
+
+/// The parts of histograms that encoders have read, and that are otherwise computed only when they
+/// are first read. Relaxed: a stale value only leaves that work to the reader.
+#[derive(Debug, Default)]
+pub struct Demand {
+    cumulative: AtomicBool,
+    buckets: AtomicBool,
 }
 
 /// The allocations of the rows that [`Columns::catch_up`] replaced. They are kept for reuse,
@@ -111,6 +122,7 @@ impl Columns {
             exemplars: Vec::with_capacity(histograms),
             gains: Gains::default(),
             leftovers: Leftovers::default(),
+            demand: Arc::default(),
             layout,
         }
     }
@@ -138,8 +150,29 @@ impl Columns {
     /// Returns the number of values of histogram `at` at or below each of its exported bounds.
     #[inline]
     pub fn cumulative(&self, at: usize) -> &[u64] {
-        let compute = || self.histograms[at].cumulative(self.layout.histogram_bounds(at));
-        self.cumulative[at].get_or_init(compute)
+        self.cumulative[at].get_or_init(|| {
+            self.demand.cumulative.store(true, Ordering::Relaxed);
+            self.histograms[at].cumulative(self.layout.histogram_bounds(at))
+        })
+    }
+
+    /// Tells the engine that an encoder reads the HDR buckets of its snapshots.
+    pub fn demand_buckets(&self) {
+        self.demand.buckets.store(true, Ordering::Relaxed);
+    }
+
+    /// Computes what encoders have read of earlier snapshots, so that they need not allocate.
+    pub fn meet_demand(&self) {
+        if self.demand.cumulative.load(Ordering::Relaxed) {
+            for at in 0..self.histograms.len() {
+                self.cumulative(at);
+            }
+        }
+        if self.demand.buckets.load(Ordering::Relaxed) {
+            for histogram in &self.histograms {
+                histogram.cells();
+            }
+        }
     }
 
     /// Copies the layout and the histograms from `newer`. The scalars of series that are in both

@@ -247,6 +247,7 @@ impl Outgoing {
             extremes: all.extremes.clone(),
             exemplars: all.exemplars.clone(),
             leftovers: Default::default(),
+            demand: all.demand.clone(),
             gains: Gains::default(),
         };
         let mut waits = false;
