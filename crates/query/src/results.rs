@@ -6,7 +6,7 @@ use super::estimate::Sizing;
 use super::eval::{Evaluation, too_many_points};
 
 /// A result is measured before it grows further once it has reached the first size and is projected
-/// to reach the second. Both are in bytes.
+/// to reach the second, or the limit on points. Both sizes are in bytes.
 const MEASURE_THRESHOLDS: (usize, usize) = (2 << 20, 32 << 20);
 
 /// The part of a result that comes from one series.
@@ -48,7 +48,8 @@ impl Evaluation<'_> {
             if !is_measured
                 && points > done
                 && grown >= MEASURE_THRESHOLDS.0
-                && grown / done * series.len() >= MEASURE_THRESHOLDS.1
+                && (grown / done * series.len() >= MEASURE_THRESHOLDS.1
+                    || (points / done * series.len()) as u64 > self.settings.max_points)
             {
                 let mut all = points;
                 for remaining in &series[done..] {
