@@ -76,6 +76,10 @@ impl<Id, K> AppendStream<Id, K> {
                 break;
             }
         }
+        // The follower still owes responses to the requests that were sent after this one.
+        if let Some(request) = open.requests.iter().find_map(|(_, request)| request.as_ref()) {
+            self.connection().peer().silence.requested(request.started);
+        }
     }
 
     /// Called when a rejection (`Ok`) or a transport error (`Err`) ends the stream. A rejection
@@ -167,6 +171,10 @@ mod tests {
                 stream.sent(Some(1), 0);
                 stream.acknowledged(Some(1));
                 assert_eq!(silence_after(100), 1);
+                stream.sent(Some(2), 0);
+                stream.sent(Some(3), 0);
+                stream.acknowledged(Some(2));
+                assert_eq!(silence_after(20), 20, "a pipelined request is pending");
             });
         });
     }
