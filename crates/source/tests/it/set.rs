@@ -429,10 +429,7 @@ fn a_source_degrades_monitoring_until_it_recovers_or_is_removed() {
     fixture.add(source);
     fixture.sources.poll_all();
     let [failed] = &problems()[..] else { panic!("one problem") };
-    assert!(
-        failed.starts_with("source \"tank\": ") && failed.contains("it has nothing"),
-        "{failed}"
-    );
+    assert!(failed.starts_with("source \"tank\": ") && failed.contains("no samples"), "{failed}");
     *next.lock().unwrap() = Some(level(1.0));
     fixture.sources.poll_all();
     assert_eq!(problems(), [""; 0]);
