@@ -169,6 +169,24 @@ struct Seen {
     limit: usize,
 }
 
+/// Converts the ended sums of integer counters whose metric has become a float counter.
+fn widen_ended(seen: &mut Seen) {
+    let families = &seen.latest.columns().layout.families;
+    for FamilyLayout { definition, .. } in families {
+        let was_integer = |ended: &Ended| ended.definition.kind == Kind::Counter;
+        if definition.kind == Kind::FloatCounter
+            && seen.ended.get(&definition.name).is_some_and(was_integer)
+            && let Some(ended) = Arc::make_mut(&mut seen.ended).get_mut(&definition.name)
+        {
+            let divisor = ended.definition.unit.divisor() as f64;
+            for sum in ended.sums.values_mut() {
+                sum.count = (sum.count as f64 / divisor).to_bits();
+            }
+            ended.definition = definition.clone();
+        }
+    }
+}
+
 /// Follows the snapshots of an engine.
 #[derive(Debug)]
 struct Follower {
@@ -192,6 +210,7 @@ impl Follower {
             let before = std::mem::replace(&mut seen.latest, now.clone());
             if before.columns().layout.id != now.columns().layout.id {
                 self.keep_ended(&mut seen, before.columns());
+                widen_ended(&mut seen);
                 self.release_resumed(&mut seen, before.columns());
                 self.limit_ended(&mut seen);
             }

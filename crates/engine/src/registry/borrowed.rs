@@ -5,6 +5,7 @@ use super::resume::note_discontinuity;
 use super::{Definition, Family, Kind, Life, Registry};
 use crate::standalone::Borrowed;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use tachometer_kernel::locks;
 use tachometer_kernel::slots::Slots;
 
@@ -21,7 +22,7 @@ pub(crate) enum Ending {
 }
 
 impl Registry {
-    /// Registers a series in the slots that `lend` returns. `definition` must be valid. Returns
+    /// Registers a series in the slots that `lend` returns, which begin at `slot`. `definition` must be valid. Returns
     /// `false` if the series is invalid or conflicts with another.
     ///
     /// An existing family keeps its help text.
@@ -29,6 +30,7 @@ impl Registry {
         &self,
         definition: &Definition,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
+        slot: usize,
         lend: impl FnOnce(&mut Slots) -> Borrowed,
     ) -> bool {
         let Ok(own) = self.own_labels(labels, definition) else { return false };
@@ -45,8 +47,13 @@ impl Registry {
         let shape = |of: &Definition| (of.unit.divisor(), of.precision, of.buckets);
         let fits = (is_widened || definition.kind == family.definition.kind)
             && shape(definition) == shape(&family.definition);
-        if !fits || family.live(&labels).is_some() {
+        if !fits {
             return false;
+        }
+        if let Some(live) = family.live(&labels) {
+            let same = live.life.borrowed().filter(|_| live.source().slot() == Some(slot));
+            // Relaxed: it is used only under the registry's lock.
+            return same.map(|it| it.further_inclusions.fetch_add(1, Ordering::Relaxed)).is_some();
         }
         let borrowed = lend(&mut slots);
         if is_widened {
@@ -99,6 +106,11 @@ impl Registry {
             let series = tables.families.get(&definition.name).and_then(|it| it.live(&labels));
             let Some(series) = series.filter(|it| it.source().slot() == Some(slot)) else { return };
             let registration = series.life.clone();
+            let further = registration.borrowed().map(|it| &it.further_inclusions);
+            if let Some(further) = further.filter(|it| it.load(Ordering::Relaxed) > 0) {
+                further.fetch_sub(1, Ordering::Relaxed);
+                return;
+            }
             match ending {
                 Ending::Removed => {}
                 Ending::Cleared => registration.set(Flag::Cleared),

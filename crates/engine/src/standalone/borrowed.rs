@@ -4,7 +4,7 @@ use super::cells::Series;
 use super::inclusion::View;
 use super::metric::Type;
 use once_cell::race::OnceBox;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::sync::held::{Held, lock};
 use tachometer_model::layout::{Predecessor, ValueSource};
@@ -18,6 +18,8 @@ pub(crate) struct Borrowed {
     pub(crate) is_deferred: AtomicBool,
     /// Whether the series is an integer counter in a family of float counters.
     is_widened: AtomicBool,
+    /// The number of inclusions beyond the first. It is registered once, and ends with the last.
+    pub(crate) further_inclusions: AtomicU32,
     /// Allocated on first use, because most series never need it.
     lineage: OnceBox<Mutex<Lineage>>,
 }
@@ -31,8 +33,8 @@ struct Lineage {
 
 impl Borrowed {
     pub(super) fn new(series: Arc<Series>, view: Weak<View>) -> Borrowed {
-        let (is_deferred, is_widened, lineage) = Default::default();
-        Borrowed { series, view, is_deferred, is_widened, lineage }
+        let (is_deferred, is_widened, further_inclusions, lineage) = Default::default();
+        Borrowed { series, view, is_deferred, is_widened, further_inclusions, lineage }
     }
 
     pub(crate) fn series(&self) -> &Arc<Series> {

@@ -390,9 +390,20 @@ impl Series {
                     pairs.all(|(new, old)| f64::from_bits(new) >= f64::from_bits(old))
                 }
                 // The sum can fall.
-                Type::Histogram(_) => pairs.skip(1).all(|(new, old)| new >= old),
+                Type::Histogram(_) => {
+                    pairs.skip(1).all(|(new, old)| new >= old) && self.has_detail_of(old, cutter)
+                }
                 _ => pairs.all(|(new, old)| new >= old),
             }
+    }
+
+    /// Whether none of its HDR buckets has fewer values than that of `old`.
+    fn has_detail_of(&self, old: &Series, cutter: &Cutter) -> bool {
+        let detail = |of: &Series| {
+            let slot = Some(of.detail.load(Ordering::Acquire)).filter(|slot| *slot != NO_DETAIL);
+            slot.and_then(|slot| cutter.counts(slot as usize)).map(|counts| counts.to_counts())
+        };
+        detail(old).is_none_or(|old| detail(self).is_some_and(|new| new.since(&old).is_some()))
     }
 }
 

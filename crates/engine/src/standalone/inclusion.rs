@@ -139,7 +139,8 @@ impl View {
             }
             Borrowed::new(series.clone(), Arc::downgrade(self))
         };
-        let add = || registry.add_borrowed(&self.definition, self.labels(series), lend);
+        let slot = series.slot as usize;
+        let add = || registry.add_borrowed(&self.definition, self.labels(series), slot, lend);
         let widen =
             || *series.of() == Type::FloatCounter && registry.widen_counter(&self.definition.name);
         if !(self.is_valid && !series.slots().is_empty() && (add() || widen() && add())) {

@@ -128,6 +128,13 @@ impl<'a> Delta<'a> {
     /// series with the same labels does not match.
     fn before(&self, of: &'a Definition, series: &'a SeriesLayout) -> Option<Value<'a>> {
         let same = self.earlier.same(&self.later.view(of, series));
+        let same = same.map(|value| match value {
+            // A float counter with its name has joined it since.
+            Value::Counter(count) if of.kind == Kind::FloatCounter => {
+                Value::FloatCounter(count as f64)
+            }
+            value => value,
+        });
         let same = same.filter(|it| matches!(it, Value::Counter(_)) == (of.kind == Kind::Counter));
         same.or_else(|| match of.kind {
             Kind::Counter => series.baseline_count(of).map(Value::Counter),

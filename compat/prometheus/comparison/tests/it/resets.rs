@@ -4,7 +4,8 @@ use crate::engine::included;
 use ours14::*;
 use std::time::Duration;
 use tachometer::{History, ManualClock};
-use tachometer_engine::columns::{Cursor, SnapshotExt as _, Tracked};
+use tachometer_engine::columns::{Cursor, LabelSums, SnapshotExt as _, SumOver, Tracked};
+use tachometer_engine::runtime::EngineExt as _;
 
 #[test]
 fn a_total_that_is_mirrored_by_resetting_increases_only_by_its_growth() {
@@ -116,4 +117,74 @@ fn a_counter_that_is_registered_again_continues_unless_it_was_reset() {
             }
         }
     }
+}
+
+#[test]
+fn a_metric_in_two_included_registries_is_one_series_until_it_has_left_both() {
+    let (first, second) = (Registry::new(), Registry::new());
+    let target = tachometer_engine::Registry::new();
+    first.include_in(&target);
+    second.include_in(&target);
+    let engine = test_support::by_hand(&target);
+    let jobs = register_int_counter_with_registry!("jobs", "Help.", first).unwrap();
+    jobs.inc_by(10);
+    let mut last = engine.refresh();
+    for (from, to) in [(&first, &second), (&second, &first)] {
+        to.register(Box::new(jobs.clone())).unwrap();
+        from.unregister(Box::new(jobs.clone())).unwrap();
+        for _ in 0..3 {
+            jobs.inc();
+            let now = engine.refresh();
+            assert_eq!(now.counter("jobs"), Ok(jobs.get()));
+            assert_eq!(now.since(&last).counter("jobs"), Ok(1));
+            last = now;
+        }
+    }
+    first.unregister(Box::new(jobs)).unwrap();
+    engine.refresh();
+    assert!(engine.refresh().counter("jobs").is_err());
+}
+
+#[test]
+fn a_histogram_that_is_refilled_with_other_values_starts_again() {
+    let (registry, engine) = included();
+    let sizes = register_histogram_vec_with_registry!("sizes", "Help.", &["k"], registry).unwrap();
+    (0..10).for_each(|_| sizes.with_label_values(&["x"]).observe(0.375));
+    let first = engine.refresh();
+    sizes.reset();
+    // These are in the same exported bucket.
+    (0..11).for_each(|_| sizes.with_label_values(&["x"]).observe(0.3125));
+    engine.refresh();
+    let added = engine.refresh().since(&first).histogram("sizes").unwrap();
+    assert_eq!((added.count(), added.sum_exported()), (11, 11.0 * 0.3125));
+}
+
+#[test]
+fn a_delta_continues_when_a_float_counter_joins_an_integer_one() {
+    let (registry, engine) = included();
+    let options = |kind| Opts::new("jobs", "Help.").const_label("kind", kind);
+    let whole = register_int_counter_with_registry!(options("whole"), registry).unwrap();
+    whole.inc_by(5);
+    let first = engine.refresh();
+    whole.inc_by(100);
+    engine.refresh();
+    register_counter_with_registry!(options("float"), registry).unwrap().inc_by(0.5);
+    whole.inc();
+    assert_eq!(engine.refresh().since(&first).float_counter("jobs"), Ok(101.5));
+}
+
+#[test]
+fn a_sum_keeps_ended_integer_series_when_a_float_counter_joins() {
+    let (registry, engine) = included();
+    let mut over = SumOver::new();
+    over.add("kind", "*");
+    let mut sums = LabelSums::new(&engine.handle(), &over).unwrap();
+    let options = |kind| Opts::new("jobs", "Help.").const_label("kind", kind);
+    let whole = register_int_counter_with_registry!(options("whole"), registry).unwrap();
+    whole.inc_by(10);
+    registry.unregister(Box::new(whole)).unwrap();
+    engine.refresh();
+    engine.refresh();
+    register_counter_with_registry!(options("float"), registry).unwrap().inc_by(0.5);
+    assert_eq!(sums.of(&engine.refresh()).float_counter("jobs"), Ok(10.5));
 }
