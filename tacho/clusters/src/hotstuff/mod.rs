@@ -2,9 +2,11 @@
 //!
 //! The path of a transaction:
 //!
-//! ```text client ─► mempool of each replica ─► app ──► hotstuff_rs ──► network ─► hotstuff_rs ─►
-//! app ─► store ▲                                 (leader)                (switch)    (all) └────
-//! receipts, from two replicas ◄── ledger ◄── events ◄──┘ ```
+//! ```text
+//! client ─► mempool of each replica ─► app ──► hotstuff_rs ──► network ─► hotstuff_rs ─► app ─► store
+//!   ▲                                 (leader)                (switch)    (all)
+//!   └──── receipts, from two replicas ◄── ledger ◄── events ◄──┘
+//! ```
 //!
 //! `load` runs the clients. `cluster` starts and stops replicas, `replica` assembles one, and
 //! `fault` injects faults periodically. Only `probe` maps events to metrics. It records through the
