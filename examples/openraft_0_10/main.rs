@@ -15,7 +15,7 @@ use openraft_0_10 as openraft;
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 use store::{Log, Machine, Types};
 use tachometer::catalogue::raft::SnapshotTrigger;
 use tachometer::facade::openraft_0_10::Probe;
@@ -39,6 +39,26 @@ async fn start_node(id: u64, registry: &Registry, nodes: &Network) -> Result<Nod
     Ok(raft)
 }
 
+/// Writes `number` through `node`, or through the leader if that is another node. Returns the node
+/// that accepted the write.
+async fn write<'a>(
+    nodes: &'a [Node],
+    mut node: &'a Node,
+    number: u64,
+) -> Result<&'a Node, Box<dyn Error>> {
+    let deadline = Instant::now() + Duration::from_secs(30);
+    // There is no leader at first, and leadership can change at any time.
+    while let Err(error) = node.client_write(number).await {
+        if error.forward_to_leader().is_none() || Instant::now() > deadline {
+            return Err(error.into());
+        }
+        tokio::time::sleep(Duration::from_millis(50)).await;
+        let leads = |node: &&Node| node.metrics().borrow_watched().state.is_leader();
+        node = nodes.iter().find(leads).unwrap_or(node);
+    }
+    Ok(node)
+}
+
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn Error>> {
     let (registry, network) = (Registry::new(), Network::default());
@@ -48,14 +68,11 @@ async fn main() -> Result<(), Box<dyn Error>> {
         nodes.push(start_node(id, &registry, &network).await?);
     }
     nodes[0].initialize(BTreeMap::from([(1, ()), (2, ()), (3, ())])).await?;
-    let leads = |metrics: &openraft::RaftMetrics<Types>| metrics.current_leader.is_some();
-    let limit = Some(Duration::from_secs(30));
-    let leader = nodes[0].wait(limit).metrics(leads, "a leader").await?.current_leader;
-    let leader = nodes.iter().find(|node| Some(node.metrics().borrow_watched().id) == leader);
-    let leader = leader.ok_or("the leader is not one of the nodes")?;
+    let mut leader = &nodes[0];
     for number in 0..1_000 {
-        leader.client_write(number).await?;
+        leader = write(&nodes, leader, number).await?;
     }
+    let limit = Some(Duration::from_secs(30));
     leader.take_snapshot(SnapshotTrigger::Manual).await?;
     leader.wait(limit).metrics(|it| it.snapshot.is_some(), "a snapshot").await?;
 
