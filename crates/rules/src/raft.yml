@@ -90,7 +90,7 @@ groups:
       description: 'The 99th percentile of commit latency has been high for 30 s: {{ $value | humanizeDuration }}.'
       summary: 'Raft commits are slow'
   - alert: RaftRpcErrors
-    expr: 'raft:rpc_errors:ratio1m > 0.05 and ignoring (rpc, result) raft_rpc_requests_total{result="error"} unless sum without (rpc, result) (increase(raft_rpc_requests_total{result="error"}[4s])) == 0'
+    expr: 'raft:rpc_errors:ratio1m > 0.05 and ignoring (rpc, result) raft_rpc_requests_total{result="error"} unless sum without (rpc, result) (increase(raft_rpc_requests_total{result="error"}[4s])) <= 0.025 * sum without (rpc, result) (increase(raft_rpc_requests_total[4s]))'
     for: 15s
     labels:
       component: network

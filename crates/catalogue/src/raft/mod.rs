@@ -286,11 +286,13 @@ bundle! {
             => asks("How many RPCs do nodes send, and do they fail?"), titled("RPC error ratio"),
                shown_in(PanelUnit::Ratio),
                // The one-minute ratio stays high after a peer has recovered or was removed. So the alert also requires that the
-               // series still exists and, if samples are frequent enough to tell, that requests are still failing.
+               // series still exists and, if samples are frequent enough to tell, that requests are still failing at half the threshold or
+               // more. An occasional lost message must not revive an outage that is over.
                alert(Alert::when(
                        "RaftRpcErrors",
                        "raft:rpc_errors:ratio1m > 0.05 and ignoring (rpc, result) raft_rpc_requests_total{result=\"error\"} unless \
-                        sum without (rpc, result) (increase(raft_rpc_requests_total{result=\"error\"}[4s])) == 0",
+                        sum without (rpc, result) (increase(raft_rpc_requests_total{result=\"error\"}[4s])) \
+                        <= 0.025 * sum without (rpc, result) (increase(raft_rpc_requests_total[4s]))",
                    )
                    .hold(Duration::from_secs(15))
                    .component("network")

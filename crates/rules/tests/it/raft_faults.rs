@@ -114,3 +114,21 @@ fn an_engine_that_is_stuck_is_noticed() {
     let others: Vec<_> = others.map(|i| i.rule.as_str()).collect();
     assert!(others.iter().all(|rule| *rule == "RaftCommitsStalled"), "{:#?}", lab.incidents);
 }
+
+#[test]
+fn occasional_errors_neither_prolong_nor_revive_an_outage() {
+    let registry = Registry::new();
+    let [short, long] = ["short", "long"].map(|group| Replica::new(&registry, group));
+    let mut lab = Lab::new(&registry, rules());
+    for second in 0..200 {
+        for (replica, outage) in [(&short, 70..78), (&long, 70..100)] {
+            replica.work(second);
+            let requests = replica.peer.requests(Rpc::AppendEntries);
+            let errors = if outage.contains(&second) { 400 } else { 1 };
+            (0..errors).for_each(|_| requests.failed(RpcError::Timeout));
+        }
+        lab.step();
+    }
+    lab.check(&[("RaftRpcErrors", "group=long,peer=2", 86..=87, 103..=105)]);
+    assert_eq!(lab.incidents.len(), 1, "{:#?}", lab.incidents);
+}
