@@ -1,6 +1,7 @@
 //! Rules that are adapted to series with fewer than one sample per second.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::time::Duration;
 use tachometer::catalogue::{self, raft::RaftMetrics};
 use tachometer::rules::{AlertState, RuleFile, RuleSettings, Rules};
@@ -30,6 +31,8 @@ fn ranges_ages_and_delays_grow_with_the_interval() {
     let delays = "for: 5s, keep_firing_for: 5s";
     assert_eq!(adapted(&format!("expr: a, {delays}"), 30), ("a".to_owned(), 45, 120));
     assert_eq!(adapted(&format!("expr: timestamp(a) - a > 8, {delays}"), 30).1, 5);
+    assert_eq!(adapted("expr: 'rate(a[15s]) > 1', for: 30s", 30).1, 120);
+    assert_eq!(adapted("expr: 'rate(a[15s]) > 1', for: 10s", 30).1, 45);
 }
 
 #[test]
@@ -73,5 +76,40 @@ fn a_healthy_node_fires_nothing_at_any_interval_and_a_silent_one_is_stale() {
         let file = file.clone().sampled_every(Duration::from_secs(interval as u64));
         assert_eq!(fired(file.clone(), interval, 600), BTreeSet::new(), "every {interval} s");
         assert!(fired(file, interval, 300).contains("RaftDataStale"), "every {interval} s");
+    }
+}
+
+/// Returns the alerts that fire if commits are slow and RPCs fail during the seconds `fault`.
+fn fired_by_fault(interval: i64, fault: Range<i64>) -> BTreeSet<String> {
+    let bad = |second: i64| (second.clamp(fault.start, fault.end) - fault.start) as f64;
+    let series = |value: &dyn Fn(i64) -> f64| -> Vec<_> {
+        let seconds = (0..=900).step_by(interval as usize);
+        seconds.map(|second| (second * 1_000, 100.0 * value(second))).collect()
+    };
+    let (all, good) = (series(&|at| at as f64), series(&|at| at as f64 - bad(at)));
+    let bucket = |le| [("__name__", "raft_commit_latency_seconds_bucket"), ("le", le)];
+    let requests =
+        |result| [("__name__", "raft_rpc_requests_total"), ("peer", "2"), ("result", result)];
+    let source = Memory::default()
+        .with(&[("__name__", "raft_commit_index")], &all)
+        .with(&bucket("0.01"), &good)
+        .with(&bucket("5"), &all)
+        .with(&bucket("+Inf"), &all)
+        .with(&requests("ok"), &good)
+        .with(&requests("error"), &series(&bad));
+    let file = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
+    let file = file.sampled_every(Duration::from_secs(interval as u64));
+    let mut rules = Rules::new([file], RuleSettings::default());
+    let seconds = (280..900).step_by(2);
+    let changes = seconds.flat_map(|second| rules.evaluate(second * 1_000, &source).transitions);
+    changes.filter(|change| change.to == AlertState::Firing).map(|change| change.rule).collect()
+}
+
+#[test]
+fn a_brief_fault_fires_nothing_at_any_interval_and_a_lasting_one_does() {
+    let both = BTreeSet::from(["RaftCommitLatencyHigh", "RaftRpcErrors"].map(str::to_owned));
+    for interval in [1, 5, 10, 30, 60] {
+        assert_eq!(fired_by_fault(interval, 300..305), BTreeSet::new(), "every {interval} s");
+        assert_eq!(fired_by_fault(interval, 300..700), both, "every {interval} s");
     }
 }
