@@ -4,7 +4,9 @@ use crate::bundles::{BundleRules, registrations};
 use crate::error::{StartError, in_section};
 use crate::rule_files::{FileWatch, Fingerprint};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::mpsc::{Receiver, channel};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 use tachometer_config::Config;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::{Level, tell};
@@ -42,7 +44,7 @@ pub(crate) struct Alerting {
     pub(crate) rules: Arc<RuleManager>,
     pub(crate) notifier: Option<Arc<Notifier>>,
     pub(crate) history: History,
-    _bundles: Option<Arc<BundleWatch>>,
+    bundles: Option<Arc<BundleWatch>>,
     _files: Option<FileWatch>,
 }
 
@@ -108,6 +110,7 @@ impl Alerting {
             };
             let watch = Arc::new(BundleWatch {
                 seen: Mutex::new(seen),
+                reloaded: Mutex::default(),
                 is_manual: engine.handle().is_by_hand(),
                 reload: Arc::new(Reload { registry, rules, mode: Mutex::new(mode) }),
             });
@@ -115,7 +118,17 @@ impl Alerting {
             engine.handle().subscribe(subscriber, |_, _| {});
             watch
         });
-        Ok(Alerting { rules, notifier, history, _bundles: bundles, _files: file_watch })
+        Ok(Alerting { rules, notifier, history, bundles, _files: file_watch })
+    }
+
+    /// Loads the rules of bundles that were registered since the last snapshot, waiting at most `limit`.
+    pub(crate) fn load_new_bundles(&self, limit: Duration) {
+        let Some(watch) = &self.bundles else { return };
+        watch.reload_if_changed(true);
+        let reloaded = watch.reloaded.lock().unwrap_or_else(PoisonError::into_inner).take();
+        if let Some(reloaded) = reloaded {
+            let _ = reloaded.recv_timeout(limit);
+        }
     }
 }
 
@@ -140,6 +153,8 @@ fn start_notifier(
 struct BundleWatch {
     /// The [`registrations`] at the last snapshot.
     seen: Mutex<Vec<bool>>,
+    /// Receives a message when the last reload in the background has finished.
+    reloaded: Mutex<Option<Receiver<()>>>,
     is_manual: bool,
     reload: Arc<Reload>,
 }
@@ -204,18 +219,31 @@ impl Reload {
     }
 }
 
-impl Subscriber for BundleWatch {
-    fn published(&self, _: &Snapshot) {
-        let current = registrations(&self.reload.registry);
+impl BundleWatch {
+    /// Reloads the rules if the bundles have changed. `in_background` avoids waiting for the evaluation in progress.
+    fn reload_if_changed(&self, in_background: bool) {
         let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let current = registrations(&self.reload.registry);
         if std::mem::replace(&mut *seen, current) == *seen {
             return;
         }
-        // A reload waits for the evaluation in progress, which must not delay the aggregator.
-        let reload = self.reload.clone();
+        let (reload, (finished, reloaded)) = (self.reload.clone(), channel());
+        let run = move || {
+            reload.run();
+            let _ = finished.send(());
+        };
         let thread = std::thread::Builder::new().name("tachometer-reload".to_owned());
-        if self.is_manual || thread.spawn(move || reload.run()).is_err() {
+        if in_background && thread.spawn(run).is_ok() {
+            *self.reloaded.lock().unwrap_or_else(PoisonError::into_inner) = Some(reloaded);
+        } else {
             self.reload.run();
         }
+    }
+}
+
+impl Subscriber for BundleWatch {
+    fn published(&self, _: &Snapshot) {
+        // A reload must not delay the aggregator.
+        self.reload_if_changed(!self.is_manual);
     }
 }

@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tachometer_config::Config;
 use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::{Engine, Error, ManualClock};
 use tachometer_health::Health;
 use tachometer_history::History;
@@ -151,6 +152,11 @@ impl Monitor {
             let timeout =
                 self.config.push.flush_within.0.saturating_add(DEFAULT_NOTIFY_FLUSH_LIMIT);
             let started = Instant::now();
+            if let Some(alerting) = &self.alerting
+                && !self.engine.handle().is_foreign()
+            {
+                alerting.load_new_bundles(timeout / 4);
+            }
             if let Some(rules) = self.rules().filter(|_| self.config.history.directory.is_some()) {
                 // Lets the final snapshot store the alerts that the last updates caused.
                 evaluator(rules).flush(timeout / 4);

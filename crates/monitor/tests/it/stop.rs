@@ -4,6 +4,7 @@ use super::{advance, config_file, manual};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use tachometer::catalogue::raft::RaftOperationMetrics;
 use tachometer::notify::Callback;
 use tachometer::rules::{Evaluation, RuleFile, RuleObserver, Rules};
 use tachometer::{History, Monitor, Registry};
@@ -70,5 +71,24 @@ fn alert_from_the_last_updates_is_stored_in_the_history() {
         let history = History::builder().directory(&directory).open().unwrap();
         let firing = [("alertname", "LogCorrupt"), ("alertstate", "firing")];
         history.window("ALERTS", &firing, Duration::from_secs(60)).unwrap();
+    }
+}
+
+#[test]
+fn alert_of_a_bundle_that_no_snapshot_has_seen_is_delivered() {
+    let config = config_file("late-bundle", "push.flush_within = '2m'\nengine.interval = '1h'");
+    for is_manual in [true, false] {
+        let (registry, (sender, notices)) = (Registry::new(), channel());
+        let builder =
+            if is_manual { manual(&registry).0 } else { Monitor::builder().registry(&registry) };
+        let monitor = (builder.config_file(&config))
+            .notify("pager", Callback::new(move |notice| sender.send(notice.rule.clone()).unwrap()))
+            .start_without_listener()
+            .unwrap();
+        monitor.engine().refresh();
+        let operations = RaftOperationMetrics::register(&registry).unwrap();
+        operations.oldest_age.at(["apply"]).set(9.0);
+        assert!(monitor.stop());
+        assert_eq!(notices.try_iter().collect::<Vec<_>>(), ["RaftOperationStalled"]);
     }
 }
