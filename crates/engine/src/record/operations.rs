@@ -40,8 +40,8 @@ use tachometer_kernel::operations::{Table, Ticket};
 ///
 /// The capacity is the number of simultaneous operations whose age is known. It is rounded up to a
 /// power of two, and each takes 8 bytes. Further operations are counted but have no age, so the age
-/// of the oldest can be too low. The first snapshot that finds a registered tracker over its
-/// capacity logs a warning.
+/// of the oldest can be too low. The first snapshot that finds such an operation in a registered
+/// tracker logs a warning.
 #[derive(Clone)]
 pub struct Operations(Arc<Table>);
 
@@ -56,13 +56,15 @@ struct Exported {
 
 impl Exported {
     fn update_gauges(&self) {
-        let (count, capacity) = (self.operations.count(), self.operations.0.capacity());
+        let (reading, capacity) = (self.operations.0.read(), self.operations.0.capacity());
+        let (count, untimed) = (reading.timed + reading.untimed, reading.untimed);
         self.count.set(count as f64);
         self.oldest_age.set(self.operations.oldest_age().as_secs_f64());
-        if count > capacity {
+        // An operation stays without an age after the others have ended.
+        if untimed > 0 {
             self.warning.call_once(|| {
                 let message = format!(
-                    "{count} operations of {} are in progress, but only the ages of {capacity} are tracked; \
+                    "{} has had more than {capacity} operations in progress, so the age of {untimed} is unknown; \
                      raise the capacity in `Operations::register`",
                     self.name
                 );

@@ -53,7 +53,21 @@ fn operations_beyond_the_capacity_are_counted_and_logged_once() {
         assert_eq!(engine.refresh().gauge("writes_in_progress"), Ok(0.0));
     });
     if let Some(errors) = errors {
-        assert_eq!(errors.matches("5 operations of writes are in progress").count(), 1, "{errors}");
+        assert_eq!(errors.matches("so the age of 3 is unknown").count(), 1, "{errors}");
+    }
+}
+
+#[test]
+fn an_operation_without_an_age_is_logged_after_the_burst_has_ended() {
+    let errors = stderr_of(|| {
+        let registry = Registry::new();
+        let writes = Operations::register(&registry, "writes", "Writes.", 2).unwrap();
+        let [first, second, _hung] = [(); 3].map(|()| writes.start());
+        drop((first, second));
+        assert_eq!(test_support::by_hand(&registry).refresh().gauge("writes_in_progress"), Ok(1.0));
+    });
+    if let Some(errors) = errors {
+        assert!(errors.contains("writes has had more than 2 operations in progress"), "{errors}");
     }
 }
 
