@@ -52,6 +52,7 @@
 //! Until it is reported as done, that work is shown as in progress in
 //! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics), whose alert fires if the loop hangs. Call
 //! `advance_apply` or `advance_apply_to` after applying the entries of a `LightReady`, or they count as a stalled apply.
+//! A method of the wrapper that hangs, for example while `raft` reads the storage, counts as a stalled `ready`.
 //!
 //! A group may stop ticking while it is idle. Time without ticks does not count towards a follower's silence, so this fires no alert.
 

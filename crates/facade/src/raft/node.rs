@@ -23,14 +23,14 @@ pub struct ProbedNode<T: Storage> {
 impl<T: Storage> ProbedNode<T> {
     /// Advances the logical clock by one tick, and updates the gauges.
     pub fn tick(&mut self) -> bool {
-        let has_ready = self.node.tick();
+        let has_ready = self.observer.track(|| self.node.tick());
         self.observer.ticked(&mut self.node.raft);
         has_ready
     }
 
     /// Starts an election.
     pub fn campaign(&mut self) -> Result<()> {
-        let result = self.node.campaign();
+        let result = self.observer.track(|| self.node.campaign());
         self.observer.changed(&mut self.node.raft);
         result
     }
@@ -42,7 +42,7 @@ impl<T: Storage> ProbedNode<T> {
             return self.proposing(entries, |node| node.step(message));
         }
         self.observer.received(&self.node.raft, &message);
-        let result = self.node.step(message);
+        let result = self.observer.track(|| self.node.step(message));
         self.observer.changed(&mut self.node.raft);
         result
     }
@@ -83,7 +83,7 @@ impl<T: Storage> ProbedNode<T> {
         propose: impl FnOnce(&mut RawNode<T>) -> Result<()>,
     ) -> Result<()> {
         let before = self.node.raft.raft_log.last_index();
-        let result = propose(&mut self.node);
+        let result = self.observer.track(|| propose(&mut self.node));
         match result {
             Ok(()) => self.observer.proposed(&self.node.raft, before),
             Err(_) => self.observer.refused(entries),
@@ -93,14 +93,14 @@ impl<T: Storage> ProbedNode<T> {
 
     /// Applies a committed change of the membership.
     pub fn apply_conf_change(&mut self, change: &impl ConfChangeI) -> Result<ConfState> {
-        let result = self.node.apply_conf_change(change);
+        let result = self.observer.track(|| self.node.apply_conf_change(change));
         self.observer.reconfigured(&mut self.node.raft);
         result
     }
 
     /// Returns the work that the application has to do.
     pub fn ready(&mut self) -> Ready {
-        let ready = self.node.ready();
+        let ready = self.observer.track(|| self.node.ready());
         self.observer.ready(&mut self.node.raft, &ready);
         ready
     }
@@ -109,7 +109,7 @@ impl<T: Storage> ProbedNode<T> {
     pub fn advance(&mut self, ready: Ready) -> LightReady {
         self.observer.advanced();
         self.observer.persisted(ready.number());
-        let light = self.node.advance(ready);
+        let light = self.observer.track(|| self.node.advance(ready));
         self.observer.applied(&self.node.raft);
         self.observer.light_ready(&self.node.raft, &light);
         light
@@ -119,7 +119,7 @@ impl<T: Storage> ProbedNode<T> {
     pub fn advance_append(&mut self, ready: Ready) -> LightReady {
         self.observer.advanced();
         self.observer.persisted(ready.number());
-        let light = self.node.advance_append(ready);
+        let light = self.observer.track(|| self.node.advance_append(ready));
         self.observer.light_ready(&self.node.raft, &light);
         light
     }
@@ -133,7 +133,7 @@ impl<T: Storage> ProbedNode<T> {
     /// Reports that the `Ready`s up to `number` are persisted, after `advance_append_async`.
     pub fn on_persist_ready(&mut self, number: u64) {
         self.observer.persisted(number);
-        self.node.on_persist_ready(number);
+        self.observer.track(|| self.node.on_persist_ready(number));
         self.observer.changed(&mut self.node.raft);
     }
 

@@ -42,7 +42,7 @@ pub(super) struct Kept {
 struct Contact {
     member: Arc<Member>,
     requests: Requests,
-    /// The tick of its last message.
+    /// The tick of its last response.
     heard: Option<u64>,
 }
 
@@ -102,6 +102,16 @@ fn bytes_of(entries: &[Entry]) -> u64 {
     entries.iter().map(|entry| entry_approximate_size(entry) as u64).sum()
 }
 
+fn is_response(kind: MessageType) -> bool {
+    matches!(
+        kind,
+        MessageType::MsgAppendResponse
+            | MessageType::MsgHeartbeatResponse
+            | MessageType::MsgRequestVoteResponse
+            | MessageType::MsgRequestPreVoteResponse
+    )
+}
+
 /// The contact `id`, whose series are registered if it is new.
 fn contact<'a>(
     contacts: &'a mut BTreeMap<u64, Contact>,
@@ -154,6 +164,12 @@ impl Observer {
 
     pub(super) fn metrics(&self) -> &RaftMetrics {
         &self.probe.metrics
+    }
+
+    /// Runs a method of the `RawNode` as a part of the `Ready` loop in progress. It may read the storage, and hang there.
+    pub(super) fn track<R>(&self, call: impl FnOnce() -> R) -> R {
+        let _call = self.probe.shared.readies.start();
+        call()
     }
 
     pub(super) fn ticked<T: Storage>(&mut self, raft: &mut Raft<T>) {
@@ -248,9 +264,12 @@ impl Observer {
             return;
         }
         let contact = contact(&mut self.contacts, &self.probe, from);
-        contact.heard = Some(self.tick);
+        // A peer that cannot receive anything still sends requests of its own, such as for votes.
+        if is_response(kind) {
+            contact.heard = Some(self.tick);
+            contact.peer(metrics, from).0.silence.answered();
+        }
         let (peer, requests) = contact.peer(metrics, from);
-        peer.silence.answered();
         if is_append {
             return peer.metrics.append_entries_received.inc();
         }

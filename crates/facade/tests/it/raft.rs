@@ -296,3 +296,79 @@ fn proposals_can_be_bytes_or_inferred_vectors() {
     let expected = [["", "inferred"], ["context", "leader"], ["", "forwarded"]];
     assert_eq!(contents, expected.map(|entry| entry.map(str::as_bytes)));
 }
+
+/// A storage that calls a function whenever entries are read.
+struct Observed<F>(raft::storage::MemStorage, F);
+
+impl<F: Fn()> raft::Storage for Observed<F> {
+    fn initial_state(&self) -> raft::Result<raft::RaftState> {
+        self.0.initial_state()
+    }
+
+    fn entries(
+        &self,
+        low: u64,
+        high: u64,
+        max_size: impl Into<Option<u64>>,
+        context: raft::GetEntriesContext,
+    ) -> raft::Result<Vec<raft::eraftpb::Entry>> {
+        self.1();
+        self.0.entries(low, high, max_size, context)
+    }
+
+    fn term(&self, index: u64) -> raft::Result<u64> {
+        self.0.term(index)
+    }
+
+    fn first_index(&self) -> raft::Result<u64> {
+        self.0.first_index()
+    }
+
+    fn last_index(&self) -> raft::Result<u64> {
+        self.0.last_index()
+    }
+
+    fn snapshot(&self, index: u64, to: u64) -> raft::Result<raft::eraftpb::Snapshot> {
+        self.0.snapshot(index, to)
+    }
+}
+
+#[test]
+fn a_read_of_the_storage_is_shown_in_progress() {
+    let registry = Registry::new();
+    let (engine, seen) = (by_hand(&registry), std::cell::RefCell::new(Vec::new()));
+    let in_progress = || {
+        let now = engine.refresh();
+        now.gauge_with("raft_operations_in_progress", &[("operation", "ready")]).unwrap()
+    };
+    let log = raft::storage::MemStorage::new_with_conf_state(([1], [2]));
+    let storage = Observed(log.clone(), || seen.borrow_mut().push(in_progress()));
+    let logger = slog::Logger::root(slog::Discard, slog::o!());
+    let node = raft::RawNode::new(&raft::Config::new(1), storage, &logger).unwrap();
+    let mut node = Probe::register(&registry).unwrap().follow(node);
+    node.campaign().unwrap();
+
+    let ready = node.ready();
+    log.wl().append(ready.entries()).unwrap();
+    let _ = node.advance(ready);
+    let reads = seen.take();
+    assert!(!reads.is_empty() && reads.iter().all(|it| *it == 1.0), "in advance: {reads:?}");
+
+    node.propose(Vec::new(), vec![1]).unwrap();
+    let ready = node.ready();
+    log.wl().append(ready.entries()).unwrap();
+    let number = ready.number();
+    node.advance_append_async(ready);
+    node.on_persist_ready(number);
+    seen.take();
+    let ready = node.ready();
+    assert_eq!(seen.take(), [1.0], "in ready");
+    let _ = node.advance(ready);
+
+    // The learner responds, so the leader reads the entries that it lacks.
+    let mut response = raft::eraftpb::Message { from: 2, to: 1, term: 1, ..Default::default() };
+    response.set_msg_type(raft::eraftpb::MessageType::MsgHeartbeatResponse);
+    node.step(response).unwrap();
+    assert_eq!(seen.take(), [1.0], "in step");
+    assert_eq!(in_progress(), 0.0);
+}

@@ -59,6 +59,8 @@ impl Load {
 pub enum Trouble {
     /// All messages to and from it are lost.
     Isolated,
+    /// All messages to it are lost, but its own arrive.
+    CannotReceive,
     /// This many in a thousand of its messages are lost.
     Lossy(u64),
     /// Messages to it take 40 ms longer.
@@ -116,7 +118,7 @@ impl Environment {
             Some(Trouble::Lossy(per_thousand)) => self.random.below(1_000) < *per_thousand,
             trouble => trouble == Some(&Trouble::Isolated),
         };
-        if is_lost || self.has(to, Trouble::Isolated) {
+        if is_lost || self.has(to, Trouble::Isolated) || self.has(to, Trouble::CannotReceive) {
             self.disturb();
             return None;
         }

@@ -111,6 +111,15 @@ for_each_library! {
     an_isolated_leader_names_itself: Setup { load: Load::None, checks_quorum: false, ..USUAL }, [LeaderIsolated];
     slow_disks_delay_commits: Setup { writes_in_background: true, ..USUAL }, [SlowDisks];
     a_removed_peer_is_not_failing: Setup { seed: 5, voters: 5, ..USUAL }, [ShortOutage, ReplaceMember, Steady];
+    occasional_losses_do_not_revive_an_outage: Setup { seed: 825, load: Load::Heavy, checks_quorum: false, ..USUAL }, [ReplaceMember, OccasionalLoss, QuorumLost, OccasionalLoss];
     one_delay_is_not_a_high_latency: USUAL, [DiskPause, Steady, Steady, Steady, Steady];
     a_deposed_leader_times_its_last_commits: Setup { seed: 12, voters: 5, checks_quorum: false, ..USUAL }, [RequestSnapshot, ReplaceMember, HungDisk];
+}
+
+/// openraft 0.9 is left out: it has no pre-votes, which keep such a follower from disrupting the leader.
+#[test]
+fn a_follower_that_only_sends_is_silent() {
+    let setup = Setup { load: Load::None, ..USUAL };
+    check::<tikv::Nodes>(setup, &[FollowerCannotReceive]);
+    check::<open::Nodes<open::V0_10>>(setup, &[FollowerCannotReceive]);
 }

@@ -59,6 +59,7 @@ pub enum Episode {
     // Faults.
     FollowerDown,
     FollowerIsolated,
+    FollowerCannotReceive,
     LeaderDown,
     LeaderIsolated,
     QuorumLost,
@@ -239,6 +240,10 @@ impl<C: Cluster> Run<C> {
                 // After losing an election to a longer log, openraft waits up to 5.4 s before it campaigns. The alert needs 5 s more.
                 let leaderless = expect(&["RaftNoLeader"], "replica", follower, 11);
                 self.fault(Some(follower), vec![silent(follower, 10), leaderless]);
+            }
+            FollowerCannotReceive => {
+                self.afflict(follower, Trouble::CannotReceive);
+                self.fault(Some(follower), vec![silent(follower, 10)]);
             }
             LeaderIsolated => {
                 self.afflict(leader, Trouble::Isolated);

@@ -55,7 +55,7 @@ pub struct Record {
     uncommitted: VecDeque<(u64, Duration)>,
     /// The index, term and time of each proposal without an outcome.
     proposals: VecDeque<(u64, u64, Duration)>,
-    /// The last message from each peer.
+    /// The last response from each peer.
     heard: BTreeMap<Id, Time>,
     joined: BTreeMap<Id, Duration>,
     /// The recipient and the tick of each append-entries request that cannot have timed out yet.
@@ -99,7 +99,13 @@ impl Record {
 
     pub fn receiving(&mut self, raft: &Raft, message: &Message, now: Duration) {
         let from = message.from;
-        self.heard.insert(from, Time { at: now, ..self.last_tick });
+        if let MsgAppendResponse
+        | MsgHeartbeatResponse
+        | MsgRequestVoteResponse
+        | MsgRequestPreVoteResponse = message.get_msg_type()
+        {
+            self.heard.insert(from, Time { at: now, ..self.last_tick });
+        }
         match message.get_msg_type() {
             MsgAppend | MsgHeartbeat => {
                 self.tally.add("append_entries_received_total", from, 1);
