@@ -3,18 +3,36 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use tachometer::History;
+use tachometer::query::Source as _;
 use tachometer::rules::RuleFile;
+use tachometer::serve::rate_window;
 
-use super::{at, rule_file};
+use super::{at, ms, rule_file};
 
-/// Data that ends this long before the latest has ended early.
+/// Data has ended early if it ends this long before the latest, and more than two of its own intervals.
 const EARLY: Duration = Duration::from_secs(5);
+/// The interval of a history is measured on this many metrics, over this much of its end.
+const PROBED_METRICS: usize = 8;
+const PROBED_SPAN: Duration = Duration::from_secs(300);
 
-/// Returns a rule that fires for each process in `ends` whose data ends early, compared with `to`.
-pub(super) fn rules(ends: &[(String, Duration)], to: Duration) -> anyhow::Result<Option<RuleFile>> {
-    let mut early: Vec<_> = ends.iter().filter(|(_, end)| *end + EARLY < to).collect();
+/// Returns `true` if `history`, which ends at `end`, would have more snapshots had its process run until `to`.
+pub(super) fn is_early(history: &History, end: Duration, to: Duration) -> anyhow::Result<bool> {
+    if end + EARLY >= to {
+        return Ok(false);
+    }
+    let span = (ms(end.saturating_sub(PROBED_SPAN)), ms(end));
+    let names = history.label_values("__name__", &[], span.0, span.1)?;
+    // A window is four intervals long, or zero for a metric with too few samples.
+    let windows = names.iter().map(|name| rate_window(history, name, span, Duration::ZERO));
+    let window = windows.filter(|window| !window.is_zero()).take(PROBED_METRICS).min();
+    Ok(end + window.unwrap_or_default() / 2 < to)
+}
+
+/// Returns a rule that fires for each process in `early`, which has the time at which its data ends.
+pub(super) fn rules(mut early: Vec<(String, Duration)>) -> anyhow::Result<Option<RuleFile>> {
     early.sort_by_key(|(_, end)| *end);
-    let rule = |(nth, (name, end)): (usize, &&(String, Duration))| -> Value {
+    let rule = |(nth, (name, end)): (usize, &(String, Duration))| -> Value {
         let first = if nth == 0 { "first, " } else { "" };
         json!({
             "alert": "DataEnded",

@@ -94,6 +94,8 @@ struct Contents {
     message: String,
     /// The time of each directory's last snapshot.
     ends: Vec<(String, Duration)>,
+    /// Those of `ends` that are well before the latest.
+    early: Vec<(String, Duration)>,
     /// The times of the earliest and the latest snapshot.
     kept: (Duration, Duration),
     series: usize,
@@ -128,18 +130,26 @@ impl Contents {
         }
         let ended =
             ends.iter().map(|(_, end)| *end).max().context("no snapshot has been taken yet")?;
+        let mut early = Vec::new();
+        for (name, history) in &all {
+            if let Some((_, end)) = history.kept()
+                && ended::is_early(history, end, ended)?
+            {
+                early.push((name.clone(), end));
+            }
+        }
         let series = all.iter().map(|(_, history)| history.series()).sum();
         let source: Arc<dyn Source> = match <[_; 1]>::try_from(all) {
             Ok([(_, history)]) => Arc::new(history),
             Err(several) => Arc::new(Side::new(several)),
         };
-        Ok(Contents { message, ends, kept: (began, ended), series, source })
+        Ok(Contents { message, ends, early, kept: (began, ended), series, source })
     }
 }
 
 impl Opened {
     fn start(args: &OpenArgs) -> anyhow::Result<Opened> {
-        let Contents { mut message, ends, kept: (from, to), series, source } =
+        let Contents { mut message, ends, early, kept: (from, to), series, source } =
             Contents::of(&args.directories)?;
         let mut bundles = bundles::known(&source, (from, to))?;
         let recorded = Recorded::read(&source, &ends, args.directories.len() > 1)?;
@@ -159,7 +169,7 @@ impl Opened {
         files.extend(given);
         let start = if files.is_empty() { to } else { to.saturating_sub(REPLAYED).max(from) };
         files.push(stored);
-        files.extend(ended::rules(&ends, to)?);
+        files.extend(ended::rules(early)?);
         bundles.extend(bundles::own(&source, &bundles));
 
         let clock = ManualClock::at(start);

@@ -269,6 +269,30 @@ fn the_node_that_died_first_is_named() {
     assert_eq!(message.matches("alert firing: KvSlow{").count(), 3, "{message}");
 }
 
+#[test]
+fn a_node_between_two_of_its_snapshots_has_not_ended() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let of = |(name, first_second): (&str, u64)| {
+        let (registry, directory) = (Registry::new(), folder.path().join(name));
+        let requests = registry.counter("kv_requests_total", "Requests.").expect("a counter");
+        let clock = ManualClock::at(Duration::from_secs(START + first_second));
+        let engine = test_support::by_hand_with(&registry, &clock);
+        let history = History::builder().directory(&directory).start(&engine).expect("a history");
+        for _ in 0..10 {
+            requests.inc();
+            clock.advance(Duration::from_secs(30));
+            engine.refresh();
+        }
+        history.sync(Duration::from_secs(60)).expect("it is written");
+        directory.display().to_string()
+    };
+    let directories = [("n1", 100), ("n2", 75), ("n3", 0)].map(of);
+    let (_open, url, message) = opened(&directories.each_ref().map(|one| &**one));
+    let ended = values(&url, "ALERTS{alertname=%22DataEnded%22}");
+    let names: Vec<_> = ended.iter().map(|one| &one["metric"]["instance"]).collect();
+    assert_eq!(names, ["n3"], "{message}");
+}
+
 /// Runs a Raft node whose known leader is `leader` for a minute, stops it, and opens its history.
 fn stopped(leader: f64, builder: MonitorBuilder) -> (Running, String, String) {
     let folder = tempfile::tempdir().expect("a folder");
