@@ -1,5 +1,7 @@
 //! The identity, the scheduler state and the end of threads.
 
+#[cfg(unix)]
+use std::sync::atomic::{AtomicPtr, AtomicUsize, Ordering};
 use std::time::Duration;
 
 /// Returns the operating system's ID for the calling thread, or 1 if no 32-bit ID is available.
@@ -57,14 +59,27 @@ pub(crate) fn activity(_: u32) -> Activity {
     Activity::Unknown
 }
 
-/// Calls `hook` when the calling thread ends. Returns `false` if that cannot be arranged.
+/// Calls `hook` with `token` when the calling thread ends. Returns `false` if that cannot be arranged.
+///
+/// All calls in the process must pass the same `hook`. A thread's later call replaces its token, and does not fail.
 ///
 /// A thread-local destructor would allocate when it is registered, which a signal handler must not do. A key does not, if it is
-/// among the first 32 of the process.
+/// among the first 32 of the process. The token is the key's value, because macOS frees thread-locals before it calls the hook.
 #[cfg(unix)]
-pub(crate) fn on_exit(hook: fn()) -> bool {
-    // SAFETY: the key is valid, and its destructor expects a `fn()`.
-    exit_key().is_some_and(|key| unsafe { libc::pthread_setspecific(key, hook as *const _) } == 0)
+pub(crate) fn on_exit(hook: fn(usize), token: usize) -> bool {
+    // Relaxed: the value never changes, and each thread stores it before it loads it.
+    EXIT_HOOK.store(hook as *mut (), Ordering::Relaxed);
+    // A destructor is not called for a null value.
+    let value = std::ptr::without_provenance(token + 1);
+    // SAFETY: the key is valid.
+    exit_key().is_some_and(|key| unsafe { libc::pthread_setspecific(key, value) } == 0)
+}
+
+/// Returns the token that the calling thread has passed to [`on_exit`], until its hook is called.
+#[cfg(unix)]
+pub(crate) fn exit_token() -> Option<usize> {
+    // SAFETY: the key is valid.
+    unsafe { libc::pthread_getspecific(exit_key()?) }.addr().checked_sub(1)
 }
 
 /// Does the work that the first call of [`on_exit`] would otherwise do.
@@ -74,13 +89,15 @@ pub(crate) fn prepare_exit_hooks() {
 }
 
 #[cfg(unix)]
-fn exit_key() -> Option<libc::pthread_key_t> {
-    use std::sync::atomic::{AtomicUsize, Ordering};
+static EXIT_HOOK: AtomicPtr<()> = AtomicPtr::new(std::ptr::null_mut());
 
-    unsafe extern "C" fn run(hook: *mut libc::c_void) {
-        // SAFETY: only `on_exit` sets the key.
-        let hook = unsafe { std::mem::transmute::<*mut libc::c_void, fn()>(hook) };
-        hook();
+#[cfg(unix)]
+fn exit_key() -> Option<libc::pthread_key_t> {
+    unsafe extern "C" fn run(value: *mut libc::c_void) {
+        let hook = EXIT_HOOK.load(Ordering::Relaxed);
+        // SAFETY: only `on_exit` sets the key, after it has stored a `fn(usize)`.
+        let hook = unsafe { std::mem::transmute::<*mut (), fn(usize)>(hook) };
+        hook(value.addr() - 1);
     }
 
     const NONE: usize = usize::MAX;
@@ -91,8 +108,8 @@ fn exit_key() -> Option<libc::pthread_key_t> {
         if unsafe { libc::pthread_key_create(&mut key, Some(run)) } != 0 {
             return None;
         }
-        // Threads that race here each create a key. Any of them works.
-        KEY.store(key as usize, Ordering::Release);
+        // Threads that race here each create a key, and all use the first. Release: publishes the key to the acquire loads.
+        let _ = KEY.compare_exchange(NONE, key as usize, Ordering::Release, Ordering::Relaxed);
         keep_loaded(run as *const libc::c_void);
     }
     Some(KEY.load(Ordering::Acquire) as libc::pthread_key_t)
@@ -115,15 +132,23 @@ fn keep_loaded(code: *const libc::c_void) {
 }
 
 #[cfg(not(unix))]
-pub(crate) fn on_exit(hook: fn()) -> bool {
-    struct Hook(std::cell::Cell<fn()>);
+pub(crate) fn on_exit(hook: fn(usize), token: usize) -> bool {
+    struct Hook(std::cell::Cell<(fn(usize), usize)>);
     impl Drop for Hook {
         fn drop(&mut self) {
-            self.0.get()();
+            let (hook, token) = self.0.get();
+            hook(token);
         }
     }
-    thread_local!(static HOOK: Hook = const { Hook(std::cell::Cell::new(|| ())) });
-    HOOK.try_with(|known| known.0.set(hook)).is_ok()
+    fn ignore(_: usize) {}
+    thread_local!(static HOOK: Hook = const { Hook(std::cell::Cell::new((ignore as fn(usize), 0))) });
+    HOOK.try_with(|known| known.0.set((hook, token))).is_ok()
+}
+
+/// Thread-locals outlive the hook on this platform, so nothing has to be recovered.
+#[cfg(not(unix))]
+pub(crate) fn exit_token() -> Option<usize> {
+    None
 }
 
 #[cfg(not(unix))]

@@ -17,6 +17,9 @@ use std::sync::atomic::compiler_fence;
 /// The updates that a thread without a shard makes before it asks for one again.
 const RETRY_AFTER: u32 = 1024;
 
+/// The exit token of a thread without a shard. Other tokens are a shard's index plus one.
+const NO_SHARD: usize = 0;
+
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Ownership {
     /// It has no shard, and asks for one after this many updates.
@@ -127,12 +130,35 @@ impl Local {
                 return None;
             }
         }
-        // Without the hook, the shard would never be released.
-        if !(cfg!(tachometer_loom) || platform::thread::on_exit(end_thread)) {
-            return None;
+        if !cfg!(tachometer_loom) {
+            if let Some(shard) = platform::thread::exit_token().and_then(|it| self.recover(it)) {
+                return Some(shard);
+            }
+            // Without the hook, the shard would never be released.
+            if !platform::thread::on_exit(exit_hook, NO_SHARD) {
+                return None;
+            }
         }
         let shard = domain().take_shard(platform::thread::id())?;
         self.ownership.set(Ownership::Owns(shard));
+        if !cfg!(tachometer_loom) {
+            platform::thread::on_exit(exit_hook, shard.index + 1);
+        }
+        Some(shard)
+    }
+
+    /// Restores the ownership of the shard that `token` names, and the bank of an open group.
+    ///
+    /// macOS frees the thread-locals of an exiting thread before it runs the destructors of later keys. Those destructors, including
+    /// the exit hook, then find a `Local` that has never recorded.
+    #[cold]
+    fn recover(&self, token: usize) -> Option<&'static Shard> {
+        let index = token.checked_sub(1)?;
+        let shard = domain().shards.iter().find(|shard| shard.index == index)?;
+        self.ownership.set(Ownership::Owns(shard));
+        if let Some(bank) = shard.arena.banks.into_iter().find(|bank| bank.load(STATE) != 0) {
+            self.bank.set(bank);
+        }
         Some(shard)
     }
 
@@ -190,6 +216,25 @@ fn open_gates(shard: &Shard, bank: Cells, epoch: Epoch) {
 }
 
 /// Runs when a thread that has asked for a shard ends.
+fn exit_hook(token: usize) {
+    LOCAL.with(|local| {
+        if let Ownership::Wanted(_) = local.ownership.get() {
+            local.exclusively(|| local.recover(token));
+        }
+    });
+    end_thread();
+}
+
+/// Resets the calling thread's state, as macOS does before it calls the exit hook.
+#[cfg(all(test, target_os = "linux", not(tachometer_loom)))]
+pub(crate) fn lose_thread_locals() {
+    LOCAL.with(|local| {
+        local.bank.set(Cells::closed());
+        local.ownership.set(Ownership::Wanted(0));
+    });
+}
+
+/// Releases the calling thread's shard, now or when its open group closes.
 pub fn end_thread() {
     LOCAL.with(|local| {
         let Ownership::Owns(shard) = local.ownership.get() else {

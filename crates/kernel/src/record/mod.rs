@@ -23,6 +23,8 @@ pub use fork::keep_across_forks;
 pub use group::Group;
 #[cfg(any(test, tachometer_loom))]
 pub use local::end_thread;
+#[cfg(all(test, target_os = "linux", not(tachometer_loom)))]
+pub(crate) use local::lose_thread_locals;
 pub use local::sampling_word;
 #[cfg(tachometer_loom)]
 pub use local::{ThreadState, is_staging};

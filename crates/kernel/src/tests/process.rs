@@ -160,3 +160,36 @@ fn a_thread_without_address_space_gets_an_error() {
         });
     });
 }
+
+#[test]
+fn a_shard_is_released_after_its_thread_has_lost_its_thread_locals() {
+    fresh(|| {
+        let slot = scalar();
+        let owned = Usage::now().owned;
+        for updates_afterwards in [0, 1, 0, 1] {
+            Worker::new().run(move || {
+                add(slot, 1);
+                record::lose_thread_locals();
+                // Another key's destructor can record before the exit hook runs.
+                (0..updates_afterwards).for_each(|_| add(slot, 1));
+            });
+            assert_eq!(Usage::now().owned, owned);
+        }
+        assert_eq!(domain().shards.len(), owned + 1);
+        assert!(cut().is_complete());
+        assert_eq!(total(slot), 6);
+    });
+}
+
+#[test]
+fn a_leaked_group_keeps_its_shard_after_the_thread_locals_are_lost() {
+    fresh(|| {
+        scalar();
+        let owned = Usage::now().owned;
+        Worker::new().run(|| {
+            open();
+            record::lose_thread_locals();
+        });
+        assert_eq!(Usage::now().owned, owned + 1);
+    });
+}
