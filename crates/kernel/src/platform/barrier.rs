@@ -51,6 +51,9 @@ mod system {
     /// More than a thread has on either architecture.
     const REGISTERS: usize = 128;
     const MACH_SEND_INVALID_DEST: kern_return_t = 0x1000_0003;
+    const MIG_SERVER_DIED: kern_return_t = -308;
+    /// How often a live thread's registers are requested. The call can be aborted, or can race with the thread's exit.
+    const ATTEMPTS: usize = 3;
 
     unsafe extern "C" {
         static mach_task_self_: mach_port_t;
@@ -63,8 +66,21 @@ mod system {
         ) -> kern_return_t;
     }
 
+    /// Refuses under Rosetta, where reading a thread's registers can hang (<https://github.com/dotnet/runtime/issues/133797>).
     pub(crate) fn register() -> bool {
-        run()
+        !is_translated() && run()
+    }
+
+    /// Whether Rosetta runs this process. Systems without Rosetta do not know the name.
+    fn is_translated() -> bool {
+        let mut value: libc::c_int = 0;
+        let (name, mut size) = (c"sysctl.proc_translated", size_of_val(&value));
+        // SAFETY: the name ends with a zero, and the call writes at most `size` bytes to `value`.
+        let result = unsafe {
+            let value = (&raw mut value).cast();
+            libc::sysctlbyname(name.as_ptr(), value, &mut size, std::ptr::null_mut(), 0)
+        };
+        result == 0 && value == 1
     }
 
     pub(crate) fn run() -> bool {
@@ -88,6 +104,10 @@ mod system {
 
     /// Returns `true` if the thread was interrupted or has ended.
     fn interrupt(thread: mach_port_t) -> bool {
+        (0..ATTEMPTS).any(|_| read_registers(thread) || has_ended(thread))
+    }
+
+    fn read_registers(thread: mach_port_t) -> bool {
         let (mut stack_pointer, mut length, mut values) = (0, REGISTERS, [0; REGISTERS]);
         // SAFETY: writes at most `length` values.
         let result = unsafe {
@@ -98,7 +118,23 @@ mod system {
                 values.as_mut_ptr(),
             )
         };
-        matches!(result, libc::KERN_SUCCESS | libc::KERN_TERMINATED | MACH_SEND_INVALID_DEST)
+        result == libc::KERN_SUCCESS
+    }
+
+    /// An exiting thread gives different errors as its port is torn down. One of them, `KERN_INVALID_ARGUMENT`, could also mean that
+    /// the request for registers is unsupported, so this asks a question that every live thread answers.
+    fn has_ended(thread: mach_port_t) -> bool {
+        let mut info = [0; libc::THREAD_BASIC_INFO_COUNT as usize];
+        let (flavor, mut count) = (libc::THREAD_BASIC_INFO as _, libc::THREAD_BASIC_INFO_COUNT);
+        // SAFETY: writes at most `count` integers.
+        let result = unsafe { libc::thread_info(thread, flavor, info.as_mut_ptr(), &mut count) };
+        matches!(
+            result,
+            libc::KERN_TERMINATED
+                | libc::KERN_INVALID_ARGUMENT
+                | MACH_SEND_INVALID_DEST
+                | MIG_SERVER_DIED
+        )
     }
 }
 

@@ -3,7 +3,7 @@
 //! | | Linux | macOS | other Unix | Windows |
 //! |---|---|---|---|---|
 //! | [`memory`] | `mmap`, opened as needed | the same | the same | `VirtualAlloc`, committed as needed |
-//! | [`barrier`] | `membarrier` | reads each thread's registers | none: updates use fences | `FlushProcessWriteBuffers` |
+//! | [`barrier`] | `membarrier` | reads each thread's registers, except under Rosetta | none: updates use fences | `FlushProcessWriteBuffers` |
 //! | [`thread`] | exit hook, ID, scheduler state | exit hook, ID | exit hook | exit hook, ID |
 //! | [`clock`] | boot time, CPU time | monotonic time, CPU time | the same | the same |
 
