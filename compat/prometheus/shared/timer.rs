@@ -4,6 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{LazyLock, Once};
 use std::time::{Duration, Instant};
 use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::runtime::spawn_thread;
 
 const UPDATE_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -32,7 +33,7 @@ pub fn recent_millis() -> u64 {
 pub fn ensure_updater() {
     static STARTED: Once = Once::new();
     STARTED.call_once(|| {
-        let started = std::thread::Builder::new().name("time updater".to_owned()).spawn(|| {
+        let started = spawn_thread("time updater", || {
             loop {
                 std::thread::sleep(UPDATE_INTERVAL);
                 now_millis();

@@ -1,7 +1,8 @@
 //! Attaches components, such as a history or a listener, to a running engine.
 //!
 //! A component keeps an [`EngineHandle`], which does not keep the engine running. It receives each
-//! snapshot as a [`Subscriber`], and does slow work on an [`OwnThread`].
+//! snapshot as a [`Subscriber`], and does slow work on an [`OwnThread`], or on a detached
+//! thread from [`spawn_thread`].
 
 pub use crate::aggregate::core::is_tick;
 pub use crate::aggregate::handle::{EngineExt, EngineHandle};
@@ -11,3 +12,4 @@ pub use crate::aggregate::subscribe::Subscriber;
 pub use crate::aggregate::time::{SystemClock, unix_now};
 pub use crate::registry::{is_registered, registry_age, registry_id};
 pub use crate::thread::OwnThread;
+pub use tachometer_kernel::spawn_thread;

@@ -9,7 +9,7 @@ use crate::tell::settle;
 use std::mem;
 use std::sync::{Mutex, PoisonError};
 use std::thread::{self, JoinHandle, ThreadId};
-use tachometer_kernel::locks;
+use tachometer_kernel::{locks, spawn_thread};
 
 /// A thread that its owner stops and joins. Dropping it without [`OwnThread::stop`] detaches the
 /// thread.
@@ -32,7 +32,7 @@ impl<T> OwnThread<T> {
     where
         T: Send + 'static,
     {
-        let spawned = thread::Builder::new().name(name.to_owned()).spawn(run);
+        let spawned = spawn_thread(name, run);
         let handle = spawned.map_err(|error| Error::Io {
             attempt: attempt.into(),
             kind: error.kind(),

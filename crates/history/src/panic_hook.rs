@@ -10,9 +10,9 @@ use crate::SharedStore;
 use std::panic;
 use std::sync::mpsc;
 use std::sync::{Arc, Mutex, Once, PoisonError, TryLockError, Weak};
-use std::thread;
 use std::time::{Duration, Instant};
 use tachometer_engine::runtime::EngineHandle;
+use tachometer_engine::runtime::spawn_thread;
 
 /// The longest that a panicking thread waits.
 const WRITE_TIMEOUT: Duration = Duration::from_millis(250);
@@ -63,7 +63,7 @@ fn write() {
         }
         drop(done);
     };
-    if thread::Builder::new().name("tachometer-panic".to_owned()).spawn(writer).is_ok() {
+    if spawn_thread("tachometer-panic", writer).is_ok() {
         let _ = is_done.recv_timeout(WRITE_TIMEOUT);
     }
 }

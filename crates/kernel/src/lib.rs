@@ -101,5 +101,6 @@ pub use domain::{Usage, count, has_recorded, statistic};
 #[cfg(tachometer_loom)]
 use model::sizes;
 pub use platform::clock::{monotonic, process_time, thread_time, uptime};
+pub use platform::thread::spawn as spawn_thread;
 pub use retired::retire;
 pub use shared::Statistic;

@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use tachometer_config::Config;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::{Level, tell};
-use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::Subscriber;
+use tachometer_engine::runtime::{EngineExt as _, spawn_thread};
 use tachometer_engine::{Engine, Error, Registry, Snapshot};
 use tachometer_health::Health;
 use tachometer_history::History;
@@ -213,8 +213,7 @@ impl Subscriber for BundleWatch {
         }
         // A reload waits for the evaluation in progress, which must not delay the aggregator.
         let reload = self.reload.clone();
-        let thread = std::thread::Builder::new().name("tachometer-reload".to_owned());
-        if self.is_manual || thread.spawn(move || reload.run()).is_err() {
+        if self.is_manual || spawn_thread("tachometer-reload", move || reload.run()).is_err() {
             self.reload.run();
         }
     }

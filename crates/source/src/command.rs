@@ -1,6 +1,9 @@
 //! The source that runs a program and reads its output.
 
 #[cfg(unix)]
+#[allow(unsafe_code)]
+mod child;
+#[cfg(unix)]
 mod process;
 
 use super::{Mapping, PageFormat, PollLimits, Samples, Source, SourceError, format};

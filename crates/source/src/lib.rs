@@ -6,7 +6,7 @@
 //! [`check_settings`] is for `tachometer-config`, [`unreported_sources`] for `tacho fleet`, and
 //! [`own_declarations`] for the metrics reference.
 
-#![forbid(unsafe_code)]
+#![deny(unsafe_code)]
 #![warn(missing_docs)]
 
 mod command;

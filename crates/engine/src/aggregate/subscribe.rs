@@ -4,8 +4,8 @@
 use crate::Snapshot;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, PoisonError, Weak, mpsc};
-use std::thread;
 use std::time::{Duration, Instant};
+use tachometer_kernel::spawn_thread;
 
 /// Receives every snapshot until it is dropped.
 pub trait Subscriber: Send + Sync {
@@ -65,8 +65,7 @@ impl Subscribers {
                 it.finish(limit);
                 let _ = done.send(());
             };
-            let thread = thread::Builder::new().name("tachometer-finish".to_owned());
-            all_spawned &= thread.spawn(finish).is_ok();
+            all_spawned &= spawn_thread("tachometer-finish", finish).is_ok();
         }
         drop(done);
         loop {

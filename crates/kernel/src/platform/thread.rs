@@ -1,8 +1,63 @@
-//! The identity, the scheduler state and the end of threads.
+//! The start, the identity, the scheduler state and the end of threads.
 
 #[cfg(unix)]
 use std::sync::atomic::{AtomicPtr, AtomicUsize, Ordering};
+use std::thread::{Builder, JoinHandle};
 use std::time::Duration;
+
+/// Starts a background thread that blocks asynchronous signals, so that they go to the application's threads.
+///
+/// The thread inherits its mask from the caller, so there is no moment at which it could take a signal.
+pub fn spawn<T: Send + 'static>(
+    name: &str,
+    run: impl FnOnce() -> T + Send + 'static,
+) -> std::io::Result<JoinHandle<T>> {
+    #[cfg(unix)]
+    let _blocked = BlockedSignals::new();
+    Builder::new().name(name.to_owned()).spawn(run)
+}
+
+/// Blocks asynchronous signals on the calling thread, and restores the previous mask when it is dropped.
+#[cfg(unix)]
+struct BlockedSignals(libc::sigset_t);
+
+#[cfg(unix)]
+impl BlockedSignals {
+    /// The signals that a thread causes itself. Blocking a fault would bypass crash handlers, and blocking a profiling timer would
+    /// charge this thread's CPU time to another one.
+    const SYNCHRONOUS: [libc::c_int; 9] = [
+        libc::SIGABRT,
+        libc::SIGBUS,
+        libc::SIGFPE,
+        libc::SIGILL,
+        libc::SIGPROF,
+        libc::SIGSEGV,
+        libc::SIGSYS,
+        libc::SIGTRAP,
+        libc::SIGVTALRM,
+    ];
+
+    fn new() -> Self {
+        // SAFETY: a signal set is plain data, and each call writes only to the sets that it is given.
+        unsafe {
+            let [mut blocked, mut previous]: [libc::sigset_t; 2] = std::mem::zeroed();
+            libc::sigfillset(&mut blocked);
+            for signal in Self::SYNCHRONOUS {
+                libc::sigdelset(&mut blocked, signal);
+            }
+            libc::pthread_sigmask(libc::SIG_BLOCK, &blocked, &mut previous);
+            BlockedSignals(previous)
+        }
+    }
+}
+
+#[cfg(unix)]
+impl Drop for BlockedSignals {
+    fn drop(&mut self) {
+        // SAFETY: reads the set that `new` has saved.
+        unsafe { libc::pthread_sigmask(libc::SIG_SETMASK, &self.0, std::ptr::null_mut()) };
+    }
+}
 
 /// Returns the operating system's ID for the calling thread, or 1 if no 32-bit ID is available.
 pub(crate) fn id() -> u32 {

@@ -6,8 +6,9 @@
 
 use super::{Level, to_standard_error};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::thread::{Builder, sleep};
+use std::thread::sleep;
 use std::time::{Duration, Instant};
+use tachometer_kernel::spawn_thread;
 
 /// How long an exiting thread waits for its messages, which would be lost if the process exited.
 const PATIENCE: Duration = Duration::from_millis(100);
@@ -43,8 +44,7 @@ pub(super) fn hand_over(level: Level, line: String) {
     // Relaxed: only `settle` waits for it, after the caller has ended.
     UNDERWAY.fetch_add(1, Ordering::Relaxed);
     let (copy, underway) = (line.clone(), Underway(line));
-    let thread = Builder::new().name("tachometer-log".to_owned());
-    if thread.spawn(move || say(level, &underway.0)).is_err() {
+    if spawn_thread("tachometer-log", move || say(level, &underway.0)).is_err() {
         to_standard_error(&copy);
     }
 }

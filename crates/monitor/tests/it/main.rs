@@ -4,6 +4,8 @@ mod alerts;
 mod reload;
 mod sampling;
 mod settings;
+#[cfg(target_os = "linux")]
+mod signals;
 mod stop;
 
 use std::path::PathBuf;

@@ -10,6 +10,7 @@ use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
+use tachometer_engine::runtime::spawn_thread;
 
 /// How long addresses are cached if nothing fails. UDP reports no failure when a host moves.
 const MAX_AGE: Duration = Duration::from_secs(30);
@@ -94,6 +95,6 @@ impl Resolver {
             (state.result, state.is_running) = (result.map_err(|error| error.to_string()), false);
             shared.1.notify_all();
         };
-        std::thread::Builder::new().name("tachometer-dns".to_owned()).spawn(resolve).map(drop)
+        spawn_thread("tachometer-dns", resolve).map(drop)
     }
 }

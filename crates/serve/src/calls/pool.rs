@@ -17,6 +17,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Weak};
 use std::time::Instant;
 use tachometer_engine::resources::{Work, Working};
+use tachometer_engine::runtime::spawn_thread;
 use tachometer_limits::HTTP_LIVE_GAP;
 
 /// A call with the token of its connection. `requester` dies when the client stops waiting.
@@ -55,8 +56,7 @@ impl Pool {
             let (jobs, receiver) = unbounded();
             for _ in 0..if enabled { shared.calls.threads(lane) } else { 0 } {
                 let (shared, receiver) = (shared.clone(), receiver.clone());
-                let thread = std::thread::Builder::new().name(name.to_owned());
-                thread.spawn(move || shared.run(lane, &receiver))?;
+                spawn_thread(name, move || shared.run(lane, &receiver))?;
             }
             io::Result::Ok(jobs)
         };

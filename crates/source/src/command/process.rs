@@ -1,14 +1,13 @@
 //! Runs a program in its own process group, within a timeout and a limit on its output.
 
+use super::child::Child;
 use crate::{PollLimits, SourceError};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
-use rustix::process::{Pid, Signal, kill_process_group};
+use rustix::process::{Signal, kill_process_group};
 use std::ffi::OsString;
 use std::io::Read;
 use std::os::fd::{AsFd as _, BorrowedFd};
-use std::os::unix::process::CommandExt as _;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 use tachometer_limits::MAX_SOURCE_MESSAGE_BYTES;
 use tachometer_net::client::shown;
@@ -20,9 +19,7 @@ pub(super) fn run(
     limits: &PollLimits,
 ) -> Result<Vec<u8>, SourceError> {
     let deadline = Instant::now().checked_add(limits.time);
-    let mut command = Command::new(program);
-    command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped());
-    let mut child = command.stderr(Stdio::piped()).process_group(0).spawn().map_err(|error| {
+    let mut child = Child::spawn(program, arguments).map_err(|error| {
         let program = program.display();
         SourceError::Unreachable { reason: format!("{program} cannot be run: {error}") }
     })?;
@@ -49,7 +46,7 @@ pub(super) fn run(
 /// Kills the process group of a child that has not been reaped.
 fn kill_group(child: &mut Child) {
     // The child has not been reaped, so its ID, which is also the group's, cannot have been reused.
-    let _ = kill_process_group(Pid::from_child(child), Signal::KILL);
+    let _ = kill_process_group(child.id, Signal::KILL);
     // A process in uninterruptible sleep does not die at once, so the wait needs a timeout.
     let _ = wait(child, Instant::now().checked_add(KILL_TIMEOUT));
 }

@@ -1,0 +1,106 @@
+//! Starts a child process with no blocked signals.
+//!
+//! Sources run on threads that block asynchronous signals, and `std::process::Command` passes that
+//! mask on to the child. Resetting it in `pre_exec` would replace `posix_spawn` with `fork`, which
+//! copies the page tables of the whole application for each poll.
+
+use rustix::process::{Pid, WaitOptions, waitpid};
+use std::ffi::{CString, OsStr, OsString};
+use std::io::{self, PipeReader};
+use std::mem::MaybeUninit;
+use std::os::fd::AsRawFd as _;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::process::ExitStatusExt as _;
+use std::path::Path;
+use std::process::ExitStatus;
+
+/// A running program, which leads its own process group.
+pub(super) struct Child {
+    pub(super) id: Pid,
+    pub(super) stdout: Option<PipeReader>,
+    pub(super) stderr: Option<PipeReader>,
+}
+
+impl Child {
+    /// Starts `program`, which is looked up in `PATH`, with an empty standard input.
+    pub(super) fn spawn(program: &Path, arguments: &[OsString]) -> io::Result<Child> {
+        let arguments = [program.as_os_str()].into_iter().chain(arguments.iter().map(|it| &**it));
+        let arguments = c_strings(arguments)?;
+        let variables = c_strings(std::env::vars_os().map(|(mut name, value)| {
+            name.extend([OsStr::new("="), &value]);
+            name
+        }))?;
+        let ((stdout, out), (stderr, err)) = (io::pipe()?, io::pipe()?);
+        // A duplicate's descriptor is above 2, so setting up one standard stream cannot close another.
+        let (out, err) = (out.try_clone()?, err.try_clone()?);
+        let (mut actions, mut attributes) = (MaybeUninit::uninit(), MaybeUninit::uninit());
+        let (actions, attributes) = (actions.as_mut_ptr(), attributes.as_mut_ptr());
+        let mut id = 0;
+        // SAFETY: each structure is initialized before it is used, and is not moved. The strings and
+        // both arrays end with a zero, and outlive the call that reads them.
+        unsafe {
+            check(libc::posix_spawn_file_actions_init(actions))?;
+            let _actions = Destroy(actions, libc::posix_spawn_file_actions_destroy);
+            let null = c"/dev/null".as_ptr();
+            check(libc::posix_spawn_file_actions_addopen(actions, 0, null, libc::O_RDONLY, 0))?;
+            check(libc::posix_spawn_file_actions_adddup2(actions, out.as_raw_fd(), 1))?;
+            check(libc::posix_spawn_file_actions_adddup2(actions, err.as_raw_fd(), 2))?;
+
+            check(libc::posix_spawnattr_init(attributes))?;
+            let _attributes = Destroy(attributes, libc::posix_spawnattr_destroy);
+            let mut signals = std::mem::zeroed();
+            libc::sigemptyset(&mut signals);
+            check(libc::posix_spawnattr_setsigmask(attributes, &signals))?;
+            // Rust programs ignore `SIGPIPE`, which other programs do not expect.
+            libc::sigaddset(&mut signals, libc::SIGPIPE);
+            check(libc::posix_spawnattr_setsigdefault(attributes, &signals))?;
+            check(libc::posix_spawnattr_setpgroup(attributes, 0))?;
+            let flags = libc::POSIX_SPAWN_SETSIGMASK
+                | libc::POSIX_SPAWN_SETSIGDEF
+                | libc::POSIX_SPAWN_SETPGROUP;
+            check(libc::posix_spawnattr_setflags(attributes, flags as _))?;
+
+            let (argv, envp) = (pointers(&arguments), pointers(&variables));
+            let file = arguments[0].as_ptr();
+            check(libc::posix_spawnp(
+                &mut id,
+                file,
+                actions,
+                attributes,
+                argv.as_ptr(),
+                envp.as_ptr(),
+            ))?;
+        }
+        let id = Pid::from_raw(id).ok_or_else(|| io::Error::other("the process has no ID"))?;
+        Ok(Child { id, stdout: Some(stdout), stderr: Some(stderr) })
+    }
+
+    /// Reaps the child if it has exited. Its ID must not be used after that.
+    pub(super) fn try_wait(&mut self) -> io::Result<Option<ExitStatus>> {
+        let exited = waitpid(Some(self.id), WaitOptions::NOHANG)?;
+        Ok(exited.map(|(_, status)| ExitStatus::from_raw(status.as_raw())))
+    }
+}
+
+/// Calls the destructor of an initialized C structure when it is dropped.
+struct Destroy<T>(*mut T, unsafe extern "C" fn(*mut T) -> libc::c_int);
+
+impl<T> Drop for Destroy<T> {
+    fn drop(&mut self) {
+        // SAFETY: `Child::spawn` creates one guard for each structure that it has initialized.
+        unsafe { self.1(self.0) };
+    }
+}
+
+fn check(code: libc::c_int) -> io::Result<()> {
+    if code == 0 { Ok(()) } else { Err(io::Error::from_raw_os_error(code)) }
+}
+
+fn c_strings(texts: impl Iterator<Item = impl AsRef<OsStr>>) -> io::Result<Vec<CString>> {
+    texts.map(|text| Ok(CString::new(text.as_ref().as_bytes())?)).collect()
+}
+
+/// Returns a null-terminated array of pointers to `strings`.
+fn pointers(strings: &[CString]) -> Vec<*mut libc::c_char> {
+    strings.iter().map(|text| text.as_ptr().cast_mut()).chain([std::ptr::null_mut()]).collect()
+}
