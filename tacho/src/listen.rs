@@ -3,8 +3,8 @@
 use std::str::FromStr;
 
 use tachometer::config::{Config, ListenerConfig};
-use tachometer::serve::{Address, ListenerBuilder};
-use tachometer::{Error, Listener, Monitor, StartError};
+use tachometer::serve::ListenerBuilder;
+use tachometer::{Error, Monitor, StartError};
 
 /// The address to listen on, or `off`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,16 +73,6 @@ pub fn explain(error: Error, settings: &ListenerConfig, otherwise: &str) -> anyh
         "metrics cannot be served at {}; choose another address with --listen ADDRESS:PORT{otherwise}",
         settings.address
     ))
-}
-
-/// Describes where to find `path` on `listener`, which was bound with `settings`.
-pub fn place(settings: &ListenerConfig, listener: &Listener, path: &str) -> String {
-    let scheme = if settings.is_encrypted() { "https" } else { "http" };
-    let path = format!("{}{path}", settings.prefix.trim_end_matches('/'));
-    match listener.address() {
-        Address::Unix(socket) => format!("{path} on the socket {}", socket.display()),
-        address => format!("{scheme}://{address}{path}"),
-    }
 }
 
 #[cfg(test)]

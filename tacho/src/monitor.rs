@@ -59,8 +59,7 @@ impl Monitor {
             settings::start(builder.observer(alerts.clone()), config, rules, shipped)?;
         listen::serve(&mut running, |builder| builder)?;
         let Config { listener: settings, history, .. } = running.config();
-        let place =
-            |path| running.listener().map(|listener| listen::place(settings, listener, path));
+        let place = |path| running.listener().map(|listener| settings.location(listener, path));
         let metrics = place("/metrics");
         let page =
             place("/").filter(|_| settings.page && (history.enabled || history.backend.is_some()));

@@ -14,7 +14,7 @@ use {
     super::secret::Secrets,
     tachometer_engine::{Engine, Error},
     tachometer_net::secret::Credential,
-    tachometer_serve::{InvalidNetwork, Network},
+    tachometer_serve::{Address, InvalidNetwork, Network},
     tachometer_serve::{Listener, ListenerBuilder, configure},
 };
 
@@ -194,6 +194,17 @@ impl ListenerConfig {
         match self.socket() {
             Some(path) => builder.bind_unix(engine, path),
             None => builder.bind(engine, self.address.as_str()),
+        }
+    }
+
+    /// Describes where to find `path` on `listener`, which was bound with these settings.
+    #[doc(hidden)]
+    pub fn location(&self, listener: &Listener, path: &str) -> String {
+        let scheme = if self.is_encrypted() { "https" } else { "http" };
+        let path = format!("{}{path}", self.prefix.trim_end_matches('/'));
+        match listener.address() {
+            Address::Unix(socket) => format!("{path} on the socket {}", socket.display()),
+            address => format!("{scheme}://{address}{path}"),
         }
     }
 

@@ -164,7 +164,7 @@ impl MonitorBuilder {
         self
     }
 
-    /// Starts everything that is configured.
+    /// Starts everything that is configured, and logs the dashboard's URL.
     ///
     /// Call this before registering metrics if the configuration may have a `[process]` or
     /// `[recording]` section. A process-wide section that has its default values leaves the
@@ -177,6 +177,7 @@ impl MonitorBuilder {
     pub fn start(self) -> Result<Monitor, StartError> {
         let mut monitor = self.start_without_listener()?;
         monitor.listen(|listener| listener)?;
+        monitor.log_location();
         Ok(monitor)
     }
 

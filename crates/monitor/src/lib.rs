@@ -22,8 +22,8 @@ use std::path::PathBuf;
 ///
 /// This exports the [global registry](tachometer_engine::Registry::global) and the process's own
 /// metrics. It keeps a history in memory, evaluates the alerts of registered bundles and logs them,
-/// and serves `/metrics`, the query API, the health endpoints and the dashboard. `TACHOMETER_*`
-/// environment variables override any setting, including the address.
+/// and serves `/metrics`, the query API, the health endpoints and the dashboard, whose URL it
+/// logs. `TACHOMETER_*` environment variables override any setting, including the address.
 ///
 /// Keep the returned [`Monitor`] until the program ends. `let _ = …` would drop it, which stops it.
 ///

@@ -86,6 +86,15 @@ impl Monitor {
         self.config.listener.bind_builder(customize(builder), &self.engine)
     }
 
+    /// Logs where the dashboard is, or else the metrics.
+    pub(crate) fn log_location(&self) {
+        let Some(listener) = &self.listener else { return };
+        let Config { listener: settings, history, .. } = &self.config;
+        let has_dashboard = settings.page && (history.enabled || history.backend.is_some());
+        let (what, path) = if has_dashboard { ("dashboard", "/") } else { ("metrics", "/metrics") };
+        tell(Level::Info, format_args!("{what} at {}", settings.location(listener, path)));
+    }
+
     /// Returns the settings in effect.
     pub fn config(&self) -> &Config {
         &self.config

@@ -134,7 +134,7 @@ impl Fleet {
             serve::add(builder, dashboard, shared.clone(), own.control_plane())
         })?;
         let monitor = Arc::new(monitor);
-        let place = |listener| listen::place(&monitor.config().listener, listener, "/");
+        let place = |listener| monitor.config().listener.location(listener, "/");
         let page = monitor.listener().map(place);
         let watch_context = WatchContext {
             config_file: args.config.clone(),

@@ -201,7 +201,7 @@ impl Opened {
                 let ago = humantime::format_duration(Duration::from_secs(
                     ago.saturating_sub(to).as_secs(),
                 ));
-                let place = listen::place(&settings, listener, "/");
+                let place = settings.location(listener, "/");
                 format!("as of {}, {ago} ago: {place}", at(to))
             }
             None => "the listener is disabled".to_owned(),

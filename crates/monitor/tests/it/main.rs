@@ -1,6 +1,7 @@
 //! `tachometer::start` and its builder, used as an application would.
 
 mod alerts;
+mod lifetime;
 mod reload;
 mod sampling;
 mod settings;
