@@ -6,6 +6,7 @@ use crate::monitor::Monitor;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Instant;
 use tachometer_config::{Config, SharedConfig};
 use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_engine::{Error, ManualClock, Registry};
@@ -178,6 +179,7 @@ impl MonitorBuilder {
         let mut monitor = self.start_without_listener()?;
         monitor.listen(|listener| listener)?;
         monitor.log_location();
+        monitor.started = monitor.clock.is_none().then(Instant::now);
         Ok(monitor)
     }
 
@@ -243,6 +245,7 @@ impl MonitorBuilder {
             engine,
             config,
             clock: self.clock,
+            started: None,
             flushed: Default::default(),
         })
     }

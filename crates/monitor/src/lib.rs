@@ -25,7 +25,8 @@ use std::path::PathBuf;
 /// and serves `/metrics`, the query API, the health endpoints and the dashboard, whose URL it
 /// logs. `TACHOMETER_*` environment variables override any setting, including the address.
 ///
-/// Keep the returned [`Monitor`] until the program ends. `let _ = …` would drop it, which stops it.
+/// Keep the returned [`Monitor`] until the program ends, or call [`Monitor::keep_running`].
+/// `let _ = …` would drop it, which stops it and logs a warning.
 ///
 /// ```
 /// use tachometer::Counter;

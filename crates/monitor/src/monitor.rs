@@ -17,11 +17,15 @@ use tachometer_rules::RuleManager;
 use tachometer_rules::status::evaluator;
 use tachometer_serve::{Listener, ListenerBuilder};
 
+/// A monitor that is dropped within this time of its start was probably not meant to stop.
+const EARLY_DROP: Duration = Duration::from_secs(1);
+
 /// An engine with its history, rules, notifications, health, listener, sources and push targets.
 /// Requires the `start` feature.
 ///
 /// [`start`](crate::start), [`start_from_file`](crate::start_from_file) and [`Monitor::builder`]
-/// create one. Dropping it calls [`Monitor::stop`].
+/// create one. Dropping it calls [`Monitor::stop`], so keep it in a variable in `main`, or call
+/// [`Monitor::keep_running`].
 #[derive(Debug)]
 #[must_use = "monitoring stops when this is dropped; bind it to a variable such as `_metrics`"]
 pub struct Monitor {
@@ -35,6 +39,8 @@ pub struct Monitor {
     pub(crate) engine: Engine,
     pub(crate) config: Config,
     pub(crate) clock: Option<ManualClock>,
+    /// When [`MonitorBuilder::start`] succeeded, unless the clock is manual.
+    pub(crate) started: Option<Instant>,
     /// The result of [`Monitor::stop`].
     pub(crate) flushed: OnceLock<bool>,
 }
@@ -142,6 +148,22 @@ impl Monitor {
         self.pusher.as_ref()
     }
 
+    /// Keeps the monitor running until the process exits, so that no variable has to hold it.
+    ///
+    /// ```
+    /// fn init_metrics() -> Result<(), tachometer::StartError> {
+    ///     tachometer::start("127.0.0.1:0")?.keep_running();
+    ///     Ok(())
+    /// }
+    /// # init_metrics().unwrap();
+    /// ```
+    ///
+    /// The monitor is never dropped. To flush the last updates to the history and to push targets,
+    /// call [`stop`](Monitor::stop) on the returned reference before the process exits.
+    pub fn keep_running(self) -> &'static Monitor {
+        Box::leak(Box::new(self))
+    }
+
     /// Closes the listener, takes a final snapshot, and flushes the history, the rules,
     /// notifications and push targets.
     ///
@@ -181,6 +203,15 @@ impl Monitor {
 
 impl Drop for Monitor {
     fn drop(&mut self) {
+        let is_early = self.started.is_some_and(|started| started.elapsed() < EARLY_DROP);
+        if is_early && self.flushed.get().is_none() && !std::thread::panicking() {
+            tell(
+                Level::Warn,
+                "the monitor was dropped right after it started, so nothing is served or exported; \
+                 keep it in a variable in `main` or call `keep_running`, or call `stop` if this is \
+                 intended",
+            );
+        }
         self.stop();
     }
 }
