@@ -2,6 +2,8 @@
 
 use crate::registry::members::Reservation;
 use crate::{Histogram, Lookup, Stamp};
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 /// A running timer that keeps its histogram alive, so it can be returned, stored or sent to another thread.
@@ -100,11 +102,46 @@ impl Histogram {
     /// # }
     /// ```
     pub fn time_future<F: Future>(&self, future: F) -> impl Future<Output = F::Output> + use<F> {
-        let histogram = self.clone();
-        async move {
-            let _timer = histogram.start();
-            future.await
+        Timed { future, histogram: Some(self.clone()), start: None }
+    }
+}
+
+pin_project_lite::pin_project! {
+    /// The future of [`Histogram::time_future`]. An `async` block would store `future` twice.
+    struct Timed<F> {
+        #[pin]
+        future: F,
+        // `None` once the time has been recorded.
+        histogram: Option<Histogram>,
+        // `None` until the first poll.
+        start: Option<Stamp>,
+    }
+
+    impl<F> PinnedDrop for Timed<F> {
+        fn drop(this: Pin<&mut Self>) {
+            this.finish();
         }
+    }
+}
+
+impl<F> Timed<F> {
+    fn finish(self: Pin<&mut Self>) {
+        let this = self.project();
+        if let Some((histogram, start)) = this.histogram.take().zip(this.start.take()) {
+            histogram.record_duration(Duration::from_nanos(start.elapsed_ns()));
+        }
+    }
+}
+
+impl<F: Future> Future for Timed<F> {
+    type Output = F::Output;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
+        let this = self.as_mut().project();
+        this.start.get_or_insert_with(Stamp::now);
+        let output = ready!(this.future.poll(context));
+        self.finish();
+        Poll::Ready(output)
     }
 }
 

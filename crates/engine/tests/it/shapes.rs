@@ -63,6 +63,19 @@ fn a_future_is_timed_from_its_first_poll_until_it_ends() {
 }
 
 #[test]
+fn a_timed_future_is_stored_once() {
+    async fn work() {
+        let buffer = [0_u8; 10_000];
+        std::future::pending::<()>().await;
+        std::hint::black_box(buffer);
+    }
+    let wait = Registry::new().histogram("wait_seconds", "W.").unwrap();
+    let timed = wait.time_future(wait.time_future(wait.time_future(work())));
+    let (plain, timed) = (size_of_val(&work()), size_of_val(&timed));
+    assert!(timed <= plain + 3 * 128, "{plain} bytes became {timed}");
+}
+
+#[test]
 fn a_slice_needs_the_right_number_of_label_values() {
     let sent: Family<Counter, 2> = Registry::new().metric("sent", "S.").family(["a", "b"]).unwrap();
     sent.at_slice(&["x".to_owned(), "y".to_owned()]).unwrap().inc();
