@@ -164,13 +164,17 @@ fn set(table: &mut Table, name: &str, value: &str) -> Result<Vec<String>, Config
     let literal = toml::from_str::<Table>(&format!("value = {value}"));
     let literal = literal.ok().and_then(|mut table| table.remove("value"));
     let text = Value::String(value.to_owned());
-    let candidates = literal.into_iter().chain([text]);
     let mut first_error = None;
-    for candidate in candidates {
-        let mut changed = table.clone();
-        insert(&mut changed, &path, candidate);
-        match ConfigFile::deserialize(changed.clone()) {
-            Ok(_) => {
+    for candidate in literal.into_iter().chain([text]) {
+        let mut result = with_value(table, &path, candidate.clone());
+        // A value that starts with a bracket is a list with a mistake in it.
+        let is_item = candidate.is_str() && !value.trim_start().starts_with('[');
+        if is_item && result.as_ref().is_err_and(|it| it.message().contains("expected a sequence"))
+        {
+            result = with_value(table, &path, Value::Array(vec![candidate]));
+        }
+        match result {
+            Ok(changed) => {
                 *table = changed;
                 return Ok(path);
             }
@@ -183,6 +187,13 @@ fn set(table: &mut Table, name: &str, value: &str) -> Result<Vec<String>, Config
         None => (String::new(), ""),
     };
     Err(ConfigError::new(format!("the variable {name} (`{key}` in [{section}]): {error}")))
+}
+
+/// Returns a copy of `table` with `value` at `path`, if its type is right.
+fn with_value(table: &Table, path: &[String], value: Value) -> Result<Table, toml::de::Error> {
+    let mut changed = table.clone();
+    insert(&mut changed, path, value);
+    ConfigFile::deserialize(changed.clone()).map(|_| changed)
 }
 
 fn insert(table: &mut Table, path: &[String], value: Value) {

@@ -106,10 +106,24 @@ fn errors_name_the_responsible_variable_or_line() {
 }
 
 #[test]
-fn a_single_value_for_a_list_is_explained() {
-    let advice = "expected a list; put the values in square brackets, even if there is only one";
-    for name in ["TACHOMETER_RULES_FILES", "TACHOMETER_LISTENER_BEARER_TOKENS"] {
-        let error = Config::parse_with("", [(name, "value")]).unwrap_err();
-        assert!(error.reason.contains(name) && error.reason.ends_with(advice), "{error}");
+fn a_single_value_is_a_list_of_one() {
+    let parse = |name, value| Config::parse_with("", [(name, value)]).map(|(config, _)| config);
+    for (value, path) in [
+        ("rules.yml", "rules.yml"),
+        ("/etc/my rules/*.yml", "/etc/my rules/*.yml"),
+        ("\"rules.yml\"", "rules.yml"),
+        ("[\"rules.yml\"]", "rules.yml"),
+        ("2027", "2027"),
+    ] {
+        let files = parse("TACHOMETER_RULES_FILES", value).unwrap().rules.files;
+        assert_eq!(files, [std::path::Path::new(path)], "{value}");
     }
+    let allowed = parse("TACHOMETER_LISTENER_ALLOW", "10.0.0.0/8").unwrap().listener.allow;
+    assert_eq!(allowed, ["10.0.0.0/8"]);
+
+    let error = parse("TACHOMETER_RULES_FILES", "[rules.yml]").unwrap_err();
+    assert!(error.reason.contains("TACHOMETER_RULES_FILES"), "{error}");
+    assert!(error.reason.contains("expected a list"), "{error}");
+    // A section is not a list.
+    parse("TACHOMETER_ENGINE", "5s").unwrap_err();
 }
