@@ -70,7 +70,8 @@ pub struct Rule {
 }
 
 impl RuleFile {
-    /// Parses a rule file. `name` identifies the file in error messages.
+    /// Parses a rule file, or Kubernetes `PrometheusRule` manifests. `name` identifies the file in
+    /// error messages.
     ///
     /// # Errors
     ///

@@ -157,15 +157,15 @@ impl Reader<'_> {
         let (mut groups, mut names) = (Vec::new(), HashSet::new());
         let mut pairs = Vec::new();
         for root in documents {
-            pairs.extend(self.map(root, "the file"));
+            self.document(root, "the file", &mut pairs);
         }
-        for (key, value) in pairs {
+        for (is_manifest, (key, value)) in pairs {
             if key.text() != "groups" {
-                self.unknown(key, "the file", "groups");
+                self.unknown(key, if is_manifest { "spec" } else { "the file" }, "groups");
                 continue;
             }
             for node in self.list(value, "groups") {
-                let group = self.group(node);
+                let group = self.group(node, is_manifest);
                 if !names.insert(group.name.clone()) {
                     self.fail(node.at, "this file already has a group with this name");
                 }
@@ -176,7 +176,39 @@ impl Reader<'_> {
         groups
     }
 
-    fn group(&mut self, node: &Node) -> Group {
+    /// Collects the top-level entries of a rule file, or those of the `spec` of each Kubernetes
+    /// `PrometheusRule` manifest. The flag is set for the latter.
+    fn document<'n>(
+        &mut self,
+        root: &'n Node,
+        what: &str,
+        found: &mut Vec<(bool, &'n (Node, Node))>,
+    ) {
+        let pairs = self.map(root, what);
+        let Some(kind) = value(pairs, "kind") else {
+            return found.extend(pairs.iter().map(|pair| (false, pair)));
+        };
+        match (kind.text(), value(pairs, "spec"), value(pairs, "items")) {
+            ("PrometheusRule", Some(spec), _) => {
+                found.extend(self.map(spec, "spec").iter().map(|pair| (true, pair)));
+            }
+            ("PrometheusRule", None, _) => self.fail(root.at, "a PrometheusRule needs a spec"),
+            // The output of `kubectl get prometheusrules -o yaml`.
+            ("List" | "PrometheusRuleList", _, Some(items)) => {
+                for item in self.list(items, "items") {
+                    self.document(item, "an item", found);
+                }
+            }
+            (other, ..) => {
+                let reason = format!(
+                    "the manifest's kind is {other:?}, but must be PrometheusRule or a list of them"
+                );
+                self.fail(kind.at, reason);
+            }
+        }
+    }
+
+    fn group(&mut self, node: &Node, is_manifest: bool) -> Group {
         let mut group = Group::new(String::new(), Vec::new());
         let pairs = self.map(node, "a group");
         group.name = value(pairs, "name").map_or(String::new(), |node| self.text(node, "name"));
@@ -190,6 +222,8 @@ impl Reader<'_> {
         for (key, value) in pairs {
             match key.text() {
                 "name" | "labels" => {}
+                // Only Thanos reads this field of the Kubernetes resource.
+                "partial_response_strategy" if is_manifest => {}
                 "interval" => {
                     let interval = self.duration(value, "interval");
                     group.interval = interval.filter(|interval| !interval.is_zero());

@@ -311,3 +311,42 @@ fn all_fields_of_a_file_are_serialized() {
     assert_eq!(file.to_yaml(), text);
     assert_eq!(RuleFile::parse("f", "").unwrap().to_yaml(), "groups: []\n");
 }
+
+#[test]
+fn a_kubernetes_manifest_has_the_rules_of_its_spec() {
+    const MANIFEST: &str = "\
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: node
+  labels: {release: prometheus}
+spec:
+  groups:
+  - name: g
+    partial_response_strategy: warn
+    rules:
+    - {alert: Down, expr: up == 0, for: 1m}
+";
+    let yaml = |text: &str| RuleFile::parse("rules.yml", text).unwrap().to_yaml();
+    let group =
+        |name| format!("{{name: {name}, rules: [{{alert: Down, expr: up == 0, for: 1m}}]}}");
+    assert_eq!(yaml(MANIFEST), yaml(&format!("groups: [{}]", group("g"))));
+
+    let second = MANIFEST.replace("name: g", "name: h");
+    let both = yaml(&format!("groups: [{}, {}]", group("g"), group("h")));
+    assert_eq!(yaml(&format!("---\n{MANIFEST}---\n{second}")), both);
+    let items =
+        [MANIFEST, &second].map(|item| format!("- {}\n", item.trim_end().replace('\n', "\n  ")));
+    assert_eq!(yaml(&format!("apiVersion: v1\nitems:\n{}kind: List\n", items.concat())), both);
+
+    for (from, to, line, expected) in [
+        ("PrometheusRule", "ConfigMap", 2, "kind is \"ConfigMap\", but must be PrometheusRule"),
+        ("spec:", "specs:", 1, "needs a spec"),
+        ("groups:", "group:", 7, "unknown key \"group\" in spec"),
+        ("for: 1m", "for: soon", 11, "for: "),
+    ] {
+        let errors = RuleFile::parse("rules.yml", &MANIFEST.replace(from, to)).unwrap_err();
+        assert!(errors.to_string().contains(expected), "{errors}");
+        assert_eq!(errors.0[0].line, line, "{errors}");
+    }
+}
