@@ -203,6 +203,7 @@ impl TargetConfig {
         };
         let prefix = format!("push target {name:?}: ");
         let reason = reason.strip_prefix(&prefix).unwrap_or(&reason);
-        Problem::at(&["targets", name, key], reason)
+        let path = ["targets", name, key];
+        Problem::at(if key == "environment" { &path[..2] } else { &path }, reason)
     }
 }

@@ -1,5 +1,6 @@
 //! A target whose settings have been validated.
 
+use super::otlp::environment::Environment;
 use super::protocol::Protocol;
 use super::sender::Transport;
 use super::target::{Method, Settings, Target};
@@ -32,14 +33,18 @@ impl CheckedTarget {
 
     /// Creates the target's client and reads its files.
     pub(super) fn transport(&self, lookup: Option<Arc<Lookup>>) -> Result<Transport, Error> {
-        Transport::new(&self.destination, lookup)
-            .map_err(|error| with_target_name(error, &self.name))
+        Transport::new(&self.destination, lookup).map_err(|error| {
+            with_target_name(self.destination.environment.attribute(error), &self.name)
+        })
     }
 }
 
 /// Returns an error if a setting of the target called `name` is invalid, without connecting to it.
 /// With `read_files`, its certificates and credentials are read too.
 pub fn check_target(target: Target, name: &str, read_files: bool) -> Result<(), Error> {
+    if target.environment.disabled_by.is_some() {
+        return Ok(());
+    }
     let target = target.validate(name)?;
     if read_files { target.transport(None).map(drop) } else { Ok(()) }
 }
@@ -58,6 +63,7 @@ pub(super) struct Destination {
     pub(super) http: settings::Settings,
     /// The query of the URL as configured. Its values may be tokens.
     pub(super) secret_query: String,
+    pub(super) environment: Environment,
 }
 
 pub(super) enum Route {

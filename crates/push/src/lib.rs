@@ -50,6 +50,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, mpsc};
 use std::time::{Duration, Instant};
+use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{EngineHandle, OwnThread, Subscriber, register_own_metrics};
 use tachometer_engine::{Engine, Error, Snapshot};
@@ -293,7 +294,12 @@ impl PusherBuilder {
             Start { engine: &self.engine, labels: &labels, generation: latest.generation(), now };
         let (mut lanes, (events, received)) = (Vec::new(), mpsc::channel());
         let mut orders = HashMap::<_, order::Order>::new();
-        for (number, (name, target)) in self.targets.into_iter().enumerate() {
+        let enabled = self.targets.into_iter().filter(|(name, target)| {
+            let Some(cause) = target.environment.disabled_by else { return true };
+            tell(Level::Info, format_args!("push target {name:?} is turned off by {cause}"));
+            false
+        });
+        for (number, (name, target)) in enabled.enumerate() {
             let target = target.validate(&name)?;
             let transport = target.transport(self.lookup.clone())?;
             let spool = match &target.settings.spool_file {

@@ -5,6 +5,7 @@ use super::checked::{CheckedTarget, Destination, Route, with_target_name};
 #[cfg(feature = "grpc")]
 use super::grpc;
 use super::kinds::{Endpoint, Format};
+use super::otlp::environment::Environment;
 use super::protocol::{Page, Protocol};
 use super::pushgateway::Group;
 use super::spool::Bounds;
@@ -105,6 +106,7 @@ pub struct Target {
     pub(super) settings: Settings,
     /// The name of a setting that this kind of target does not support, and the error message.
     pub(super) unsupported_setting: Option<(&'static str, &'static str)>,
+    pub(super) environment: Environment,
 }
 
 tachometer_net::http_settings!(Target);
@@ -166,6 +168,7 @@ impl Target {
             http: settings::Settings::default(),
             settings,
             unsupported_setting: None,
+            environment: Environment::default(),
         }
     }
 
@@ -372,11 +375,14 @@ impl Target {
         }
         checked_labels(settings.labels.clone(), Kind::Histogram)
             .map_err(|error| invalid("grouping", error.to_string()))?;
-        let (route, secret_query) =
-            self.address.route(&self.http).map_err(|error| with_target_name(error, name))?;
+        let (route, secret_query) = self
+            .address
+            .route(&self.http)
+            .map_err(|error| with_target_name(self.environment.attribute(error), name))?;
         let protocol = self.format.protocol(settings.gzip, &self.address);
         let protocol = protocol.map_err(|(setting, reason)| invalid(setting, reason))?;
-        let destination = Destination { route, http: self.http, secret_query };
+        let destination =
+            Destination { route, http: self.http, secret_query, environment: self.environment };
         Ok(CheckedTarget { name: name.to_owned(), destination, protocol, settings })
     }
 }
@@ -428,7 +434,7 @@ impl Address {
 }
 
 /// Validates headers without reading their files.
-fn check_headers(headers: &[Header], url_kind: &UrlKind) -> Result<(), Error> {
+pub(super) fn check_headers(headers: &[Header], url_kind: &UrlKind) -> Result<(), Error> {
     const RESERVED: [&str; 4] = ["content-length", "transfer-encoding", "connection", "host"];
     for header in headers {
         let text = match &header.secret {

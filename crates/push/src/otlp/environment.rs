@@ -1,12 +1,45 @@
 //! Defaults for OTLP targets from the standard OpenTelemetry environment variables
 //! (<https://opentelemetry.io/docs/specs/otel/protocol/exporter/>).
 
-use crate::target::{Address, Method, Target, UrlKind};
+use crate::target::{Address, Method, Target, UrlKind, check_headers};
 use percent_encoding::percent_decode_str;
+use std::path::PathBuf;
 use std::time::Duration;
+use tachometer_engine::Error;
 use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_export::Temporality;
 use tachometer_limits::MIN_PUSH_INTERVAL;
+
+/// What the environment has decided about a target.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Environment {
+    /// The variable and value that turn the target off.
+    pub(crate) disabled_by: Option<&'static str>,
+    /// The variable that the URL comes from.
+    endpoint: Option<String>,
+    /// The variables that name TLS files, and those files.
+    files: Vec<(String, PathBuf)>,
+}
+
+impl Environment {
+    /// Names the variable in an error that its value has caused.
+    pub(crate) fn attribute(&self, error: Error) -> Error {
+        let (is_url, reason) = match &error {
+            Error::InvalidSetting { setting, reason } => (*setting == "url", reason.clone()),
+            other => (false, other.to_string()),
+        };
+        let mut files = self.files.iter();
+        let file = files.find(|(_, path)| reason.contains(&*path.to_string_lossy()));
+        let endpoint = self.endpoint.as_ref().filter(|_| is_url);
+        match endpoint.or(file.map(|(name, _)| name)) {
+            Some(name) => {
+                let reason = format!("the variable {name}: {reason}");
+                Error::InvalidSetting { setting: "environment", reason }
+            }
+            None => error,
+        }
+    }
+}
 
 impl Target {
     /// Creates an OTLP target from the standard OpenTelemetry environment variables.
@@ -14,7 +47,11 @@ impl Target {
     /// `OTEL_EXPORTER_OTLP_PROTOCOL` selects `http/protobuf` (the default), `http/json` or `grpc`.
     /// `OTEL_EXPORTER_OTLP_ENDPOINT` is the receiver, by default port 4318 on `localhost`, or 4317
     /// for gRPC. An empty `url` in [`Target::otlp`] or `Target::otlp_grpc` selects the same
-    /// endpoint.
+    /// endpoint. A gRPC endpoint may be a plain `host:port`, which uses TLS unless
+    /// `OTEL_EXPORTER_OTLP_INSECURE` is `true`.
+    ///
+    /// `OTEL_SDK_DISABLED=true` and `OTEL_METRICS_EXPORTER=none` turn off a target that takes its
+    /// endpoint from the environment. The pusher logs that, and leaves the target out.
     ///
     /// All OTLP targets take their defaults from these variables. Methods of `Target` override
     /// them:
@@ -27,10 +64,13 @@ impl Target {
     ///   `DEFAULT_HISTOGRAM_AGGREGATION`.
     ///
     /// A variable that starts with `OTEL_EXPORTER_OTLP_METRICS_` takes precedence over the general
-    /// one. As the specification requires, an invalid value is ignored, and a warning is logged.
+    /// one. As the specification requires, choices are case-insensitive, and an invalid value is
+    /// ignored with a warning. An unusable endpoint or TLS file is an error that names its variable.
     pub fn otlp_from_env() -> Target {
         let known = |name: &str| {
-            ["grpc", "http/json", "http/protobuf"].into_iter().find(|known| *known == name)
+            ["grpc", "http/json", "http/protobuf"]
+                .into_iter()
+                .find(|known| known.eq_ignore_ascii_case(name))
         };
         match parse_variable(&exporter_variable("PROTOCOL"), known) {
             #[cfg(feature = "grpc")]
@@ -50,17 +90,30 @@ impl Target {
     pub(crate) fn with_otel_defaults(mut self) -> Target {
         let Address::Url(url, url_kind) = &mut self.address else { return self };
         if url.reveal().is_empty() {
-            *url = tachometer_net::secret::Secret::new(endpoint(url_kind));
+            let (name, endpoint) = endpoint(url_kind);
+            *url = tachometer_net::secret::Secret::new(endpoint);
+            self.environment.endpoint = name;
+            self.environment.disabled_by = disabled_by();
         }
         if url.reveal().to_ascii_lowercase().starts_with("https://") {
-            let path = |key| parse_variable(&exporter_variable(key), |path| Some(path.into()));
+            let mut path = |key| {
+                let name = exporter_variable(key);
+                let path = PathBuf::from(variable(&name)?);
+                self.environment.files.push((name, path.clone()));
+                Some(path)
+            };
             self.http.ca = path("CERTIFICATE");
             self.http.identity = path("CLIENT_CERTIFICATE").zip(path("CLIENT_KEY"));
         }
-        for (name, value) in
-            parse_variable(&exporter_variable("HEADERS"), pairs).unwrap_or_default()
-        {
+        let headers = exporter_variable("HEADERS");
+        for (name, value) in parse_variable(&headers, pairs).unwrap_or_default() {
             self = self.header(name, value);
+        }
+        if let Address::Url(_, url_kind) = &self.address
+            && check_headers(&self.http.headers, url_kind).is_err()
+        {
+            warn_invalid(&headers);
+            self.http.headers.clear();
         }
         for (key, value) in parse_variable("OTEL_RESOURCE_ATTRIBUTES", pairs).unwrap_or_default() {
             self = self.resource(key, value);
@@ -88,18 +141,33 @@ impl Target {
     }
 }
 
-/// Returns the receiver's URL. The metrics-specific variable holds a full URL, so it changes
-/// `url_kind`.
-fn endpoint(url_kind: &mut UrlKind) -> String {
+/// Returns the variable that has the receiver's URL, if any, and the URL. The metrics-specific
+/// variable holds a full URL, so it changes `url_kind`.
+fn endpoint(url_kind: &mut UrlKind) -> (Option<String>, String) {
     let is_http = matches!(url_kind, UrlKind::Endpoint(_));
-    if let Some(url) = variable("OTEL_EXPORTER_OTLP_METRICS_ENDPOINT") {
-        if is_http {
-            *url_kind = UrlKind::Exact(Method::Post);
-        }
-        return url;
+    let name = exporter_variable("ENDPOINT");
+    let Some(mut url) = variable(&name) else {
+        let default = if is_http { "http://localhost:4318" } else { "http://localhost:4317" };
+        return (None, default.to_owned());
+    };
+    if is_http && name == "OTEL_EXPORTER_OTLP_METRICS_ENDPOINT" {
+        *url_kind = UrlKind::Exact(Method::Post);
     }
-    let default = if is_http { "http://localhost:4318" } else { "http://localhost:4317" };
-    variable("OTEL_EXPORTER_OTLP_ENDPOINT").unwrap_or_else(|| default.to_owned())
+    if !is_http && !url.contains("://") {
+        let is_insecure = is_enabled("INSECURE", &["false"], &["true"]);
+        url.insert_str(0, if is_insecure { "http://" } else { "https://" });
+    }
+    (Some(name), url)
+}
+
+/// Returns the setting that turns the export of metrics off, if there is one.
+fn disabled_by() -> Option<&'static str> {
+    let is_true = |text: &str| choice(text, &["false"], &["true"]);
+    if parse_variable("OTEL_SDK_DISABLED", is_true) == Some(true) {
+        return Some("OTEL_SDK_DISABLED=true");
+    }
+    let exporters = variable("OTEL_METRICS_EXPORTER")?;
+    exporters.eq_ignore_ascii_case("none").then_some("OTEL_METRICS_EXPORTER=none")
 }
 
 fn variable(name: &str) -> Option<String> {
@@ -113,11 +181,15 @@ fn exporter_variable(key: &str) -> String {
     variable(&specific).map_or_else(|| format!("OTEL_EXPORTER_OTLP_{key}"), |_| specific)
 }
 
-/// Parses a variable. The warning omits its value, which may be secret.
+/// The warning omits the value, which may be secret.
+fn warn_invalid(name: &str) {
+    tell(Level::Warn, format_args!("{name} has an invalid value and is ignored"));
+}
+
 fn parse_variable<T>(name: &str, parse: impl FnOnce(&str) -> Option<T>) -> Option<T> {
     let value = parse(&variable(name)?);
     if value.is_none() {
-        tell(Level::Warn, format_args!("{name} has an invalid value and is ignored"));
+        warn_invalid(name);
     }
     value
 }
@@ -130,11 +202,13 @@ fn milliseconds(name: &str) -> Option<Duration> {
 /// Returns `true` if the exporter variable `key` has a value in `on`, and `false` if it has one in
 /// `off` or is unset.
 fn is_enabled(key: &str, off: &[&str], on: &[&str]) -> bool {
-    let parse = |text: &str| {
-        let is_in = |names: &[&str]| names.iter().any(|name| name.eq_ignore_ascii_case(text));
-        (is_in(on) || is_in(off)).then(|| is_in(on))
-    };
-    parse_variable(&exporter_variable(key), parse).unwrap_or(false)
+    parse_variable(&exporter_variable(key), |text| choice(text, off, on)).unwrap_or(false)
+}
+
+/// Returns whether `text` is in `on`, or `None` if it is in neither list. Case is ignored.
+fn choice(text: &str, off: &[&str], on: &[&str]) -> Option<bool> {
+    let is_in = |names: &[&str]| names.iter().any(|name| name.eq_ignore_ascii_case(text));
+    (is_in(on) || is_in(off)).then(|| is_in(on))
 }
 
 /// Parses `key=value,key=value`, whose parts are percent-encoded.

@@ -1,6 +1,6 @@
 //! The OTLP protocol: encodes snapshots as requests, and parses partial-success responses.
 
-mod environment;
+pub(crate) mod environment;
 mod explicit;
 
 use super::gzip;

@@ -5,6 +5,7 @@
 mod answers;
 mod connections;
 mod delivery;
+mod environment;
 mod grpc;
 mod grpc_server;
 mod lines;
