@@ -56,3 +56,61 @@ fn a_log_of_the_hdrhistogram_crate_is_read_and_written_again() {
         assert!(error.to_string().contains(place), "{error}");
     }
 }
+
+/// A histogram with one value.
+const ENCODED: &str = "HISTFAAAACN4nJNpmSzMwMDAwgABzFCaEch0M9ixgMH+AwMMcAEAYAMEWQ==";
+
+#[test]
+fn logs_are_read_as_other_tools_write_them_and_people_save_them() {
+    let log = format!(
+        "#[Histogram log format version 1.3]\n\
+         #[StartTime: 1800000000.000 (seconds since epoch), Fri Jan 15 08:00:00 UTC 2027]\n\
+         \"StartTimestamp\",\"Interval_Length\",\"Interval_Max\",\"Interval_Compressed_Histogram\"\n\
+         0.500,1.000,0.003,{ENCODED}\n\
+         Tag=a;b,2.000,0.250,0.003,{ENCODED}\n"
+    );
+    let read = |log: &[u8]| HdrInterval::read_log(log, Unit::Nanoseconds);
+    let expected = read(log.as_bytes()).unwrap();
+    let times = expected
+        .iter()
+        .map(|it| (it.tag.as_deref(), it.start.as_millis(), it.duration.as_millis()));
+    assert_eq!(
+        Vec::from_iter(times),
+        [(None, 1_800_000_000_500, 1_000), (Some("a;b"), 1_800_000_002_000, 250)]
+    );
+
+    let quoted = |line: &str| format!("\"{}\"\n", line.replace('"', "").replace(',', "\",\""));
+    let variants = [
+        log.replace(".000", ""),
+        log.replace("StartTime: 1800000000.000", "Basetime: 1800000000"),
+        log.replace(" (seconds since epoch), Fri Jan 15 08:00:00 UTC 2027", ""),
+        log.replace('\n', "\r\n"),
+        log.replace('\n', "\r"),
+        log.replace('\n', " \n\n"),
+        log.replace('\n', ",,\n,,,\n"),
+        log.replace(',', ", "),
+        log.replace(',', "\t").replace('.', ","),
+        log.replace('"', ""),
+        log.lines().map(quoted).collect(),
+        log.trim_end().to_owned(),
+        format!("\u{feff}{log}"),
+    ];
+    for variant in variants {
+        assert_eq!(read(variant.as_bytes()).as_ref(), Ok(&expected), "{variant}");
+    }
+    let utf16 =
+        format!("\u{feff}{log}").encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>();
+    assert_eq!(read(&utf16).as_ref(), Ok(&expected));
+    let semicolons = format!("#[BaseTime: 1800000000];;;\n0,5;1;0,003;{ENCODED}");
+    assert_eq!(read(semicolons.as_bytes()).unwrap(), expected[..1]);
+
+    for (from, to, place) in [
+        ("1800000000.000", "1.8E+09", "line 2: \"1.8E+09\" is not a time"),
+        ("0.500,", "0,500,", "line 4"),
+        ("0.500,", "-0.500,", "line 4"),
+        ("0.250,", "", "line 5"),
+    ] {
+        let error = read(log.replace(from, to).as_bytes()).unwrap_err().to_string();
+        assert!(error.contains(place), "{error}");
+    }
+}

@@ -4,8 +4,7 @@ use super::{HistogramSnapshot, hdr_v2};
 use crate::{Error, Unit};
 use hdrhistogram::serialization::V2DeflateSerializer;
 use hdrhistogram::serialization::interval_log::{
-    IntervalLogIterator, IntervalLogWriterBuilder, IntervalLogWriterError, LogEntry,
-    LogIteratorError, Tag,
+    IntervalLogWriterBuilder, IntervalLogWriterError, Tag,
 };
 use std::io;
 use std::time::{Duration, UNIX_EPOCH};
@@ -49,37 +48,31 @@ impl HdrInterval {
 
     /// Reads all intervals of a log whose values are in `unit`.
     ///
+    /// Times may be whole or fractional seconds. The log may have been saved by an editor or a
+    /// spreadsheet: in UTF-16, with blank lines, or with quoted fields and other separators.
+    ///
     /// # Errors
     /// Returns an error if a line is malformed, or [`HistogramSnapshot::from_hdr_v2`] refuses its histogram.
     pub fn read_log(log: &[u8], unit: Unit) -> Result<Vec<HdrInterval>, Error> {
         let unreadable = |at, reason| Error::Unreadable { what: "HdrHistogram log", at, reason };
         let (mut started, mut base, mut intervals) = (Duration::ZERO, None, Vec::new());
-        for entry in IntervalLogIterator::new(log) {
-            let entry = entry.map_err(|LogIteratorError::ParseError { offset }| {
-                let line = 1 + log.iter().take(offset).filter(|byte| **byte == b'\n').count();
-                unreadable(
-                    format!("line {line}"),
-                    "the line is not a complete interval or a comment".to_owned(),
-                )
-            })?;
-            match entry {
-                LogEntry::StartTime(time) => started = time,
-                LogEntry::BaseTime(time) => base = Some(time),
-                LogEntry::Interval(logged) => {
-                    let histogram = hdr_v2::from_base64(logged.encoded_histogram())
+        let log = tachometer_input::text::utf8(log);
+        for (line, number) in String::from_utf8_lossy(&log).lines().zip(1..) {
+            match Line::parse(line).map_err(|why| unreadable(format!("line {number}"), why))? {
+                Line::Ignored => {}
+                Line::StartTime(time) => started = time,
+                Line::BaseTime(time) => base = Some(time),
+                Line::Interval { tag, timestamp, duration, encoded } => {
+                    let histogram = hdr_v2::from_base64(encoded)
                         .and_then(|bytes| hdr_v2::decode(&bytes, unit))
                         .map_err(|why| {
-                            unreadable(format!("interval {}", intervals.len() + 1), why)
+                            let at = format!("line {number} (interval {})", intervals.len() + 1);
+                            unreadable(at, why)
                         })?;
-                    let timestamp = logged.start_timestamp();
                     let is_relative = started.saturating_sub(timestamp) > YEAR;
                     let base = base.or(is_relative.then_some(started)).unwrap_or_default();
-                    intervals.push(HdrInterval {
-                        tag: logged.tag().map(|tag| tag.as_str().to_owned()),
-                        start: base.saturating_add(timestamp),
-                        duration: logged.duration(),
-                        histogram,
-                    });
+                    let (tag, start) = (tag.map(str::to_owned), base.saturating_add(timestamp));
+                    intervals.push(HdrInterval { tag, start, duration, histogram });
                 }
             }
         }
@@ -122,4 +115,77 @@ impl HdrInterval {
         }
         Ok(())
     }
+}
+
+/// One line of a log. The `hdrhistogram` crate's parser is not used, because it takes a start time
+/// in whole seconds for a comment.
+enum Line<'a> {
+    /// A blank line, a comment or the column headings.
+    Ignored,
+    StartTime(Duration),
+    BaseTime(Duration),
+    Interval {
+        tag: Option<&'a str>,
+        timestamp: Duration,
+        duration: Duration,
+        encoded: &'a str,
+    },
+}
+
+impl<'a> Line<'a> {
+    fn parse(line: &'a str) -> Result<Self, String> {
+        let line = unquote(line);
+        if let Some(comment) = line.strip_prefix('#') {
+            return Self::comment(comment);
+        }
+        // A tag can contain a semicolon, but Base64 has no separator, so the last one is the right one.
+        let separator = line.chars().rfind(|c| matches!(c, ',' | ';' | '\t')).unwrap_or(',');
+        let mut fields = Vec::from_iter(line.split(separator).map(unquote));
+        while fields.pop_if(|field| field.is_empty()).is_some() {}
+        let tag = fields.first().and_then(|field| field.strip_prefix("Tag="));
+        match fields[usize::from(tag.is_some())..] {
+            [] if tag.is_none() => Ok(Line::Ignored),
+            [first, ..] if first.eq_ignore_ascii_case("StartTimestamp") => Ok(Line::Ignored),
+            [start, length, _max, encoded] => {
+                let (timestamp, duration) = (seconds(start)?, seconds(length)?);
+                Ok(Line::Interval { tag, timestamp, duration, encoded })
+            }
+            _ => Err(
+                "the line is not a complete interval or a comment; expected a start, a length, \
+                      a maximum and a histogram, or `#` at the beginning"
+                    .to_owned(),
+            ),
+        }
+    }
+
+    /// Parses what follows `#`. HdrHistogram's Go library writes `Basetime`.
+    fn comment(text: &str) -> Result<Self, String> {
+        let header = text.trim_start().strip_prefix('[').and_then(|rest| rest.split_once(':'));
+        let Some((key, rest)) = header else { return Ok(Line::Ignored) };
+        let time = rest.trim_start().split(|c: char| c.is_whitespace() || "(]".contains(c)).next();
+        let time = || seconds(time.unwrap_or_default().trim_end_matches(','));
+        Ok(match &*key.to_ascii_lowercase() {
+            "starttime" => Line::StartTime(time()?),
+            "basetime" => Line::BaseTime(time()?),
+            _ => Line::Ignored,
+        })
+    }
+}
+
+/// Removes surrounding quotes and spaces, and the byte order mark of an appended file.
+fn unquote(text: &str) -> &str {
+    text.trim_matches(|c: char| c.is_whitespace() || matches!(c, '"' | '\u{feff}'))
+}
+
+/// Parses seconds with an optional fraction, exactly. An exponent is refused, because a spreadsheet
+/// that writes one has rounded the time.
+fn seconds(text: &str) -> Result<Duration, String> {
+    let (whole, fraction) = text.split_once(['.', ',']).unwrap_or((text, ""));
+    let whole = whole.parse().ok().filter(|_| fraction.bytes().all(|byte| byte.is_ascii_digit()));
+    let whole = whole.ok_or_else(|| {
+        let text = tachometer_input::text::truncate(text, 40);
+        format!("{text:?} is not a time; expected seconds, such as 1.5")
+    })?;
+    let digits = fraction.bytes().chain(std::iter::repeat(b'0')).take(9);
+    Ok(Duration::new(whole, digits.fold(0, |nanos, digit| 10 * nanos + u32::from(digit - b'0'))))
 }
