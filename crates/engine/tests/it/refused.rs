@@ -4,7 +4,8 @@
 
 use tachometer::limits::MAX_REJECTED;
 use tachometer::{
-    Counter, EnumFamily, Error, Family, Gauge, Histogram, Registry, Unit, UpDownCounter,
+    Counter, EnumFamily, Error, Family, Gauge, Histogram, Registry, TypedFamily, Unit,
+    UpDownCounter,
 };
 use test_support::own_process;
 use test_support::{by_hand_with_own_metrics, page, page_of};
@@ -157,5 +158,29 @@ fn rejections_beyond_the_listing_limit_are_still_counted() {
         let after: u64 = now.rejected_records().iter().map(|(_, count)| count).sum();
         assert!((counted..=counted + 1).contains(&after), "{after} after {counted}");
         assert_eq!(now.counter("beside_total").unwrap(), 4 * handles);
+    });
+}
+
+#[test]
+fn registering_a_static_with_an_invalid_name_returns_the_error() {
+    static COUNTER: Counter = Counter::new("bad-counter", "A dash.");
+    static TYPED: TypedFamily<Counter, (u64, bool)> =
+        TypedFamily::new("bad-typed", "A dash.", ["peer", "ok"]);
+    static BAD_LABEL: Family<Counter, 1> = Family::new("label_total", "A dash.", ["bad-label"]);
+    own_process(|| {
+        for (name, result) in [
+            ("bad-counter", COUNTER.register()),
+            ("9-bad", BAD_NAME.register()),
+            ("bad_unit", BAD_UNIT.register()),
+            ("bad gauge", BAD_GAUGE.register()),
+            ("bad-enum", BAD_ENUM.register()),
+            ("bad-family", BAD_FAMILY.register()),
+            ("bad-typed", TYPED.register()),
+            ("bad-label", BAD_LABEL.register()),
+        ] {
+            let is_named =
+                matches!(&result, Err(Error::InvalidName { name: it, .. }) if it == name);
+            assert!(is_named, "{name}: {result:?}");
+        }
     });
 }
