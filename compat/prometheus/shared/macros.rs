@@ -14,9 +14,48 @@ macro_rules! opts {
     ($name:expr, $help:expr $(, $labels:expr)* $(,)?) => {
         $crate::Opts::new($name, $help).const_labels(::std::iter::Iterator::collect(
             ::std::iter::empty::<(::std::string::String, ::std::string::String)>()
-                $(.chain($labels.iter().map(|(name, value)| (name.to_string(), value.to_string()))))*
+                $(.chain($labels.iter().map(|(name, value)| {
+                    ($crate::__LabelText::new(name).text(), $crate::__LabelText::new(value).text())
+                })))*
         ))
     };
+}
+
+/// Converts a label's name or value in [`opts!`]: with `Into<String>` if the original crate would, and otherwise with `ToString`.
+///
+/// A method call skips `text` if its bounds are not met, and continues with the target of `Deref`.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct LabelText<'a, T>(DisplayedLabel<'a, T>);
+
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct DisplayedLabel<'a, T>(&'a T);
+
+impl<'a, T> LabelText<'a, T> {
+    pub fn new(label: &'a T) -> Self {
+        LabelText(DisplayedLabel(label))
+    }
+}
+
+impl<T: Copy + Into<String>> LabelText<'_, T> {
+    pub fn text(&self) -> String {
+        (*self.0.0).into()
+    }
+}
+
+impl<'a, T> std::ops::Deref for LabelText<'a, T> {
+    type Target = DisplayedLabel<'a, T>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
+}
+
+impl<T: ToString> DisplayedLabel<'_, T> {
+    pub fn text(&self) -> String {
+        self.0.to_string()
+    }
 }
 
 /// Creates [`HistogramOpts`](crate::HistogramOpts) from a name, a help text, and optionally bounds and constant labels.

@@ -46,6 +46,8 @@ pub use gauge::{Gauge, GaugeVec, IntGauge, IntGaugeVec, PullingGauge};
 pub use histogram::{
     DEFAULT_BUCKETS, Histogram, HistogramTimer, HistogramVec, exponential_buckets, linear_buckets,
 };
+#[doc(hidden)]
+pub use macros::LabelText as __LabelText;
 pub use opts::{HistogramOpts, Opts};
 #[cfg(feature = "push")]
 pub use push::{

@@ -137,3 +137,24 @@ fn label_values_are_not_confused_with_their_concatenation() {
     counters.with_label_values(&["x", "yz"]).inc();
     assert_eq!(counters.with_label_values(&["xy", "z"]).get(), 0);
 }
+
+#[test]
+fn constant_labels_are_converted_with_into_or_else_to_string() {
+    #[derive(Clone, Copy)]
+    struct Leader;
+    impl From<Leader> for String {
+        fn from(_: Leader) -> String {
+            "leader".to_owned()
+        }
+    }
+    let role = real14::labels! {"role" => Leader};
+    let expected = real14::opts!("c", "Help.", role).const_labels;
+    assert_eq!(ours13::opts!("c", "Help.", role).const_labels, expected);
+    assert_eq!(ours14::opts!("c", "Help.", role).const_labels, expected);
+
+    // The original accepts neither of these.
+    let (owned, number) =
+        (ours14::labels! {"a".to_owned() => "1".to_owned()}, ours14::labels! {"b" => 2});
+    let labels = ours14::opts!("c", "Help.", owned, number).const_labels;
+    assert_eq!([&labels["a"], &labels["b"]], ["1", "2"]);
+}
