@@ -6,7 +6,7 @@ pub(crate) use protobuf::{
 };
 
 macro_rules! runtime_traits {
-    ($name:ident) => {
+    ($name:ident $fields:tt) => {
         impl protobuf::Clear for $name {
             fn clear(&mut self) {
                 *self = Self::default();

@@ -14,5 +14,7 @@ macro_rules! by_version {
 mod runtime;
 #[path = "../../shared/mod.rs"]
 mod shared;
+#[cfg(feature = "protobuf")]
+mod text;
 
 pub use shared::*;

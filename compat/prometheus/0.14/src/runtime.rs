@@ -14,7 +14,20 @@ pub(crate) fn metric_type(field: TypeField) -> MetricType {
 }
 
 macro_rules! runtime_traits {
-    ($name:ident) => {
+    ($name:ident { $($field:ident)* }) => {
+        impl crate::text::Message for $name {
+            fn print_fields(&self, printer: &mut crate::text::Printer<'_, '_>) -> std::fmt::Result {
+                $(crate::text::Field::print(&self.$field, stringify!($field), printer)?;)*
+                Ok(())
+            }
+        }
+
+        impl std::fmt::Display for $name {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                crate::text::display(self, f)
+            }
+        }
+
         impl protobuf::Message for $name {
             const NAME: &'static str = stringify!($name);
 

@@ -44,7 +44,7 @@ macro_rules! message {
         }
 
         #[cfg(feature = "protobuf")]
-        crate::runtime::runtime_traits!($name);
+        crate::runtime::runtime_traits!($name { $($field)* });
     };
 }
 

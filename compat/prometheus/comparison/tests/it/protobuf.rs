@@ -38,3 +38,22 @@ fn fields_have_the_types_of_the_protobuf_crate() {
     let new = ours14::proto::Metric { gauge, ..Default::default() };
     assert_eq!((new.gauge.value(), new.get_counter().is_none()), (2.0, true));
 }
+
+#[test]
+fn version_0_14_displays_messages_like_the_original() {
+    use ours14::core::Collector;
+    use protobuf3::Message;
+    let help = "A \"quote\", 'another', \\, \t\r\n\u{1}\u{7f} and é.";
+    let opts = ours14::histogram_opts!("h", help, vec![-1.0, 1e21]).const_label("k", "v");
+    let histogram = ours14::Histogram::with_opts(opts).unwrap();
+    histogram.observe(0.5);
+    let mut families = histogram.collect();
+    families[0].mut_metric()[0].set_timestamp_ms(-5);
+    families.extend(ours14::Counter::new("c", "Help.").unwrap().collect());
+    families.push(ours14::proto::MetricFamily::new());
+    for ours in families {
+        let bytes = ours.write_to_bytes().unwrap();
+        let real = real14::proto::MetricFamily::parse_from_bytes(&bytes).unwrap();
+        assert_eq!(format!("{ours} {ours:#}"), format!("{real} {real:#}"));
+    }
+}

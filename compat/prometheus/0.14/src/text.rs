@@ -1,0 +1,107 @@
+//! The protobuf text format, in which messages are displayed.
+
+use crate::runtime::{Child, List, TypeField};
+use std::fmt::{self, Write as _};
+
+/// Writes the fields of one message: on one line, or with `{:#}` on one line each.
+pub(crate) struct Printer<'a, 'f> {
+    out: &'a mut fmt::Formatter<'f>,
+    depth: usize,
+    is_first: bool,
+}
+
+pub(crate) trait Message {
+    fn print_fields(&self, printer: &mut Printer<'_, '_>) -> fmt::Result;
+}
+
+/// A field, which prints nothing if it is unset or empty.
+pub(crate) trait Field {
+    fn print(&self, name: &str, printer: &mut Printer<'_, '_>) -> fmt::Result;
+}
+
+pub(crate) fn display(message: &impl Message, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+    message.print_fields(&mut Printer { out, depth: 0, is_first: true })
+}
+
+impl Printer<'_, '_> {
+    fn indent(&mut self) -> fmt::Result {
+        let width = if self.out.alternate() { 2 * self.depth } else { 0 };
+        write!(self.out, "{:width$}", "")
+    }
+
+    fn end_line(&mut self) -> fmt::Result {
+        if self.out.alternate() { self.out.write_char('\n') } else { Ok(()) }
+    }
+
+    fn name(&mut self, name: &str) -> fmt::Result {
+        if !std::mem::take(&mut self.is_first) && !self.out.alternate() {
+            self.out.write_char(' ')?;
+        }
+        self.indent()?;
+        // The field `type` is `type_` in Rust.
+        self.out.write_str(name.trim_end_matches('_'))
+    }
+
+    fn scalar(&mut self, name: &str, value: impl fmt::Display) -> fmt::Result {
+        self.name(name)?;
+        write!(self.out, ": {value}")?;
+        self.end_line()
+    }
+
+    fn message(&mut self, name: &str, message: &impl Message) -> fmt::Result {
+        self.name(name)?;
+        self.out.write_str(" {")?;
+        self.end_line()?;
+        message.print_fields(&mut Printer { out: self.out, depth: self.depth + 1, is_first: true })?;
+        self.indent()?;
+        self.out.write_char('}')?;
+        self.end_line()
+    }
+}
+
+macro_rules! numbers {
+    ($($number:ty)*) => { $(
+        impl Field for Option<$number> {
+            fn print(&self, name: &str, printer: &mut Printer<'_, '_>) -> fmt::Result {
+                self.map_or(Ok(()), |value| printer.scalar(name, value))
+            }
+        }
+    )* };
+}
+numbers!(f64 i64 u64);
+
+impl Field for Option<String> {
+    fn print(&self, name: &str, printer: &mut Printer<'_, '_>) -> fmt::Result {
+        let Some(text) = self else { return Ok(()) };
+        let mut escaped = String::new();
+        for byte in text.bytes() {
+            match byte {
+                b'\t' | b'\n' | b'\r' | b' '..=b'~' => write!(escaped, "{}", byte.escape_ascii())?,
+                _ => write!(escaped, "\\{byte:03o}")?,
+            }
+        }
+        printer.scalar(name, format_args!("\"{escaped}\""))
+    }
+}
+
+impl Field for Option<TypeField> {
+    fn print(&self, name: &str, printer: &mut Printer<'_, '_>) -> fmt::Result {
+        match self.map(|field| field.enum_value()) {
+            Some(Ok(known)) => printer.scalar(name, format_args!("{known:?}")),
+            Some(Err(number)) => printer.scalar(name, number),
+            None => Ok(()),
+        }
+    }
+}
+
+impl<T: Message> Field for Child<T> {
+    fn print(&self, name: &str, printer: &mut Printer<'_, '_>) -> fmt::Result {
+        self.0.as_deref().map_or(Ok(()), |message| printer.message(name, message))
+    }
+}
+
+impl<T: Message> Field for List<T> {
+    fn print(&self, name: &str, printer: &mut Printer<'_, '_>) -> fmt::Result {
+        self.iter().try_for_each(|message| printer.message(name, message))
+    }
+}
