@@ -12,7 +12,7 @@ macro_rules! by_version {
 
 #[cfg(feature = "protobuf")]
 mod runtime;
-#[path = "../../shared/mod.rs"]
+#[cfg_attr(without_symlinks, path = "../../shared/mod.rs")]
 mod shared;
 #[cfg(feature = "protobuf")]
 mod text;
