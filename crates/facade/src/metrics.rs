@@ -1,6 +1,9 @@
 //! A recorder for the `metrics` crate, which records updates from `counter!`, `gauge!` and
 //! `histogram!` in tachometer.
 //!
+//! One recorder serves versions 0.24 and 0.25. If a program's crates use both, equal names and
+//! labels are the same series.
+//!
 //! ```
 //! use std::time::Duration;
 //! use tachometer::{Engine, ManualClock, Registry, facade::metrics::Recorder};
@@ -71,15 +74,17 @@
 
 mod compat;
 mod handle;
+mod key;
 mod summaries;
 mod table;
+mod versions;
 
 pub use compat::{Matcher, PrometheusCompat};
 
 use super::cache::Cache;
-use super::names::{Measure, Names};
+use super::names::{Labels, Names, Native};
 use handle::{Handle, Refused};
-use metrics::{Key, KeyName, Label, Metadata, SharedString, Unit};
+use key::{AnyKey, Key};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, TryLockError};
@@ -87,6 +92,7 @@ use std::time::Duration;
 use summaries::CompatSummaries;
 use table::Remembered;
 use tachometer_engine::adapter::{Generation, Sweep, add_sweeper};
+use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_engine::{Counter, Error, FloatHistogram, Gauge, Histogram, Kind, Registry};
 
 /// Records updates from the macros of the `metrics` crate into a [`Registry`]. See the [module
@@ -116,9 +122,9 @@ struct Series {
 #[derive(Debug)]
 struct Shelf<M> {
     /// Each series by the key that created it.
-    cache: Cache<Key, Arc<Handle<M>>>,
-    /// Each series by its canonical key, so that all ways of writing it share a handle. Locked to make a series.
-    kept: Mutex<HashMap<Key, Kept<M>>>,
+    cache: Cache<AnyKey, Arc<Handle<M>>>,
+    /// Each series by its name and sanitized labels, so that all ways of writing it share a handle. Locked to make a series.
+    kept: Mutex<HashMap<(String, Labels), Kept<M>>>,
 }
 
 #[derive(Debug)]
@@ -215,33 +221,49 @@ impl Recorder {
         self
     }
 
-    /// Installs this recorder as the global recorder. This cannot be undone.
+    /// Installs this recorder as the global recorder of `metrics` 0.24 and 0.25. This cannot be
+    /// undone.
+    ///
+    /// If only 0.25 already has a global recorder, it keeps that one, and a warning is logged.
     ///
     /// # Errors
-    /// Returns an error if the process already has a global recorder.
+    /// Returns an error if `metrics` 0.24 already has a global recorder, as it does after an earlier
+    /// call.
     #[inline]
     pub fn install(self) -> Result<(), Error> {
+        let shared = Recorder { id: self.id, series: self.series.clone() };
         metrics::set_global_recorder(self).map_err(|_| Error::InvalidSetting {
             setting: "recorder",
             reason: "the process already has a recorder; install only one, at the start of main()"
                 .to_owned(),
-        })
+        })?;
+        if metrics_0_25::set_global_recorder(shared).is_err() {
+            tell(
+                Level::Warn,
+                "`metrics` 0.25 already has another recorder, so only `metrics` 0.24 is recorded",
+            );
+        }
+        Ok(())
     }
 
     /// The handle of `key`; `None` if its name has another type, or if it is a histogram in `compat`.
     #[inline(always)]
-    fn handle<M: Remembered>(&self, shelf: &Shelf<M>, key: &Key) -> Option<Arc<Handle<M>>> {
+    fn handle<M: Remembered<K>, K: Key>(
+        &self,
+        shelf: &Shelf<M>,
+        key: &K,
+    ) -> Option<Arc<Handle<M>>> {
         table::find(self.id, key).or_else(|| self.learn(shelf, key))
     }
 
     /// As `handle`, for a key that is not in the thread's table.
     #[cold]
     #[inline(never)]
-    fn learn<M: Remembered>(&self, shelf: &Shelf<M>, key: &Key) -> Option<Arc<Handle<M>>> {
+    fn learn<M: Remembered<K>, K: Key>(&self, shelf: &Shelf<M>, key: &K) -> Option<Arc<Handle<M>>> {
         if M::KIND == Kind::Histogram && self.series.compat.get().is_some() {
             return None;
         }
-        let known = shelf.cache.with(key.get_hash(), |other| other == key, Arc::clone);
+        let known = shelf.cache.with(key.hash(), |other| key.matches(other), Arc::clone);
         let (handle, overflow) = match known {
             Some(handle) => (handle, false),
             None => self.series.make(shelf, key)?,
@@ -252,65 +274,46 @@ impl Recorder {
         Some(handle)
     }
 
-    /// The histogram of `key` if the recorder follows the exporter.
-    #[inline(never)]
-    fn compat_histogram(&self, key: &Key) -> Option<metrics::Histogram> {
-        let Series { names, idle, float_histograms, compat, .. } = &*self.series;
-        let compat = compat.get()?;
-        if let Some(handle) = table::find::<FloatHistogram>(self.id, key) {
-            return Some(metrics::Histogram::from_arc(handle));
-        }
-        if let Some(summary) = compat.known(key) {
-            return Some(metrics::Histogram::from_arc(summary));
-        }
-        let with_buckets = self.learn(float_histograms, key).map(metrics::Histogram::from_arc);
-        let summary = || compat.make(names, key, idle.get().copied());
-        with_buckets.or_else(|| summary().map(metrics::Histogram::from_arc))
-    }
-
     /// The handle of a metric that cannot be registered. It is `None` if that is no loss.
     #[cold]
-    fn refused(&self, kind: Kind, key: &Key) -> Option<Arc<Refused>> {
+    fn refused(&self, kind: Kind, name: &str) -> Option<Arc<Refused>> {
         let names = &self.series.names;
-        let is_expected = kind != Kind::Histogram && names.is_duplicate_process_metric(key.name());
+        let is_expected = kind != Kind::Histogram && names.is_duplicate_process_metric(name);
         (!is_expected).then(|| Arc::new(Refused(names.refused.conflict.clone())))
     }
 }
 
 impl Series {
     /// Finds or makes the handle of `key`. Also returns whether it is the overflow series.
-    fn make<M: Remembered>(&self, shelf: &Shelf<M>, key: &Key) -> Option<(Arc<Handle<M>>, bool)> {
+    fn make<M: Native>(&self, shelf: &Shelf<M>, key: &impl Key) -> Option<(Arc<Handle<M>>, bool)> {
         let bounds = match M::KIND {
             Kind::FloatHistogram => Some(self.compat.get()?.bounds(&self.names, key.name())?),
             _ => None,
         };
         let mut kept = shelf.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(made) = shelf.cache.with(key.get_hash(), |other| other == key, Arc::clone) {
+        if let Some(made) = shelf.cache.with(key.hash(), |other| key.matches(other), Arc::clone) {
             return Some((made, false));
         }
-        let labels = key.labels().map(|label| (label.key(), label.value()));
-        let clean = self.names.labels(M::KIND, labels.clone()).into_iter();
-        let clean: Vec<_> = clean.map(|(name, value)| Label::new(name, value)).collect();
-        let canonical = Key::from_parts(key.name().to_owned(), clean);
+        let canonical = (key.name().to_owned(), self.names.labels(M::KIND, key.labels()));
         if let Some(Kept { handle: Some(handle), cached }) = kept.get_mut(&canonical) {
             if !std::mem::replace(cached, true) {
-                shelf.cache.insert(handle.key.get_hash(), handle.key.clone(), handle.clone());
+                shelf.cache.insert(handle.key.hash(), handle.key.clone(), handle.clone());
             }
             return Some((handle.clone(), false));
         }
-        let made = self.names.bound(M::KIND, key.name(), labels, bounds)?;
+        let made = self.names.bound(M::KIND, key.name(), key.labels(), bounds)?;
         let overflow = made.overflow;
-        let key = key.to_retained();
+        let key = key.retained().into_any();
         let handle = Arc::new(Handle::new(key.clone(), made, self.names.clone()));
         if !overflow {
-            shelf.cache.insert(key.get_hash(), key, handle.clone());
+            shelf.cache.insert(key.hash(), key, handle.clone());
             kept.insert(canonical, Kept { handle: Some(handle.clone()), cached: true });
         }
         Some((handle, overflow))
     }
 }
 
-impl<M: Remembered> Shelf<M> {
+impl<M: Native> Shelf<M> {
     fn new() -> Self {
         Shelf { cache: Cache::new(), kept: Mutex::default() }
     }
@@ -328,7 +331,7 @@ impl<M: Remembered> Shelf<M> {
             if !handle.step(idle, generation) {
                 known.handle = Some(handle);
             } else if std::mem::take(&mut known.cached) {
-                self.cache.remove(handle.key.get_hash(), &handle.key);
+                self.cache.remove(handle.key.hash(), &handle.key);
                 known.handle = Some(handle);
             } else {
                 // No longer in the cache, so no thread's table can get it again.
@@ -349,51 +352,5 @@ impl Sweep for Series {
         self.histograms.sweep(idle, generation);
         self.float_histograms.sweep(idle, generation);
         self.compat.get().into_iter().for_each(CompatSummaries::sweep);
-    }
-}
-
-/// The methods of one type of metric. Only histograms make use of a unit.
-macro_rules! methods {
-    ($describe:ident $register:ident $metric:ident $shelf:ident $($otherwise:ident)?) => {
-        fn $describe(&self, name: KeyName, unit: Option<Unit>, help: SharedString) {
-            let names = &self.series.names;
-            names.describe(Kind::$metric, name.as_str(), &help, unit.map(measure));
-        }
-
-        #[inline]
-        fn $register(&self, key: &Key, _: &Metadata<'_>) -> metrics::$metric {
-            match self.handle(&self.series.$shelf, key) {
-                Some(handle) => metrics::$metric::from_arc(handle),
-                None => {
-                    $(if let Some(other) = self.$otherwise(key) {
-                        return other;
-                    })?
-                    let refused = self.refused(Kind::$metric, key);
-                    refused.map_or_else(metrics::$metric::noop, metrics::$metric::from_arc)
-                }
-            }
-        }
-    };
-}
-
-impl metrics::Recorder for Recorder {
-    methods! { describe_counter register_counter Counter counters }
-    methods! { describe_gauge register_gauge Gauge gauges }
-    methods! { describe_histogram register_histogram Histogram histograms compat_histogram }
-}
-
-fn measure(unit: Unit) -> Measure {
-    match unit {
-        Unit::Seconds => Measure::time(1e9),
-        Unit::Milliseconds => Measure::time(1e6),
-        Unit::Microseconds => Measure::time(1e3),
-        Unit::Nanoseconds => Measure::time(1.0),
-        Unit::Tebibytes => Measure::size((1_u64 << 40) as f64),
-        Unit::Gibibytes => Measure::size((1_u64 << 30) as f64),
-        Unit::Mebibytes => Measure::size((1_u64 << 20) as f64),
-        Unit::Kibibytes => Measure::size(1024.0),
-        Unit::Bytes => Measure::size(1.0),
-        Unit::Count => Measure::PLAIN,
-        _ => Measure::FRACTION,
     }
 }

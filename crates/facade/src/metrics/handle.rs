@@ -5,7 +5,7 @@
 //! with the same slot or with a new one that starts at zero, so no update is lost. Gauges do not expire.
 
 use super::super::names::{Made, Measure, Names, Native};
-use metrics::{CounterFn, GaugeFn, HistogramFn, Key};
+use super::key::AnyKey;
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -25,7 +25,7 @@ pub(super) struct Handle<M> {
     /// The largest value that was passed to a counter's `absolute`.
     absolute: AtomicU64,
     names: Arc<Names>,
-    pub(super) key: Key,
+    pub(super) key: AnyKey,
     tenure: Mutex<Tenure>,
     metric: PhantomData<fn() -> M>,
 }
@@ -44,7 +44,7 @@ impl<M> fmt::Debug for Handle<M> {
 }
 
 impl<M: Native> Handle<M> {
-    pub(super) fn new(key: Key, made: Made<HeldSlot>, names: Arc<Names>) -> Self {
+    pub(super) fn new(key: AnyKey, made: Made<HeldSlot>, names: Arc<Names>) -> Self {
         Handle {
             lease: Lease::new(&made.metric),
             buckets: (M::KIND == Kind::FloatHistogram)
@@ -62,10 +62,6 @@ impl<M: Native> Handle<M> {
         self.tenure.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn labels(&self) -> impl Iterator<Item = (&str, &str)> {
-        self.key.labels().map(|label| (label.key(), label.value()))
-    }
-
     /// Records an update, and first restores the series if it has expired.
     fn record_or_restore(&self, record: impl Fn() -> bool) {
         while !record() {
@@ -80,7 +76,7 @@ impl<M: Native> Handle<M> {
         let mut tenure = self.lock();
         if tenure.bound.is_none() {
             let bounds = self.buckets.as_ref().map(|buckets| buckets.bounds());
-            let Some(made) = self.names.bound(M::KIND, self.key.name(), self.labels(), bounds)
+            let Some(made) = self.names.bound(M::KIND, self.key.name(), self.key.labels(), bounds)
             else {
                 return false;
             };
@@ -128,7 +124,8 @@ impl<M: Native> Handle<M> {
             Step::Returns => self.renew(&tenure),
             Step::Goes => {
                 let bound = tenure.bound.take().expect("looked at above");
-                if self.lease.end() && self.names.forget(self.key.name(), self.labels(), &bound) {
+                if self.lease.end() && self.names.forget(self.key.name(), self.key.labels(), &bound)
+                {
                     return true;
                 }
                 // The series was just used, or has another owner, or the table of names is locked.
@@ -148,47 +145,41 @@ impl Tenure {
 }
 
 impl Handle<Counter> {
-    #[cold]
-    #[inline(never)]
-    fn add(&self, n: u64) {
-        self.record_or_restore(|| self.lease.add(n));
-    }
-}
-
-// These methods and their callers are `inline`, so that they are compiled into the application, where reading a thread-local is one
-// load. In a library, which may become part of a shared object, it is a call.
-impl CounterFn for Handle<Counter> {
-    #[inline]
-    fn increment(&self, value: u64) {
-        if !self.lease.add_fast(value) {
-            self.add(value);
+    #[inline(always)]
+    pub(super) fn add(&self, n: u64) {
+        if !self.lease.add_fast(n) {
+            self.add_slowly(n);
         }
     }
 
-    fn absolute(&self, value: u64) {
+    #[cold]
+    #[inline(never)]
+    fn add_slowly(&self, n: u64) {
+        self.record_or_restore(|| self.lease.add(n));
+    }
+
+    pub(super) fn raise_to(&self, value: u64) {
         // Relaxed: a single word, and each thread adds the increase that it made itself.
         let before = self.absolute.fetch_max(value, Ordering::Relaxed);
-        self.increment(value.saturating_sub(before));
+        self.add(value.saturating_sub(before));
     }
 }
 
-impl GaugeFn for Handle<Gauge> {
-    fn increment(&self, value: f64) {
+impl Handle<Gauge> {
+    #[inline(always)]
+    pub(super) fn add(&self, value: f64) {
         self.lease.gauge().add(value);
     }
 
-    fn decrement(&self, value: f64) {
-        self.lease.gauge().add(-value);
-    }
-
-    fn set(&self, value: f64) {
+    #[inline(always)]
+    pub(super) fn store(&self, value: f64) {
         self.lease.gauge().set(value);
     }
 }
 
 impl Handle<Histogram> {
     #[inline(always)]
-    fn record_n(&self, value: f64, n: u64) {
+    pub(super) fn record_n(&self, value: f64, n: u64) {
         if !self.measure.usual(value).is_some_and(|recorded| self.lease.record_fast(recorded, n)) {
             self.record_any(value, n);
         }
@@ -204,47 +195,14 @@ impl Handle<Histogram> {
     }
 }
 
-impl HistogramFn for Handle<Histogram> {
-    #[inline]
-    fn record(&self, value: f64) {
-        self.record_n(value, 1);
-    }
-
-    #[inline]
-    fn record_many(&self, value: f64, count: usize) {
-        self.record_n(value, count as u64);
-    }
-}
-
-impl HistogramFn for Handle<FloatHistogram> {
-    fn record(&self, value: f64) {
-        self.record_many(value, 1);
-    }
-
-    fn record_many(&self, value: f64, count: usize) {
+impl Handle<FloatHistogram> {
+    pub(super) fn record_n(&self, value: f64, n: u64) {
         match self.buckets.as_ref().filter(|_| value.is_finite()) {
-            Some(buckets) => {
-                self.record_or_restore(|| buckets.record(&self.lease, value, count as u64))
-            }
-            None => self.names.refused.value.add(count as u64),
+            Some(buckets) => self.record_or_restore(|| buckets.record(&self.lease, value, n)),
+            None => self.names.refused.value.add(n),
         }
     }
 }
 
 /// The handle of a metric that cannot be registered. It counts the refused updates.
 pub(super) struct Refused(pub(super) Counter);
-
-macro_rules! refuse {
-    ($($api:ident: $($method:ident($number:ty))*;)*) => { $(
-        impl $api for Refused {
-            $(fn $method(&self, _: $number) {
-                self.0.inc();
-            })*
-        }
-    )* };
-}
-refuse! {
-    CounterFn: increment(u64) absolute(u64);
-    GaugeFn: increment(f64) decrement(f64) set(f64);
-    HistogramFn: record(f64);
-}

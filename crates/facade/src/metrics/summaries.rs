@@ -1,9 +1,9 @@
 //! The summaries of a recorder that exports the series of `metrics-exporter-prometheus`.
 
 use super::PrometheusCompat;
+use super::key::{AnyKey, Key};
 use crate::cache::Cache;
 use crate::names::Names;
-use metrics::{HistogramFn, Key};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tachometer_engine::adapter::{Summaries, has_expired};
@@ -15,9 +15,9 @@ const SPELLINGS: usize = 8;
 #[derive(Debug)]
 pub(super) struct CompatSummaries {
     settings: PrometheusCompat,
-    cache: Cache<Key, Arc<Handle>>,
+    cache: Cache<AnyKey, Arc<Handle>>,
     /// The entries of `cache`, and whether each created its series. Locked to add one.
-    cached: Mutex<Vec<(Key, Arc<Handle>, bool)>>,
+    cached: Mutex<Vec<(AnyKey, Arc<Handle>, bool)>>,
 }
 
 #[derive(Debug)]
@@ -37,8 +37,8 @@ impl CompatSummaries {
     }
 
     /// The summary of `key`, if it is in the cache.
-    pub(super) fn known(&self, key: &Key) -> Option<Arc<Handle>> {
-        self.cache.with(key.get_hash(), |other| other == key, Arc::clone)
+    pub(super) fn known(&self, key: &impl Key) -> Option<Arc<Handle>> {
+        self.cache.with(key.hash(), |other| key.matches(other), Arc::clone)
     }
 
     /// Finds or creates the summary of `key`. Returns `None` if the metric has buckets, or cannot be registered.
@@ -46,7 +46,7 @@ impl CompatSummaries {
     pub(super) fn make(
         &self,
         names: &Names,
-        key: &Key,
+        key: &impl Key,
         idle: Option<Duration>,
     ) -> Option<Arc<Handle>> {
         let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
@@ -57,9 +57,9 @@ impl CompatSummaries {
         if self.settings.bounds(&registry, &name).is_some() {
             return None;
         }
-        let labels = key.labels().map(|label| match label.key() {
-            "quantile" => ("exported_quantile", label.value()),
-            other => (other, label.value()),
+        let labels = key.labels().map(|label| match label {
+            ("quantile", value) => ("exported_quantile", value),
+            other => other,
         });
         let labels = names.labels(Kind::Summary, labels);
         let help = names.help(Kind::Histogram, key.name());
@@ -74,8 +74,8 @@ impl CompatSummaries {
         let handle = handle(series);
         let series = || cached.iter().filter(|(.., is_new)| *is_new).count();
         if is_new || cached.len() < (series() + 1) * SPELLINGS {
-            let key = key.to_retained();
-            self.cache.insert(key.get_hash(), key.clone(), handle.clone());
+            let key = key.retained().into_any();
+            self.cache.insert(key.hash(), key.clone(), handle.clone());
             cached.push((key, handle.clone(), is_new));
         }
         Some(handle)
@@ -86,19 +86,15 @@ impl CompatSummaries {
         // The owner of the lock may be waiting for the snapshot that calls this.
         let Ok(mut cached) = self.cached.try_lock() else { return };
         for (key, ..) in cached.extract_if(.., |(_, handle, _)| has_expired(&handle.series)) {
-            self.cache.remove(key.get_hash(), &key);
+            self.cache.remove(key.hash(), &key);
         }
     }
 }
 
-impl HistogramFn for Handle {
-    fn record(&self, value: f64) {
-        self.record_many(value, 1);
-    }
-
-    fn record_many(&self, value: f64, count: usize) {
-        if !self.series.record_n(value, count as u64) {
-            self.refused.add(count as u64);
+impl Handle {
+    pub(super) fn record_n(&self, value: f64, n: u64) {
+        if !self.series.record_n(value, n) {
+            self.refused.add(n);
         }
     }
 }

@@ -5,9 +5,9 @@
 //! dropped handle counts as a miss. The recorder's ID is part of the key, so that several recorders can share the table.
 
 use super::handle::Handle;
+use super::key::Key;
 use crate::limits::METRICS_THREAD_HANDLES;
 use crate::names::Native;
-use metrics::Key;
 use std::cell::RefCell;
 use std::sync::{Arc, Weak};
 use std::thread::LocalKey;
@@ -18,31 +18,31 @@ const SMALLEST: usize = 32;
 const _: () =
     assert!(SMALLEST <= METRICS_THREAD_HANDLES && METRICS_THREAD_HANDLES.is_power_of_two());
 
-/// The table of one thread and type of metric.
+/// The table of one thread, type of metric and version of `metrics`.
 #[derive(Debug)]
-pub(super) struct Table<M> {
-    entries: Vec<Option<KnownHandle<M>>>,
+pub(super) struct Table<M, K> {
+    entries: Vec<Option<KnownHandle<M, K>>>,
 }
 
 #[derive(Debug)]
-struct KnownHandle<M> {
+struct KnownHandle<M, K> {
     recorder: u64,
-    key: Key,
+    key: K,
     handle: Weak<Handle<M>>,
 }
 
-/// A type of metric that threads have a table for.
-pub(super) trait Remembered: Native {
-    fn table() -> &'static LocalKey<RefCell<Table<Self>>>;
+/// A type of metric that threads have a table for, with keys of the type `K`.
+pub(super) trait Remembered<K: Key>: Native {
+    fn table() -> &'static LocalKey<RefCell<Table<Self, K>>>;
 }
 
 macro_rules! remembered {
-    ($($metric:ident)*) => { $(
-        impl Remembered for $metric {
+    ($key:ty: $($metric:ident)*) => { $(
+        impl Remembered<$key> for $metric {
             #[inline(always)]
-            fn table() -> &'static LocalKey<RefCell<Table<Self>>> {
+            fn table() -> &'static LocalKey<RefCell<Table<Self, $key>>> {
                 thread_local! {
-                    static TABLE: RefCell<Table<$metric>> =
+                    static TABLE: RefCell<Table<$metric, $key>> =
                         const { RefCell::new(Table { entries: Vec::new() }) };
                 }
                 &TABLE
@@ -50,38 +50,40 @@ macro_rules! remembered {
         }
     )* };
 }
-remembered! { Counter Gauge Histogram FloatHistogram }
+remembered! { metrics::Key: Counter Gauge Histogram FloatHistogram }
+remembered! { metrics_0_25::Key: Counter Gauge Histogram FloatHistogram }
 
 /// The handle of `key`, if the calling thread's table has it.
 #[inline(always)]
-pub(super) fn find<M: Remembered>(recorder: u64, key: &Key) -> Option<Arc<Handle<M>>> {
+pub(super) fn find<M: Remembered<K>, K: Key>(recorder: u64, key: &K) -> Option<Arc<Handle<M>>> {
     // Both only fail in destructors while the thread exits.
     M::table().try_with(|table| table.try_borrow().ok()?.find(recorder, key)).ok().flatten()
 }
 
 /// Adds the handle of `key` to the calling thread's table.
-pub(super) fn remember<M: Remembered>(recorder: u64, key: &Key, handle: &Arc<Handle<M>>) {
+pub(super) fn remember<M: Remembered<K>, K: Key>(recorder: u64, key: &K, handle: &Arc<Handle<M>>) {
     let _ = M::table().try_with(|table| {
         let Ok(mut table) = table.try_borrow_mut() else { return };
         // The handle may have been created through another spelling of the same series.
-        let key = if handle.key == *key { handle.key.clone() } else { key.to_retained() };
+        let own = K::from_any(&handle.key).filter(|own| *own == key);
+        let key = own.map_or_else(|| key.retained(), K::clone);
         let handle = Arc::downgrade(handle);
         table.remember(KnownHandle { recorder, key, handle });
     });
 }
 
-impl<M> Table<M> {
+impl<M, K: Key> Table<M, K> {
     #[inline(always)]
-    fn find(&self, recorder: u64, key: &Key) -> Option<Arc<Handle<M>>> {
+    fn find(&self, recorder: u64, key: &K) -> Option<Arc<Handle<M>>> {
         let at = place(key, self.entries.len());
-        let is = |entry: &&KnownHandle<M>| entry.recorder == recorder && is_key(&entry.key, key);
+        let is = |entry: &&KnownHandle<M, K>| entry.recorder == recorder && is_key(&entry.key, key);
         if let Some(entry) = self.entries.get(at)?.as_ref().filter(is) {
             return entry.handle.upgrade();
         }
         self.entries.get(at ^ 1)?.as_ref().filter(is)?.handle.upgrade()
     }
 
-    fn remember(&mut self, entry: KnownHandle<M>) {
+    fn remember(&mut self, entry: KnownHandle<M, K>) {
         if self.entries.is_empty() {
             self.entries.resize_with(SMALLEST, || None);
         }
@@ -118,18 +120,13 @@ impl<M> Table<M> {
 
 /// Returns the first slot of a key in a table of size `len`, a power of two. It is out of bounds if `len` is zero.
 #[inline(always)]
-fn place(key: &Key, len: usize) -> usize {
-    let hash = key.get_hash();
+fn place(key: &impl Key, len: usize) -> usize {
+    let hash = key.hash();
     (hash ^ hash >> 32) as usize & len.wrapping_sub(1)
 }
 
 /// Whether two keys are equal: by their addresses if possible, else by their text.
 #[inline(always)]
-fn is_key(known: &Key, asked: &Key) -> bool {
-    if known.get_hash() != asked.get_hash() {
-        return false;
-    }
-    let same_name = std::ptr::eq(known.name(), asked.name());
-    same_name && std::ptr::eq(known.labels().as_slice(), asked.labels().as_slice())
-        || known == asked
+fn is_key<K: Key>(known: &K, asked: &K) -> bool {
+    known.hash() == asked.hash() && (known.is_identical(asked) || known == asked)
 }

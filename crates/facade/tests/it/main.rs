@@ -6,6 +6,7 @@ mod grpc;
 mod metrics;
 mod metrics_compat;
 mod metrics_idle;
+mod metrics_versions;
 mod openraft;
 mod opentelemetry;
 mod process;

@@ -1,0 +1,92 @@
+//! The keys of the supported versions of `metrics`, which are different types.
+
+/// A metric's name and labels, as one version of `metrics` passes them.
+pub(super) trait Key: Clone + PartialEq + 'static {
+    /// The hash that the key has computed in advance.
+    fn hash(&self) -> u64;
+    fn name(&self) -> &str;
+    fn labels(&self) -> impl Iterator<Item = (&str, &str)>;
+    /// Whether both keys have the same addresses, which is cheaper to check than their text.
+    fn is_identical(&self, other: &Self) -> bool;
+    /// Returns a copy that is cheap to clone.
+    fn retained(&self) -> Self;
+    fn into_any(self) -> AnyKey;
+    /// Returns the key inside `any` if it is of this version.
+    fn from_any(any: &AnyKey) -> Option<&Self>;
+
+    fn matches(&self, any: &AnyKey) -> bool {
+        Self::from_any(any) == Some(self)
+    }
+}
+
+/// A key of any version. Keys of different versions are different spellings of a series, like keys with their labels in another order.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum AnyKey {
+    V24(metrics::Key),
+    V25(metrics_0_25::Key),
+}
+
+impl AnyKey {
+    pub(super) fn hash(&self) -> u64 {
+        match self {
+            AnyKey::V24(key) => key.get_hash(),
+            AnyKey::V25(key) => key.get_hash(),
+        }
+    }
+
+    pub(super) fn name(&self) -> &str {
+        match self {
+            AnyKey::V24(key) => key.name(),
+            AnyKey::V25(key) => key.name(),
+        }
+    }
+
+    pub(super) fn labels(&self) -> impl Iterator<Item = (&str, &str)> {
+        let v24 = metrics::Key::from_any(self).into_iter().flat_map(Key::labels);
+        v24.chain(metrics_0_25::Key::from_any(self).into_iter().flat_map(Key::labels))
+    }
+}
+
+macro_rules! key {
+    ($metrics:ident $variant:ident, $is_identical:expr) => {
+        impl Key for $metrics::Key {
+            #[inline(always)]
+            fn hash(&self) -> u64 {
+                self.get_hash()
+            }
+
+            fn name(&self) -> &str {
+                $metrics::Key::name(self)
+            }
+
+            fn labels(&self) -> impl Iterator<Item = (&str, &str)> {
+                $metrics::Key::labels(self).map(|label| (label.key(), label.value()))
+            }
+
+            #[inline(always)]
+            fn is_identical(&self, other: &Self) -> bool {
+                $is_identical(self, other)
+            }
+
+            fn retained(&self) -> Self {
+                self.to_retained()
+            }
+
+            fn into_any(self) -> AnyKey {
+                AnyKey::$variant(self)
+            }
+
+            fn from_any(any: &AnyKey) -> Option<&Self> {
+                if let AnyKey::$variant(key) = any { Some(key) } else { None }
+            }
+        }
+    };
+}
+key!(metrics V24, have_same_addresses);
+// In this version, getting the address of the labels can allocate, and `==` compares it first anyway.
+key!(metrics_0_25 V25, std::ptr::eq);
+
+#[inline(always)]
+fn have_same_addresses(a: &metrics::Key, b: &metrics::Key) -> bool {
+    std::ptr::eq(a.name(), b.name()) && std::ptr::eq(a.labels().as_slice(), b.labels().as_slice())
+}

@@ -1,0 +1,153 @@
+//! Implements the traits of each supported version of `metrics`. All versions share one set of series.
+
+use super::Recorder;
+use super::handle::{Handle, Refused};
+use super::summaries;
+use super::table;
+use crate::names::Measure;
+use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
+
+/// The methods of a recorder for one type of metric. Only histograms make use of a unit.
+macro_rules! methods {
+    ($describe:ident $register:ident $metric:ident $shelf:ident $($otherwise:ident)?) => {
+        fn $describe(&self, name: api::KeyName, unit: Option<api::Unit>, help: api::SharedString) {
+            let names = &self.series.names;
+            names.describe(Kind::$metric, name.as_str(), &help, unit.map(measure));
+        }
+
+        #[inline]
+        fn $register(&self, key: &api::Key, _: &api::Metadata<'_>) -> api::$metric {
+            match self.handle(&self.series.$shelf, key) {
+                Some(handle) => api::$metric::from_arc(handle),
+                None => {
+                    $(if let Some(other) = $otherwise(self, key) {
+                        return other;
+                    })?
+                    match self.refused(Kind::$metric, key.name()) {
+                        Some(refused) => api::$metric::from_arc(refused),
+                        None => api::$metric::noop(),
+                    }
+                }
+            }
+        }
+    };
+}
+
+/// Implements `HistogramFn` for handles that have the method `record_n`.
+macro_rules! histograms {
+    ($($handle:ty),*) => { $(
+        impl api::HistogramFn for $handle {
+            #[inline]
+            fn record(&self, value: f64) {
+                self.record_n(value, 1);
+            }
+
+            #[inline]
+            fn record_many(&self, value: f64, count: usize) {
+                self.record_n(value, count as u64);
+            }
+        }
+    )* };
+}
+
+macro_rules! refuse {
+    ($($trait:ident: $($method:ident($number:ty))*;)*) => { $(
+        impl api::$trait for Refused {
+            $(fn $method(&self, _: $number) {
+                self.0.inc();
+            })*
+        }
+    )* };
+}
+
+/// Implements everything for the crate that is imported as `api`.
+macro_rules! version {
+    () => {
+        impl api::Recorder for Recorder {
+            methods! { describe_counter register_counter Counter counters }
+            methods! { describe_gauge register_gauge Gauge gauges }
+            methods! { describe_histogram register_histogram Histogram histograms compat_histogram }
+        }
+
+        /// The histogram of `key` if the recorder follows the exporter.
+        #[inline(never)]
+        fn compat_histogram(recorder: &Recorder, key: &api::Key) -> Option<api::Histogram> {
+            let series = &recorder.series;
+            let compat = series.compat.get()?;
+            if let Some(handle) = table::find::<FloatHistogram, _>(recorder.id, key) {
+                return Some(api::Histogram::from_arc(handle));
+            }
+            if let Some(summary) = compat.known(key) {
+                return Some(api::Histogram::from_arc(summary));
+            }
+            if let Some(handle) = recorder.learn(&series.float_histograms, key) {
+                return Some(api::Histogram::from_arc(handle));
+            }
+            let summary = compat.make(&series.names, key, series.idle.get().copied())?;
+            Some(api::Histogram::from_arc(summary))
+        }
+
+        fn measure(unit: api::Unit) -> Measure {
+            match unit {
+                api::Unit::Seconds => Measure::time(1e9),
+                api::Unit::Milliseconds => Measure::time(1e6),
+                api::Unit::Microseconds => Measure::time(1e3),
+                api::Unit::Nanoseconds => Measure::time(1.0),
+                api::Unit::Tebibytes => Measure::size((1_u64 << 40) as f64),
+                api::Unit::Gibibytes => Measure::size((1_u64 << 30) as f64),
+                api::Unit::Mebibytes => Measure::size((1_u64 << 20) as f64),
+                api::Unit::Kibibytes => Measure::size(1024.0),
+                api::Unit::Bytes => Measure::size(1.0),
+                api::Unit::Count => Measure::PLAIN,
+                _ => Measure::FRACTION,
+            }
+        }
+
+        // These methods and their callers are `inline`, so that they are compiled into the application, where reading a thread-local
+        // is one load. In a library, which may become part of a shared object, it is a call.
+        impl api::CounterFn for Handle<Counter> {
+            #[inline]
+            fn increment(&self, value: u64) {
+                self.add(value);
+            }
+
+            fn absolute(&self, value: u64) {
+                self.raise_to(value);
+            }
+        }
+
+        impl api::GaugeFn for Handle<Gauge> {
+            fn increment(&self, value: f64) {
+                self.add(value);
+            }
+
+            fn decrement(&self, value: f64) {
+                self.add(-value);
+            }
+
+            fn set(&self, value: f64) {
+                self.store(value);
+            }
+        }
+
+        histograms!(Handle<Histogram>, Handle<FloatHistogram>, summaries::Handle);
+
+        refuse! {
+            CounterFn: increment(u64) absolute(u64);
+            GaugeFn: increment(f64) decrement(f64) set(f64);
+            HistogramFn: record(f64);
+        }
+    };
+}
+
+mod v24 {
+    use super::*;
+    use metrics as api;
+    version!();
+}
+
+mod v25 {
+    use super::*;
+    use metrics_0_25 as api;
+    version!();
+}

@@ -1,0 +1,121 @@
+//! One recorder serves `metrics` 0.24 and 0.25, also in the same program.
+
+use std::time::Duration;
+use tachometer::facade::metrics::{Matcher, PrometheusCompat, Recorder};
+use tachometer::{ManualClock, Registry};
+use test_support::counting::allocations;
+use test_support::process::stderr_of;
+use test_support::{by_hand, by_hand_with, own_process, page_of};
+
+/// Records with every kind of macro of one version.
+macro_rules! record {
+    ($metrics:ident) => {{
+        $metrics::describe_histogram!("wait_ms", $metrics::Unit::Milliseconds, "Waiting.");
+        $metrics::counter!("jobs_total", "queue" => "a", "kind" => String::from("b")).increment(3);
+        $metrics::counter!("read_total").absolute(10);
+        $metrics::gauge!("open").increment(2.5);
+        $metrics::gauge!("open").decrement(0.5);
+        $metrics::gauge!("limit").set(7.0);
+        $metrics::histogram!("wait_ms").record_many(1.5, 2);
+        $metrics::histogram!("size").record(4.0);
+        // This name is taken by a counter.
+        $metrics::gauge!("read_total").set(1.0);
+    }};
+}
+
+#[test]
+fn both_versions_give_the_same_series() {
+    let compat = PrometheusCompat::new().buckets_for(Matcher::Full("size".into()), &[1.0, 5.0]);
+    for compat in [None, Some(compat)] {
+        let page = |record: &dyn Fn(&Recorder)| {
+            let registry = Registry::new();
+            let mut recorder = Recorder::new(&registry).unwrap();
+            if let Some(compat) = &compat {
+                recorder = recorder.prometheus_compat(compat.clone()).unwrap();
+            }
+            record(&recorder);
+            let page = page_of(&by_hand(&registry));
+            Vec::from_iter(
+                page.lines().filter(|line| !line.contains("_created")).map(str::to_owned),
+            )
+        };
+        let old = |recorder: &Recorder| metrics::with_local_recorder(recorder, || record!(metrics));
+        let new = |recorder: &Recorder| {
+            metrics_0_25::with_local_recorder(recorder, || record!(metrics_0_25))
+        };
+        assert_eq!(page(&new), page(&old));
+        let twice = page(&|recorder| [old; 2].iter().for_each(|record| record(recorder)));
+        let mixed = page(&|recorder| {
+            new(recorder);
+            old(recorder);
+        });
+        assert_eq!(mixed, twice);
+    }
+}
+
+#[test]
+fn install_serves_both_versions() {
+    own_process(|| {
+        let registry = Registry::new();
+        Recorder::new(&registry).unwrap().limit(1).install().unwrap();
+        record!(metrics);
+        record!(metrics_0_25);
+        let now = by_hand(&registry).refresh();
+        assert_eq!(now.counter_with("jobs_total", &[("queue", "a"), ("kind", "b")]), Ok(6));
+        assert_eq!((now.counter("read_total"), now.gauge("open")), (Ok(10), Ok(4.0)));
+        assert_eq!(now.histogram("wait_seconds").unwrap().sum(), 6_000_000);
+        Recorder::new(&Registry::new()).unwrap().install().unwrap_err();
+    });
+}
+
+#[test]
+fn another_recorder_of_0_25_is_kept_with_a_warning() {
+    let log = stderr_of(|| {
+        metrics_0_25::set_global_recorder(metrics_0_25::NoopRecorder).unwrap();
+        let registry = Registry::new();
+        Recorder::new(&registry).unwrap().install().unwrap();
+        record!(metrics);
+        record!(metrics_0_25);
+        assert_eq!(by_hand(&registry).refresh().counter("jobs_total"), Ok(3));
+    });
+    assert!(log.is_none_or(|log| log.contains("0.25 already has another recorder")));
+}
+
+#[test]
+fn a_series_of_both_versions_expires_and_is_restored() {
+    let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+    let recorder = Recorder::new(&registry).unwrap().idle_timeout(Duration::from_secs(60));
+    let engine = by_hand_with(&registry, &clock);
+    let new = metrics_0_25::with_local_recorder(
+        &recorder,
+        || metrics_0_25::counter!("n_total", "a" => "b"),
+    );
+    let old = metrics::with_local_recorder(&recorder, || metrics::counter!("n_total", "a" => "b"));
+    new.increment(5);
+    for _ in 0..6 {
+        engine.refresh();
+        clock.advance(Duration::from_secs(60));
+    }
+    engine.refresh().counter("n_total").unwrap_err();
+    old.increment(1);
+    new.increment(2);
+    assert_eq!(engine.refresh().counter_with("n_total", &[("a", "b")]), Ok(3));
+}
+
+#[test]
+fn shared_label_sets_of_0_25_are_looked_up_without_allocating() {
+    use metrics_0_25::{Key, Label, Level, Metadata, Recorder as _};
+    let registry = Registry::new();
+    let recorder = Recorder::new(&registry).unwrap();
+    let base = Key::from_parts("n_total", vec![Label::new("a", "1")]);
+    let keys = [(); 3].map(|()| base.with_extra_labels(vec![Label::new("b", "2")]));
+    let metadata = Metadata::new("", Level::INFO, None);
+    let update = |key| recorder.register_counter(key, &metadata).increment(1);
+    update(&keys[0]);
+    update(&keys[1]);
+    assert_eq!(allocations(|| update(&keys[2])), 0);
+    assert_eq!(
+        by_hand(&registry).refresh().counter_with("n_total", &[("a", "1"), ("b", "2")]),
+        Ok(3)
+    );
+}
