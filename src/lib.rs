@@ -22,7 +22,7 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! In a service, enable the `full` feature and call `tachometer::start("127.0.0.1:9464")` instead of
+//! In a service, enable the `start` feature and call `tachometer::start("127.0.0.1:9464")` instead of
 //! starting the engine yourself. It also serves `/metrics`, queries, alerts and a dashboard.
 //!
 //! # Recording
