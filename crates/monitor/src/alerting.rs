@@ -10,8 +10,8 @@ use std::time::Duration;
 use tachometer_config::Config;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::diagnostics::{Level, tell};
-use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::Subscriber;
+use tachometer_engine::runtime::{EngineExt as _, spawn_thread};
 use tachometer_engine::{Engine, Error, Registry, Snapshot};
 use tachometer_health::Health;
 use tachometer_history::History;
@@ -232,8 +232,7 @@ impl BundleWatch {
             reload.run();
             let _ = finished.send(());
         };
-        let thread = std::thread::Builder::new().name("tachometer-reload".to_owned());
-        if in_background && thread.spawn(run).is_ok() {
+        if in_background && spawn_thread("tachometer-reload", run).is_ok() {
             *self.reloaded.lock().unwrap_or_else(PoisonError::into_inner) = Some(reloaded);
         } else {
             self.reload.run();

@@ -6,6 +6,7 @@ use crate::monitor::Monitor;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Instant;
 use tachometer_config::{Config, SharedConfig};
 use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_engine::{Error, ManualClock, Registry};
@@ -164,7 +165,7 @@ impl MonitorBuilder {
         self
     }
 
-    /// Starts everything that is configured.
+    /// Starts everything that is configured, and logs the dashboard's URL.
     ///
     /// Call this before registering metrics if the configuration may have a `[process]` or
     /// `[recording]` section. A process-wide section that has its default values leaves the
@@ -177,6 +178,8 @@ impl MonitorBuilder {
     pub fn start(self) -> Result<Monitor, StartError> {
         let mut monitor = self.start_without_listener()?;
         monitor.listen(|listener| listener)?;
+        monitor.log_location();
+        monitor.started = monitor.clock.is_none().then(Instant::now);
         Ok(monitor)
     }
 
@@ -242,6 +245,7 @@ impl MonitorBuilder {
             engine,
             config,
             clock: self.clock,
+            started: None,
             flushed: Default::default(),
         })
     }

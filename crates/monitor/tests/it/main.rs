@@ -1,9 +1,12 @@
 //! `tachometer::start` and its builder, used as an application would.
 
 mod alerts;
+mod lifetime;
 mod reload;
 mod sampling;
 mod settings;
+#[cfg(target_os = "linux")]
+mod signals;
 mod stop;
 
 use std::path::PathBuf;
