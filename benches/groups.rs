@@ -6,7 +6,8 @@
 //! - `watch GROUPS SECONDS`: the memory and CPU time of monitoring.
 //! - `dashboard GROUPS SECONDS`: the CPU time of monitoring for one more minute, while Chromium
 //!   shows the dashboard.
-//! - `scrape GROUPS`: the size of `/metrics`, with and without `sum_over`.
+//! - `scrape GROUPS`: the size of `/metrics` in full, with `sum_over`, and with the ten worst groups.
+//!   `worst GROUPS` measures only the last.
 //! - `open GROUPS SECONDS`: the CPU time to open a history directory and read its alerts, as
 //!   `tacho open` does, and then to replay the rules, as `tacho open --rules` does.
 //!
@@ -25,7 +26,7 @@ use std::time::{Duration, Instant};
 use tachometer::catalogue::raft::{NodeState, Outcome, PeerMetrics, RaftMetrics, Rpc};
 use tachometer::query::{Answer, Query, Settings};
 use tachometer::rules::{AlertState, RuleFile, RuleManager};
-use tachometer::{Engine, Health, History, Listener, ManualClock, Registry};
+use tachometer::{Engine, EngineBuilder, Health, History, Listener, ManualClock, Registry, Worst};
 use test_support::loopback::wait_until;
 use test_support::process::{cpu_time, signal};
 
@@ -34,6 +35,7 @@ type Result<T = ()> = std::result::Result<T, Box<dyn Error>>;
 const START: Duration = Duration::from_secs(1_800_000_000);
 const ENTRIES_PER_SECOND: u64 = 10;
 const LEADERLESS_EVERY: usize = 100;
+const SCRAPE_INTERVAL: Duration = Duration::from_secs(15);
 const MIB: f64 = (1 << 20) as f64;
 
 fn main() -> Result {
@@ -51,7 +53,10 @@ fn main() -> Result {
         }
         ["watch", groups, seconds] => watch(groups.parse()?, seconds.parse()?),
         ["dashboard", groups, seconds] => dashboard(groups.parse()?, seconds.parse()?),
-        ["scrape", groups] => scrape(groups.parse()?),
+        ["scrape", groups] => {
+            scrape(groups.parse()?).and_then(|()| in_fresh_process(&["worst", groups]))
+        }
+        ["worst", groups] => worst(groups.parse()?),
         ["open", groups, seconds] => {
             let name = format!("tachometer-groups-{}", std::process::id());
             let directory = std::env::temp_dir().join(name);
@@ -65,7 +70,9 @@ fn main() -> Result {
             write(groups.parse()?, seconds.parse()?, Path::new(path))
         }
         ["read", groups, path] => open(groups.parse()?, Path::new(path)),
-        _ => Err("usage: groups [watch|dashboard|open GROUPS SECONDS | scrape GROUPS]".into()),
+        _ => {
+            Err("usage: groups [watch|dashboard|open GROUPS SECONDS | scrape|worst GROUPS]".into())
+        }
     }
 }
 
@@ -90,6 +97,10 @@ struct Node {
 
 impl Node {
     fn start(count: usize) -> Result<Node> {
+        Node::start_with(count, Engine::builder())
+    }
+
+    fn start_with(count: usize, engine: EngineBuilder) -> Result<Node> {
         let (registry, clock) = (Registry::new(), ManualClock::at(START));
         let mut groups = Vec::new();
         for group in 0..count {
@@ -101,13 +112,21 @@ impl Node {
             let peers = [raft.peer("2"), raft.peer("3")];
             groups.push((raft, peers));
         }
-        let engine = Engine::builder().registry(&registry).own_metrics(true).manual(&clock);
+        let engine = engine.registry(&registry).own_metrics(true).manual(&clock);
         let engine = engine.label("service", "broker").label("node", "1").start()?;
         Ok(Node { groups, clock, engine, random: 88_172_645_463_325_252 })
     }
 
     /// Records one second of work, and returns the CPU time of the snapshot after it.
     fn second(&mut self, second: u64) -> Duration {
+        self.work(second);
+        let before = cpu_time();
+        self.engine.refresh();
+        cpu_time() - before
+    }
+
+    /// Records one second of work, and advances the clock.
+    fn work(&mut self, second: u64) {
         let random = &mut self.random;
         // Returns a value between `min` and four times `min`.
         let mut latency = |min: u64| {
@@ -142,9 +161,6 @@ impl Node {
             }
         }
         self.clock.advance(Duration::from_secs(1));
-        let before = cpu_time();
-        self.engine.refresh();
-        cpu_time() - before
     }
 }
 
@@ -272,6 +288,43 @@ fn scrape(groups: usize) -> Result {
         let response = builder.responder(&node.engine)?.respond("GET", "/metrics", []);
         let (status, megabytes) = (response.status(), response.body().len() as f64 / 1e6);
         println!("/metrics for {groups} groups, {name}: status {status}, {megabytes:.1} MB");
+    }
+    Ok(())
+}
+
+/// Scrapes every 15 s. After the second scrape, ten other groups become the slowest, so that later
+/// pages have both sets of groups, and then the final values of the first set.
+fn worst(groups: usize) -> Result {
+    const COUNT: usize = 10;
+    let engine =
+        Engine::builder().export_worst(Worst::new("group", COUNT).handover(SCRAPE_INTERVAL));
+    let mut node = Node::start_with(groups, engine)?;
+    let responder = Listener::builder().responder(&node.engine)?;
+    for second in 1..=5 * SCRAPE_INTERVAL.as_secs() {
+        let slow = if second > 2 * SCRAPE_INTERVAL.as_secs() { COUNT } else { 0 };
+        for (raft, _) in node.groups.iter().rev().take(slow) {
+            raft.commit_latency.record(100_000_000);
+        }
+        node.work(second);
+        if second % SCRAPE_INTERVAL.as_secs() != 0 {
+            continue;
+        }
+        node.engine.refresh();
+        let size = |format: &str, coding: &str| {
+            let headers = [("accept", format.as_bytes()), ("accept-encoding", coding.as_bytes())];
+            let response = responder.respond("GET", "/metrics?refresh=0", headers);
+            match response.status() {
+                200 => Ok(response.body().len() as f64 / 1e3),
+                status => Err(format!("/metrics has status {status}")),
+            }
+        };
+        println!(
+            "/metrics for {groups} groups, the worst {COUNT}, after {second} s: {:.0} KB as text, \
+             {:.1} KB with gzip, {:.1} KB as OpenMetrics with gzip",
+            size("text/plain", "identity")?,
+            size("text/plain", "gzip")?,
+            size("application/openmetrics-text", "gzip")?
+        );
     }
     Ok(())
 }

@@ -161,6 +161,8 @@ pub use tachometer_engine::{
     prepare_thread,
 };
 #[doc(inline)]
+pub use tachometer_engine::{Combine, Worst};
+#[doc(inline)]
 pub use tachometer_engine::{
     ExplicitBuckets, FloatCounter, FloatFamily, FloatHistogram, FloatMetric, LookupTimer,
     OwnedTimer,

@@ -30,8 +30,9 @@ pub(super) const SECRETS: [&str; 16] = [
 ];
 
 /// Tables whose keys are chosen by the operator.
-const OPEN_TABLES: [&str; 14] = [
+const OPEN_TABLES: [&str; 15] = [
     "backend_headers",
+    "combine",
     "external_labels",
     "grouping",
     "headers",

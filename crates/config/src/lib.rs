@@ -30,6 +30,7 @@
 //! | `[history]` | Tiers, size limits, the directory and the query backend | `HistoryConfig::start` (feature `history`) and `HistoryConfig::backend` (feature `backend`) |
 //! | `[queries]` | Memory, sample and time limits per request, and the PromQL dialect | `QueriesConfig::apply` (feature `promql`), before the listener and rules are created |
 //! | `[scrape]` | Sums over a label in `/metrics` | `ScrapeConfig::apply`, before the listener is created |
+//! | `[worst]` | Exporting only the worst values of a label | [`WorstConfig::apply`], before the engine starts |
 //! | `[formats]` | Optional parts of the exposition formats | `FormatsConfig::apply`, before the listener and targets are created |
 //! | `[listener]` | The address, TLS, credentials, allowed networks and limits | `ListenerConfig::bind` (feature `http`) |
 //! | `[rules]`, `[alerts]` | Rule files and alert thresholds | `Config::rule_manager` (features `history` and `rules`) |
@@ -39,7 +40,7 @@
 //! | `[push]`, `[targets.NAME]` | Push targets | `Config::pusher` (feature `push`) |
 //!
 //! [`Config::load_all`] loads all sections at once. [`SharedConfig::apply`] applies `[budget]`,
-//! `[queries]`, `[formats]` and `[scrape]`.
+//! `[queries]`, `[formats]`, `[scrape]` and `[worst]`.
 //!
 //! Environment variables override single keys ([`Config::parse_with`]):
 //! `TACHOMETER_ENGINE_INTERVAL=250ms` sets `interval` in `[engine]`.
@@ -81,6 +82,7 @@ mod target;
 #[cfg(test)]
 mod tests;
 mod url;
+mod worst;
 
 pub use budget::BudgetConfig;
 pub use engine::{Barrier, EngineConfig, ProcessConfig};
@@ -105,6 +107,7 @@ pub use target::{
     PushConfig, TargetConfig, TargetFormat, TargetTemporality, TargetType, TargetVersion,
 };
 pub use url::TargetUrl;
+pub use worst::WorstConfig;
 
 use error::Problem;
 use serde::{Deserialize, Serialize};
@@ -159,6 +162,7 @@ struct ConfigFile {
     budget: BudgetConfig,
     formats: FormatsConfig,
     scrape: ScrapeConfig,
+    worst: WorstConfig,
     listener: ListenerConfig,
     rules: rules::AllRulesKeys,
     alerts: AlertConfig,
@@ -201,6 +205,7 @@ impl ConfigFile {
                 budget: self.budget,
                 formats: self.formats,
                 scrape: self.scrape,
+                worst: self.worst,
                 external_labels,
             },
         )
@@ -219,7 +224,7 @@ impl Config {
     /// Parses and validates a TOML configuration.
     ///
     /// Prefer [`Config::load_all`]. A `Config` cannot hold `[budget]`, `[queries]`, `[formats]`,
-    /// `[scrape]` or `[rules.external_labels]`, so this discards those sections, and logs a warning
+    /// `[scrape]`, `[worst]` or `[rules.external_labels]`, so this discards those sections, and logs a warning
     /// if `text` changes one of them.
     ///
     /// # Errors

@@ -2,7 +2,9 @@
 //! build a `Config` with a struct literal.
 
 use super::tables::Table as _;
-use super::{BudgetConfig, Config, ConfigError, FormatsConfig, QueriesConfig, ScrapeConfig};
+use super::{
+    BudgetConfig, Config, ConfigError, FormatsConfig, QueriesConfig, ScrapeConfig, WorstConfig,
+};
 use std::collections::BTreeMap;
 use std::path::Path;
 use tachometer_engine::Error;
@@ -20,23 +22,25 @@ pub struct SharedConfig {
     pub formats: FormatsConfig,
     /// What `/metrics` returns.
     pub scrape: ScrapeConfig,
+    /// Exporting only the worst values of a label.
+    pub worst: WorstConfig,
     /// `[rules.external_labels]`: labels to add to the alerts that are sent. `tachometer::start`
     /// passes them to `NotifierBuilder::external_label` and `RuleSettings::external_labels`.
     pub external_labels: BTreeMap<String, String>,
 }
 
 impl SharedConfig {
-    /// Applies all of these sections to the process. Call this before creating listeners, push
-    /// targets and rules.
+    /// Applies all of these sections to the process. Call this before starting the engine.
     ///
     /// # Errors
-    /// Returns an error if a budget limit is below its minimum, or if `[scrape]` is invalid.
+    /// Returns an error if a budget limit is below its minimum, or if a section is invalid.
     pub fn apply(&self) -> Result<(), Error> {
         #[cfg(feature = "promql")]
         self.queries.apply();
         self.formats.apply();
         #[cfg(feature = "http")]
         self.scrape.apply()?;
+        self.worst.apply()?;
         self.budget.apply()
     }
 
@@ -57,6 +61,9 @@ impl SharedConfig {
         if self.scrape != ScrapeConfig::default() {
             self.scrape.apply()?;
         }
+        if self.worst != WorstConfig::default() {
+            self.worst.apply()?;
+        }
         if self.budget != BudgetConfig::default() {
             self.budget.apply()?;
         }
@@ -70,6 +77,7 @@ impl SharedConfig {
             ("queries", self.queries.set_keys()),
             ("formats", self.formats.set_keys()),
             ("scrape", self.scrape.set_keys()),
+            ("worst", self.worst.set_keys()),
             ("rules", self.external_labels.keys().take(1).map(|_| "external_labels").collect()),
         ];
         let keys = sections
@@ -87,7 +95,7 @@ impl SharedConfig {
 
     /// Describes the sections that differ from their defaults, one per line.
     pub(super) fn lines(&self) -> Vec<String> {
-        let SharedConfig { queries, budget, formats, scrape, external_labels } = self;
+        let SharedConfig { queries, budget, formats, scrape, worst, external_labels } = self;
         let mut lines = Vec::new();
         lines.extend(budget.memory.map(|bytes| format!("budget: at most {bytes} bytes of memory")));
         lines.extend(budget.processor.map(|share| format!("budget: at most {share} of one CPU")));
@@ -108,6 +116,9 @@ impl SharedConfig {
         }
         for (label, metrics) in &scrape.sum_over {
             lines.push(format!("scrape: {} summed over {label}", metrics.join(", ")));
+        }
+        if let WorstConfig { label: Some(label), count, .. } = worst {
+            lines.push(format!("worst: exports the worst {count} by {label}, and a remainder"));
         }
         lines
     }

@@ -61,6 +61,7 @@ impl Config {
     fn check_startup(&self, shared: &SharedConfig) -> Result<(), Problem> {
         shared.budget.check()?;
         shared.scrape.check()?;
+        shared.worst.check()?;
         let labels = shared.external_labels.clone().into_iter().collect();
         checked_labels(labels, Kind::Gauge)
             .map_err(|error| Problem::at_key(&["rules", "external_labels"], error))?;

@@ -37,6 +37,7 @@ fn the_example_has_every_key_and_no_other() {
     all["budget"] = serde_json::to_value(BudgetConfig::default()).unwrap();
     all["formats"] = serde_json::to_value(FormatsConfig::default()).unwrap();
     all["scrape"] = serde_json::to_value(ScrapeConfig::default()).unwrap();
+    all["worst"] = serde_json::to_value(super::WorstConfig::default()).unwrap();
     all["rules"]["external_labels"] = serde_json::json!({});
     compare(&KEYS, &all, &[]);
     #[cfg(any(

@@ -11,7 +11,7 @@
 //! [`HistogramCells`] and [`Gain`] give access to histogram buckets. An *octave* is a power-of-two
 //! range of buckets, and an *ordinal* is a bucket's index across all octaves.
 
-pub use crate::sums::{LabelSums, SumOver};
+pub use crate::sums::{Follower, LabelSums, Seen, SumOver};
 pub use tachometer_kernel::histogram::{Cells, Extremes};
 pub use tachometer_kernel::prefetch;
 pub use tachometer_model::definition::{

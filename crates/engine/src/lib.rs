@@ -29,6 +29,7 @@ pub mod external;
 pub mod limits;
 pub mod naming;
 mod process;
+mod recent;
 mod record;
 mod registry;
 pub mod resources;
@@ -73,6 +74,7 @@ pub use crate::registry::{
     WeakRegistry,
 };
 pub use crate::summary::{Summary, SummarySettings};
+pub use crate::sums::{Combine, Worst};
 pub use tachometer_kernel::cut::Exemplar;
 pub use tachometer_kernel::sync::barrier::Mode;
 pub use tachometer_model::Error;

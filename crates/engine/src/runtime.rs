@@ -10,4 +10,6 @@ pub use crate::aggregate::pulse::{LATE_INTERVALS, Vital};
 pub use crate::aggregate::subscribe::Subscriber;
 pub use crate::aggregate::time::{SystemClock, unix_now};
 pub use crate::registry::{is_registered, registry_age, registry_id};
+pub use crate::sums::worst::{DEFAULT_WORST_HANDOVER, DEFAULT_WORST_HOLD, configure_worst};
+pub use crate::sums::{ActiveAlerts, Urgency};
 pub use crate::thread::OwnThread;

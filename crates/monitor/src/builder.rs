@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use tachometer_config::{Config, SharedConfig};
 use tachometer_engine::diagnostics::{Level, tell};
-use tachometer_engine::{Error, ManualClock, Registry};
+use tachometer_engine::{Error, ManualClock, Registry, Worst};
 use tachometer_facade::process;
 use tachometer_health::HealthBuilder;
 use tachometer_notify::Handler;
@@ -52,6 +52,7 @@ pub struct MonitorBuilder {
     registry: Registry,
     labels: BTreeMap<String, String>,
     clock: Option<ManualClock>,
+    worst: Option<Worst>,
     process_metrics: bool,
     health: Box<dyn FnOnce(HealthBuilder) -> HealthBuilder + Send>,
     alerting: Additions,
@@ -67,6 +68,7 @@ impl MonitorBuilder {
             registry: Registry::global().clone(),
             labels: BTreeMap::new(),
             clock: None,
+            worst: None,
             process_metrics: cfg!(unix),
             health: Box::new(|builder| builder),
             alerting: Additions::default(),
@@ -107,6 +109,13 @@ impl MonitorBuilder {
     /// Adds a label to every series, unless `[engine]` has a label of this name.
     pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.labels.insert(name.into(), value.into());
+        self
+    }
+
+    /// Exports only the [worst](Worst) values of a label, and a remainder, unless `[worst]` has a
+    /// label.
+    pub fn export_worst(mut self, worst: Worst) -> Self {
+        self.worst = Some(worst);
         self
     }
 
@@ -203,6 +212,9 @@ impl MonitorBuilder {
             if !config.engine.labels.contains_key(&name) {
                 engine = engine.label(name, value);
             }
+        }
+        if let Some(worst) = self.worst {
+            engine = engine.export_worst(worst);
         }
         if let Some(clock) = &self.clock {
             engine = engine.manual(clock);

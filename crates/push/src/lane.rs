@@ -20,7 +20,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
-use tachometer_engine::columns::{Cursor, Gone, Outgoing, Tracked};
+use tachometer_engine::columns::{Cursor, Follower, Gone, LabelSums, Outgoing, Seen, Tracked};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::runtime::{EngineHandle, unix_now};
 use tachometer_limits::{MAX_PUSH_GONE_SERIES, MAX_PUSH_RETRY_AFTER};
@@ -36,9 +36,11 @@ pub(super) struct Lane {
     /// When to prepare the next snapshot. `None` after the final one.
     due: Option<Instant>,
     /// A snapshot to prepare once the earlier payloads are settled.
-    deferred: Option<Arc<Snapshot>>,
+    deferred: Option<Offer>,
     /// The final snapshot, until it has been passed to [`Protocol::finish`].
-    last: Option<Arc<Snapshot>>,
+    last: Option<Offer>,
+    /// Set if only the worst groups are exported.
+    sums: Option<LabelSums>,
     outgoing: Outgoing,
     /// Ended series to include in the next payloads.
     gone: Gone,
@@ -66,6 +68,15 @@ pub(super) struct Lane {
     pub(super) status: TargetStatus,
 }
 
+/// A snapshot that is due to be pushed.
+#[derive(Clone)]
+pub(super) struct Offer {
+    pub(super) snapshot: Arc<Snapshot>,
+    /// The same snapshot with the series that ended before it, if only the worst groups are
+    /// exported.
+    pub(super) seen: Option<Seen>,
+}
+
 /// The state of the engine when the pusher starts.
 #[derive(Clone, Copy)]
 pub(super) struct Start<'a> {
@@ -74,6 +85,7 @@ pub(super) struct Start<'a> {
     pub(super) labels: &'a Labels,
     /// The generation of the latest snapshot. Only later ones are pushed.
     pub(super) generation: u64,
+    pub(super) follower: Option<&'a Arc<Follower>>,
     pub(super) now: Instant,
 }
 
@@ -85,7 +97,7 @@ impl Lane {
         metrics: Option<own::TargetMetrics>,
         start: Start<'_>,
     ) -> Lane {
-        let Start { engine, labels, generation: prepared, now } = start;
+        let Start { engine, labels, generation: prepared, follower, now } = start;
         let outgoing = Outgoing::new(target.labels(labels));
         let backoff = Backoff::new(target.settings.retry.0, target.settings.retry.1);
         let due = now.checked_add(target.settings.interval);
@@ -100,6 +112,7 @@ impl Lane {
             due,
             deferred: None,
             last: None,
+            sums: follower.cloned().map(LabelSums::with_follower),
             outgoing,
             gone: Gone::default(),
             gone_limit: MAX_PUSH_GONE_SERIES,
@@ -140,7 +153,7 @@ impl Lane {
 
     /// If a push is due, prepares the `latest` snapshot and the series that ended since the
     /// previous one.
-    pub(super) fn tick(&mut self, now: Instant, latest: impl FnOnce() -> (Arc<Snapshot>, Gone)) {
+    pub(super) fn tick(&mut self, now: Instant, latest: impl FnOnce() -> (Offer, Gone)) {
         let Some(due) = self.due.filter(|due| *due <= now) else { return };
         // Missed ticks are skipped.
         let missed = now.saturating_duration_since(due).as_nanos()
@@ -148,12 +161,12 @@ impl Lane {
         let steps = u32::try_from(missed).unwrap_or(u32::MAX).saturating_add(1);
         self.due =
             self.target.settings.interval.checked_mul(steps).and_then(|by| due.checked_add(by));
-        let (snapshot, gone) = latest();
-        self.offer(snapshot, gone);
+        let (offer, gone) = latest();
+        self.offer(offer, gone);
     }
 
     /// Queues the final snapshot. Cancels the current backoff, unless the server requested it.
-    pub(super) fn finish(&mut self, last: Arc<Snapshot>, gone: Gone) {
+    pub(super) fn finish(&mut self, last: Offer, gone: Gone) {
         self.due = None;
         self.backoff.reset();
         if !self.has_retry_after {
@@ -174,11 +187,22 @@ impl Lane {
         if self.deferred.is_none()
             && let Some(last) = self.last.take()
         {
+            let last = self.exported(&last);
             self.enqueue_payloads(|protocol, payloads| protocol.finish(&last, payloads));
         }
     }
 
-    fn offer(&mut self, snapshot: Arc<Snapshot>, gone: Gone) {
+    /// Returns the series to export. The selection of the worst groups advances only here, so that
+    /// the target receives the first and last value of each.
+    fn exported(&mut self, offer: &Offer) -> Arc<Snapshot> {
+        match (&mut self.sums, &offer.seen) {
+            (Some(sums), Some(seen)) => sums.of_seen(seen),
+            _ => offer.snapshot.clone(),
+        }
+    }
+
+    fn offer(&mut self, offer: Offer, gone: Gone) {
+        let snapshot = &offer.snapshot;
         self.gone_limit = self.gone_limit.max(snapshot.len()).max(gone.required_limit());
         self.gone.join(gone, self.gone_limit);
         let left_out = std::mem::take(&mut self.gone.left_out);
@@ -189,13 +213,14 @@ impl Lane {
             return;
         }
         if self.target.protocol.waits() && self.spool.has_local_entries() {
-            self.deferred = Some(snapshot);
+            self.deferred = Some(offer);
         } else {
-            self.prepare(&snapshot);
+            self.prepare(&offer);
         }
     }
 
-    fn prepare(&mut self, snapshot: &Arc<Snapshot>) {
+    fn prepare(&mut self, offer: &Offer) {
+        let snapshot = &self.exported(offer);
         self.prepared = snapshot.generation();
         self.parts = 0;
         let supersedes = self.target.settings.supersedes;

@@ -50,6 +50,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, mpsc};
 use std::time::{Duration, Instant};
+use tachometer_engine::columns::{Follower, SumOver};
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{EngineHandle, OwnThread, Subscriber, register_own_metrics};
 use tachometer_engine::{Engine, Error, Snapshot};
@@ -289,8 +290,15 @@ impl PusherBuilder {
         }
         let now = Instant::now();
         let (latest, labels) = (self.engine.latest(), self.engine.labels());
-        let start =
-            Start { engine: &self.engine, labels: &labels, generation: latest.generation(), now };
+        let part = tachometer_engine::diagnostics::Part::Push;
+        let follower = Follower::new(&self.engine, latest.clone(), &SumOver::new(), part);
+        let start = Start {
+            engine: &self.engine,
+            labels: &labels,
+            generation: latest.generation(),
+            follower: follower.as_ref(),
+            now,
+        };
         let (mut lanes, (events, received)) = (Vec::new(), mpsc::channel());
         let mut orders = HashMap::<_, order::Order>::new();
         for (number, (name, target)) in self.targets.into_iter().enumerate() {
@@ -320,8 +328,8 @@ impl PusherBuilder {
             lanes.push(Lane::new(sender, target, spool, metrics, start));
         }
         let status = lanes.iter().map(|lane| lane.status.clone()).collect();
-        let (status, pending) = (Mutex::new(status), Mutex::new(Pending::new(lanes.len(), latest)));
-        let shared = Arc::new(Shared { status, pending });
+        let pending = Mutex::new(Pending::new(lanes.len(), latest, follower));
+        let shared = Arc::new(Shared { status: Mutex::new(status), pending });
         let worker = Worker {
             events: received,
             lanes,

@@ -1,14 +1,14 @@
 //! The pusher's thread: encodes snapshots, maintains the spools, and hands payloads to the targets'
 //! senders. It never waits for the network.
 
-use super::lane::Lane;
+use super::lane::{Lane, Offer};
 use super::outcome::Outcome;
 use super::status::{Flush, TargetStatus};
 use std::sync::mpsc::Receiver;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
-use tachometer_engine::columns::Gone;
+use tachometer_engine::columns::{Follower, Gone};
 use tachometer_engine::resources::{Work, Working};
 use tachometer_limits::MAX_PUSH_GONE_SERIES;
 
@@ -26,11 +26,18 @@ pub(super) struct Pending {
     gone: Vec<Gone>,
     /// The limit of each [`Gone`]. It grows with the snapshots, so that all series can end at once.
     limit: usize,
+    /// Set if only the worst groups are exported.
+    follower: Option<Arc<Follower>>,
 }
 
 impl Pending {
-    pub(super) fn new(targets: usize, latest: Arc<Snapshot>) -> Pending {
-        Pending { latest, gone: vec![Gone::default(); targets], limit: MAX_PUSH_GONE_SERIES }
+    pub(super) fn new(
+        targets: usize,
+        latest: Arc<Snapshot>,
+        follower: Option<Arc<Follower>>,
+    ) -> Pending {
+        let gone = vec![Gone::default(); targets];
+        Pending { latest, gone, limit: MAX_PUSH_GONE_SERIES, follower }
     }
 }
 
@@ -41,20 +48,26 @@ impl Shared {
 
     /// Records a snapshot, unless it is not newer than the latest.
     pub(super) fn offer(&self, snapshot: Arc<Snapshot>) {
-        let Pending { latest, gone, limit } = &mut *self.pending();
+        let Pending { latest, gone, limit, follower } = &mut *self.pending();
         if snapshot.generation() > latest.generation() {
             *limit = latest.len().max(*limit);
             for gone in gone {
-                gone.add(latest, &snapshot, *limit);
+                gone.add_except(latest, &snapshot, *limit, |layout, family, series| {
+                    follower.as_ref().is_some_and(|it| it.combines(layout, family, series))
+                });
+            }
+            if let Some(follower) = follower {
+                follower.see(snapshot.clone());
             }
             *latest = snapshot;
         }
     }
 
     /// Returns the latest snapshot, and the series that ended since the last call for this target.
-    fn take(&self, target: usize) -> (Arc<Snapshot>, Gone) {
-        let Pending { latest, gone, .. } = &mut *self.pending();
-        (latest.clone(), std::mem::take(&mut gone[target]))
+    fn take(&self, target: usize) -> (Offer, Gone) {
+        let Pending { latest, gone, follower, .. } = &mut *self.pending();
+        let seen = follower.as_ref().map(|follower| follower.see(latest.clone()));
+        (Offer { snapshot: latest.clone(), seen }, std::mem::take(&mut gone[target]))
     }
 }
 

@@ -71,7 +71,7 @@ groups:
       description: 'Follower {{ $labels.follower }} has lagged for 10 s, by {{ $value | humanizeDuration }}.'
       summary: 'Raft follower {{ $labels.follower }} is lagging'
   - alert: RaftLeaderFlapping
-    expr: 'round(raft:leader_changes:increase5m) > 3'
+    expr: 'round(raft:leader_changes:increase5m{remainder=""}) > 3'
     labels:
       component: consensus
       severity: warning

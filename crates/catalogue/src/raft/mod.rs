@@ -26,6 +26,9 @@
 //!
 //! [`RaftOperationMetrics`] adds the operations that are in progress, and an alert for a node that hangs.
 //!
+//! With thousands of groups, [`Worst::new("group", 10)`](tachometer_engine::Worst) exports only ten
+//! and a remainder: those with an alert, and then those with the slowest commits.
+//!
 //! Latencies are recorded in nanoseconds and exported in seconds.
 //!
 //! Histograms account for most of a group's memory. At the default precision, each keeps 128 buckets
@@ -46,6 +49,7 @@ pub use peer::{PeerMetrics, RequestCounters};
 
 use labels::NODE_STATES;
 use std::time::Duration;
+use tachometer_engine::Combine::{Min, Omit, Sum};
 use tachometer_engine::declare::{Alert, Bound, PanelUnit, Severity};
 use tachometer_engine::{Buckets, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
 
@@ -55,16 +59,16 @@ bundle! {
         "Node and cluster":
         /// Role of each node: 0 none, 1 leader, 2 candidate, 3 follower, 4 learner.
         pub node_state: Family<Gauge, 1> = "node_state", keys(["node"])
-            => asks("What is each node's role, and when did it change?"), titled("Role"), headline(), states(NODE_STATES);
+            => asks("What is each node's role, and when did it change?"), titled("Role"), combined(Omit), headline(), states(NODE_STATES);
         /// The current term.
         pub current_term: Gauge = "current_term"
             => asks("Did a node start an election?"), titled("Term"), headline();
         /// Groups that the node leads.
         pub leader_partitions: Family<Gauge, 1> = "leader_partitions", keys(["node"])
-            => asks("How many groups does each node lead?"), titled("Groups led");
+            => asks("How many groups does each node lead?"), titled("Groups led"), combined(Sum);
         /// Groups that the node follows.
         pub follower_partitions: Family<Gauge, 1> = "follower_partitions", keys(["node"])
-            => asks("How many groups does each node follow?"), titled("Groups followed");
+            => asks("How many groups does each node follow?"), titled("Groups followed"), combined(Sum);
         /// Voters that are in sync with the leader, including the leader: they respond to it, and
         /// are missing at most 1,000 entries. 0 on a node that is not the leader.
         pub isr_size: Gauge = "isr_size"
@@ -72,7 +76,7 @@ bundle! {
         /// Index of the last entry known to be committed. It drops when a node restarts, until the
         /// node learns the index again.
         pub commit_index: Gauge = "commit_index"
-            => asks("What is each node's commit index?"), titled("Commit index"),
+            => asks("What is each node's commit index?"), titled("Commit index"), combined(Sum),
                // The other rules would evaluate samples that are just as old.
                alert(Alert::when_beyond("RaftDataStale", "time() - timestamp(raft_commit_index)", Bound::Above(10.0))
                    .severity(Severity::Critical)
@@ -96,11 +100,11 @@ bundle! {
             => asks("How fast are entries committed?"), titled("Entries committed per second"), headline();
         /// Index of the last entry that the state machine has applied.
         pub last_applied: Gauge = "last_applied"
-            => asks("Does the state machine keep up with commits?"), titled("Committed, not applied"),
+            => asks("Does the state machine keep up with commits?"), titled("Committed, not applied"), combined(Sum),
                plots("raft_commit_index - raft_last_applied", "");
         /// Index of the last entry in the log.
         pub last_log_index: Gauge = "last_log_index"
-            => asks("How many entries are waiting to be committed?"), titled("Logged, not committed"),
+            => asks("How many entries are waiting to be committed?"), titled("Logged, not committed"), combined(Sum),
                plots("raft_last_log_index - raft_commit_index", ""),
                alert(Alert::when(
                        "RaftCommitsStalled",
@@ -126,18 +130,18 @@ bundle! {
                    .action("Check that this node can reach its peers, and that a quorum of them is running."));
         /// Whether the node is running: 1 or 0.
         pub running: Gauge = "running"
-            => asks("Is the node running?"), titled("Running"), states(&[(0.0, "stopped"), (1.0, "running")]);
+            => asks("Is the node running?"), titled("Running"), combined(Min), states(&[(0.0, "stopped"), (1.0, "running")]);
         /// Index of the last entry that a quorum has acknowledged to this leader.
         pub last_quorum_acked_index: Gauge = "last_quorum_acked_index"
-            => asks("How far is the quorum behind the leader's log?"), titled("Logged, not acknowledged by a quorum"),
+            => asks("How far is the quorum behind the leader's log?"), titled("Logged, not acknowledged by a quorum"), combined(Sum),
                plots("raft_last_log_index - raft_last_quorum_acked_index", "");
         /// Index of the last entry in the newest snapshot.
         pub snapshot_index: Gauge = "snapshot_index"
-            => asks("How much would have to be replayed after a restart?"), titled("Entries since the snapshot"),
+            => asks("How much would have to be replayed after a restart?"), titled("Entries since the snapshot"), combined(Sum),
                plots("raft_last_log_index - raft_snapshot_index", "");
         /// Index of the last entry purged from the log.
         pub purged_index: Gauge = "purged_index"
-            => asks("Up to which index has the log been purged?"), titled("Purged up to");
+            => asks("Up to which index has the log been purged?"), titled("Purged up to"), combined(Sum);
 
         "Replication":
         /// Entries that a follower is missing, as seen by its leader.
@@ -199,7 +203,7 @@ bundle! {
                    .action("Check this node's network connection, then check that its followers are running."));
         /// Index of the last entry that the leader knows a follower to have.
         pub follower_matched_index: Family<Gauge, 1> = "follower_matched_index", keys(["follower"])
-            => asks("How far has each follower replicated the log?"), titled("Follower match index");
+            => asks("How far has each follower replicated the log?"), titled("Follower match index"), combined(Sum);
         /// Entries replicated to a follower while this node was the leader. Use this for rates,
         /// because a new leader does not initially know its followers' match indexes.
         pub follower_entries_replicated: Family<Counter, 1> =
@@ -219,14 +223,15 @@ bundle! {
             => asks("How long do elections take?"), titled("Election duration");
         /// Votes that this node received in its last election, its own included.
         pub votes_received: Gauge = "votes_received"
-            => asks("How many votes did this node get in its last election?"), titled("Votes received");
+            => asks("How many votes did this node get in its last election?"), titled("Votes received"), combined(Omit);
         /// Leader changes that this node observed. Finding the same leader in the same term after a
         /// restart is not a change.
         pub leader_changes: Counter = "leader_changes_total"
             => asks("Is leadership stable?"), titled("Leader changes in 5 minutes"), headline(),
                plots("raft:leader_changes:increase5m", ""), shown_in(PanelUnit::Number),
-               // Rounded, because `increase` extrapolates three changes to slightly more than 3.
-               alert(Alert::when_beyond("RaftLeaderFlapping", "round(raft:leader_changes:increase5m)", Bound::Above(3.0))
+               // Rounded, because `increase` extrapolates three changes to slightly more than 3. A remainder counts the
+               // changes of many groups.
+               alert(Alert::when_beyond("RaftLeaderFlapping", "round(raft:leader_changes:increase5m{remainder=\"\"})", Bound::Above(3.0))
                    .component("consensus")
                    .summary("The Raft leader changes often")
                    .description("{{ $value | printf \"%.0f\" }} leader changes in the last 5 minutes.")
@@ -235,7 +240,7 @@ bundle! {
         "Commits":
         /// Time from proposal to commit, measured at the leader.
         pub commit_latency: Histogram = "commit_latency_seconds", unit(Unit::Nanoseconds)
-            => asks("How long does a write wait until it is committed?"), titled("Commit latency"), headline(),
+            => asks("How long does a write wait until it is committed?"), titled("Commit latency"), ranks(), headline(),
                // The window is shorter than the hold, so that one delay, such as an election, cannot fire the alert: it takes
                // slow commits in every window. The minute is only used if samples are too far apart for that window.
                alert(Alert::when_beyond(
@@ -322,7 +327,7 @@ bundle! {
 
         "Log":
         /// Entries in the log.
-        pub log_entries: Gauge = "log_entries" => asks("How long is the log?"), titled("Entries in the log");
+        pub log_entries: Gauge = "log_entries" => asks("How long is the log?"), titled("Entries in the log"), combined(Sum);
         /// Bytes in the log.
         pub log_bytes: Gauge = "log_bytes", unit(Unit::Bytes)
             => asks("How large is the log?"), titled("Bytes in the log");

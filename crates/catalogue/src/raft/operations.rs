@@ -1,7 +1,7 @@
 //! The operations that a Raft node has in progress.
 
 use tachometer_engine::declare::{Alert, Severity};
-use tachometer_engine::{Family, Gauge, Unit, bundle};
+use tachometer_engine::{Combine, Family, Gauge, Unit, bundle};
 
 bundle! {
     /// Operations that one replica of a Raft group has started and not finished.
@@ -10,7 +10,7 @@ bundle! {
         /// Operations in progress: `log_write`, `apply`, `snapshot_install`, and `ready` for one
         /// turn of the `Ready` loop.
         pub in_progress: Family<Gauge, 1> = "operations_in_progress", keys(["operation"])
-            => asks("Is work piling up in the node?"), titled("Operations in progress");
+            => asks("Is work piling up in the node?"), titled("Operations in progress"), combined(Combine::Sum);
         /// Age of the oldest operation in progress; 0 if there is none.
         pub oldest_age: Family<Gauge, 1> = "operations_oldest_age_seconds", unit(Unit::Seconds), keys(["operation"])
             => asks("Is the node stuck, and in which operation?"), titled("Oldest operation in progress"),

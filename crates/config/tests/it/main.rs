@@ -10,4 +10,5 @@ mod rule_files;
 mod scrape;
 mod secrets;
 mod targets;
+mod worst;
 mod written;

@@ -18,6 +18,7 @@ use crate::degraded::Conditions;
 use crate::limits::CLOCK_PATIENCE;
 use crate::record::clock;
 use crate::registry::Registry;
+use crate::sums::{ActiveAlerts, Worst};
 use crate::tell::{Level, tell};
 use crate::{Error, Snapshot};
 use std::cell::Cell;
@@ -44,6 +45,9 @@ pub(super) struct Core {
     pub(super) born: u64,
     pub(super) publisher: Arc<Publisher<Snapshot>>,
     pub(super) subscribers: Subscribers,
+    pub(super) worst: Option<Arc<Worst>>,
+    /// The sources of the alerts that `worst` ranks by.
+    pub(super) alerts: Mutex<Vec<Weak<dyn ActiveAlerts>>>,
     state: Mutex<State>,
     /// The number of snapshots whose cut has started.
     started_cuts: AtomicU64,
@@ -149,6 +153,8 @@ impl Core {
             born: locks::forks(),
             publisher: Arc::new(Publisher::new(Arc::new(Snapshot::none(Moment::default())))),
             subscribers: Subscribers::default(),
+            worst: None,
+            alerts: Mutex::default(),
             state: Mutex::new(State {
                 generations,
                 last_published: 0,

@@ -6,6 +6,7 @@ use super::own::OwnMetrics;
 use super::time::ManualClock;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_INTERVAL, MIN_INTERVAL};
 use crate::registry::{Kind, Registry, checked_labels};
+use crate::sums::worst::{Worst, check_worst, configured_worst};
 use crate::tell::settle;
 use crate::thread::OwnThread;
 use crate::{Error, Snapshot};
@@ -45,6 +46,7 @@ pub struct EngineBuilder {
     labels: Vec<(String, String)>,
     clock: Option<ManualClock>,
     own_metrics: Option<bool>,
+    worst: Option<Worst>,
 }
 
 impl Engine {
@@ -57,6 +59,7 @@ impl Engine {
             labels: Vec::new(),
             clock: None,
             own_metrics: None,
+            worst: None,
         }
     }
 
@@ -200,6 +203,13 @@ impl EngineBuilder {
         self
     }
 
+    /// Exports only the [worst](Worst) values of a label, and a remainder, on `/metrics` and in
+    /// pushes. A `[worst]` section in the configuration takes precedence.
+    pub fn export_worst(mut self, worst: Worst) -> Self {
+        self.worst = Some(worst);
+        self
+    }
+
     /// Starts the engine.
     ///
     /// # Errors
@@ -214,9 +224,12 @@ impl EngineBuilder {
             );
         }
         let constant = checked_labels(self.labels, Kind::Histogram)?;
+        let worst = configured_worst().or(self.worst);
+        worst.iter().try_for_each(check_worst)?;
         let manual = self.clock.is_some();
         let mut core =
             Core::new(self.registry, (self.interval, self.cut_timeout), constant, self.clock)?;
+        core.worst = worst.map(Arc::new);
         if self.own_metrics.unwrap_or(!manual) {
             core.own = Some(OwnMetrics::register(&core.registry)?);
         }

@@ -7,8 +7,9 @@ use super::subscribe::Subscriber;
 use super::time::{Clock, EngineClock, Moment};
 use crate::degraded::{Condition, Conditions, Degradation, Part};
 use crate::limits::DEFAULT_INTERVAL;
+use crate::sums::{ActiveAlerts, Worst};
 use crate::{Engine, Registry, Snapshot};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, PoisonError, Weak};
 use std::time::Duration;
 use tachometer_kernel::locks;
 use tachometer_kernel::publish::Publisher;
@@ -151,6 +152,26 @@ impl EngineHandle {
     /// Returns the engine's registry, or `None` if the engine has been dropped.
     pub fn registry(&self) -> Option<Registry> {
         self.core.upgrade().map(|core| core.registry.clone())
+    }
+
+    /// Returns the setting of [`export_worst`](crate::EngineBuilder::export_worst).
+    pub(crate) fn worst(&self) -> Option<Arc<Worst>> {
+        self.core.upgrade()?.worst.clone()
+    }
+
+    /// Ranks the [`Worst`] groups by these alerts too, until they are dropped.
+    pub fn rank_by_alerts(&self, alerts: Weak<dyn ActiveAlerts>) {
+        if let Some(core) = self.core.upgrade() {
+            let mut all = core.alerts.lock().unwrap_or_else(PoisonError::into_inner);
+            all.retain(|known| known.strong_count() > 0);
+            all.push(alerts);
+        }
+    }
+
+    pub(crate) fn active_alerts(&self) -> Vec<Arc<dyn ActiveAlerts>> {
+        let Some(core) = self.core.upgrade() else { return Vec::new() };
+        let all = core.alerts.lock().unwrap_or_else(PoisonError::into_inner);
+        all.iter().filter_map(Weak::upgrade).collect()
     }
 
     /// Passes every snapshot that starts after this call to `subscriber`.

@@ -4,7 +4,7 @@ use super::alert::Alert;
 use super::panel::{Apart, Panel, PanelKind, PanelUnit, Target, Threshold, defaults};
 use super::prefix::Rename;
 use crate::registry::members::Options;
-use crate::{Buckets, Kind, Precision, Unit};
+use crate::{Buckets, Combine, Kind, Precision, Unit};
 use std::time::Duration;
 use tachometer_model::definition::is_histogram;
 
@@ -45,6 +45,8 @@ struct Declared {
     title: &'static str,
     headline: bool,
     low_is_worse: bool,
+    ranks: bool,
+    combined: Option<Combine>,
     panel: Option<PanelKind>,
     panel_unit: Option<PanelUnit>,
     states: &'static [(f64, &'static str)],
@@ -76,6 +78,8 @@ impl Series {
             title: "",
             headline: false,
             low_is_worse: false,
+            ranks: false,
+            combined: None,
             panel: None,
             panel_unit: None,
             states: &[],
@@ -202,6 +206,17 @@ impl Series {
         self
     }
 
+    /// Makes this the metric that [`Worst`](crate::Worst) ranks by, unless it is given another.
+    pub fn ranks(mut self) -> Self {
+        self.0.ranks = true;
+        self
+    }
+
+    crate::setters! {
+        /// Sets how a gauge is combined in the remainder of [`Worst`](crate::Worst).
+        combined(how: Combine) => 0.combined;
+    }
+
     /// Adds an expression to the panel, replacing the default expressions for the metric type.
     ///
     /// In the expression, [`WINDOW`](super::WINDOW) stands for the rate window. In the legend,
@@ -308,6 +323,14 @@ impl Series {
     /// Returns `true` if [lower values are worse](Series::low_is_worse).
     pub fn is_low_worse(&self) -> bool {
         self.0.low_is_worse
+    }
+
+    pub(crate) fn is_ranking(&self) -> bool {
+        self.0.ranks
+    }
+
+    pub(crate) fn combination(&self) -> Option<Combine> {
+        self.0.combined
     }
 
     pub(super) fn remove_absence_alerts(&mut self) {

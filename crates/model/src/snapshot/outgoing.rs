@@ -104,12 +104,27 @@ impl Gone {
     /// histograms, and as many gauges. Info metrics and external gauges have no final value, unless
     /// they are part of a summary.
     pub fn add(&mut self, before: &Snapshot, now: &Snapshot, limit: usize) {
+        self.add_except(before, now, limit, |_, _, _| false);
+    }
+
+    /// Like [`Gone::add`], without the series of `before` for which `is_excluded` returns `true`.
+    pub fn add_except(
+        &mut self,
+        before: &Snapshot,
+        now: &Snapshot,
+        limit: usize,
+        is_excluded: impl Fn(&Layout, &FamilyLayout, &SeriesLayout) -> bool,
+    ) {
         let (then, now) = (&before.columns, &now.columns.layout);
         let (mut matching, mut later) = (Matching::default(), Gone::default());
         matching.update(&then.layout, now);
         for ended in matching.ended().iter().filter(|ended| !ended.is_renamed) {
             let Position { family, at } = ended.position;
-            let FamilyLayout { definition, bounds, series } = &then.layout.families[family];
+            let family = &then.layout.families[family];
+            let FamilyLayout { definition, bounds, series } = family;
+            if is_excluded(&then.layout, family, &series[at]) {
+                continue;
+            }
             let series = series[at].clone();
             let accumulates = is_cumulative(definition.kind) || series.is_summary_sum();
             let is_recorded = !matches!(series.source, ValueSource::One | ValueSource::Outside(_));

@@ -196,6 +196,7 @@ impl RuleManagerBuilder {
         let thread =
             if handle.is_by_hand() { OwnThread::none() } else { evaluator.clone().spawn()? };
         let subscriber = Arc::downgrade(&evaluator);
+        handle.rank_by_alerts(subscriber.clone());
         handle.subscribe(subscriber, |_, _| {});
         Ok(RuleManager { evaluator, thread })
     }

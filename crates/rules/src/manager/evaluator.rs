@@ -18,7 +18,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Weak;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 use std::time::{Duration, Instant};
-use tachometer_engine::runtime::{EngineHandle, OwnThread, Subscriber, Vital};
+use tachometer_engine::runtime::{
+    ActiveAlerts, EngineHandle, OwnThread, Subscriber, Urgency, Vital,
+};
 use tachometer_engine::{Counter, Error, Snapshot};
 use tachometer_history::History;
 use tachometer_history::rules::{Interest, Priority, now_ms, prioritize, record, retention_ms};
@@ -109,6 +111,24 @@ impl Subscriber for Evaluator {
             let finish = || observer.finish(limit.saturating_sub(began.elapsed()));
             if catch_unwind(AssertUnwindSafe(finish)).is_err() {
                 self.count(|own| &own.panics);
+            }
+        }
+    }
+}
+
+impl ActiveAlerts for Evaluator {
+    fn visit(&self, label: &str, visit: &mut dyn FnMut(&str, Urgency)) {
+        let groups = self.view();
+        let rules = groups.iter().flat_map(|group| &group.rules);
+        for alert in rules.flat_map(|rule| rule.alerts.values()) {
+            let urgency = match (alert.state, alert.labels.get("severity")) {
+                (AlertState::Firing, Some("critical")) => Urgency::Critical,
+                (AlertState::Firing, _) => Urgency::Firing,
+                (AlertState::Pending, _) => Urgency::Pending,
+                _ => continue,
+            };
+            if let Some(value) = alert.labels.get(label) {
+                visit(value, urgency);
             }
         }
     }

@@ -20,3 +20,4 @@ mod rules;
 mod sums;
 mod tls;
 mod windows;
+mod worst;

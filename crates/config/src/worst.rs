@@ -1,0 +1,83 @@
+//! The `[worst]` section. Like `[queries]`, it is not a field of [`Config`](super::Config).
+
+use super::Span;
+use super::error::Problem;
+use super::tables::{Table as _, settings};
+use std::collections::BTreeMap;
+use tachometer_engine::naming::check_worst;
+use tachometer_engine::runtime::{DEFAULT_WORST_HANDOVER, DEFAULT_WORST_HOLD, configure_worst};
+use tachometer_engine::{Combine, Error, Worst};
+
+settings! {
+    /// The `[worst]` section: exports only the worst values of a label, and a remainder. See
+    /// [`Worst`].
+    #[non_exhaustive]
+    pub struct WorstConfig {
+        /// The label. Without one, every series is exported.
+        pub label: Option<String>,
+        /// The number of its values to export.
+        pub count: usize = 10,
+        /// The metrics to apply this to, as names or prefixes followed by `*`. If it is empty, all
+        /// metrics with the label except tachometer's own.
+        pub metrics: Vec<String>,
+        /// The metric to rank by. The default is the one that a bundle declares.
+        pub by: Option<String>,
+        /// Whether the lowest value of `by` is the worst.
+        pub lowest: bool,
+        /// Whether values with a pending or firing alert come first.
+        pub alerts_first: bool = true,
+        /// How long a selected value keeps its worst rank.
+        pub hold: Span = Span(DEFAULT_WORST_HOLD),
+        /// How long a value's counters stay unchanged after it enters or leaves the selection.
+        pub handover: Span = Span(DEFAULT_WORST_HANDOVER),
+        /// How gauges are combined in the remainder, by name or prefix: `sum`, `max`, `min` or
+        /// `omit`.
+        pub combine: BTreeMap<String, String>,
+    }
+}
+
+impl WorstConfig {
+    /// Applies these settings to all engines that this process starts afterwards. If there is a
+    /// label, they replace those of `EngineBuilder::export_worst`.
+    ///
+    /// # Errors
+    /// Returns an error if a setting is invalid.
+    pub fn apply(&self) -> Result<(), Error> {
+        self.setting().map(configure_worst)
+    }
+
+    fn setting(&self) -> Result<Option<Worst>, Error> {
+        let invalid = |setting, reason: String| Err(Error::InvalidSetting { setting, reason });
+        let Some(label) = &self.label else {
+            let reason = "has no effect without a label; add one, such as `label = \"group\"`";
+            return self.set_keys().first().map_or(Ok(None), |key| invalid(key, reason.to_owned()));
+        };
+        let worst = Worst::new(label, self.count).metrics(&self.metrics);
+        let worst =
+            worst.alerts_first(self.alerts_first).hold(self.hold.0).handover(self.handover.0);
+        let mut worst = match (&self.by, self.lowest) {
+            (Some(metric), false) => worst.by(metric),
+            (Some(metric), true) => worst.by_lowest(metric),
+            (None, false) => worst,
+            (None, true) => return invalid("lowest", "needs a metric in `by`".to_owned()),
+        };
+        for (pattern, how) in &self.combine {
+            let how = match how.as_str() {
+                "sum" => Combine::Sum,
+                "max" => Combine::Max,
+                "min" => Combine::Min,
+                "omit" => Combine::Omit,
+                _ => {
+                    let expected = r#"expected "sum", "max", "min" or "omit""#;
+                    return invalid("combine", format!("{pattern} has {how:?}; {expected}"));
+                }
+            };
+            worst = worst.combine(pattern, how);
+        }
+        check_worst(&worst).map(|()| Some(worst))
+    }
+
+    pub(super) fn check(&self) -> Result<(), Problem> {
+        self.setting().map(drop).map_err(|error| Problem::of(&["worst"], error, &[]))
+    }
+}

@@ -1,0 +1,71 @@
+//! The maximum of a sliding time window, in bounded memory.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+/// The window moves in this many steps per length.
+const STEPS: u128 = 16;
+
+/// The largest of the values that were recorded recently. A value counts for the length of the
+/// window, and for at most a sixteenth longer.
+///
+/// The entries have descending values and ascending expiry times, in nanoseconds. There is at most
+/// one for each step.
+#[derive(Clone, Debug)]
+pub(crate) struct RecentMax<T>(VecDeque<(T, u128)>);
+
+impl<T> Default for RecentMax<T> {
+    fn default() -> Self {
+        RecentMax(VecDeque::new())
+    }
+}
+
+impl<T: Copy + PartialOrd> RecentMax<T> {
+    /// Moves the window to `now` and records `values`, which must not be NaN.
+    pub(crate) fn advance(
+        &mut self,
+        now: Duration,
+        window: Duration,
+        values: impl IntoIterator<Item = T>,
+    ) {
+        let (now, window) = (now.as_nanos(), window.as_nanos());
+        let expiry = (now + window).next_multiple_of((window / STEPS).max(1));
+        // An entry that expires later than a new one is from an earlier engine, whose clock was ahead.
+        self.0.retain(|entry| (now..=expiry + window / STEPS).contains(&entry.1));
+        for value in values {
+            while self.0.back().is_some_and(|last| last.0 <= value) {
+                self.0.pop_back();
+            }
+            if self.0.back().is_none_or(|last| last.1 < expiry) {
+                self.0.push_back((value, expiry));
+            }
+        }
+    }
+
+    /// Returns the largest value in the window.
+    pub(crate) fn get(&self) -> Option<T> {
+        self.0.front().map(|entry| entry.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use test_support::random::Random;
+
+    #[test]
+    fn the_maximum_is_that_of_the_window_or_one_step_more() {
+        let (mut random, window) = (Random::new(1), 1_600);
+        let (mut recent, mut all, mut now) = (RecentMax::default(), Vec::new(), 0);
+        for round in 0..2_000 {
+            now += random.magnitude(if round % 50 == 0 { 12 } else { 6 });
+            // Mostly falling values, which need the most entries.
+            let value = (random.below(4) > 0).then(|| 10_000 - round + random.magnitude(6));
+            all.extend(value.map(|value| (now, value)));
+            recent.advance(Duration::from_millis(now), Duration::from_millis(window), value);
+            let within = |span| all.iter().filter(|it| it.0 + span >= now).map(|it| it.1).max();
+            assert!((within(window)..=within(window + 100)).contains(&recent.get()), "{round}");
+            assert!(recent.0.len() <= STEPS as usize + 1);
+        }
+    }
+}

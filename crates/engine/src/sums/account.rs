@@ -1,0 +1,152 @@
+//! Divides the increases of one sum between the selected groups and the remainder.
+//!
+//! The exported series must never fall, must add up to the sum, and must have increases that add up
+//! to its increase, although a receiver sees no increase before the first sample of a series or after
+//! the last. Three rules achieve this:
+//!
+//! - Between two exports, each selected group gains its own increase, and the remainder gains the
+//!   rest. Values never move between series that continue.
+//! - A group's series is zero for the handover time before it gains anything, and keeps its final
+//!   value for that time before it is removed. Both states are exported at least once. It then
+//!   stays absent for that time too, so that no receiver sees it go from its final value to zero.
+//! - The final value then moves to the *departed* series, which is replaced by one with a new label.
+//!   That series has the value from its first sample on, so no receiver counts it as an increase.
+
+use super::amount::{Amount, can_add};
+use crate::{Definition, Exemplar, Kind, Moment};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer_model::layout::{Identity, Labels};
+
+/// The current value of one exported series of a selected group.
+#[derive(Debug)]
+pub(super) struct Reading {
+    /// The recorded series that it is the sum of. Usually there is one.
+    pub(super) sources: Vec<Identity>,
+    pub(super) amount: Amount,
+    pub(super) exemplars: Option<Arc<[Exemplar]>>,
+}
+
+/// One exported series of a group that is selected, or was until recently.
+#[derive(Debug)]
+pub(super) struct Share {
+    pub(super) counted: Amount,
+    pub(super) entered: Moment,
+    /// The reading at the last export, if the group was selected and the series existed.
+    pub(super) last: Option<Reading>,
+    /// The time of the first export without a reading.
+    left: Option<Duration>,
+}
+
+/// The final values of the shares that have been removed.
+#[derive(Debug)]
+pub(super) struct Departed {
+    pub(super) amount: Amount,
+    /// The Unix time of the last change.
+    pub(super) changed: Duration,
+    /// That time in seconds, or a later number that no earlier value had.
+    pub(super) stamp: u64,
+}
+
+/// The parts of one sum.
+#[derive(Debug)]
+pub(super) struct Account {
+    definition: Arc<Definition>,
+    /// The sum at the last export.
+    total: Amount,
+    /// The start time of the remainder.
+    pub(super) created: Duration,
+    pub(super) remainder: Amount,
+    pub(super) shares: BTreeMap<Labels, Share>,
+    /// When shares were removed, within the handover time.
+    removed: BTreeMap<Labels, Duration>,
+    pub(super) departed: Departed,
+}
+
+impl Account {
+    pub(super) fn new(definition: &Arc<Definition>, created: Duration) -> Account {
+        let zero = Amount::zero(definition);
+        Account {
+            definition: definition.clone(),
+            total: zero.clone(),
+            created,
+            remainder: zero.clone(),
+            shares: BTreeMap::new(),
+            removed: BTreeMap::new(),
+            departed: Departed { amount: zero, changed: created, stamp: 0 },
+        }
+    }
+
+    /// Converts the values to the metric's current `definition`. Returns `None` if its name now
+    /// belongs to another metric.
+    pub(super) fn converted(mut self, definition: &Arc<Definition>) -> Option<Account> {
+        let old = std::mem::replace(&mut self.definition, definition.clone());
+        let is_widened = (old.kind, definition.kind) == (Kind::Counter, Kind::FloatCounter);
+        if !is_widened && !can_add(&old, definition) {
+            return None;
+        }
+        let shares = self.shares.values_mut().flat_map(|Share { counted, last, .. }| {
+            last.iter_mut().map(|last| &mut last.amount).chain([counted])
+        });
+        for amount in
+            shares.chain([&mut self.total, &mut self.remainder, &mut self.departed.amount])
+        {
+            amount.convert(&old, definition);
+        }
+        Some(self)
+    }
+
+    /// Divides the increase up to `total`. `readings` are the series of the selected groups.
+    pub(super) fn update(
+        &mut self,
+        total: Amount,
+        mut readings: BTreeMap<Labels, Reading>,
+        now: Moment,
+        handover: Duration,
+    ) {
+        if total.is_nan() {
+            return;
+        }
+        let Account { definition: of, shares, removed, departed, .. } = self;
+        let is_over = |since: Duration| now.elapsed.saturating_sub(since) >= handover;
+        // The sum falls if an external series is reset. The remainder's increase is then unknown.
+        let mut unassigned = total.since(&self.total);
+        let mut has_departures = false;
+        removed.retain(|_, since| !is_over(*since));
+        shares.retain(|labels, share| {
+            let reading = readings.remove(labels);
+            if let (Some(reading), Some(last)) = (&reading, &share.last)
+                && reading.sources == last.sources
+                && is_over(share.entered.elapsed)
+            {
+                let increase = reading.amount.since(&last.amount);
+                let increase = increase.as_ref().unwrap_or(&reading.amount);
+                share.counted.add(increase, of);
+                unassigned = unassigned.take().and_then(|rest| rest.since(increase));
+            }
+            let departs = reading.is_none() && share.left.is_some_and(is_over);
+            if departs && !share.counted.is_zero() {
+                departed.amount.add(&share.counted, of);
+                removed.insert(labels.clone(), now.elapsed);
+                has_departures = true;
+            }
+            share.left = reading.is_none().then(|| share.left.unwrap_or(now.elapsed));
+            share.last = reading;
+            !departs
+        });
+        if has_departures {
+            (departed.changed, departed.stamp) =
+                (now.unix, now.unix.as_secs().max(departed.stamp + 1));
+        }
+        for (labels, reading) in readings.into_iter().filter(|it| !removed.contains_key(&it.0)) {
+            let counted = Amount::zero(of);
+            shares.insert(labels, Share { counted, entered: now, last: Some(reading), left: None });
+        }
+        if let Some(mut increase) = unassigned {
+            increase.drop_rounding_error(&total, of);
+            self.remainder.add(&increase, of);
+        }
+        self.total = total;
+    }
+}

@@ -1,0 +1,134 @@
+//! Arithmetic on the values of counters and histograms.
+
+use crate::{Definition, HistogramSnapshot, Kind};
+use std::sync::Arc;
+use tachometer_model::page::Baseline;
+use tachometer_model::snapshot::Columns;
+use tachometer_model::snapshot::histogram::HistogramExt as _;
+
+/// A difference of two float sums is a rounding error if it is below this fraction of their size.
+const ROUNDING: f64 = 1e-12;
+
+/// Whether values of the metric `own` can be added to those of `other`.
+pub(super) fn can_add(own: &Definition, other: &Definition) -> bool {
+    (own.kind, own.precision) == (other.kind, other.precision)
+        && (own.kind == Kind::Histogram || own.unit == other.unit)
+        && (own.kind != Kind::FloatHistogram || own.buckets == other.buckets)
+}
+
+/// Adds `part` to `sum`, in the unit of `definition`. A histogram changes its unit when it records its first duration.
+pub(super) fn merge(
+    sum: &mut HistogramSnapshot,
+    part: &HistogramSnapshot,
+    definition: &Definition,
+) {
+    if let Some(converted) = sum.to_billionths(definition.unit) {
+        *sum = converted;
+    }
+    // This fails only if the name was registered again as another metric, to which the old values do not belong.
+    let _ = sum.merge(part.to_billionths(definition.unit).as_ref().unwrap_or(part));
+}
+
+/// The value or the increase of a counter or histogram.
+#[derive(Clone, Debug)]
+pub(super) enum Amount {
+    Integer(u64),
+    Float(f64),
+    Histogram(Arc<HistogramSnapshot>),
+}
+
+impl Amount {
+    pub(super) fn zero(of: &Definition) -> Amount {
+        match of.kind {
+            Kind::Counter => Amount::Integer(0),
+            Kind::FloatCounter => Amount::Float(0.0),
+            _ => Amount::Histogram(Arc::new(HistogramSnapshot::empty_of(of))),
+        }
+    }
+
+    /// Returns the value at index `at` of `columns`.
+    pub(super) fn read(of: &Definition, columns: &Columns, at: usize) -> Amount {
+        match of.kind {
+            Kind::Counter => Amount::Integer(columns.scalars[at]),
+            Kind::FloatCounter => Amount::Float(f64::from_bits(columns.scalars[at])),
+            _ => Amount::Histogram(columns.histograms[at].clone()),
+        }
+    }
+
+    pub(super) fn is_zero(&self) -> bool {
+        match self {
+            Amount::Integer(count) => *count == 0,
+            Amount::Float(total) => *total == 0.0,
+            Amount::Histogram(histogram) => histogram.is_empty(),
+        }
+    }
+
+    pub(super) fn is_nan(&self) -> bool {
+        matches!(self, Amount::Float(total) if total.is_nan())
+    }
+
+    pub(super) fn add(&mut self, more: &Amount, of: &Definition) {
+        match (self, more) {
+            (Amount::Integer(count), Amount::Integer(more)) => *count = count.wrapping_add(*more),
+            (Amount::Float(total), Amount::Float(more)) => *total += more,
+            (Amount::Histogram(sum), Amount::Histogram(more)) if !more.is_empty() => {
+                merge(Arc::make_mut(sum), more, of);
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the difference to `earlier`, or `None` if the value has fallen.
+    pub(super) fn since(&self, earlier: &Amount) -> Option<Amount> {
+        match (self, earlier) {
+            (Amount::Integer(now), Amount::Integer(then)) => {
+                now.checked_sub(*then).map(Amount::Integer)
+            }
+            (Amount::Float(now), Amount::Float(then)) => {
+                Some(now - then).filter(|increase| *increase >= 0.0).map(Amount::Float)
+            }
+            (Amount::Histogram(now), Amount::Histogram(then)) => {
+                let added = now.count().checked_sub(then.count())?;
+                let increase = now.since(then).ok().filter(|it| it.count() == added)?;
+                Some(Amount::Histogram(Arc::new(increase)))
+            }
+            _ => None,
+        }
+    }
+
+    /// Sets the sum of a float histogram to zero if it is negative only because it was computed by
+    /// subtraction from `total`. A scraper would take that for a reset.
+    pub(super) fn drop_rounding_error(&mut self, total: &Amount, of: &Definition) {
+        if let (Amount::Histogram(own), Amount::Histogram(total)) = (self, total)
+            && let Some(explicit) = own.explicit()
+            && (-ROUNDING * total.sum_exported().abs()..0.0).contains(&explicit.sum())
+        {
+            let (counts, count) = (explicit.cumulative().into(), explicit.count());
+            *own = Arc::new(own.detail().with_explicit(of, counts, count, 0.0));
+        }
+    }
+
+    /// Converts the value after its metric has recorded its first fraction or duration.
+    pub(super) fn convert(&mut self, from: &Definition, to: &Definition) {
+        match self {
+            Amount::Integer(count) if to.kind == Kind::FloatCounter => {
+                *self = Amount::Float(*count as f64 / from.unit.divisor() as f64);
+            }
+            Amount::Histogram(histogram) => {
+                if let Some(converted) = histogram.to_billionths(to.unit) {
+                    *histogram = Arc::new(converted);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the value as the start of a series, from which readers compute increases.
+    pub(super) fn to_baseline(&self) -> Baseline {
+        match self {
+            Amount::Integer(count) => Baseline::Integer(*count),
+            Amount::Float(total) => Baseline::Count(*total),
+            Amount::Histogram(histogram) => Baseline::Histogram(histogram.clone()),
+        }
+    }
+}

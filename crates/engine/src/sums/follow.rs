@@ -1,0 +1,237 @@
+//! Keeps the final values of ended series, so that a sum does not fall when one of its series ends.
+//!
+//! An ended series is in only one more snapshot, which a reader may never request. A follower
+//! therefore looks at every snapshot.
+
+use super::amount::{can_add, merge};
+use super::family;
+use super::rules::{Rule, Rules, SumOver};
+use crate::aggregate::handle::EngineHandle;
+use crate::aggregate::subscribe::Subscriber;
+use crate::degraded::{Condition, Part};
+use crate::limits::MAX_ENDED_SUMS;
+use crate::tell::Level;
+use crate::{Definition, HistogramSnapshot, Kind};
+use std::collections::{BTreeMap, HashSet};
+use std::sync::{Arc, Mutex, PoisonError};
+use tachometer_model::definition::{add_scalars, is_cumulative};
+use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
+use tachometer_model::snapshot::histogram::HistogramExt as _;
+use tachometer_model::snapshot::{Columns, Snapshot, SnapshotExt as _};
+
+/// The final values of the ended series of one metric.
+#[derive(Clone, Debug)]
+pub(super) struct Ended {
+    pub(super) definition: Arc<Definition>,
+    pub(super) bounds: Box<[u64]>,
+    pub(super) sums: BTreeMap<Labels, EndedSum>,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct EndedSum {
+    /// The oldest of the series.
+    pub(super) series: SeriesLayout,
+    /// The bits of a counter.
+    pub(super) count: u64,
+    pub(super) histogram: HistogramSnapshot,
+}
+
+impl Ended {
+    fn add(&mut self, series: &SeriesLayout, rule: &Rule<'_>, columns: &Columns) {
+        let labels: Labels = rule.sum_labels(&series.labels).into_iter().cloned().collect();
+        let sum = self.sums.entry(labels).or_insert_with(|| EndedSum {
+            series: series.clone(),
+            count: 0,
+            histogram: HistogramSnapshot::empty_of(&self.definition),
+        });
+        sum.series.created_ns = sum.series.created_ns.min(series.created_ns);
+        match self.definition.kind {
+            Kind::Histogram | Kind::FloatHistogram => {
+                merge(&mut sum.histogram, &columns.histograms[series.value], &self.definition);
+            }
+            kind => sum.count = add_scalars(kind, sum.count, columns.scalars[series.value]),
+        }
+    }
+
+    fn subtract_baseline(&mut self, series: &SeriesLayout, rule: &Rule<'_>) {
+        let labels: Labels = rule.sum_labels(&series.labels).into_iter().cloned().collect();
+        let Some(sum) = self.sums.get_mut(&labels) else { return };
+        if let Some(Ok(rest)) = series.baseline_histogram().map(|it| sum.histogram.since(it)) {
+            sum.histogram = rest;
+        } else if let Some(baseline) = series.baseline_count(&self.definition) {
+            sum.count = match self.definition.kind {
+                Kind::Counter => sum.count.saturating_sub(baseline),
+                _ => (f64::from_bits(sum.count) - f64::from_bits(baseline)).max(0.0).to_bits(),
+            };
+        }
+    }
+}
+
+/// A snapshot, and the series that ended before it.
+#[derive(Clone, Debug)]
+pub struct Seen {
+    pub(super) latest: Arc<Snapshot>,
+    pub(super) ended: Arc<BTreeMap<String, Ended>>,
+    /// The number of sums in `ended` at which those without a live series are forgotten.
+    limit: usize,
+}
+
+impl Seen {
+    pub(super) fn ended_of(&self, definition: &Definition) -> Option<&Ended> {
+        self.ended.get(&definition.name).filter(|ended| can_add(&ended.definition, definition))
+    }
+}
+
+/// Converts the ended sums of integer counters whose metric has become a float counter.
+fn widen_ended(seen: &mut Seen) {
+    let families = &seen.latest.columns().layout.families;
+    for FamilyLayout { definition, .. } in families {
+        let was_integer = |ended: &Ended| ended.definition.kind == Kind::Counter;
+        if definition.kind == Kind::FloatCounter
+            && seen.ended.get(&definition.name).is_some_and(was_integer)
+            && let Some(ended) = Arc::make_mut(&mut seen.ended).get_mut(&definition.name)
+        {
+            let divisor = ended.definition.unit.divisor() as f64;
+            for sum in ended.sums.values_mut() {
+                sum.count = (sum.count as f64 / divisor).to_bits();
+            }
+            ended.definition = definition.clone();
+        }
+    }
+}
+
+/// Follows the snapshots of an engine. It must [see](Follower::see) every one.
+#[derive(Debug)]
+pub struct Follower {
+    pub(super) engine: EngineHandle,
+    pub(super) rules: Rules,
+    seen: Mutex<Seen>,
+    forgetting: Condition,
+}
+
+impl Subscriber for Follower {
+    fn published(&self, _: &Snapshot) {
+        self.see(self.engine.latest());
+    }
+}
+
+impl Follower {
+    /// Starts at the snapshot `latest`, with the sums `over` and the engine's [`Worst`](super::Worst)
+    /// setting. Its problems are reported for `part`. Returns `None` if nothing is to be combined.
+    pub fn new(
+        engine: &EngineHandle,
+        latest: Arc<Snapshot>,
+        over: &SumOver,
+        part: Part,
+    ) -> Option<Arc<Follower>> {
+        Some(Arc::new(Follower {
+            rules: Rules::new(over, engine.worst())?,
+            engine: engine.clone(),
+            seen: Mutex::new(Seen { latest, ended: Arc::default(), limit: MAX_ENDED_SUMS }),
+            forgetting: engine.condition(part, "all sums of ended series are kept again"),
+        }))
+    }
+
+    /// Whether `series` is exported through a sum, so that its final value needs no export of its
+    /// own.
+    pub fn combines(&self, layout: &Layout, family: &FamilyLayout, series: &SeriesLayout) -> bool {
+        self.rules.of_family(layout, family).retains(&series.labels)
+    }
+
+    /// Advances to `now`, unless that or a later snapshot has been seen.
+    pub fn see(&self, now: Arc<Snapshot>) -> Seen {
+        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        if now.generation() > seen.latest.generation() {
+            let before = std::mem::replace(&mut seen.latest, now.clone());
+            if before.columns().layout.id != now.columns().layout.id {
+                self.keep_ended(&mut seen, before.columns());
+                widen_ended(&mut seen);
+                self.release_resumed(&mut seen, before.columns());
+                self.limit_ended(&mut seen);
+            }
+        }
+        seen.clone()
+    }
+
+    fn keep_ended(&self, seen: &mut Seen, before: &Columns) {
+        for old in before.layout.families.iter().filter(|it| is_cumulative(it.definition.kind)) {
+            let (definition, rule) = (&old.definition, self.rules.of_family(&before.layout, old));
+            if !seen.ended.contains_key(&definition.name) && !rule.affects(old) {
+                continue;
+            }
+            let live = family(&seen.latest.columns().layout, &definition.name);
+            let mut gone = missing(&old.series, live.into_iter().flat_map(|live| &live.series));
+            gone.retain(|series| rule.retains(&series.labels));
+            if gone.is_empty() {
+                continue;
+            }
+            let all = Arc::make_mut(&mut seen.ended);
+            let known =
+                all.remove(&definition.name).filter(|known| can_add(&known.definition, definition));
+            let sums = known.map(|known| known.sums).unwrap_or_default();
+            let mut ended =
+                Ended { definition: definition.clone(), bounds: old.bounds.clone(), sums };
+            gone.into_iter().for_each(|series| ended.add(series, &rule, before));
+            all.insert(definition.name.clone(), ended);
+        }
+    }
+
+    /// Subtracts the baseline of each resumed series from its sum, because the series' own value
+    /// includes that baseline again.
+    fn release_resumed(&self, seen: &mut Seen, before: &Columns) {
+        for new in &seen.latest.columns().layout.families {
+            let definition = &new.definition;
+            if seen.ended_of(definition).is_none() {
+                continue;
+            }
+            let old = family(&before.layout, &definition.name).into_iter();
+            let started = missing(&new.series, old.flat_map(|old| &old.series));
+            for series in started.into_iter().filter(|series| series.baseline().is_some()) {
+                if let Some(ended) = Arc::make_mut(&mut seen.ended).get_mut(&definition.name) {
+                    ended.subtract_baseline(series, &self.rules.of(definition));
+                }
+            }
+        }
+    }
+
+    /// Bounds memory if the labels that remain change all the time, too.
+    fn limit_ended(&self, seen: &mut Seen) {
+        let count =
+            |all: &BTreeMap<_, Ended>| all.values().map(|one| one.sums.len()).sum::<usize>();
+        let before = count(&seen.ended);
+        if before <= seen.limit {
+            return;
+        }
+        Arc::make_mut(&mut seen.ended).retain(|name, ended| {
+            let rule = self.rules.of(&ended.definition);
+            let live = family(&seen.latest.columns().layout, name).into_iter();
+            let live = live.flat_map(|family| &family.series);
+            let live: HashSet<_> = live.map(|series| rule.sum_labels(&series.labels)).collect();
+            ended.sums.retain(|labels, _| live.contains(&labels.iter().collect::<Vec<_>>()));
+            !ended.sums.is_empty()
+        });
+        let after = count(&seen.ended);
+        seen.limit = after + MAX_ENDED_SUMS;
+        if after < before {
+            let what = format!(
+                "more than {MAX_ENDED_SUMS} sums contain ended series, so those without a live \
+                 series are no longer exported; also sum over the labels whose values change"
+            );
+            self.forgetting.occurred(Level::Warn, what);
+        }
+    }
+}
+
+/// Returns the series of `old` that are not in `new`. Both are sorted by their labels.
+fn missing<'a, 'n>(
+    old: &'a SeriesList,
+    new: impl Iterator<Item = &'n SeriesLayout>,
+) -> Vec<&'a SeriesLayout> {
+    let mut new = new.peekable();
+    let is_missing = |old: &&SeriesLayout| {
+        let is_same = |new: &&SeriesLayout| new.identity() == old.identity();
+        while new.next_if(|new| !is_same(new) && new.labels < old.labels).is_some() {}
+        new.next_if(is_same).is_none()
+    };
+    old.iter().filter(is_missing).collect()
+}

@@ -1,0 +1,138 @@
+//! Computes the sums of a snapshot, including the final values of ended series.
+
+use super::amount::merge;
+use super::family;
+use super::follow::{Ended, EndedSum, Seen};
+use super::rules::Rules;
+use crate::{Exemplar, HistogramSnapshot};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tachometer_kernel::histogram::Extremes;
+use tachometer_model::definition::{add_scalars, is_histogram};
+use tachometer_model::layout::{FamilyLayout, Layout, SeriesLayout, SeriesList};
+use tachometer_model::snapshot::columns::HistogramRow;
+use tachometer_model::snapshot::histogram::HistogramExt as _;
+use tachometer_model::snapshot::{Columns, SnapshotExt as _};
+
+/// Where each series of a layout goes in the summed layout.
+#[derive(Debug, Default)]
+pub(super) struct Plan {
+    /// The ID of the layout that this was made for.
+    pub(super) source: u64,
+    layout: Arc<Layout>,
+    /// The index of each scalar's sum.
+    pub(super) scalars: Vec<usize>,
+    /// For each summed histogram, the indices of its parts.
+    histograms: Vec<Vec<usize>>,
+}
+
+impl Plan {
+    pub(super) fn new(rules: &Rules, seen: &Seen) -> Plan {
+        let all = &seen.latest.columns().layout;
+        let mut plan = Plan { source: all.id, scalars: vec![0; all.scalars], ..Plan::default() };
+        let mut layout = Layout::unique();
+        let only_ended = seen.ended.iter().filter(|(name, _)| family(all, name).is_none());
+        let only_ended: Vec<_> = only_ended
+            .map(|(_, Ended { definition, bounds, .. })| FamilyLayout {
+                definition: definition.clone(),
+                bounds: bounds.clone(),
+                series: SeriesList::default(),
+            })
+            .collect();
+        let mut families: Vec<_> = all.families.iter().chain(&only_ended).collect();
+        families.sort_by_key(|family| &family.definition.name);
+        for family in families {
+            let (definition, rule) = (&family.definition, rules.of_family(all, family));
+            let mut series = Vec::new();
+            let mut place = |mut sum: SeriesLayout, parts: &[usize]| {
+                if is_histogram(definition.kind) {
+                    sum.value = plan.histograms.len();
+                    plan.histograms.push(parts.to_vec());
+                } else {
+                    sum.value = layout.scalars;
+                    layout.scalars += 1;
+                    parts.iter().for_each(|part| plan.scalars[*part] = sum.value);
+                }
+                series.push(sum);
+            };
+            let ended = seen.ended_of(definition);
+            if ended.is_none() && !rule.affects(family) {
+                family.series.iter().for_each(|one| place(one.clone(), &[one.value]));
+            } else {
+                let mut sums = BTreeMap::new();
+                for (labels, sum) in ended.into_iter().flat_map(|ended| &ended.sums) {
+                    sums.insert(labels.iter().collect(), (&sum.series, Vec::new()));
+                }
+                for one in &family.series {
+                    let (oldest, parts) =
+                        sums.entry(rule.sum_labels(&one.labels)).or_insert((one, vec![]));
+                    if one.created_ns < oldest.created_ns {
+                        *oldest = one;
+                    }
+                    parts.push(one.value);
+                }
+                for (labels, (oldest, parts)) in sums {
+                    let labels = labels.into_iter().cloned().collect();
+                    place(SeriesLayout { labels, ..oldest.clone() }, &parts);
+                }
+            }
+            let (definition, bounds) = (definition.clone(), family.bounds.clone());
+            layout.families.push(FamilyLayout { definition, bounds, series: series.into() });
+        }
+        layout.histograms = plan.histograms.len();
+        Plan { layout: Arc::new(layout), ..plan }
+    }
+
+    /// Returns the sums. Those of gauges are meaningless, and a [`Split`](super::split::Split)
+    /// replaces them.
+    pub(super) fn columns(&self, seen: &Seen) -> Columns {
+        let all = &seen.latest.columns();
+        let mut columns = Columns::with_room_for(self.layout.clone());
+        columns.scalars = vec![0; self.layout.scalars];
+        // A scalar that is not summed is added to zero, which copies its bits.
+        for (of, series) in all.layout.series().filter(|(of, _)| !is_histogram(of.kind)) {
+            let sum = &mut columns.scalars[self.scalars[series.value]];
+            *sum = add_scalars(of.kind, *sum, all.scalars[series.value]);
+        }
+        for family in &self.layout.families {
+            let ended = seen.ended_of(&family.definition);
+            for series in &family.series {
+                let ended = ended.and_then(|ended| ended.sums.get(&series.labels));
+                if is_histogram(family.definition.kind) {
+                    columns.push(sum_of(family, all, &self.histograms[series.value], ended));
+                } else if let Some(ended) = ended {
+                    let sum = &mut columns.scalars[series.value];
+                    *sum = add_scalars(family.definition.kind, *sum, ended.count);
+                }
+            }
+        }
+        columns
+    }
+}
+
+/// Adds the histograms at `parts` to those that have ended. The sum has the exemplars of the part with the latest one.
+fn sum_of(
+    family: &FamilyLayout,
+    all: &Columns,
+    parts: &[usize],
+    ended: Option<&EndedSum>,
+) -> HistogramRow {
+    if let ([only], None) = (parts, ended) {
+        return all.histogram(*only);
+    }
+    let mut sum = HistogramSnapshot::empty_of(&family.definition);
+    let live = parts.iter().map(|part| &*all.histograms[*part]);
+    for part in live.chain(ended.map(|ended| &ended.histogram)).filter(|part| !part.is_empty()) {
+        merge(&mut sum, part, &family.definition);
+    }
+    let latest = |all: &&Arc<[Exemplar]>| all.iter().map(|one| one.unix_time).max();
+    let exemplars =
+        parts.iter().filter_map(|part| all.exemplars[*part].as_ref()).max_by_key(latest);
+    HistogramRow {
+        histogram: Arc::new(sum),
+        // Ended series only change together with the layout.
+        version: parts.iter().fold(0, |sum: u64, part| sum.wrapping_add(all.versions[*part])),
+        extremes: Extremes::default(),
+        exemplars: exemplars.cloned(),
+    }
+}

@@ -1,0 +1,237 @@
+//! Selects the worst groups, with hysteresis.
+//!
+//! A selected group is compared by the worst rank that it had within the hold time, and any other
+//! group by its current rank. A group takes a place only if it is clearly worse than the holder. So
+//! within the hold time, a place changes hands only toward clearly worse ranks.
+
+use super::amount::Amount;
+use super::family;
+use super::rules::Rules;
+use super::worst::Worst;
+use crate::aggregate::handle::EngineHandle;
+use crate::declare::Bundle;
+use crate::degraded::{Condition, Part};
+use crate::recent::RecentMax;
+use crate::tell::Level;
+use crate::{Snapshot, Value};
+use std::cmp::Ordering;
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer_model::definition::is_cumulative;
+use tachometer_model::layout::{FamilyLayout, Layout};
+use tachometer_model::snapshot::SnapshotExt as _;
+
+/// The fraction by which a score must exceed another to be clearly worse.
+const MARGIN: f64 = 0.25;
+/// The shortest time over which a rate or a quantile is computed.
+const SHORTEST_WINDOW: Duration = Duration::from_secs(10);
+/// The quantile by which histograms are ranked.
+const QUANTILE: f64 = 0.99;
+
+/// How urgent an alert is, in ascending order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Urgency {
+    /// Its condition holds, but not yet for long enough.
+    Pending,
+    /// It is firing.
+    Firing,
+    /// It is firing, and its severity is critical.
+    Critical,
+}
+
+/// Provides the alerts by which [`Worst`] ranks groups.
+pub trait ActiveAlerts: Send + Sync {
+    /// Calls `visit` with the value of `label` in each pending or firing alert that has this label.
+    /// It must not wait for an evaluation.
+    fn visit(&self, label: &str, visit: &mut dyn FnMut(&str, Urgency));
+}
+
+/// A greater rank is worse. The score is never NaN.
+#[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
+struct Rank {
+    alert: Option<Urgency>,
+    score: Option<f64>,
+}
+
+impl Rank {
+    fn is_clearly_worse_than(self, other: Rank) -> bool {
+        match (self.score, other.score) {
+            (Some(own), Some(score)) if self.alert == other.alert && score.is_finite() => {
+                own > score + MARGIN * score.abs()
+            }
+            _ => self > other,
+        }
+    }
+}
+
+fn order<T: PartialOrd>(left: T, right: T) -> Ordering {
+    left.partial_cmp(&right).unwrap_or(Ordering::Equal)
+}
+
+/// The selected groups of one reader.
+#[derive(Debug)]
+pub(super) struct Ranking {
+    /// All groups, and the ID of the layout that they are from.
+    groups: (u64, HashSet<String>),
+    selected: BTreeMap<String, RecentMax<Rank>>,
+    scores: Scores,
+    unranked: Condition,
+}
+
+impl Ranking {
+    pub(super) fn new(engine: &EngineHandle) -> Ranking {
+        Ranking {
+            groups: Default::default(),
+            selected: BTreeMap::new(),
+            scores: Scores::default(),
+            unranked: engine
+                .condition(Part::Engine, "the worst groups are ranked by a metric again"),
+        }
+    }
+
+    pub(super) fn is_selected(&self, group: &str) -> bool {
+        self.selected.contains_key(group)
+    }
+
+    /// Selects the groups to export with `snapshot`.
+    pub(super) fn update(
+        &mut self,
+        (worst, rules): (&Worst, &Rules),
+        engine: &EngineHandle,
+        bundles: &[Arc<Bundle>],
+        snapshot: &Snapshot,
+    ) {
+        let layout = &snapshot.columns().layout;
+        if self.groups.0 != layout.id {
+            self.groups = (layout.id, groups_of(layout, rules));
+            self.selected.retain(|group, _| self.groups.1.contains(group));
+        }
+        self.score(worst, bundles, snapshot);
+        let mut alerts: HashMap<String, Urgency> = HashMap::new();
+        if worst.alerts_first {
+            for source in engine.active_alerts() {
+                source.visit(&worst.label, &mut |group, urgency| {
+                    let known = alerts.entry(group.to_owned()).or_insert(urgency);
+                    *known = urgency.max(*known);
+                });
+            }
+        }
+        self.select(worst, &alerts, snapshot.elapsed());
+    }
+
+    fn score(&mut self, worst: &Worst, bundles: &[Arc<Bundle>], snapshot: &Snapshot) {
+        let label = &worst.label;
+        let labelled = |name: &str| {
+            family(&snapshot.columns().layout, name)
+                .filter(|it| it.series.iter().any(|series| series.labels.get(label).is_some()))
+        };
+        let by = worst.ranked_by(bundles, |name| labelled(name).is_some());
+        match by.and_then(|(name, lowest)| Some((labelled(name)?, lowest))) {
+            Some((family, lowest)) => {
+                self.unranked.clear();
+                self.scores.update(family, label, if lowest { -1.0 } else { 1.0 }, snapshot);
+            }
+            None if self.groups.1.len() > worst.count => {
+                self.scores = Scores::default();
+                if let Some((name, _)) = by {
+                    let what = format!(
+                        "the worst values of {label:?} cannot be ranked by {name}, which has no \
+                         series with that label; correct the setting `by`"
+                    );
+                    self.unranked.raise(Level::Warn, what);
+                }
+            }
+            None => self.unranked.clear(),
+        }
+    }
+
+    fn select(&mut self, worst: &Worst, alerts: &HashMap<String, Urgency>, now: Duration) {
+        let rank = |group: &str| Rank {
+            alert: alerts.get(group).copied(),
+            score: self.scores.current.get(group).copied(),
+        };
+        for (group, held) in &mut self.selected {
+            held.advance(now, worst.hold, [rank(group)]);
+        }
+        let others = self.groups.1.iter().filter(|group| !self.selected.contains_key(*group));
+        let mut others: Vec<_> = others.map(|group| (rank(group), group)).collect();
+        others.sort_unstable_by(|a, b| order(b.0, a.0).then_with(|| a.1.cmp(b.1)));
+        for (rank, group) in others {
+            if self.selected.len() >= worst.count {
+                let held = self.selected.iter().filter_map(|(name, it)| Some((it.get()?, name)));
+                let best = held.min_by(|a, b| order(a.0, b.0).then_with(|| b.1.cmp(a.1)));
+                let best = best.filter(|best| rank.is_clearly_worse_than(best.0));
+                let Some(replaced) = best.map(|best| best.1.clone()) else { break };
+                self.selected.remove(&replaced);
+            }
+            self.selected.entry(group.clone()).or_default().advance(now, worst.hold, [rank]);
+        }
+    }
+}
+
+fn groups_of(layout: &Layout, rules: &Rules) -> HashSet<String> {
+    let mut groups = HashSet::new();
+    for family in &layout.families {
+        let rule = rules.of_family(layout, family);
+        groups.extend(family.series.iter().filter_map(|series| rule.group(&series.labels)));
+    }
+    groups.into_iter().map(str::to_owned).collect()
+}
+
+/// The value of the ranking metric in each group. A greater score is worse.
+#[derive(Debug, Default)]
+struct Scores {
+    current: HashMap<String, f64>,
+    /// For a counter or histogram, the start of the next window and each group's value at that time.
+    start: Option<Duration>,
+    totals: HashMap<String, Amount>,
+}
+
+impl Scores {
+    /// Scores each group by its series of `family`, multiplied by `sign`.
+    fn update(&mut self, family: &FamilyLayout, label: &str, sign: f64, snapshot: &Snapshot) {
+        let of = &*family.definition;
+        let series = family.series.iter().filter_map(|one| Some((one.labels.get(label)?, one)));
+        if !is_cumulative(of.kind) {
+            self.current.clear();
+            for (group, one) in series {
+                let score = match snapshot.value(of, one) {
+                    Value::Gauge(value) if !value.is_nan() => sign * value,
+                    Value::UpDownCounter(value) => sign * value as f64,
+                    _ => continue,
+                };
+                let known = self.current.entry(group.to_owned()).or_insert(score);
+                *known = score.max(*known);
+            }
+            return;
+        }
+
+        let window = snapshot.elapsed().saturating_sub(self.start.unwrap_or_default());
+        if self.start.is_some() && window < SHORTEST_WINDOW {
+            return;
+        }
+        let mut totals: HashMap<String, Amount> = HashMap::new();
+        for (group, one) in series {
+            let amount = Amount::read(of, snapshot.columns(), one.value);
+            totals.entry(group.to_owned()).and_modify(|it| it.add(&amount, of)).or_insert(amount);
+        }
+        // The first window starts with the engine, and may be shorter than the others.
+        let seconds = window.max(SHORTEST_WINDOW).as_secs_f64();
+        let divisor = of.unit.divisor() as f64;
+        let score = |(group, total): (&String, &Amount)| {
+            let increase = match self.totals.get(group) {
+                Some(earlier) => total.since(earlier)?,
+                None => total.clone(),
+            };
+            let value = match increase {
+                Amount::Integer(count) => count as f64 / divisor / seconds,
+                Amount::Float(total) => total / seconds,
+                Amount::Histogram(values) => values.quantile(QUANTILE)? as f64 / divisor,
+            };
+            (!value.is_nan()).then(|| (group.clone(), sign * value))
+        };
+        self.current = totals.iter().filter_map(score).collect();
+        (self.start, self.totals) = (Some(snapshot.elapsed()), totals);
+    }
+}

@@ -1,0 +1,160 @@
+//! Decides which series are combined, and which labels their sum has.
+
+use super::family;
+use super::worst::{OTHER, REMAINDER, Worst};
+use crate::{Definition, Kind};
+use std::sync::Arc;
+use tachometer_model::definition::{is_counter, is_cumulative};
+use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, ValueSource};
+
+type Pair = (String, String);
+
+/// The metrics to sum, and the labels to sum each of them over.
+#[derive(Clone, Debug, Default)]
+pub struct SumOver(Vec<(String, String)>);
+
+impl SumOver {
+    /// Creates an empty selection.
+    pub const fn new() -> SumOver {
+        SumOver(Vec::new())
+    }
+
+    /// Adds the metrics and labels of `other`.
+    pub fn extend(&mut self, other: &SumOver) {
+        self.0.extend_from_slice(&other.0);
+    }
+
+    /// Sums the metrics that match `pattern` over `label`. A pattern is a name, or a prefix
+    /// followed by `*`.
+    pub fn add(&mut self, label: &str, pattern: &str) {
+        self.0.push((label.to_owned(), pattern.to_owned()));
+    }
+}
+
+/// Whether `name` matches `pattern`, which is a name or a prefix followed by `*`.
+pub(crate) fn matches_pattern(pattern: &str, name: &str) -> bool {
+    match pattern.strip_suffix('*') {
+        Some(prefix) => name.starts_with(prefix),
+        None => name == pattern,
+    }
+}
+
+/// The settings that combine series for one kind of export.
+#[derive(Debug)]
+pub(super) struct Rules {
+    over: SumOver,
+    /// The setting, and the labels that mark its remainder.
+    worst: Option<(Arc<Worst>, [Pair; 2])>,
+}
+
+impl Rules {
+    /// Returns `None` if no series would be combined.
+    pub(super) fn new(over: &SumOver, worst: Option<Arc<Worst>>) -> Option<Rules> {
+        let worst = worst.map(|worst| {
+            let marks = [(worst.label.as_str(), OTHER), (REMAINDER, "true")];
+            let marks = marks.map(|(name, value)| (name.to_owned(), value.to_owned()));
+            (worst, marks)
+        });
+        (!over.0.is_empty() || worst.is_some()).then(|| Rules { over: over.clone(), worst })
+    }
+
+    pub(super) fn worst(&self) -> Option<&Arc<Worst>> {
+        self.worst.as_ref().map(|(worst, _)| worst)
+    }
+
+    /// Returns the rule for a metric that is not part of a summary.
+    pub(super) fn of(&self, Definition { name, kind, .. }: &Definition) -> Rule<'_> {
+        let over = self.over.0.iter();
+        let over =
+            over.filter(|(_, pattern)| is_cumulative(*kind) && matches_pattern(pattern, name));
+        let summed: Vec<&str> = over.map(|(label, _)| label.as_str()).collect();
+        let worst = self.worst.as_ref();
+        let worst = worst.filter(|(it, _)| it.covers(name) && !summed.contains(&&*it.label));
+        Rule { marks: worst.map(|(_, marks)| marks), summed }
+    }
+
+    /// Returns the rule for `family` of `layout`.
+    pub(super) fn of_family(&self, layout: &Layout, family: &FamilyLayout) -> Rule<'_> {
+        let is_summary = family.definition.kind == Kind::Summary
+            || family.series.iter().next().is_some_and(SeriesLayout::is_summary_sum);
+        if is_summary || is_part(layout, family) {
+            Rule::default()
+        } else {
+            self.of(&family.definition)
+        }
+    }
+}
+
+/// How the series of one metric are combined.
+#[derive(Debug, Default)]
+pub(super) struct Rule<'a> {
+    /// The labels that are removed.
+    summed: Vec<&'a str>,
+    /// The labels of the remainder, if the metric has one. The first replaces the group's label.
+    marks: Option<&'a [Pair; 2]>,
+}
+
+impl<'a> Rule<'a> {
+    /// Returns the group of a series, which is its value of the label of [`Worst`].
+    pub(super) fn group<'l>(&self, labels: &'l Labels) -> Option<&'l str> {
+        labels.get(&self.marks?[0].0)
+    }
+
+    /// Whether `labels`, from [`Rule::sum_labels`], are those of a sum over groups.
+    pub(super) fn is_remainder(&self, labels: &Labels) -> bool {
+        self.marks.is_some_and(|marks| marks.iter().all(|mark| labels.contains(mark)))
+    }
+
+    /// Whether the rule changes any series of `family`.
+    pub(super) fn affects(&self, family: &FamilyLayout) -> bool {
+        has_any(family, &self.summed)
+            || self.marks.is_some_and(|[(label, _), _]| has_any(family, &[label.as_str()]))
+    }
+
+    /// Whether the final value of a series with `labels` stays in a sum.
+    pub(super) fn retains(&self, labels: &Labels) -> bool {
+        !self.summed.is_empty() || self.group(labels).is_some()
+    }
+
+    /// Returns the labels that a series has if its group is exported separately.
+    pub(super) fn own_labels(&self, labels: &'a Labels) -> Vec<&'a Pair> {
+        labels.iter().filter(|(name, _)| !self.summed.contains(&name.as_str())).collect()
+    }
+
+    /// Returns the labels of the sum that a series is part of.
+    pub(super) fn sum_labels(&self, labels: &'a Labels) -> Vec<&'a Pair> {
+        let mut remaining = self.own_labels(labels);
+        if let Some(marks) = self.marks.filter(|_| self.group(labels).is_some()) {
+            remaining.retain(|(name, _)| marks.iter().all(|mark| mark.0 != *name));
+            remaining.extend(marks);
+            remaining.sort_unstable();
+        }
+        remaining
+    }
+}
+
+/// Whether `counter` holds the counts of a summary, or of a histogram that is exported as separate
+/// series. Such a counter keeps its labels, to match the quantiles and the sum, which cannot be
+/// aggregated.
+fn is_part(layout: &Layout, counter: &FamilyLayout) -> bool {
+    let is_external = |family: &FamilyLayout| {
+        family.series.iter().any(|series| matches!(series.source, ValueSource::Outside(_)))
+    };
+    let name = &counter.definition.name;
+    let Some(stem) = name.strip_suffix("_count").or(name.strip_suffix("_bucket")) else {
+        return false;
+    };
+    let sibling = |suffix| family(layout, &format!("{stem}{suffix}")).filter(|it| is_external(it));
+    let has_buckets = sibling("_bucket").is_some_and(|it| has_any(it, &["le"]));
+    let is_summary = sibling("").is_some_and(|it| it.definition.kind == Kind::Summary)
+        || sibling("_sum").is_some_and(|it| it.series.iter().any(SeriesLayout::is_summary_sum));
+    is_counter(counter.definition.kind)
+        && is_external(counter)
+        && (has_buckets || is_summary && name.ends_with("_count"))
+}
+
+fn has_any(family: &FamilyLayout, labels: &[&str]) -> bool {
+    let has =
+        |series: &SeriesLayout| series.labels.iter().any(|(name, _)| labels.contains(&&**name));
+    !labels.is_empty() && family.series.iter().any(has)
+}

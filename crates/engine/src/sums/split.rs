@@ -1,0 +1,275 @@
+//! Replaces each sum over groups by the series of the worst groups and of the remainder.
+
+use super::account::{Account, Reading};
+use super::amount::Amount;
+use super::family;
+use super::plan::Plan;
+use super::ranking::Ranking;
+use super::rules::{Rule, Rules};
+use super::worst::{Combine, REMAINDER, Worst};
+use crate::aggregate::handle::EngineHandle;
+use crate::declare::Bundle;
+use crate::{Definition, Exemplar, Kind, Snapshot};
+use std::collections::{BTreeMap, HashMap};
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer_kernel::histogram::Extremes;
+use tachometer_model::definition::{is_cumulative, is_histogram};
+use tachometer_model::layout::{FamilyLayout, Identity, Labels, Layout, SeriesLayout, ValueSource};
+use tachometer_model::snapshot::columns::HistogramRow;
+use tachometer_model::snapshot::{Columns, SnapshotExt as _};
+
+/// The selection and the accounts of one reader.
+#[derive(Debug)]
+pub(super) struct Split {
+    engine: EngineHandle,
+    worst: Arc<Worst>,
+    /// The registry's bundles, which remain for the last export after the engine is dropped.
+    bundles: Vec<Arc<Bundle>>,
+    ranking: Ranking,
+    /// By the name of the metric and the labels of its sum.
+    accounts: HashMap<(String, Labels), Account>,
+    /// The last layout, which encoders have cached, and what identifies it: the ID of the summed
+    /// layout, and the series that replace its sums.
+    layout: Arc<Layout>,
+    layout_key: (u64, Vec<(Identity, usize)>),
+}
+
+/// One metric that has sums over groups.
+struct Metric<'a> {
+    definition: &'a Arc<Definition>,
+    rule: Rule<'a>,
+    snapshot: &'a Snapshot,
+    /// Its series in `snapshot`. There are none if all have ended.
+    recorded: Option<&'a FamilyLayout>,
+    sums: Vec<&'a SeriesLayout>,
+}
+
+impl<'a> Metric<'a> {
+    /// Returns the recorded series that have a group, with that group.
+    fn grouped(&self) -> impl Iterator<Item = (&'a str, &'a SeriesLayout)> {
+        let series = self.recorded.into_iter().flat_map(|family| &family.series);
+        series.filter_map(|one| Some((self.rule.group(&one.labels)?, one)))
+    }
+}
+
+impl Split {
+    pub(super) fn new(engine: &EngineHandle, worst: &Arc<Worst>) -> Split {
+        Split {
+            engine: engine.clone(),
+            worst: worst.clone(),
+            bundles: Vec::new(),
+            ranking: Ranking::new(engine),
+            accounts: HashMap::new(),
+            layout: Arc::default(),
+            layout_key: Default::default(),
+        }
+    }
+
+    /// Splits the sums in `columns`, which `plan` has computed from `snapshot`.
+    pub(super) fn apply(
+        &mut self,
+        rules: &Rules,
+        plan: &Plan,
+        snapshot: &Snapshot,
+        columns: &mut Columns,
+    ) {
+        if let Some(registry) = self.engine.registry() {
+            self.bundles = registry.bundles();
+        }
+        self.ranking.update((&self.worst, rules), &self.engine, &self.bundles, snapshot);
+        let (all, summed) = (&snapshot.columns().layout, columns.layout.clone());
+        let mut accounts = std::mem::take(&mut self.accounts);
+        let (mut families, mut key) = (Vec::new(), (summed.id, Vec::new()));
+        for sums in &summed.families {
+            let FamilyLayout { definition, bounds, series } = sums;
+            let recorded = family(all, &definition.name);
+            let rule = rules.of_family(all, recorded.unwrap_or(sums));
+            if !series.iter().any(|one| rule.is_remainder(&one.labels)) {
+                families.push(sums.clone());
+                continue;
+            }
+            let (sums, ungrouped): (Vec<_>, Vec<_>) =
+                series.iter().partition(|one| rule.is_remainder(&one.labels));
+            let metric = Metric { definition, rule, snapshot, recorded, sums };
+            let mut series = if is_cumulative(definition.kind) {
+                self.split_totals(&metric, &mut accounts, columns)
+            } else {
+                self.split_gauges(&metric, plan, columns)
+            };
+            key.1.extend(series.iter().map(|one| (one.identity(), one.value)));
+            series.extend(ungrouped.into_iter().cloned());
+            series.sort_by(|a, b| a.labels.cmp(&b.labels));
+            // A recorded series could have the labels of a remainder.
+            series.dedup_by(|a, b| a.labels == b.labels);
+            if !series.is_empty() {
+                let (definition, bounds) = (definition.clone(), bounds.clone());
+                families.push(FamilyLayout { definition, bounds, series: series.into() });
+            }
+        }
+        if key != self.layout_key {
+            let (scalars, histograms) = (columns.scalars.len(), columns.histograms.len());
+            self.layout = Arc::new(Layout { families, scalars, histograms, ..Layout::unique() });
+            self.layout_key = key;
+        }
+        columns.layout = self.layout.clone();
+    }
+
+    fn split_gauges(
+        &self,
+        metric: &Metric<'_>,
+        plan: &Plan,
+        columns: &mut Columns,
+    ) -> Vec<SeriesLayout> {
+        let (of, values) = (metric.definition, &metric.snapshot.columns().scalars);
+        let how = self.worst.combination(of, &self.bundles);
+        let (mut series, mut combined) = (Vec::new(), BTreeMap::new());
+        for (group, one) in metric.grouped() {
+            let bits = values[one.value];
+            if self.ranking.is_selected(group) {
+                series.push(SeriesLayout { value: columns.scalars.len(), ..one.clone() });
+                columns.scalars.push(bits);
+            } else if how != Combine::Omit {
+                let known = combined.entry(plan.scalars[one.value]);
+                known
+                    .and_modify(|known| *known = combine(how, of.kind, *known, bits))
+                    .or_insert(bits);
+            }
+        }
+        for sum in &metric.sums {
+            if let Some(&bits) = combined.get(&sum.value) {
+                columns.scalars[sum.value] = bits;
+                let one = derived(of, sum.labels.clone(), sum.created());
+                series.push(SeriesLayout { value: sum.value, ..one });
+            }
+        }
+        series
+    }
+
+    /// Updates the accounts of a counter or histogram, which it takes from `accounts`.
+    fn split_totals(
+        &mut self,
+        metric: &Metric<'_>,
+        accounts: &mut HashMap<(String, Labels), Account>,
+        columns: &mut Columns,
+    ) -> Vec<SeriesLayout> {
+        let (of, now) = (metric.definition, metric.snapshot.moment());
+        let (mut series, mut readings) = (Vec::new(), self.readings(metric));
+        for sum in &metric.sums {
+            let key = (of.name.clone(), sum.labels.clone());
+            let account = accounts.remove(&key).and_then(|account| account.converted(of));
+            let mut account = account.unwrap_or_else(|| Account::new(of, sum.created()));
+            let readings = readings.remove(&sum.labels).unwrap_or_default();
+            account.update(
+                Amount::read(of, columns, sum.value),
+                readings,
+                now,
+                self.worst.handover,
+            );
+
+            let one = derived(of, sum.labels.clone(), account.created);
+            let exemplars = exemplars_of(of, columns, sum);
+            series.push(append(columns, one, &account.remainder, exemplars));
+            for (labels, share) in &account.shares {
+                let one = derived(of, labels.clone(), share.entered.unix);
+                let exemplars = share.last.as_ref().and_then(|last| last.exemplars.clone());
+                series.push(append(columns, one, &share.counted, exemplars));
+            }
+            if !account.departed.amount.is_zero() {
+                let one = departed(of, &sum.labels, &account);
+                series.push(append(columns, one, &account.departed.amount, None));
+            }
+            self.accounts.insert(key, account);
+        }
+        series
+    }
+
+    /// Reads the series of the selected groups, by the labels of their sum and then by their own.
+    fn readings(&self, metric: &Metric<'_>) -> HashMap<Labels, BTreeMap<Labels, Reading>> {
+        let (of, all) = (metric.definition, metric.snapshot.columns());
+        let mut readings: HashMap<Labels, BTreeMap<Labels, Reading>> = HashMap::new();
+        for (_, one) in metric.grouped().filter(|(group, _)| self.ranking.is_selected(group)) {
+            let sum = metric.rule.sum_labels(&one.labels).into_iter().cloned().collect();
+            let own = metric.rule.own_labels(&one.labels).into_iter().cloned().collect();
+            let reading = readings.entry(sum).or_default().entry(own).or_insert_with(|| Reading {
+                sources: Vec::new(),
+                amount: Amount::zero(of),
+                exemplars: exemplars_of(of, all, one),
+            });
+            reading.sources.push(one.identity());
+            reading.amount.add(&Amount::read(of, all, one.value), of);
+        }
+        readings
+    }
+}
+
+/// Combines two values of a gauge of `kind`, given as their bits.
+fn combine(how: Combine, kind: Kind, left: u64, right: u64) -> u64 {
+    if kind == Kind::UpDownCounter {
+        return match how {
+            Combine::Sum => left.wrapping_add(right),
+            Combine::Min => (left as i64).min(right as i64) as u64,
+            Combine::Max | Combine::Omit => (left as i64).max(right as i64) as u64,
+        };
+    }
+    let (left, right) = (f64::from_bits(left), f64::from_bits(right));
+    let value = match how {
+        Combine::Sum if !left.is_nan() && !right.is_nan() => left + right,
+        Combine::Min => left.min(right),
+        // `max` returns the other value if one is NaN.
+        _ => left.max(right),
+    };
+    value.to_bits()
+}
+
+fn exemplars_of(of: &Definition, all: &Columns, one: &SeriesLayout) -> Option<Arc<[Exemplar]>> {
+    is_histogram(of.kind).then(|| all.exemplars[one.value].clone()).flatten()
+}
+
+/// Returns a series that exists only in exports. Its identity, by which readers of differences
+/// follow it, depends on its name, labels and start time.
+fn derived(of: &Definition, labels: Labels, created: Duration) -> SeriesLayout {
+    let mut hasher = DefaultHasher::new();
+    (&of.name, &labels, created).hash(&mut hasher);
+    // Registration IDs count up from one, so they never have the highest bit.
+    SeriesLayout::new(labels, ValueSource::One, hasher.finish() | (1 << 63), created)
+}
+
+/// Returns the series for the final values of departed groups. It starts at its value, so that
+/// readers of differences do not count that again.
+fn departed(of: &Definition, sum: &Labels, Account { departed, .. }: &Account) -> SeriesLayout {
+    let mut labels = sum.to_vec();
+    for (_, value) in labels.iter_mut().filter(|label| label.0 == REMAINDER) {
+        *value = format!("until {}", departed.stamp);
+    }
+    let series = derived(of, labels.into(), departed.changed);
+    let mut predecessor = series.to_predecessor();
+    predecessor.baseline = Some(departed.amount.to_baseline());
+    let source = ValueSource::Resumed(Arc::new((ValueSource::One, predecessor)));
+    SeriesLayout { source, ..series }
+}
+
+/// Appends `amount` to `columns`, and returns `series` with its index.
+fn append(
+    columns: &mut Columns,
+    series: SeriesLayout,
+    amount: &Amount,
+    exemplars: Option<Arc<[Exemplar]>>,
+) -> SeriesLayout {
+    let bits = match amount {
+        Amount::Integer(count) => *count,
+        Amount::Float(total) => total.to_bits(),
+        Amount::Histogram(histogram) => {
+            columns.push(HistogramRow {
+                histogram: histogram.clone(),
+                version: histogram.count(),
+                extremes: Extremes::default(),
+                exemplars: exemplars.filter(|_| !histogram.is_empty()),
+            });
+            return SeriesLayout { value: columns.histograms.len() - 1, ..series };
+        }
+    };
+    columns.scalars.push(bits);
+    SeriesLayout { value: columns.scalars.len() - 1, ..series }
+}

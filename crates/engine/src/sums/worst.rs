@@ -1,0 +1,225 @@
+//! The setting that exports the worst values of a label and a remainder.
+
+use super::rules::matches_pattern;
+use crate::declare::{Bundle, Series};
+use crate::registry::settings::check_pattern;
+use crate::{Definition, Error, Kind};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use tachometer_model::names::{check_label_name, check_metric_name};
+
+/// The default for [`Worst::hold`].
+pub const DEFAULT_WORST_HOLD: Duration = Duration::from_secs(5 * 60);
+/// The default for [`Worst::handover`].
+pub const DEFAULT_WORST_HANDOVER: Duration = Duration::from_secs(30);
+/// The value of the group's label in the remainder.
+pub(super) const OTHER: &str = "(other)";
+/// The label that only the series of the remainder have.
+pub(super) const REMAINDER: &str = "remainder";
+
+/// Exports only the worst values of a label, such as the ten slowest of 10,000 Raft groups, and
+/// combines the others into a remainder.
+///
+/// Pass it to [`EngineBuilder::export_worst`](crate::EngineBuilder::export_worst). It applies to
+/// `/metrics` and to push targets. Snapshots, the history, rules and queries keep every series.
+///
+/// ```
+/// use tachometer::{Combine, Engine, Registry, Worst};
+/// let worst = Worst::new("queue", 10).by("queue_length").combine("queue_length", Combine::Sum);
+/// let engine = Engine::builder().registry(&Registry::new()).export_worst(worst).start()?;
+/// # Ok::<(), tachometer::Error>(())
+/// ```
+///
+/// # Selection
+///
+/// Each value of the label is a *group*. Groups with an alert in this process come first: critical
+/// alerts, then other firing alerts, then pending ones. After that they are ranked [by](Self::by) a
+/// metric. A selected group keeps its worst rank for the [hold](Self::hold) time, and loses its
+/// place only to a group with a more urgent alert, or with a value that is over 25 % worse.
+///
+/// # Exported series
+///
+/// | Labels | Counters and histograms | Gauges |
+/// |---|---|---|
+/// | `group="orders/7"` | what the group has recorded while selected | its value |
+/// | `group="(other)", remainder="true"` | what groups have recorded while not selected | the [combined](Combine) values of the other groups |
+/// | `group="(other)", remainder="until 1800000000"` | the final values of groups that have left the selection | |
+///
+/// Every update is counted in exactly one series, so the series add up to the true totals, and so do
+/// their increases. None of them falls: the last kind is constant, and is replaced by a series with
+/// a later Unix time when another group leaves. A group that is selected again starts a new series
+/// at zero.
+///
+/// Summaries cannot be combined, and keep the label.
+#[derive(Clone, Debug, PartialEq)]
+#[must_use]
+pub struct Worst {
+    pub(super) label: String,
+    pub(super) count: usize,
+    metrics: Vec<String>,
+    /// The metric to rank by, and whether its lowest value is the worst.
+    by: Option<(String, bool)>,
+    pub(super) alerts_first: bool,
+    pub(super) hold: Duration,
+    pub(super) handover: Duration,
+    combined: Vec<(String, Combine)>,
+}
+
+/// How the values of a gauge are combined in the remainder of [`Worst`].
+///
+/// The default is `Sum` for up-down counters and for names that end in `_bytes`, `Min` for names
+/// that end in `_min` and where [lower values are worse](Series::low_is_worse), and `Max` otherwise.
+/// NaN values are ignored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Combine {
+    /// The sum, for sizes.
+    Sum,
+    /// The largest value, for lags and ages.
+    Max,
+    /// The smallest value.
+    Min,
+    /// The remainder has no such gauge. This suits IDs and enumerations.
+    Omit,
+}
+
+impl Worst {
+    /// Exports the `count` worst values of `label`.
+    pub fn new(label: impl Into<String>, count: usize) -> Worst {
+        Worst {
+            label: label.into(),
+            count,
+            metrics: Vec::new(),
+            by: None,
+            alerts_first: true,
+            hold: DEFAULT_WORST_HOLD,
+            handover: DEFAULT_WORST_HANDOVER,
+            combined: Vec::new(),
+        }
+    }
+
+    /// Restricts the setting to these metrics. Each entry is a name, or a prefix followed by `*`.
+    /// The default is every metric with the label, except tachometer's own.
+    pub fn metrics(mut self, patterns: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.metrics.extend(patterns.into_iter().map(Into::into));
+        self
+    }
+
+    /// Ranks groups by `metric`, highest first: by the value of a gauge, the rate of a counter, or
+    /// the 99th percentile of a histogram's recent values. If a group has several series, the worst
+    /// gauge counts, and counters and histograms are summed.
+    ///
+    /// The default is the metric that a registered bundle [declares](Series::ranks). For Raft, that
+    /// is the commit latency.
+    pub fn by(mut self, metric: impl Into<String>) -> Self {
+        self.by = Some((metric.into(), false));
+        self
+    }
+
+    /// Like [`by`](Self::by), but the lowest value is the worst.
+    pub fn by_lowest(mut self, metric: impl Into<String>) -> Self {
+        self.by = Some((metric.into(), true));
+        self
+    }
+
+    crate::setters! {
+        /// Sets whether groups with a pending or firing alert come first. The default is `true`.
+        alerts_first(enabled: bool) => alerts_first;
+        /// Sets how long a selected group keeps its worst rank. The default is five minutes.
+        hold(time: Duration) => hold;
+        /// Sets how long a group's counters and histograms stay at zero after it is selected, and at
+        /// their final values after it leaves. Meanwhile its updates count in the remainder.
+        ///
+        /// `rate` ignores what happens before the first sample of a series and after the last, so
+        /// every scraper must see both values. If several scrape one listener, use at least their
+        /// longest interval. A single scraper or a push target always sees both. The default is 30
+        /// seconds.
+        handover(time: Duration) => handover;
+    }
+
+    /// Sets how the gauges that match `pattern` are combined, overriding their
+    /// [declaration](Series::combined). A pattern is a name, or a prefix followed by `*`. The longest
+    /// matching pattern applies.
+    pub fn combine(mut self, pattern: impl Into<String>, how: Combine) -> Self {
+        self.combined.push((pattern.into(), how));
+        self
+    }
+
+    pub(super) fn covers(&self, name: &str) -> bool {
+        match &self.metrics[..] {
+            [] => !name.starts_with("tachometer_"),
+            patterns => patterns.iter().any(|pattern| matches_pattern(pattern, name)),
+        }
+    }
+
+    /// Returns the metric to rank by, and whether its lowest value is the worst. A declared metric
+    /// is used only if it `exists`.
+    pub(super) fn ranked_by<'a>(
+        &'a self,
+        bundles: &'a [Arc<Bundle>],
+        exists: impl Fn(&str) -> bool,
+    ) -> Option<(&'a str, bool)> {
+        if let Some((name, lowest)) = &self.by {
+            return Some((name, *lowest));
+        }
+        let mut declared = declared(bundles).filter(|series| series.is_ranking());
+        let series = declared.find(|it| self.covers(it.full_name()) && exists(it.full_name()))?;
+        Some((series.full_name(), series.is_low_worse()))
+    }
+
+    pub(super) fn combination(&self, gauge: &Definition, bundles: &[Arc<Bundle>]) -> Combine {
+        let name = gauge.name.as_str();
+        let set = self.combined.iter().filter(|(pattern, _)| matches_pattern(pattern, name));
+        let set = set.max_by_key(|(pattern, _)| (pattern == name, pattern.len())).map(|it| it.1);
+        let series = declared(bundles).find(|series| series.full_name() == name);
+        match set.or(series.and_then(Series::combination)) {
+            // The formats allow only 0 and 1 for these.
+            Some(Combine::Sum) if matches!(gauge.kind, Kind::Info | Kind::StateSet) => Combine::Max,
+            Some(how) => how,
+            None if series.is_some_and(Series::is_low_worse) || name.ends_with("_min") => {
+                Combine::Min
+            }
+            None if gauge.kind == Kind::UpDownCounter || name.ends_with("_bytes") => Combine::Sum,
+            None => Combine::Max,
+        }
+    }
+}
+
+fn declared(bundles: &[Arc<Bundle>]) -> impl Iterator<Item = &Series> {
+    bundles.iter().flat_map(|bundle| bundle.series())
+}
+
+/// Attributes the error of a name or a pattern to `setting`.
+pub(crate) fn in_setting(setting: &'static str) -> impl Fn(Error) -> Error {
+    move |error| match error {
+        Error::InvalidSetting { reason, .. } => Error::InvalidSetting { setting, reason },
+        other => Error::InvalidSetting { setting, reason: other.to_string() },
+    }
+}
+
+/// Checks the names and patterns of `worst`.
+///
+/// # Errors
+/// Returns an error that names the invalid setting.
+pub fn check_worst(worst: &Worst) -> Result<(), Error> {
+    check_label_name(&worst.label, Kind::Histogram).map_err(in_setting("label"))?;
+    if worst.label == REMAINDER {
+        let reason = format!("{REMAINDER:?} marks the combined series; choose another label");
+        return Err(Error::InvalidSetting { setting: "label", reason });
+    }
+    worst.metrics.iter().try_for_each(|it| check_pattern(it)).map_err(in_setting("metrics"))?;
+    worst.by.iter().try_for_each(|it| check_metric_name(&it.0)).map_err(in_setting("by"))?;
+    worst.combined.iter().try_for_each(|it| check_pattern(&it.0)).map_err(in_setting("combine"))
+}
+
+static CONFIGURED: Mutex<Option<Worst>> = Mutex::new(None);
+
+/// Applies `worst` to all engines that this process starts afterwards, in place of their own setting.
+pub fn configure_worst(worst: Option<Worst>) {
+    *CONFIGURED.lock().unwrap_or_else(PoisonError::into_inner) = worst;
+}
+
+/// Returns the setting of [`configure_worst`].
+pub(crate) fn configured_worst() -> Option<Worst> {
+    CONFIGURED.lock().unwrap_or_else(PoisonError::into_inner).clone()
+}

@@ -1,0 +1,217 @@
+//! Exports of the worst groups and a remainder.
+
+mod model;
+mod pushes;
+mod raft;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tachometer::serve::Responder;
+use tachometer::{Combine, Engine, Listener, ManualClock, Registry, SummarySettings, Unit, Worst};
+use tachometer_engine::runtime::EngineExt as _;
+use test_support::loopback::PATIENCE;
+
+const REMAINDER: &str = r#"{group="(other)",remainder="true"}"#;
+
+/// The samples of a scrape, by name and labels.
+type Page = BTreeMap<String, f64>;
+
+fn parse(text: &str) -> Page {
+    let samples = text.lines().filter(|line| !line.starts_with('#'));
+    let samples = samples.map(|line| line.rsplit_once(' ').unwrap());
+    samples.map(|(series, value)| (series.to_owned(), value.parse().unwrap())).collect()
+}
+
+fn named<'a>(page: &'a Page, name: &'a str) -> impl Iterator<Item = (&'a String, f64)> {
+    let all = page.iter().filter(move |(series, _)| series.split('{').next() == Some(name));
+    all.map(|(series, value)| (series, *value))
+}
+
+/// Returns the groups that have their own series of the metric `name`.
+fn groups(page: &Page, name: &str) -> BTreeSet<String> {
+    let all = named(page, name).filter_map(|(series, _)| series.split("group=\"").nth(1));
+    let all = all.map(|rest| rest.split('"').next().unwrap().to_owned());
+    all.filter(|group| group != "(other)").collect()
+}
+
+struct Process {
+    registry: Registry,
+    clock: ManualClock,
+    engine: Engine,
+    responder: Responder,
+}
+
+impl Process {
+    fn start(worst: Worst) -> Process {
+        Process::start_at(worst, Duration::from_secs(1_700_000_000))
+    }
+
+    fn start_at(worst: Worst, time: Duration) -> Process {
+        let (registry, clock) = (Registry::new(), ManualClock::at(time));
+        let engine = Engine::builder().registry(&registry).manual(&clock).cut_timeout(PATIENCE);
+        let engine = engine.export_worst(worst).start().unwrap();
+        let responder = Responder::new(&engine).unwrap();
+        Process { registry, clock, engine, responder }
+    }
+
+    fn group(&self, name: impl ToString) -> Registry {
+        self.registry.scope([("group", name.to_string())]).unwrap()
+    }
+
+    fn scrape_after(&self, seconds: u64) -> Page {
+        self.clock.advance(Duration::from_secs(seconds));
+        parse(std::str::from_utf8(self.responder.respond("GET", "/metrics", []).body()).unwrap())
+    }
+}
+
+#[test]
+fn a_group_starts_at_zero_and_its_final_value_moves_to_a_new_series() {
+    let process = Process::start(Worst::new("group", 1).by("lag"));
+    let [a, b] = ["a", "b"].map(|name| process.group(name));
+    let jobs = [&a, &b].map(|scope| scope.counter("jobs_total", "Jobs.").unwrap());
+    let step = || {
+        jobs[0].add(1);
+        jobs[1].add(100);
+        let page = process.scrape_after(15);
+        let samples = named(&page, "jobs_total").map(|(series, value)| {
+            format!("{} {value}", series["jobs_total".len()..].replace(REMAINDER, "rest"))
+        });
+        samples.collect::<Vec<_>>().join(", ").replace("{group=\"", "").replace("\"}", "")
+    };
+    a.gauge("lag", "Lag.").unwrap().set(1.0);
+    assert_eq!([step(), step(), step()], ["rest 101, a 0", "rest 202, a 0", "rest 302, a 1"]);
+    b.gauge("lag", "Lag.").unwrap().set(2.0);
+    assert_eq!([step(), step()], ["rest 403, a 1, b 0", "rest 504, a 1, b 0"]);
+    assert_eq!(step(), r#"rest 505, (other)",remainder="until 1700000090 1, b 100"#);
+    assert_eq!(process.engine.snapshot().counter_with("jobs_total", &[("group", "a")]), Ok(6));
+}
+
+#[test]
+fn gauges_are_combined_by_their_type_name_and_setting() {
+    let worst = Worst::new("group", 1).by("lag").combine("free*", Combine::Sum);
+    let process = Process::start(worst.combine("free", Combine::Min).combine("id", Combine::Omit));
+    for (group, value) in [("a", 9.0), ("b", 2.0), ("c", 3.0), ("d", f64::NAN)] {
+        let scope = process.group(group);
+        for name in ["lag", "log_bytes", "free", "free_slots", "id", "tachometer_mine"] {
+            scope.gauge(name, "Help.").unwrap().set(value);
+        }
+        scope.up_down_counter("open", "Open.").unwrap().add(-(value as i64));
+        scope.summary("wait", "Wait.", SummarySettings::new()).unwrap().record(1.0);
+    }
+    process.registry.gauge("lag", "Help.").unwrap().set(50.0);
+    let page = process.scrape_after(1);
+    let remainder = |name| page.get(&format!("{name}{REMAINDER}")).copied();
+    assert_eq!(
+        ["lag", "log_bytes", "free", "free_slots", "id", "open"].map(remainder),
+        [Some(3.0), Some(5.0), Some(2.0), Some(5.0), None, Some(-5.0)]
+    );
+    assert_eq!(
+        (page["lag"], page[r#"id{group="a"}"#], page[r#"open{group="a"}"#]),
+        (50.0, 9.0, -9.0)
+    );
+    for name in ["wait", "wait_sum", "wait_count", "tachometer_mine"] {
+        assert_eq!(groups(&page, name).len(), 4, "{name}");
+    }
+}
+
+#[test]
+fn counters_rank_by_their_recent_rate_and_histograms_by_their_recent_values() {
+    let worst = || Worst::new("group", 1).hold(Duration::ZERO);
+    for (worst, expected) in [
+        (worst().by("jobs_total"), ["a", "b"]),
+        (worst().by_lowest("jobs_total"), ["b", "a"]),
+        (worst().by("job_size"), ["a", "b"]),
+    ] {
+        let process = Process::start(worst);
+        for (values, expected) in [[1_000, 1], [1, 10]].into_iter().zip(expected) {
+            for (scope, value) in ["a", "b"].map(|name| process.group(name)).iter().zip(values) {
+                scope.gauge("up", "Up.").unwrap();
+                scope.counter("jobs_total", "Jobs.").unwrap().add(value);
+                scope.histogram("job_size", "Sizes.").unwrap().record(value);
+            }
+            assert_eq!(Vec::from_iter(groups(&process.scrape_after(15), "up")), [expected]);
+        }
+    }
+}
+
+#[test]
+fn groups_that_take_turns_at_being_worst_do_not_swap_places() {
+    let process = Process::start(Worst::new("group", 1).by("lag"));
+    let lags = ["a", "b"].map(|name| process.group(name).gauge("lag", "Lag.").unwrap());
+    let selected_with = |a, b| {
+        lags[0].set(a);
+        lags[1].set(b);
+        groups(&process.scrape_after(15), "lag").pop_first().unwrap()
+    };
+    for _ in 0..50 {
+        assert_eq!([selected_with(0.0, 100.0), selected_with(120.0, 0.0)], ["b", "b"]);
+    }
+    // The hold time of five minutes is 20 scrapes.
+    let later: Vec<_> = (0..22).map(|_| selected_with(50.0, 0.0)).collect();
+    assert_eq!([&later[18], &later[21]], ["b", "a"]);
+    assert_eq!(selected_with(50.0, 63.0), "b");
+}
+
+#[test]
+fn a_histogram_keeps_its_parts_when_its_first_duration_changes_the_unit() {
+    let process = Process::start(Worst::new("group", 1).handover(Duration::ZERO));
+    let waits = ["a", "b"].map(|name| {
+        process
+            .group(name)
+            .metric("wait_seconds", "Waits.")
+            .unit(Unit::Seconds)
+            .histogram()
+            .unwrap()
+    });
+    for _ in 0..2 {
+        waits.iter().for_each(|wait| wait.record(2));
+        process.scrape_after(1);
+    }
+    waits.iter().for_each(|wait| wait.record_duration(Duration::from_millis(500)));
+    let page = process.scrape_after(1);
+    assert_eq!(Vec::from_iter(named(&page, "wait_seconds_sum").map(|it| it.1)), [6.5, 2.5]);
+}
+
+#[test]
+fn sums_over_another_label_apply_to_each_part() {
+    let mut process = Process::start(Worst::new("group", 1).handover(Duration::ZERO));
+    let builder = Listener::builder().sum_over("peer", ["sent_total"]);
+    process.responder = builder.responder(&process.engine).unwrap();
+    let step = || {
+        for (group, peer, count) in [("a", "1", 1), ("a", "2", 2), ("b", "1", 10)] {
+            let scope = process.group(group);
+            scope.metric("sent_total", "Sent.").label("peer", peer).counter().unwrap().add(count);
+        }
+        process.scrape_after(1)
+    };
+    step();
+    let expected = format!("sent_total{REMAINDER} 23\nsent_total{{group=\"a\"}} 3");
+    assert_eq!(step(), parse(&expected));
+}
+
+#[test]
+fn a_ranking_metric_that_does_not_exist_is_reported() {
+    let process = Process::start(Worst::new("group", 1).by("lag"));
+    for group in ["a", "b"] {
+        process.group(group).gauge("up", "Up.").unwrap();
+    }
+    process.scrape_after(1);
+    let problems = process.engine.handle().degradations();
+    assert!(problems[0].what.contains("cannot be ranked by lag"), "{problems:?}");
+}
+
+#[test]
+fn invalid_settings_are_refused() {
+    let worst = || Worst::new("group", 1);
+    for (worst, expected) in [
+        (Worst::new("le", 1), "\"le\""),
+        (Worst::new("remainder", 1), "choose another label"),
+        (worst().metrics(["*_total"]), "\"*_total\" is neither"),
+        (worst().by("rate(x[1m])"), "rate(x[1m])"),
+        (worst().combine("a b", Combine::Sum), "\"a b\" is neither"),
+    ] {
+        let error = Engine::builder().registry(&Registry::new()).export_worst(worst).start();
+        let error = error.unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}

@@ -1,0 +1,130 @@
+//! Pushes of the worst groups while the selection changes.
+
+use super::{Process, groups, named, parse};
+use std::net::UdpSocket;
+use std::time::Duration;
+use tachometer::push::TargetStatus;
+use tachometer::{Pusher, Target, TextEncoder, Worst};
+use test_support::loopback::wait_until;
+use test_support::prometheus::server::Prometheus;
+use test_support::push::fake::Fake;
+use test_support::push::steps::eager;
+use test_support::servers::{ask, encoded};
+
+const INTERVAL: u64 = 15;
+const GROUPS: u64 = 20;
+/// The jobs of all groups in one step.
+const JOBS: u64 = GROUPS * (GROUPS + 1) / 2;
+
+fn start(time: Duration) -> Process {
+    Process::start_at(Worst::new("group", 3).by("lag").hold(Duration::from_secs(60)), time)
+}
+
+/// Pushes one snapshot per step. Every fourth step, another group has the largest lag. One group
+/// is replaced by a new one at each step. `receive` is called after each push.
+fn push(
+    process: &Process,
+    targets: impl IntoIterator<Item = Target>,
+    steps: u64,
+    mut receive: impl FnMut(),
+) {
+    let mut pusher = Pusher::builder(&process.engine);
+    for (at, target) in targets.into_iter().enumerate() {
+        pusher = pusher.target(at.to_string(), eager(target));
+    }
+    let pusher = pusher.start().unwrap();
+    for step in 1..=steps {
+        for group in 1..=GROUPS {
+            let scope = process.group(if group == GROUPS { 100 + step } else { group });
+            scope.counter("jobs_total", "Jobs.").unwrap().add(group);
+            scope.histogram("size", "Sizes.").unwrap().record(group);
+            let is_slow = group == 1 + step / 4 * 7 % (GROUPS - 1);
+            scope.gauge("lag", "Lag.").unwrap().set(if is_slow { 100.0 } else { 1.0 });
+            if group == GROUPS {
+                scope.unregister();
+            }
+        }
+        process.clock.advance(Duration::from_secs(INTERVAL));
+        let sent: Vec<u64> = pusher.status().iter().map(|status| status.sent).collect();
+        process.engine.refresh();
+        let is_sent = |(now, before): (&TargetStatus, &u64)| now.sent > *before && now.waiting == 0;
+        wait_until("the push of a step", || pusher.status().iter().zip(&sent).all(is_sent));
+        receive();
+    }
+}
+
+#[test]
+fn targets_of_totals_and_of_increases_get_every_update_once() {
+    const STEPS: u64 = 40;
+    let process = start(Duration::from_secs(1_700_000_000));
+    let (totals, increases) = (Fake::good("127.0.0.1:0"), UdpSocket::bind("127.0.0.1:0").unwrap());
+    increases.set_nonblocking(true).unwrap();
+    let targets = [
+        Target::http(totals.url(), TextEncoder::new()),
+        Target::statsd(increases.local_addr().unwrap().to_string()),
+    ];
+    let (mut jobs, mut expected, mut buffer) = (0, 0, [0; 65_536]);
+    push(&process, targets, STEPS, || {
+        expected += JOBS;
+        wait_until("the increases of a step", || {
+            while let Ok(len) = increases.recv(&mut buffer) {
+                let lines = std::str::from_utf8(&buffer[..len]).unwrap().lines();
+                for rest in lines.filter_map(|line| line.strip_prefix("jobs_total:")) {
+                    jobs += rest.split('|').next().unwrap().parse::<u64>().unwrap();
+                }
+            }
+            jobs >= expected
+        });
+        assert_eq!(jobs, expected);
+    });
+
+    let pages: Vec<_> = totals.requests().iter().map(|request| parse(&request.body)).collect();
+    for (step, page) in (1..=STEPS).zip(&pages) {
+        for name in ["jobs_total", "size_sum"] {
+            assert_eq!(named(page, name).map(|it| it.1).sum::<f64>(), (step * JOBS) as f64);
+        }
+        assert_eq!(groups(page, "lag").len(), 3, "{page:?}");
+    }
+    assert!(pages[STEPS as usize - 1].keys().any(|series| series.contains("until")));
+}
+
+#[test]
+#[ignore = "needs Prometheus"]
+fn prometheus_computes_the_true_totals_and_rates() {
+    const STEPS: u64 = 120;
+    let prometheus = Prometheus::with(None, &["--web.enable-remote-write-receiver"]);
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let began = now - (STEPS + 4) * INTERVAL;
+    let process = start(Duration::from_secs(began));
+    let target = Target::remote_write(format!("http://{}/api/v1/write", prometheus.address()));
+    push(&process, [target.classic_histograms(true)], STEPS, || {});
+
+    // The values from the tenth step to the one before the last.
+    let range = |query: &str| -> Vec<f64> {
+        let (start, end) = (began + 10 * INTERVAL, began + (STEPS - 1) * INTERVAL);
+        let query = encoded(query);
+        let path =
+            format!("/api/v1/query_range?query={query}&start={start}&end={end}&step={INTERVAL}");
+        let (_, body) = ask(prometheus.address(), "GET", &path, "", b"").unwrap();
+        let body: serde_json::Value = serde_json::from_str(&body).unwrap();
+        let values = body["data"]["result"][0]["values"].as_array().expect(&query);
+        assert_eq!(values.len() as u64, STEPS - 10);
+        values.iter().map(|pair| pair[1].as_str().unwrap().parse().unwrap()).collect()
+    };
+    let selected = range("count(count by (group) (last_over_time(jobs_total[1h])))");
+    assert!(selected[selected.len() - 1] >= 15.0, "{selected:?}");
+    let rate = JOBS as f64 / INTERVAL as f64;
+    for name in ["jobs_total", "size_sum"] {
+        let totals: Vec<_> = (10..STEPS).map(|step| (step * JOBS) as f64).collect();
+        assert_eq!(range(&format!("sum({name})")), totals);
+        let error = |query: String| {
+            range(&query).iter().map(|found| (found / rate - 1.0).abs()).fold(0.0, f64::max)
+        };
+        assert!(error(format!("sum(irate({name}[20s]))")) < 1e-9);
+        // `rate` extrapolates by up to an interval at the ends of a series, which is an eighth of
+        // this window. Two groups can end in one window, and each has under a tenth of the jobs.
+        let error = error(format!("sum(rate({name}[2m]))"));
+        println!("the largest error of the rate of {name} is {:.2} %", 100.0 * error);
+        assert!(error < 2.0 * 0.1 / 8.0, "{error}");
+    }
+}

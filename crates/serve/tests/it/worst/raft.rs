@@ -1,0 +1,126 @@
+//! The defaults of the Raft bundle, and its alerts on the worst groups and the remainder.
+
+use super::{Page, Process, REMAINDER, groups};
+use std::collections::BTreeSet;
+use std::process::Command;
+use std::time::Duration;
+use tachometer::catalogue::raft::{RaftMetrics, Rpc};
+use tachometer::rules::{RuleFile, RuleManager};
+use tachometer::{History, Worst};
+use test_support::http::tools::folder;
+
+const INTERVAL: u64 = 5;
+const SECONDS: u64 = 180;
+/// When the faults begin.
+const FAULT: u64 = 60;
+const GROUPS: u64 = 12;
+/// Loses its leader. Its commits are the fastest.
+const LEADERLESS: u64 = 7;
+/// Commits slowly, but too rarely to affect the 99th percentile of all groups.
+const SLOW: u64 = 8;
+/// Is stopped, so that it has no leader and no alert.
+const STOPPED: u64 = 9;
+
+fn shipped_rules() -> RuleFile {
+    RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap()
+}
+
+/// Returns a scrape for every interval from time zero. The node leads the even groups, and each
+/// group changes its leader once.
+fn scrapes(worst: Worst) -> Vec<Page> {
+    let process = Process::start_at(worst, Duration::ZERO);
+    let history = History::builder().start(&process.engine).unwrap();
+    let rules = RuleManager::builder().file(shipped_rules());
+    let _rules = rules.start(&process.engine, &history).unwrap();
+    let register = |group| RaftMetrics::register(&process.group(group)).unwrap();
+    let all: Vec<_> = (0..GROUPS).map(register).map(|raft| (raft.peer("2"), raft)).collect();
+    let mut pages = Vec::new();
+    for second in 0..=SECONDS {
+        for (group, (peer, raft)) in (0..).zip(&all) {
+            let has_leader = group != STOPPED && (group != LEADERLESS || second < FAULT);
+            raft.running.set(f64::from(group != STOPPED));
+            raft.current_leader.set(if has_leader { 1.0 } else { -1.0 });
+            raft.cluster_size.set(3.0);
+            raft.log_bytes.set(100.0);
+            raft.leader_changes.add(u64::from(second == 10 + 5 * group));
+            if !has_leader {
+                continue;
+            }
+            let index = (1_000 * group + second) as f64;
+            raft.commit_index.set(index);
+            raft.last_log_index.set(index + 1.0);
+            let (millis, count) = match group {
+                SLOW => (if second < FAULT { 1 } else { 600 }, 1),
+                0..3 => (30 - 10 * group, 50),
+                _ => (1, 50),
+            };
+            (0..count).for_each(|_| raft.commit_latency.record(millis * 1_000_000));
+            if group % 2 == 0 {
+                peer.last_heartbeat.set(second as f64);
+                peer.lag_seconds.set(0.25 + group as f64 / 64.0);
+                peer.requests(Rpc::AppendEntries).ok.inc();
+            }
+        }
+        if second % INTERVAL == 0 {
+            pages.push(process.scrape_after(0));
+        } else {
+            process.engine.refresh();
+        }
+        process.clock.advance(Duration::from_secs(1));
+    }
+    pages
+}
+
+fn selected(page: &Page) -> Vec<u64> {
+    groups(page, "raft_running").iter().map(|group| group.parse().unwrap()).collect()
+}
+
+#[test]
+fn groups_with_an_alert_come_first_and_then_those_with_slow_commits() {
+    let pages = scrapes(Worst::new("group", 3));
+    let (before, last) = (&pages[(FAULT / INTERVAL) as usize - 1], pages.last().unwrap());
+    assert_eq!([selected(before), selected(last)], [[0, 1, 2], [0, LEADERLESS, SLOW]]);
+    assert_eq!(last[&format!("raft_log_bytes{REMAINDER}")], 900.0);
+    let lag = REMAINDER.replace('{', r#"raft_follower_lag_seconds{follower="2","#);
+    assert_eq!(last[&lag], 0.25 + 10.0 / 64.0);
+
+    let pages = scrapes(Worst::new("group", 3).alerts_first(false));
+    assert_eq!(selected(pages.last().unwrap()), [0, 1, SLOW]);
+}
+
+#[test]
+#[ignore = "needs promtool"]
+fn prometheus_fires_the_shipped_alerts_for_the_failing_groups_only() {
+    let pages = scrapes(Worst::new("group", 3));
+    let mut test = format!(
+        "rule_files: [raft.yml]\nevaluation_interval: {INTERVAL}s\n\
+         tests:\n- interval: {INTERVAL}s\n  input_series:\n"
+    );
+    for series in pages.iter().flat_map(Page::keys).collect::<BTreeSet<_>>() {
+        let value = |page: &Page| page.get(series).map_or("stale".to_owned(), f64::to_string);
+        let values = pages.iter().map(value).collect::<Vec<_>>().join(" ");
+        test += &format!("  - {{series: '{series}', values: '{values}'}}\n");
+    }
+    test += &format!(
+        r#"  promql_expr_test:
+  - expr: count by (alertname, group) (max_over_time(ALERTS{{alertstate="firing"}}[1h]))
+    eval_time: {SECONDS}s
+    exp_samples:
+    - {{labels: '{{alertname="RaftNoLeader", group="{LEADERLESS}"}}', value: 1}}
+    - {{labels: '{{alertname="RaftCommitsStalled", group="{LEADERLESS}"}}', value: 1}}
+    - {{labels: '{{alertname="RaftCommitLatencyHigh", group="{SLOW}"}}', value: 1}}
+  - expr: sum(raft:leader_changes:increase5m{{remainder="true"}}) > bool 3.5
+    eval_time: {SECONDS}s
+    exp_samples: [{{labels: '{{}}', value: 1}}]
+"#
+    );
+    let directory = folder("worst-alerts");
+    let rules = shipped_rules().sampled_every(Duration::from_secs(INTERVAL));
+    std::fs::write(directory.join("raft.yml"), rules.to_yaml()).unwrap();
+    std::fs::write(directory.join("test.yml"), test).unwrap();
+    let mut promtool = Command::new("promtool");
+    let output =
+        promtool.args(["test", "rules", "test.yml"]).current_dir(directory).output().unwrap();
+    let text = [output.stdout, output.stderr].concat();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&text));
+}
