@@ -161,7 +161,7 @@ pub use tachometer_engine::{
     prepare_thread,
 };
 #[doc(inline)]
-pub use tachometer_engine::{Combine, Worst};
+pub use tachometer_engine::{Combine, PeakGauge, Peaks, Worst};
 #[doc(inline)]
 pub use tachometer_engine::{
     ExplicitBuckets, FloatCounter, FloatFamily, FloatHistogram, FloatMetric, LookupTimer,

@@ -31,6 +31,7 @@
 //! | `[queries]` | Memory, sample and time limits per request, and the PromQL dialect | `QueriesConfig::apply` (feature `promql`), before the listener and rules are created |
 //! | `[scrape]` | Sums over a label in `/metrics` | `ScrapeConfig::apply`, before the listener is created |
 //! | `[worst]` | Exporting only the worst values of a label | [`WorstConfig::apply`], before the engine starts |
+//! | `[peaks]` | Recent maxima of histograms, and the window of all peaks | [`PeaksConfig::apply`], before the engine starts |
 //! | `[formats]` | Optional parts of the exposition formats | `FormatsConfig::apply`, before the listener and targets are created |
 //! | `[listener]` | The address, TLS, credentials, allowed networks and limits | `ListenerConfig::bind` (feature `http`) |
 //! | `[rules]`, `[alerts]` | Rule files and alert thresholds | `Config::rule_manager` (features `history` and `rules`) |
@@ -40,7 +41,7 @@
 //! | `[push]`, `[targets.NAME]` | Push targets | `Config::pusher` (feature `push`) |
 //!
 //! [`Config::load_all`] loads all sections at once. [`SharedConfig::apply`] applies `[budget]`,
-//! `[queries]`, `[formats]`, `[scrape]` and `[worst]`.
+//! `[queries]`, `[formats]`, `[scrape]`, `[worst]` and `[peaks]`.
 //!
 //! Environment variables override single keys ([`Config::parse_with`]):
 //! `TACHOMETER_ENGINE_INTERVAL=250ms` sets `interval` in `[engine]`.
@@ -66,6 +67,7 @@ mod keys;
 mod listener;
 mod notify;
 mod overrides;
+mod peaks;
 #[cfg(feature = "push")]
 mod push;
 mod queries;
@@ -93,6 +95,7 @@ pub use history::{HistoryConfig, HistoryTier};
 pub use listener::{ListenerConfig, ListenerTls};
 pub use notify::{NotifyConfig, NotifyType};
 pub use overrides::service_variables;
+pub use peaks::PeaksConfig;
 pub use queries::QueriesConfig;
 pub use recording::{Figures, RecordingConfig};
 pub use rules::RulesConfig;
@@ -163,6 +166,7 @@ struct ConfigFile {
     formats: FormatsConfig,
     scrape: ScrapeConfig,
     worst: WorstConfig,
+    peaks: PeaksConfig,
     listener: ListenerConfig,
     rules: rules::AllRulesKeys,
     alerts: AlertConfig,
@@ -206,6 +210,7 @@ impl ConfigFile {
                 formats: self.formats,
                 scrape: self.scrape,
                 worst: self.worst,
+                peaks: self.peaks,
                 external_labels,
             },
         )
@@ -224,7 +229,7 @@ impl Config {
     /// Parses and validates a TOML configuration.
     ///
     /// Prefer [`Config::load_all`]. A `Config` cannot hold `[budget]`, `[queries]`, `[formats]`,
-    /// `[scrape]`, `[worst]` or `[rules.external_labels]`, so this discards those sections, and logs a warning
+    /// `[scrape]`, `[worst]`, `[peaks]` or `[rules.external_labels]`, so this discards those sections, and logs a warning
     /// if `text` changes one of them.
     ///
     /// # Errors

@@ -3,7 +3,8 @@
 
 use super::tables::Table as _;
 use super::{
-    BudgetConfig, Config, ConfigError, FormatsConfig, QueriesConfig, ScrapeConfig, WorstConfig,
+    BudgetConfig, Config, ConfigError, FormatsConfig, PeaksConfig, QueriesConfig, ScrapeConfig,
+    WorstConfig,
 };
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -24,6 +25,8 @@ pub struct SharedConfig {
     pub scrape: ScrapeConfig,
     /// Exporting only the worst values of a label.
     pub worst: WorstConfig,
+    /// Recent extremes of histograms and gauges.
+    pub peaks: PeaksConfig,
     /// `[rules.external_labels]`: labels to add to the alerts that are sent. `tachometer::start`
     /// passes them to `NotifierBuilder::external_label` and `RuleSettings::external_labels`.
     pub external_labels: BTreeMap<String, String>,
@@ -41,6 +44,7 @@ impl SharedConfig {
         #[cfg(feature = "http")]
         self.scrape.apply()?;
         self.worst.apply()?;
+        self.peaks.apply()?;
         self.budget.apply()
     }
 
@@ -64,6 +68,9 @@ impl SharedConfig {
         if self.worst != WorstConfig::default() {
             self.worst.apply()?;
         }
+        if self.peaks != PeaksConfig::default() {
+            self.peaks.apply()?;
+        }
         if self.budget != BudgetConfig::default() {
             self.budget.apply()?;
         }
@@ -78,6 +85,7 @@ impl SharedConfig {
             ("formats", self.formats.set_keys()),
             ("scrape", self.scrape.set_keys()),
             ("worst", self.worst.set_keys()),
+            ("peaks", self.peaks.set_keys()),
             ("rules", self.external_labels.keys().take(1).map(|_| "external_labels").collect()),
         ];
         let keys = sections
@@ -95,7 +103,7 @@ impl SharedConfig {
 
     /// Describes the sections that differ from their defaults, one per line.
     pub(super) fn lines(&self) -> Vec<String> {
-        let SharedConfig { queries, budget, formats, scrape, worst, external_labels } = self;
+        let SharedConfig { queries, budget, formats, scrape, worst, peaks, external_labels } = self;
         let mut lines = Vec::new();
         lines.extend(budget.memory.map(|bytes| format!("budget: at most {bytes} bytes of memory")));
         lines.extend(budget.processor.map(|share| format!("budget: at most {share} of one CPU")));
@@ -119,6 +127,10 @@ impl SharedConfig {
         }
         if let WorstConfig { label: Some(label), count, .. } = worst {
             lines.push(format!("worst: exports the worst {count} by {label}, and a remainder"));
+        }
+        if !peaks.histograms.is_empty() {
+            let (names, window) = (peaks.histograms.join(", "), &peaks.window);
+            lines.push(format!("peaks: the maximum of {names} over {window}"));
         }
         lines
     }

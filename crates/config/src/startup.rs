@@ -62,6 +62,7 @@ impl Config {
         shared.budget.check()?;
         shared.scrape.check()?;
         shared.worst.check()?;
+        shared.peaks.check()?;
         let labels = shared.external_labels.clone().into_iter().collect();
         checked_labels(labels, Kind::Gauge)
             .map_err(|error| Problem::at_key(&["rules", "external_labels"], error))?;

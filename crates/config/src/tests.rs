@@ -38,6 +38,7 @@ fn the_example_has_every_key_and_no_other() {
     all["formats"] = serde_json::to_value(FormatsConfig::default()).unwrap();
     all["scrape"] = serde_json::to_value(ScrapeConfig::default()).unwrap();
     all["worst"] = serde_json::to_value(super::WorstConfig::default()).unwrap();
+    all["peaks"] = serde_json::to_value(super::PeaksConfig::default()).unwrap();
     all["rules"]["external_labels"] = serde_json::json!({});
     compare(&KEYS, &all, &[]);
     #[cfg(any(

@@ -1,5 +1,6 @@
 //! Label sets, and the checks that a registry applies to names, labels and settings.
 
+pub use crate::peaks::check_peaks;
 pub use crate::registry::settings::{check_pattern, check_settings};
 pub use crate::registry::{checked_labels, registered_names};
 pub use crate::summary::check_summary;

@@ -24,6 +24,7 @@ pub(crate) mod worst;
 pub use follow::{Follower, Seen};
 pub use ranking::{ActiveAlerts, Urgency};
 pub use rules::SumOver;
+pub(crate) use rules::matches_pattern;
 pub use worst::{Combine, Worst};
 
 use crate::aggregate::handle::EngineHandle;

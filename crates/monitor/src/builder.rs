@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use tachometer_config::{Config, SharedConfig};
 use tachometer_engine::diagnostics::{Level, tell};
-use tachometer_engine::{Error, ManualClock, Registry, Worst};
+use tachometer_engine::{Error, ManualClock, Peaks, Registry, Worst};
 use tachometer_facade::process;
 use tachometer_health::HealthBuilder;
 use tachometer_notify::Handler;
@@ -53,6 +53,7 @@ pub struct MonitorBuilder {
     labels: BTreeMap<String, String>,
     clock: Option<ManualClock>,
     worst: Option<Worst>,
+    peaks: Peaks,
     process_metrics: bool,
     health: Box<dyn FnOnce(HealthBuilder) -> HealthBuilder + Send>,
     alerting: Additions,
@@ -69,6 +70,7 @@ impl MonitorBuilder {
             labels: BTreeMap::new(),
             clock: None,
             worst: None,
+            peaks: Peaks::new(),
             process_metrics: cfg!(unix),
             health: Box::new(|builder| builder),
             alerting: Additions::default(),
@@ -116,6 +118,13 @@ impl MonitorBuilder {
     /// label.
     pub fn export_worst(mut self, worst: Worst) -> Self {
         self.worst = Some(worst);
+        self
+    }
+
+    /// Selects the histograms that export their recent maximum, and sets the window of all peaks.
+    /// `[peaks]` can add histograms and change the window.
+    pub fn peaks(mut self, peaks: Peaks) -> Self {
+        self.peaks = peaks;
         self
     }
 
@@ -213,6 +222,7 @@ impl MonitorBuilder {
                 engine = engine.label(name, value);
             }
         }
+        engine = engine.peaks(self.peaks);
         if let Some(worst) = self.worst {
             engine = engine.export_worst(worst);
         }

@@ -5,6 +5,7 @@ mod connections;
 mod environment;
 mod keys;
 mod listener;
+mod peaks;
 mod queries;
 mod rule_files;
 mod scrape;

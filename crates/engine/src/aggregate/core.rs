@@ -16,6 +16,7 @@ use super::time::{Clock, EngineClock, ManualClock, Moment};
 use crate::budget::processor::{self, KINDS, Processor, Work, Working};
 use crate::degraded::Conditions;
 use crate::limits::CLOCK_PATIENCE;
+use crate::peaks::HistogramPeaks;
 use crate::record::clock;
 use crate::registry::Registry;
 use crate::sums::{ActiveAlerts, Worst};
@@ -143,6 +144,7 @@ impl Core {
             is_spare_current: false,
             tells: false,
             demand: Arc::default(),
+            peaks: HistogramPeaks::default(),
         };
         Ok(Core {
             registry,
@@ -218,6 +220,7 @@ impl Core {
         let mut state = self.lock();
         state.generations.spare = None;
         state.generations.callbacks.stop();
+        state.generations.peaks.stop();
         let base = state.generations.base.take();
         drop(state);
         self.registry.inner.release_engine(self.born, base);
@@ -245,6 +248,10 @@ impl Core {
         let previous = (latest.generation() > 0).then_some(&*latest);
         on_subscribe(previous, state.generations.base.is_none());
         self.subscribers.add(subscriber);
+    }
+
+    pub(super) fn with_peaks(&self, change: impl FnOnce(&mut HistogramPeaks)) {
+        change(&mut self.lock().generations.peaks);
     }
 
     pub(super) fn constant(&self) -> Labels {

@@ -5,6 +5,7 @@ use super::core::Core;
 use super::own::OwnMetrics;
 use super::time::ManualClock;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_INTERVAL, MIN_INTERVAL};
+use crate::peaks::{HistogramPeaks, Peaks, check_peaks, with_configured};
 use crate::registry::{Kind, Registry, checked_labels};
 use crate::sums::worst::{Worst, check_worst, configured_worst};
 use crate::tell::settle;
@@ -47,6 +48,7 @@ pub struct EngineBuilder {
     clock: Option<ManualClock>,
     own_metrics: Option<bool>,
     worst: Option<Worst>,
+    peaks: Peaks,
 }
 
 impl Engine {
@@ -60,6 +62,7 @@ impl Engine {
             clock: None,
             own_metrics: None,
             worst: None,
+            peaks: Peaks::new(),
         }
     }
 
@@ -176,6 +179,8 @@ impl EngineBuilder {
         /// spends waiting for a CPU does not count, up to
         /// [`MAX_PREEMPTION`](crate::limits::MAX_PREEMPTION).
         cut_timeout(limit: Duration) => cut_timeout;
+        /// Selects the histograms that export their recent maximum, and sets the window of all peaks.
+        peaks(peaks: Peaks) => peaks;
     }
 
     /// Adds a constant label, such as the node or cluster, to every series, including those of
@@ -226,10 +231,13 @@ impl EngineBuilder {
         let constant = checked_labels(self.labels, Kind::Histogram)?;
         let worst = configured_worst().or(self.worst);
         worst.iter().try_for_each(check_worst)?;
+        let peaks = with_configured(self.peaks);
+        check_peaks(&peaks)?;
         let manual = self.clock.is_some();
         let mut core =
             Core::new(self.registry, (self.interval, self.cut_timeout), constant, self.clock)?;
         core.worst = worst.map(Arc::new);
+        core.with_peaks(|own| *own = HistogramPeaks::new(peaks, &core.registry));
         if self.own_metrics.unwrap_or(!manual) {
             core.own = Some(OwnMetrics::register(&core.registry)?);
         }

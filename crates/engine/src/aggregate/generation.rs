@@ -8,8 +8,10 @@ use super::core::is_tick;
 use super::histograms;
 use super::sources::{Source, Sources};
 use super::time::{Clock, Moment};
+use crate::peaks::HistogramPeaks;
 use crate::registry::{Kind, Registry, Rejected, expiry};
 use crate::{Error, Snapshot};
+use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::cut::{Cut, Cutter};
@@ -44,6 +46,7 @@ pub(super) struct Generations {
     /// Whether snapshots include the increase of each histogram. Set once there is a subscriber.
     pub(super) tells: bool,
     pub(super) demand: Arc<Demand>,
+    pub(super) peaks: HistogramPeaks,
 }
 
 /// A snapshot, and what making it was like.
@@ -110,6 +113,7 @@ impl Generations {
             reasons,
         };
         let panics = self.call_back(&mut columns, callbacks);
+        self.peaks.update(&mut columns, moment.elapsed);
         columns.demand = self.demand.clone();
         // A requested snapshot is likely to be encoded, and most periodic ones are not.
         if !is_tick() {
@@ -179,10 +183,13 @@ impl Generations {
         }
         (all.layout, all.turn, all.gains) =
             (layout.clone(), cutter.cuts(), gains.unwrap_or_default());
+        let cutter = RefCell::new(cutter);
         self.registry.inner.expire(&expiry::Generation {
             now: moment.elapsed,
             settled: cut.is_settled(),
-            value: &|slot, kind| count(cutter, slot, kind),
+            value: &|slot, kind| count(&cutter.borrow(), slot, kind),
+            take_extremes: &|slot| cutter.borrow_mut().take_extremes(slot),
+            peak_window: self.peaks.window(),
         });
         (all, callbacks)
     }

@@ -174,6 +174,13 @@ impl EngineHandle {
         all.iter().filter_map(Weak::upgrade).collect()
     }
 
+    /// Lengthens the [window of peaks](crate::Peaks::window) to at least `window`.
+    pub fn keep_peaks_for(&self, window: Duration) {
+        if let Some(core) = self.core.upgrade() {
+            core.with_peaks(|peaks| peaks.extend_window(window));
+        }
+    }
+
     /// Passes every snapshot that starts after this call to `subscriber`.
     ///
     /// `on_subscribe` is called before the first of them, with the latest snapshot if there is one.

@@ -11,6 +11,7 @@ use super::{Family, HeldSlot, Inner, Kind, Registry, Tables, checked_labels};
 use std::fmt;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
+use tachometer_kernel::histogram::Extremes;
 use tachometer_kernel::locks;
 use tachometer_model::definition::DefinitionExt as _;
 
@@ -23,6 +24,11 @@ pub struct Generation<'a> {
     pub settled: bool,
     /// Returns the count in a slot, given its index and metric type.
     pub value: &'a dyn Fn(usize, Kind) -> u64,
+    /// Returns the extremes of the histogram in a slot since the last call. The slot must not be in
+    /// any snapshot, which would lose them.
+    pub(crate) take_extremes: &'a dyn Fn(usize) -> Extremes,
+    /// See [`Peaks::window`](crate::Peaks::window).
+    pub(crate) peak_window: Duration,
 }
 
 impl Generation<'_> {

@@ -30,6 +30,7 @@ mod many;
 mod membership;
 mod operations;
 mod outside;
+mod peaks;
 mod refused;
 mod registry_settings;
 mod removal;

@@ -5,5 +5,6 @@ mod heap;
 mod log;
 mod memory;
 mod packing;
+mod peaks;
 mod stress;
 mod windows;

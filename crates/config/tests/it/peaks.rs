@@ -1,0 +1,32 @@
+//! The `[peaks]` section.
+
+use std::path::PathBuf;
+use std::time::Duration;
+use tachometer::config::Config;
+use tachometer::{Engine, ManualClock, Peaks, Registry};
+use test_support::own_process;
+
+#[test]
+fn the_section_adds_to_the_setting_of_later_engines() {
+    own_process(|| {
+        let path = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join("peaks.toml");
+        std::fs::write(&path, "[peaks]\nwindow = '10m'\nhistograms = ['batch*']\n").unwrap();
+        Config::load_all(Some(&path)).unwrap().1.apply_changes().unwrap();
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+        let engine = Engine::builder().registry(&registry).manual(&clock);
+        let engine = engine.peaks(Peaks::new().histograms(["size"])).start().unwrap();
+        for name in ["batch", "size"] {
+            registry.histogram(name, "Help.").unwrap().record(7);
+        }
+        engine.refresh();
+        clock.advance(Duration::from_secs(599));
+        let now = engine.refresh();
+        assert_eq!([now.gauge("batch_max"), now.gauge("size_max")], [Ok(7.0), Ok(7.0)]);
+
+        for (key, value) in [("window", "'0s'"), ("histograms", "['*_seconds']")] {
+            std::fs::write(&path, format!("[peaks]\n{key} = {value}\n")).unwrap();
+            let error = Config::check_file(&path).unwrap_err().to_string();
+            assert!(error.contains(&format!("peaks.{key}")), "{error}");
+        }
+    });
+}

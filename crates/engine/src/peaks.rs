@@ -1,0 +1,105 @@
+//! Recent extremes of gauges and histograms, exported as ordinary gauges.
+//!
+//! Both come from the extremes that the cut already finds for each histogram, so they need no
+//! protocol of their own, and other metrics record as before.
+
+mod gauge;
+mod histograms;
+
+pub use gauge::PeakGauge;
+pub(crate) use histograms::HistogramPeaks;
+
+use crate::Error;
+use crate::registry::settings::check_pattern;
+use crate::sums::worst::in_setting;
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+/// The default for [`Peaks::window`].
+pub const DEFAULT_PEAK_WINDOW: Duration = Duration::from_secs(60);
+
+/// Selects the histograms that export their recent maximum, and sets the window of those maxima and
+/// of every [`PeakGauge`].
+///
+/// ```
+/// use std::time::Duration;
+/// use tachometer::{Engine, ManualClock, Peaks, Registry, Unit};
+/// let (registry, clock) = (Registry::new(), ManualClock::at(Duration::ZERO));
+/// let writes = registry.metric("write_seconds", "Writes.").unit(Unit::Nanoseconds).histogram()?;
+/// let peaks = Peaks::new().histograms(["write_seconds"]);
+/// let engine = Engine::builder().registry(&registry).manual(&clock).peaks(peaks).start()?;
+/// engine.refresh();
+/// writes.record_duration(Duration::from_millis(300));
+/// assert_eq!(engine.refresh().gauge("write_seconds_max")?, 0.3);
+/// # Ok::<(), tachometer::Error>(())
+/// ```
+#[derive(Clone, Debug, PartialEq)]
+#[must_use]
+pub struct Peaks {
+    window: Duration,
+    histograms: Vec<String>,
+}
+
+impl Default for Peaks {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
+impl Peaks {
+    /// Returns the defaults: no histograms, and a window of one minute.
+    pub fn new() -> Self {
+        Peaks { window: DEFAULT_PEAK_WINDOW, histograms: Vec::new() }
+    }
+
+    crate::setters! {
+        /// Sets how long a peak is exported. It can remain for a sixteenth longer. Use at least the
+        /// longest scrape or push interval.
+        ///
+        /// A history extends the window to two steps of its coarsest tier, so that every tier has
+        /// every peak.
+        window(window: Duration) => window;
+    }
+
+    /// Adds the gauge `NAME_max` for these histograms. Each entry is a name, or a prefix followed
+    /// by `*`.
+    ///
+    /// The gauge is the largest value within the window, in the exported unit, or 0 if there is
+    /// none. It is exact, except for a histogram of which only buckets are known. It appears one
+    /// snapshot after the histogram's series.
+    pub fn histograms(mut self, patterns: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        self.histograms.extend(patterns.into_iter().map(Into::into));
+        self
+    }
+}
+
+/// Checks the window and the patterns of `peaks`.
+///
+/// # Errors
+/// Returns an error that names the invalid setting.
+pub fn check_peaks(peaks: &Peaks) -> Result<(), Error> {
+    if peaks.window.is_zero() {
+        let reason = "the value must not be zero; use at least the scrape interval".to_owned();
+        return Err(Error::InvalidSetting { setting: "window", reason });
+    }
+    peaks.histograms.iter().try_for_each(|it| check_pattern(it)).map_err(in_setting("histograms"))
+}
+
+static CONFIGURED: Mutex<Option<Peaks>> = Mutex::new(None);
+
+/// Applies `peaks` to all engines that this process starts afterwards. Its histograms are added to
+/// an engine's own, and its window replaces the engine's unless it is the default.
+pub fn configure_peaks(peaks: Peaks) {
+    *CONFIGURED.lock().unwrap_or_else(PoisonError::into_inner) = Some(peaks);
+}
+
+/// Returns `own` with the settings of [`configure_peaks`].
+pub(crate) fn with_configured(mut own: Peaks) -> Peaks {
+    if let Some(configured) = &*CONFIGURED.lock().unwrap_or_else(PoisonError::into_inner) {
+        own.histograms.extend_from_slice(&configured.histograms);
+        if configured.window != DEFAULT_PEAK_WINDOW {
+            own.window = configured.window;
+        }
+    }
+    own
+}

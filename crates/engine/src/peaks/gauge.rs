@@ -1,0 +1,172 @@
+//! `PeakGauge`: a gauge that also exports its recent minimum and maximum.
+//!
+//! Each new value is also recorded in a histogram that no engine exports, as an integer that sorts
+//! like the float. The cut drains that histogram like any other, and finds its exact extremes. The
+//! value itself is one atomic word that publishes nothing else, so all accesses to it are relaxed.
+
+use crate::adapter::{Generation, Sweep, add_sweeper, register_slot};
+use crate::recent::RecentMax;
+use crate::{Error, Histogram, Kind, MetricBuilder, Precision, Registry, Unit};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// A gauge that also exports its smallest and largest recent value, as `NAME_min` and `NAME_max`.
+///
+/// Use it for a value such as a queue's length, which can rise and fall again between two scrapes.
+/// The extremes include every value that it had within the [window](crate::Peaks::window), however
+/// briefly. Reading does not reset them.
+///
+/// ```
+/// use tachometer::{Engine, Registry};
+/// let registry = Registry::new();
+/// let queue = registry.metric("queue_length", "Jobs waiting.").peak_gauge()?;
+/// let engine = Engine::builder().registry(&registry).start()?;
+/// queue.add(500.0);
+/// queue.add(-498.0);
+/// let now = engine.refresh();
+/// assert_eq!((now.gauge("queue_length")?, now.gauge("queue_length_max")?), (2.0, 500.0));
+/// # Ok::<(), tachometer::Error>(())
+/// ```
+///
+/// An update costs as much as updating a [`Gauge`](crate::Gauge) and recording in a
+/// [`Histogram`]. The value is read just after the consistent cut, so it cannot be part of a
+/// [`Group`](crate::Group). Clones update the same gauge.
+#[derive(Clone)]
+pub struct PeakGauge(Arc<Inner>);
+
+crate::debug! { PeakGauge {} }
+
+struct Inner {
+    // Declared first, so that no sweep can begin after the histogram has released its slot.
+    tracker: Arc<Tracker>,
+    values: Histogram,
+    _registry: Registry,
+}
+
+/// The state that snapshots use. It has no handle, because a sweep may be the last to hold it, and
+/// dropping a handle can wait for the cut.
+#[derive(Debug)]
+struct Tracker {
+    /// The bits of the current value.
+    value: AtomicU64,
+    /// The slot of the histogram.
+    slot: usize,
+    /// Locked only under the cutter's lock, which `fork` waits for.
+    window: Mutex<Window>,
+    /// The bits of the value, minimum and maximum in the snapshot that is being taken. The engine
+    /// orders the sweep that writes them before the callbacks that read them.
+    exported: [AtomicU64; 3],
+}
+
+#[derive(Debug, Default)]
+struct Window {
+    /// The value at the last snapshot, which the gauge kept until its next update.
+    last: f64,
+    negated_min: RecentMax<f64>,
+    max: RecentMax<f64>,
+}
+
+const SIGN: u64 = 1 << 63;
+
+/// Maps floats to integers in the same order.
+#[inline]
+fn to_ordered(value: f64) -> u64 {
+    let bits = value.to_bits();
+    if bits & SIGN == 0 { bits | SIGN } else { !bits }
+}
+
+fn from_ordered(ordered: u64) -> f64 {
+    f64::from_bits(if ordered & SIGN == 0 { !ordered } else { ordered & !SIGN })
+}
+
+impl PeakGauge {
+    /// Sets the value. The minimum and maximum ignore NaN.
+    #[inline]
+    pub fn set(&self, value: f64) {
+        self.0.tracker.value.store(value.to_bits(), Relaxed);
+        self.observe(value);
+    }
+
+    /// Adds `value`, which may be negative.
+    #[inline]
+    pub fn add(&self, value: f64) {
+        let sum = |bits| f64::from_bits(bits) + value;
+        let (Ok(before) | Err(before)) =
+            self.0.tracker.value.fetch_update(Relaxed, Relaxed, |bits| Some(sum(bits).to_bits()));
+        self.observe(sum(before));
+    }
+
+    /// Returns the current value.
+    pub fn value(&self) -> f64 {
+        f64::from_bits(self.0.tracker.value.load(Relaxed))
+    }
+
+    #[inline]
+    fn observe(&self, value: f64) {
+        if !value.is_nan() {
+            self.0.values.record(to_ordered(value));
+        }
+    }
+}
+
+impl Sweep for Tracker {
+    fn sweep(&self, generation: &Generation<'_>) {
+        let Window { last, negated_min, max } =
+            &mut *self.window.lock().unwrap_or_else(PoisonError::into_inner);
+        let value = f64::from_bits(self.value.load(Relaxed));
+        let extremes = Some((generation.take_extremes)(self.slot)).filter(|it| !it.is_empty());
+        let recorded = extremes.into_iter().flat_map(|it| [!it.not_min, it.max]).map(from_ordered);
+        let values =
+            recorded.chain([std::mem::replace(last, value), value]).filter(|it| !it.is_nan());
+        negated_min.advance(generation.now, generation.peak_window, values.clone().map(|it| -it));
+        max.advance(generation.now, generation.peak_window, values);
+        let (min, max) =
+            (negated_min.get().map_or(f64::NAN, |it| -it), max.get().unwrap_or(f64::NAN));
+        for (exported, value) in self.exported.iter().zip([value, min, max]) {
+            exported.store(value.to_bits(), Relaxed);
+        }
+    }
+}
+
+impl MetricBuilder<'_> {
+    /// Registers a [`PeakGauge`], which exists until its scope is unregistered.
+    ///
+    /// # Errors
+    /// Returns the errors of [`MetricBuilder::counter`], or an error if one of its three series is
+    /// already registered. To share the gauge, clone it.
+    pub fn peak_gauge(self) -> Result<PeakGauge, Error> {
+        let own = Registry::new();
+        let values = own.metric("values", "The values of a gauge.").precision(Precision::One);
+        let values = register_slot(values, Kind::Histogram)?;
+        let tracker = Arc::new(Tracker {
+            value: AtomicU64::new(0),
+            slot: values.slot(),
+            window: Mutex::default(),
+            exported: Default::default(),
+        });
+        let sweeper = Arc::downgrade(&tracker);
+        add_sweeper(self.registry, sweeper);
+        let values = values.into_handle().expect("registered as a histogram");
+        let gauge = PeakGauge(Arc::new(Inner { tracker, values, _registry: own }));
+
+        let read = |at: usize, divisor: u64| {
+            let gauge = gauge.clone();
+            move || f64::from_bits(gauge.0.tracker.exported[at].load(Relaxed)) / divisor as f64
+        };
+        // These names do not end in the unit, so their values are converted here.
+        let divisor = self.options.unit.divisor();
+        let extremes = [("min", "smallest"), ("max", "largest")].map(|(suffix, which)| {
+            let help = format!("The {which} recent value of {}.", self.name);
+            let metric = self.registry.metric(format!("{}_{suffix}", self.name), help);
+            self.labels
+                .iter()
+                .fold(metric.unit(Unit::None), |it, (name, value)| it.label(name, value))
+        });
+        self.gauge_from(read(0, 1))?;
+        for (at, metric) in (1..).zip(extremes) {
+            metric.gauge_from(read(at, divisor))?;
+        }
+        Ok(gauge)
+    }
+}

@@ -1,0 +1,175 @@
+//! Adds the recent maximum of selected histograms to each snapshot.
+//!
+//! The gauges are registered as external series when the set of histograms changes. Their values are
+//! written straight into the snapshot that is being built, so they cover the same cut as the buckets.
+
+use super::Peaks;
+use crate::degraded::{Condition, Part, registry_condition};
+use crate::external::{CollectedFamily, CollectedValue, Publisher};
+use crate::recent::RecentMax;
+use crate::sums::{family, matches_pattern};
+use crate::tell::Level;
+use crate::{HistogramSnapshot, Registry};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer_model::definition::is_histogram;
+use tachometer_model::layout::{Labels, Layout};
+use tachometer_model::snapshot::Columns;
+
+/// The peak settings of an engine, and the windows of its histograms.
+#[derive(Debug, Default)]
+pub(crate) struct HistogramPeaks {
+    settings: Peaks,
+    /// `None` if no histograms are selected. The condition reports a gauge whose name is taken.
+    publisher: Option<(Publisher, Condition)>,
+    /// The ID of the layout that the indices in `tracked` belong to.
+    layout: u64,
+    /// By the histogram's name and labels.
+    tracked: BTreeMap<String, BTreeMap<Labels, Tracked>>,
+}
+
+#[derive(Debug, Default)]
+struct Tracked {
+    max: RecentMax<f64>,
+    /// The histogram in the last snapshot.
+    last: Option<Arc<HistogramSnapshot>>,
+    /// The indices of the histogram and of its gauge, which starts and ends later.
+    histogram: Option<usize>,
+    gauge: Option<usize>,
+    is_published: bool,
+}
+
+impl Tracked {
+    /// Returns the largest value since the last snapshot, in the exported unit.
+    fn latest(&mut self, columns: &Columns) -> Option<f64> {
+        let at = self.histogram?;
+        let (now, extremes) = (&columns.histograms[at], columns.extremes[at]);
+        let last = self.last.replace(now.clone());
+        let max = if extremes.is_empty() {
+            // The cut has no extremes for external histograms, so use the highest bucket that grew.
+            now.since(&*last.filter(|last| last.count() != now.count())?).ok()?.quantile(1.0)?
+        } else {
+            extremes.max
+        };
+        Some(max as f64 / now.unit().divisor() as f64)
+    }
+
+    fn value(&self) -> f64 {
+        self.max.get().unwrap_or(0.0)
+    }
+}
+
+fn name_and_help(histogram: &str) -> (String, String) {
+    (format!("{histogram}_max"), format!("The largest recent value of {histogram}."))
+}
+
+impl HistogramPeaks {
+    pub(crate) fn new(settings: Peaks, registry: &Registry) -> HistogramPeaks {
+        let is_used = !settings.histograms.is_empty();
+        let publisher = is_used.then(|| {
+            let recovery = "all selected histograms export their maximum again";
+            let conflict = registry_condition(registry, Part::Engine, recovery);
+            (Publisher::new(&registry.without_scope()), conflict)
+        });
+        HistogramPeaks { settings, publisher, ..HistogramPeaks::default() }
+    }
+
+    pub(crate) fn window(&self) -> Duration {
+        self.settings.window
+    }
+
+    /// Lengthens the window to at least `window`.
+    pub(crate) fn extend_window(&mut self, window: Duration) {
+        self.settings.window = self.settings.window.max(window);
+    }
+
+    /// Records the extremes in `columns`, and sets their gauges. The caller must not hold the
+    /// cutter's lock.
+    pub(crate) fn update(&mut self, columns: &mut Columns, now: Duration) {
+        if self.publisher.is_none() {
+            return;
+        }
+        if std::mem::replace(&mut self.layout, columns.layout.id) != columns.layout.id {
+            self.follow(&columns.layout);
+        }
+        let mut has_changed = false;
+        for tracked in self.tracked.values_mut().flat_map(BTreeMap::values_mut) {
+            let latest = tracked.latest(columns);
+            tracked.max.advance(now, self.settings.window, latest);
+            if let Some(at) = tracked.gauge {
+                columns.scalars[at] = tracked.value().to_bits();
+            }
+            has_changed |= tracked.is_published != tracked.histogram.is_some();
+            tracked.is_published = tracked.histogram.is_some();
+        }
+        if has_changed {
+            self.publish();
+        }
+    }
+
+    /// Finds the histograms and their gauges in a new layout.
+    fn follow(&mut self, layout: &Layout) {
+        for tracked in self.tracked.values_mut().flat_map(BTreeMap::values_mut) {
+            (tracked.histogram, tracked.gauge) = (None, None);
+        }
+        let mut taken = None;
+        for histograms in layout.families.iter().filter(|it| is_histogram(it.definition.kind)) {
+            let name = &histograms.definition.name;
+            if !self.settings.histograms.iter().any(|pattern| matches_pattern(pattern, name)) {
+                continue;
+            }
+            let (gauge, help) = name_and_help(name);
+            if family(layout, &gauge).is_some_and(|other| other.definition.help != help) {
+                taken = Some(gauge);
+                continue;
+            }
+            let all = self.tracked.entry(name.clone()).or_default();
+            for series in &histograms.series {
+                all.entry(series.labels.clone()).or_default().histogram = Some(series.value);
+            }
+        }
+        match (&self.publisher, taken) {
+            (Some((_, conflict)), Some(name)) => {
+                let what = format!(
+                    "a histogram's recent maximum is not exported, because another metric is named \
+                     {name}; rename that metric, or remove the histogram from the peaks"
+                );
+                conflict.raise(Level::Warn, what);
+            }
+            (Some((_, conflict)), None) => conflict.clear(),
+            (None, _) => {}
+        }
+        self.tracked.retain(|histogram, all| {
+            let (name, help) = name_and_help(histogram);
+            let gauges = family(layout, &name).filter(|gauges| gauges.definition.help == help);
+            for series in gauges.into_iter().flat_map(|gauges| &gauges.series) {
+                if let Some(tracked) = all.get_mut(&series.labels) {
+                    tracked.gauge = Some(series.value);
+                }
+            }
+            all.retain(|_, it| it.histogram.is_some() || it.gauge.is_some() || it.is_published);
+            !all.is_empty()
+        });
+    }
+
+    /// Registers a gauge for each live histogram, and removes the others.
+    fn publish(&self) {
+        let families = self.tracked.iter().map(|(histogram, all)| {
+            let (name, help) = name_and_help(histogram);
+            let live = all.iter().filter(|(_, tracked)| tracked.is_published);
+            let series =
+                live.map(|(labels, it)| (labels.to_vec(), CollectedValue::Gauge(it.value())));
+            CollectedFamily { name, help, series: series.collect() }
+        });
+        if let Some((publisher, _)) = &self.publisher {
+            publisher.publish(&families.collect::<Vec<_>>());
+        }
+    }
+
+    /// Removes the gauges, so that the next engine of the registry can register its own.
+    pub(crate) fn stop(&mut self) {
+        self.publisher = None;
+        self.tracked.clear();
+    }
+}

@@ -1,0 +1,174 @@
+//! Recent extremes of gauges and histograms.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+use tachometer::{Engine, Family, Histogram, ManualClock, Peaks, Registry, Snapshot, Unit};
+use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
+use tachometer_engine::runtime::EngineExt as _;
+use test_support::loopback::PATIENCE;
+use test_support::random::Random;
+
+const WINDOW: u64 = 16;
+
+fn start(registry: &Registry, histograms: &str) -> (Engine, ManualClock) {
+    let clock = ManualClock::at(Duration::ZERO);
+    let peaks = Peaks::new().window(Duration::from_secs(WINDOW)).histograms([histograms]);
+    let engine = Engine::builder().registry(registry).manual(&clock).cut_timeout(PATIENCE);
+    (engine.label("node", "1").peaks(peaks).start().unwrap(), clock)
+}
+
+fn queue(snapshot: &Snapshot) -> [f64; 3] {
+    ["queue_min", "queue", "queue_max"].map(|name| snapshot.gauge(name).unwrap())
+}
+
+#[test]
+fn extremes_are_those_of_every_value_in_the_window_however_often_they_are_read() {
+    let registry = Registry::new();
+    let gauge = registry.metric("queue", "Jobs.").peak_gauge().unwrap();
+    let sizes = registry.histogram("size", "Sizes.").unwrap();
+    let (engine, clock) = start(&registry, "size");
+    engine.refresh();
+    // For each second, the values that the gauge had and those that the histogram recorded.
+    let (mut random, mut value) = (Random::new(3), 0.0);
+    let mut seconds: Vec<(Vec<f64>, Vec<u64>)> = Vec::new();
+    for second in 0..600 {
+        let (mut held, mut recorded) = (vec![value], Vec::new());
+        for _ in 0..if second % 100 < 70 { random.below(4) } else { 0 } {
+            let change = random.magnitude(50) as f64 / 7.0 * [-1.0, 1.0][random.below(2) as usize];
+            if random.below(2) == 0 {
+                gauge.set(change);
+                value = change;
+            } else {
+                gauge.add(change);
+                value += change;
+            }
+            held.push(value);
+            recorded.push(random.magnitude(50));
+            sizes.record(recorded[recorded.len() - 1]);
+        }
+        seconds.push((held, recorded));
+        clock.advance(Duration::from_secs(1));
+        let window = || seconds.iter().rev().take(WINDOW as usize + 1);
+        let held = || window().flat_map(|it| it.0.iter().copied());
+        let expected = [held().fold(value, f64::min), value, held().fold(value, f64::max)];
+        let largest = window().flat_map(|it| it.1.iter().copied()).max().unwrap_or(0);
+        for _ in 0..=random.below(3) {
+            let now = engine.refresh();
+            assert_eq!(queue(&now), expected, "second {second}");
+            assert_eq!(now.gauge("size_max"), Ok(largest as f64), "second {second}");
+        }
+    }
+    assert!(engine.handle().degradations().is_empty());
+}
+
+#[test]
+fn a_peak_gauge_has_labels_a_unit_and_the_lifetime_of_its_scope() {
+    let registry = Registry::new();
+    let (engine, _) = start(&registry, "none");
+    let scope = registry.scope([("group", "a")]).unwrap();
+    let metric = || scope.metric("age_seconds", "Age.").unit(Unit::Nanoseconds).label("of", "log");
+    let age = metric().peak_gauge().unwrap();
+    assert!(metric().peak_gauge().is_err());
+    [2.5e9, f64::NAN, f64::NEG_INFINITY, 1e9].into_iter().for_each(|value| age.set(value));
+    drop(age);
+    let page = test_support::page_of(&engine);
+    for (suffix, value) in [("", "1"), ("_min", "-Inf"), ("_max", "2.5")] {
+        let line = format!("age_seconds{suffix}{{group=\"a\",node=\"1\",of=\"log\"}} {value}\n");
+        assert!(page.contains(&line), "{page}");
+    }
+    scope.unregister();
+    engine.refresh();
+    assert!(engine.refresh().is_empty());
+}
+
+#[test]
+fn no_peak_is_lost_while_threads_update_and_snapshots_are_taken() {
+    const STEPS: u32 = 20_000;
+    let registry = Registry::new();
+    let gauge = registry.metric("queue", "Jobs.").peak_gauge().unwrap();
+    let (engine, _) = start(&registry, "none");
+    let is_done = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        scope.spawn(|| {
+            while !is_done.load(Ordering::Relaxed) {
+                gauge.add(0.5);
+                gauge.add(-0.5);
+            }
+        });
+        let spikes = scope.spawn(|| {
+            for height in (1..=STEPS).map(f64::from) {
+                gauge.add(height);
+                gauge.add(-height);
+                if height % 100.0 == 0.0 {
+                    assert_eq!(queue(&engine.refresh())[2].floor(), height);
+                }
+            }
+        });
+        let mut is_ordered = true;
+        while !spikes.is_finished() {
+            is_ordered &= queue(&engine.refresh()).is_sorted();
+        }
+        is_done.store(true, Ordering::Relaxed);
+        assert!(is_ordered);
+    });
+    assert_eq!(queue(&engine.refresh())[..2], [0.0, 0.0]);
+}
+
+#[test]
+fn each_series_of_a_selected_histogram_has_a_maximum_for_as_long_as_it_exists() {
+    let registry = Registry::new();
+    let metric = registry.metric("wait_seconds", "Waits.").expire_after(Duration::from_secs(100));
+    let waits: Family<Histogram, 1> = metric.family(["route"]).unwrap();
+    registry.histogram("size", "Not selected.").unwrap().record(1);
+    let (engine, _) = start(&registry, "wait*");
+    for (route, millis) in [("a", 250), ("a", 3), ("b", 1_500)] {
+        waits.at([route]).record_duration(Duration::from_millis(millis));
+    }
+    engine.refresh();
+    let now = engine.refresh();
+    let max = |route| now.gauge_with("wait_seconds_max", &[("route", route), ("node", "1")]);
+    assert_eq!(([max("a"), max("b")], now.len()), ([Ok(0.25), Ok(1.5)], 5));
+
+    engine.stop();
+    let (engine, clock) = start(&registry, "wait*");
+    for _ in 0..2 {
+        waits.at(["a"]).record_duration(Duration::from_secs(2));
+        engine.refresh();
+    }
+    assert_eq!(engine.refresh().gauge_with("wait_seconds_max", &[("route", "a")]), Ok(2.0));
+    assert!(engine.handle().degradations().is_empty());
+    for _ in 0..8 {
+        clock.advance(Duration::from_secs(200));
+        engine.refresh();
+    }
+    assert_eq!(engine.snapshot().len(), 1);
+}
+
+#[test]
+fn the_maximum_of_an_external_histogram_is_the_bound_of_its_highest_new_value() {
+    let registry = Registry::new();
+    let ((engine, _), publisher) = (start(&registry, "size"), Publisher::new(&registry));
+    for small in [0, 1] {
+        let buckets = vec![(1.0, 0), (4.0, small), (16.0, small + 5)];
+        let series =
+            vec![(vec![], CollectedValue::Histogram { buckets, sum: 50.0, count: small + 5 })];
+        publisher.publish(&[CollectedFamily {
+            name: "size".into(),
+            help: "Sizes.".into(),
+            series,
+        }]);
+        engine.refresh();
+    }
+    assert_eq!(engine.refresh().gauge("size_max"), Ok(4.0));
+}
+
+#[test]
+fn a_metric_that_has_the_name_of_a_maximum_is_kept_and_reported() {
+    let registry = Registry::new();
+    registry.histogram("size", "Sizes.").unwrap().record(9);
+    registry.gauge("size_max", "The limit.").unwrap().set(100.0);
+    let (engine, _) = start(&registry, "size");
+    engine.refresh();
+    assert_eq!(engine.refresh().gauge("size_max"), Ok(100.0));
+    assert!(engine.handle().degradations()[0].what.contains("size_max"));
+}

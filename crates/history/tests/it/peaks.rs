@@ -1,0 +1,36 @@
+//! Peaks in the coarse tiers.
+
+use std::time::Duration;
+use tachometer::{Engine, History, ManualClock, Peaks, Registry};
+use test_support::loopback::PATIENCE;
+
+#[test]
+fn a_tier_whose_step_is_longer_than_the_window_keeps_a_peak_at_any_time() {
+    const STEP: u64 = 30;
+    let seconds = Duration::from_secs;
+    for spike in (100..100 + STEP).step_by(3) {
+        let (registry, clock) = (Registry::new(), ManualClock::at(seconds(1_700_000_000)));
+        let queue = registry.metric("queue", "Jobs.").peak_gauge().unwrap();
+        let sizes = registry.histogram("size", "Sizes.").unwrap();
+        let engine = Engine::builder().registry(&registry).manual(&clock).cut_timeout(PATIENCE);
+        let engine = engine.peaks(Peaks::new().window(seconds(2)).histograms(["size"]));
+        let engine = engine.start().unwrap();
+        let history = History::builder().tier(seconds(1), seconds(2 * STEP));
+        let history = history.tier(seconds(STEP), seconds(3_600)).start(&engine).unwrap();
+        for second in 0..800 {
+            if second == spike {
+                [900.0, -4.0, 0.0].into_iter().for_each(|value| queue.set(value));
+                sizes.record(12_345);
+            }
+            clock.advance(seconds(1));
+            engine.refresh();
+        }
+        for (name, peak) in [("queue_max", 900.0), ("queue_min", -4.0), ("size_max", 12_345.0)] {
+            let window = history.window(name, &[], seconds(800)).unwrap();
+            let points = window.series().next().unwrap().points();
+            let rows = points.iter().filter(|point| point.1 == Some(peak)).count();
+            // The finest tier would have a row for each second.
+            assert!((1..=3).contains(&rows), "{name} has {rows} rows for second {spike}");
+        }
+    }
+}
