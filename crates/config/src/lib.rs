@@ -30,6 +30,8 @@
 //! | `[history]` | Tiers, size limits, the directory and the query backend | `HistoryConfig::start` (feature `history`) and `HistoryConfig::backend` (feature `backend`) |
 //! | `[queries]` | Memory, sample and time limits per request, and the PromQL dialect | `QueriesConfig::apply` (feature `promql`), before the listener and rules are created |
 //! | `[scrape]` | Sums over a label in `/metrics` | `ScrapeConfig::apply`, before the listener is created |
+//! | `[worst]` | Exporting only the worst values of a label | [`WorstConfig::apply`], before the engine starts |
+//! | `[peaks]` | Recent maxima of histograms, and the window of all peaks | [`PeaksConfig::apply`], before the engine starts |
 //! | `[formats]` | Optional parts of the exposition formats | `FormatsConfig::apply`, before the listener and targets are created |
 //! | `[listener]` | The address, TLS, credentials, allowed networks and limits | `ListenerConfig::bind` (feature `http`) |
 //! | `[rules]`, `[alerts]` | Rule files and alert thresholds | `Config::rule_manager` (features `history` and `rules`) |
@@ -39,7 +41,7 @@
 //! | `[push]`, `[targets.NAME]` | Push targets | `Config::pusher` (feature `push`) |
 //!
 //! [`Config::load_all`] loads all sections at once. [`SharedConfig::apply`] applies `[budget]`,
-//! `[queries]`, `[formats]` and `[scrape]`.
+//! `[queries]`, `[formats]`, `[scrape]`, `[worst]` and `[peaks]`.
 //!
 //! Environment variables override single keys ([`Config::parse_with`]):
 //! `TACHOMETER_ENGINE_INTERVAL=250ms` sets `interval` in `[engine]`.
@@ -65,6 +67,7 @@ mod keys;
 mod listener;
 mod notify;
 mod overrides;
+mod peaks;
 #[cfg(feature = "push")]
 mod push;
 mod queries;
@@ -81,6 +84,7 @@ mod target;
 #[cfg(test)]
 mod tests;
 mod url;
+mod worst;
 
 pub use budget::BudgetConfig;
 pub use engine::{Barrier, EngineConfig, ProcessConfig};
@@ -91,6 +95,7 @@ pub use history::{HistoryConfig, HistoryTier};
 pub use listener::{ListenerConfig, ListenerTls};
 pub use notify::{NotifyConfig, NotifyType};
 pub use overrides::service_variables;
+pub use peaks::PeaksConfig;
 pub use queries::QueriesConfig;
 pub use recording::{Figures, RecordingConfig};
 pub use rules::RulesConfig;
@@ -105,6 +110,7 @@ pub use target::{
     PushConfig, TargetConfig, TargetFormat, TargetTemporality, TargetType, TargetVersion,
 };
 pub use url::TargetUrl;
+pub use worst::WorstConfig;
 
 use error::Problem;
 use serde::{Deserialize, Serialize};
@@ -159,6 +165,8 @@ struct ConfigFile {
     budget: BudgetConfig,
     formats: FormatsConfig,
     scrape: ScrapeConfig,
+    worst: WorstConfig,
+    peaks: PeaksConfig,
     listener: ListenerConfig,
     rules: rules::AllRulesKeys,
     alerts: AlertConfig,
@@ -201,6 +209,8 @@ impl ConfigFile {
                 budget: self.budget,
                 formats: self.formats,
                 scrape: self.scrape,
+                worst: self.worst,
+                peaks: self.peaks,
                 external_labels,
             },
         )
@@ -219,7 +229,7 @@ impl Config {
     /// Parses and validates a TOML configuration.
     ///
     /// Prefer [`Config::load_all`]. A `Config` cannot hold `[budget]`, `[queries]`, `[formats]`,
-    /// `[scrape]` or `[rules.external_labels]`, so this discards those sections, and logs a warning
+    /// `[scrape]`, `[worst]`, `[peaks]` or `[rules.external_labels]`, so this discards those sections, and logs a warning
     /// if `text` changes one of them.
     ///
     /// # Errors

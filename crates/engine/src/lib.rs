@@ -28,7 +28,9 @@ pub mod diagnostics;
 pub mod external;
 pub mod limits;
 pub mod naming;
+mod peaks;
 mod process;
+mod recent;
 mod record;
 mod registry;
 pub mod resources;
@@ -44,6 +46,7 @@ use tachometer_model::tell;
 pub use crate::aggregate::engine::{Engine, EngineBuilder};
 pub use crate::aggregate::time::{Clock, ManualClock, Moment};
 pub use crate::budget::Budget;
+pub use crate::peaks::{PeakGauge, Peaks};
 pub use crate::process::{ProcessSettings, barrier_mode};
 pub use crate::record::builder::MetricBuilder;
 pub use crate::record::bundle::{BundleField, Unregister};
@@ -73,6 +76,7 @@ pub use crate::registry::{
     WeakRegistry,
 };
 pub use crate::summary::{Summary, SummarySettings};
+pub use crate::sums::{Combine, Worst};
 pub use tachometer_kernel::cut::Exemplar;
 pub use tachometer_kernel::sync::barrier::Mode;
 pub use tachometer_model::Error;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Instant;
 use tachometer_config::{Config, SharedConfig};
 use tachometer_engine::diagnostics::{Level, tell};
-use tachometer_engine::{Error, ManualClock, Registry};
+use tachometer_engine::{Error, ManualClock, Peaks, Registry, Worst};
 use tachometer_facade::process;
 use tachometer_health::HealthBuilder;
 use tachometer_notify::Handler;
@@ -53,6 +53,8 @@ pub struct MonitorBuilder {
     registry: Registry,
     labels: BTreeMap<String, String>,
     clock: Option<ManualClock>,
+    worst: Option<Worst>,
+    peaks: Peaks,
     process_metrics: bool,
     health: Box<dyn FnOnce(HealthBuilder) -> HealthBuilder + Send>,
     alerting: Additions,
@@ -68,6 +70,8 @@ impl MonitorBuilder {
             registry: Registry::global().clone(),
             labels: BTreeMap::new(),
             clock: None,
+            worst: None,
+            peaks: Peaks::new(),
             process_metrics: cfg!(unix),
             health: Box::new(|builder| builder),
             alerting: Additions::default(),
@@ -108,6 +112,20 @@ impl MonitorBuilder {
     /// Adds a label to every series, unless `[engine]` has a label of this name.
     pub fn label(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.labels.insert(name.into(), value.into());
+        self
+    }
+
+    /// Exports only the [worst](Worst) values of a label, and a remainder, unless `[worst]` has a
+    /// label.
+    pub fn export_worst(mut self, worst: Worst) -> Self {
+        self.worst = Some(worst);
+        self
+    }
+
+    /// Selects the histograms that export their recent maximum, and sets the window of all peaks.
+    /// `[peaks]` can add histograms and change the window.
+    pub fn peaks(mut self, peaks: Peaks) -> Self {
+        self.peaks = peaks;
         self
     }
 
@@ -206,6 +224,10 @@ impl MonitorBuilder {
             if !config.engine.labels.contains_key(&name) {
                 engine = engine.label(name, value);
             }
+        }
+        engine = engine.peaks(self.peaks);
+        if let Some(worst) = self.worst {
+            engine = engine.export_worst(worst);
         }
         if let Some(clock) = &self.clock {
             engine = engine.manual(clock);

@@ -16,8 +16,10 @@ use super::time::{Clock, EngineClock, ManualClock, Moment};
 use crate::budget::processor::{self, KINDS, Processor, Work, Working};
 use crate::degraded::Conditions;
 use crate::limits::CLOCK_PATIENCE;
+use crate::peaks::HistogramPeaks;
 use crate::record::clock;
 use crate::registry::Registry;
+use crate::sums::{ActiveAlerts, Worst};
 use crate::tell::{Level, tell};
 use crate::{Error, Snapshot};
 use std::cell::Cell;
@@ -44,6 +46,9 @@ pub(super) struct Core {
     pub(super) born: u64,
     pub(super) publisher: Arc<Publisher<Snapshot>>,
     pub(super) subscribers: Subscribers,
+    pub(super) worst: Option<Arc<Worst>>,
+    /// The sources of the alerts that `worst` ranks by.
+    pub(super) alerts: Mutex<Vec<Weak<dyn ActiveAlerts>>>,
     state: Mutex<State>,
     /// The number of snapshots whose cut has started.
     started_cuts: AtomicU64,
@@ -139,6 +144,7 @@ impl Core {
             is_spare_current: false,
             tells: false,
             demand: Arc::default(),
+            peaks: HistogramPeaks::default(),
         };
         Ok(Core {
             registry,
@@ -149,6 +155,8 @@ impl Core {
             born: locks::forks(),
             publisher: Arc::new(Publisher::new(Arc::new(Snapshot::none(Moment::default())))),
             subscribers: Subscribers::default(),
+            worst: None,
+            alerts: Mutex::default(),
             state: Mutex::new(State {
                 generations,
                 last_published: 0,
@@ -212,6 +220,7 @@ impl Core {
         let mut state = self.lock();
         state.generations.spare = None;
         state.generations.callbacks.stop();
+        state.generations.peaks.stop();
         let base = state.generations.base.take();
         drop(state);
         self.registry.inner.release_engine(self.born, base);
@@ -239,6 +248,10 @@ impl Core {
         let previous = (latest.generation() > 0).then_some(&*latest);
         on_subscribe(previous, state.generations.base.is_none());
         self.subscribers.add(subscriber);
+    }
+
+    pub(super) fn with_peaks(&self, change: impl FnOnce(&mut HistogramPeaks)) {
+        change(&mut self.lock().generations.peaks);
     }
 
     pub(super) fn constant(&self) -> Labels {

@@ -5,7 +5,9 @@ use super::core::Core;
 use super::own::OwnMetrics;
 use super::time::ManualClock;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_INTERVAL, MIN_INTERVAL};
+use crate::peaks::{HistogramPeaks, Peaks, check_peaks, with_configured};
 use crate::registry::{Kind, Registry, checked_labels};
+use crate::sums::worst::{Worst, check_worst, configured_worst};
 use crate::tell::settle;
 use crate::thread::OwnThread;
 use crate::{Error, Snapshot};
@@ -45,6 +47,8 @@ pub struct EngineBuilder {
     labels: Vec<(String, String)>,
     clock: Option<ManualClock>,
     own_metrics: Option<bool>,
+    worst: Option<Worst>,
+    peaks: Peaks,
 }
 
 impl Engine {
@@ -57,6 +61,8 @@ impl Engine {
             labels: Vec::new(),
             clock: None,
             own_metrics: None,
+            worst: None,
+            peaks: Peaks::new(),
         }
     }
 
@@ -173,6 +179,8 @@ impl EngineBuilder {
         /// spends waiting for a CPU does not count, up to
         /// [`MAX_PREEMPTION`](crate::limits::MAX_PREEMPTION).
         cut_timeout(limit: Duration) => cut_timeout;
+        /// Selects the histograms that export their recent maximum, and sets the window of all peaks.
+        peaks(peaks: Peaks) => peaks;
     }
 
     /// Adds a constant label, such as the node or cluster, to every series, including those of
@@ -200,6 +208,13 @@ impl EngineBuilder {
         self
     }
 
+    /// Exports only the [worst](Worst) values of a label, and a remainder, on `/metrics` and in
+    /// pushes. A `[worst]` section in the configuration takes precedence.
+    pub fn export_worst(mut self, worst: Worst) -> Self {
+        self.worst = Some(worst);
+        self
+    }
+
     /// Starts the engine.
     ///
     /// # Errors
@@ -214,9 +229,15 @@ impl EngineBuilder {
             );
         }
         let constant = checked_labels(self.labels, Kind::Histogram)?;
+        let worst = configured_worst().or(self.worst);
+        worst.iter().try_for_each(check_worst)?;
+        let peaks = with_configured(self.peaks);
+        check_peaks(&peaks)?;
         let manual = self.clock.is_some();
         let mut core =
             Core::new(self.registry, (self.interval, self.cut_timeout), constant, self.clock)?;
+        core.worst = worst.map(Arc::new);
+        core.with_peaks(|own| *own = HistogramPeaks::new(peaks, &core.registry));
         if self.own_metrics.unwrap_or(!manual) {
             core.own = Some(OwnMetrics::register(&core.registry)?);
         }
