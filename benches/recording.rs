@@ -6,11 +6,12 @@ use std::hint::black_box;
 use std::num::NonZeroU32;
 use std::sync::atomic::{AtomicU64, Ordering, compiler_fence};
 use tachometer::{
-    Counter, EnumFamily, Family, Gauge, Histogram, LabelSet, Registry, TypedFamily, Unit,
-    UpDownCounter, group, labels,
+    Counter, EnumFamily, Family, Gauge, Histogram, LabelSet, Registry, StageTimer, Stages, Stamp,
+    TypedFamily, Unit, UpDownCounter, group, labels,
 };
 
 labels! { enum Outcome("outcome") { Ok = "ok", Failed = "failed" } }
+labels! { enum Stage("stage") { A = "a", B = "b", C = "c", D = "d" } }
 
 static COUNTER: Counter = Counter::new("counter_total", "A counter.");
 static UP_DOWN: UpDownCounter = UpDownCounter::new("up_down", "An up-down counter.");
@@ -48,6 +49,29 @@ fn timers(c: &mut Criterion) {
     let one_in = NonZeroU32::new(64).expect("not zero");
     c.bench_function("timer sampled 1 in 64", |b| {
         b.iter(|| black_box(&LATENCY).start_sampled(one_in).stop());
+    });
+}
+
+/// The cost of a stage, including its share of `finish`, is a quarter of the difference between the
+/// last two results.
+fn stages(c: &mut Criterion) {
+    static BY_STAGE: EnumFamily<Histogram, Stage> =
+        EnumFamily::new("stage_seconds", "By stage.").unit(Unit::Nanoseconds);
+    let stages = Stages::new(&LATENCY, &BY_STAGE).expect("both are in nanoseconds");
+    c.bench_function("stages: a clock read", |b| b.iter(Stamp::now));
+    let mut timer = StageTimer::start();
+    c.bench_function("stages: the end of a stage", |b| {
+        b.iter(|| black_box(&mut timer).end_stage(Stage::B));
+    });
+    c.bench_function("stages: five clock reads", |b| b.iter(|| [(); 5].map(|()| Stamp::now())));
+    c.bench_function("stages: an operation of four stages", |b| {
+        b.iter(|| {
+            let mut timer = StageTimer::start();
+            for stage in [Stage::A, Stage::B, Stage::C, Stage::D] {
+                timer.end_stage(stage);
+            }
+            black_box(&stages).finish(timer, 7)
+        });
     });
 }
 
@@ -113,5 +137,5 @@ fn floors(c: &mut Criterion) {
 #[cfg(not(target_arch = "x86_64"))]
 fn floors(_: &mut Criterion) {}
 
-criterion_group!(benches, handles, timers, groups_and_families, floors);
+criterion_group!(benches, handles, timers, stages, groups_and_families, floors);
 criterion_main!(benches);

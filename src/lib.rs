@@ -168,6 +168,8 @@ pub use tachometer_engine::{
 #[doc(inline)]
 pub use tachometer_engine::{Operation, Operations};
 #[doc(inline)]
+pub use tachometer_engine::{SlowOperation, StageTimer, Stages};
+#[doc(inline)]
 pub use tachometer_export::{
     CsvEncoder, Datagrams, Encoder, GraphiteEncoder, InfluxEncoder, OpenMetricsEncoder,
     OtlpEncoder, ProtobufEncoder, Sink, StatsdEncoder, Temporality, TextEncoder,

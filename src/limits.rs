@@ -35,6 +35,9 @@
 //! | [`METRICS_THREAD_HANDLES`] cached per thread (`metrics` feature) | The macro looks the handle up in the recorder's table, which is slower. | – |
 //! | An adapter's limit of series per metric, by default [`DEFAULT_FAMILY_LIMIT`] | Further label sets share the series `overflow="true"`, or are dropped if they are observed by a callback. | `tachometer_facade_refused_total{reason="limit"}` |
 //! | The capacity of an [`Operations`](crate::Operations), or 32 operations of one kind in a Raft node | Further operations are counted, but their age is unknown. | The log, and a count above the capacity |
+//! | [`MAX_STAGES`] of an operation | [`Stages::new`](crate::Stages::new) fails. | An error |
+//! | [`SLOWEST_OPERATIONS`] per metric and snapshot | Faster operations are only recorded in the metrics. | – |
+//! | 56 threads that add one of a metric's slowest operations at the same time | Further operations are only recorded in the metrics. | The log |
 //! | 131,072 requests to one peer without a response (`raft` feature) | The oldest counts as timed out. | `raft_rpc_errors_total` |
 //! | [`MAX_OPENRAFT_MARKS`] checkpoints per log (the Raft adapters) | Old checkpoints are merged, so the ages and sizes of old entries are less exact. | – |
 //!

@@ -36,3 +36,4 @@ pub use tachometer_model::snapshot::histogram::parts::{
 };
 pub use tachometer_model::snapshot::histogram::{HistogramExt, bucket_bounds, recorded_bounds};
 pub use tachometer_model::snapshot::outgoing::{Gone, Outgoing};
+pub use tachometer_model::snapshot::slow::{SlowOperationParts, StagedMetric};

@@ -65,6 +65,7 @@ pub use crate::record::operations::{Operation, Operations};
 pub use crate::record::owned_timer::{LookupTimer, OwnedTimer};
 pub use crate::record::prepare::prepare_thread;
 pub use crate::record::sampler::Sampler;
+pub use crate::record::stages::{StageTimer, Stages};
 pub use crate::record::state_set::StateSet;
 pub use crate::record::timer::{SampledTimer, Timer};
 pub use crate::record::updown::{UpDownCounter, UpDownCounterRef};
@@ -79,5 +80,6 @@ pub use tachometer_model::Error;
 #[cfg(feature = "hdr-v2")]
 pub use tachometer_model::snapshot::hdr_log::HdrInterval;
 pub use tachometer_model::snapshot::{
-    Delta, ExplicitBuckets, HistogramSnapshot, SeriesView, Snapshot, Straggler, Value,
+    Delta, ExplicitBuckets, HistogramSnapshot, SeriesView, SlowOperation, Snapshot, Straggler,
+    Value,
 };

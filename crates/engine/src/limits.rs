@@ -19,6 +19,8 @@ pub const MAX_FAMILY_LIMIT: usize = 1 << 17;
 pub const MAX_SAMPLE_EVERY: u32 = 1 << 20;
 /// The maximum number of refused static handles that are kept for inspection, with their errors.
 pub const MAX_REJECTED: usize = 64;
+/// The number of operations of one metric that a snapshot keeps as its slowest.
+pub const SLOWEST_OPERATIONS: usize = 8;
 /// How long a snapshot waits for a thread that is stuck inside an update or a group.
 pub const DEFAULT_CUT_TIMEOUT: Duration = Duration::from_millis(100);
 /// The maximum number of series that name a thread which delayed snapshots.

@@ -89,6 +89,7 @@ mod shared;
 pub mod sizes;
 mod slot_set;
 pub mod slots;
+pub mod slowest;
 mod staging;
 mod storage;
 pub mod sync;

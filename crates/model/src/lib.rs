@@ -26,6 +26,7 @@ pub use moment::Moment;
 #[cfg(feature = "hdr-v2")]
 pub use snapshot::hdr_log::HdrInterval;
 pub use snapshot::{
-    Delta, ExplicitBuckets, HistogramSnapshot, SeriesView, Snapshot, Straggler, Value,
+    Delta, ExplicitBuckets, HistogramSnapshot, SeriesView, SlowOperation, Snapshot, Straggler,
+    Value,
 };
 pub use tachometer_kernel::cut::Exemplar;

@@ -16,3 +16,5 @@ pub const MAX_JSON_COUNT: u64 = 1 << 55;
 /// The maximum number of different lists of bucket bounds that are accepted from other processes. Histograms with further lists are
 /// exported with the default bounds, and a warning is logged.
 pub const MAX_RECEIVED_BUCKET_LISTS: usize = 1_024;
+/// The maximum number of stages of an operation.
+pub const MAX_STAGES: usize = 8;

@@ -14,6 +14,7 @@ mod messages;
 mod operations;
 mod publish;
 mod shards;
+mod slowest;
 mod totals;
 
 use loom_tests::{RACE, canaries, models};

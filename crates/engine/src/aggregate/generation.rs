@@ -8,6 +8,7 @@ use super::core::is_tick;
 use super::histograms;
 use super::sources::{Source, Sources};
 use super::time::{Clock, Moment};
+use crate::registry::slowest::Taken;
 use crate::registry::{Kind, Registry, Rejected, expiry};
 use crate::{Error, Snapshot};
 use std::sync::Arc;
@@ -65,7 +66,8 @@ impl Generations {
         if let Some(base) = self.base.as_ref().filter(|_| !is_current) {
             columns.catch_up(base.columns());
         }
-        let moment = clock.now();
+        let slowest = self.registry.inner.slowest_tables();
+        let (moment, slowest) = (clock.now(), Taken::from_tables(&slowest));
         let mut cutter = locks::cutter();
         let registry = self.registry.inner.clone();
         let ended = registry.ended();
@@ -106,6 +108,7 @@ impl Generations {
             moving: cut.moving,
             deferred: cut.deferred,
             stragglers: stragglers_of(&cut, moment.elapsed, last.stragglers()),
+            slowest: slowest.resolve(&layout, moment.unix),
             rejected,
             reasons,
         };

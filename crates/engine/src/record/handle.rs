@@ -5,8 +5,9 @@ use super::details::Details;
 use super::ignored::Setter;
 use crate::Error;
 use crate::registry::members::Options;
-use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry, Unit};
+use crate::registry::{Buckets, Definition, HeldSlot, Inner, Kind, Precision, Registry, Unit};
 use std::fmt;
+use std::sync::Arc;
 use tachometer_kernel::binding::{Binding, Route};
 use tachometer_kernel::slots::{NOWHERE, SINK};
 use tachometer_kernel::sync::held::Busy;
@@ -63,6 +64,16 @@ impl HandleSlot {
     pub(crate) fn name(&self) -> String {
         let held = self.details.held();
         held.map_or_else(|| self.details.name().to_owned(), |held| held.definition().name.clone())
+    }
+
+    pub(crate) fn unit(&self) -> Unit {
+        self.details.held().map_or_else(|| self.details.unit(), |held| held.definition().unit)
+    }
+
+    /// The registry of the series, if it still exists.
+    pub(crate) fn registry(&self) -> Option<Arc<Inner>> {
+        let global = || Some(Registry::global().inner.clone());
+        self.details.held().map_or_else(global, |held| held.registry())
     }
 
     /// The current route, which may be unbound or diverted.

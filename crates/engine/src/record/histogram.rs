@@ -103,6 +103,10 @@ impl Histogram {
         self.place.unregister();
     }
 
+    pub(crate) fn place(&self) -> &HandleSlot {
+        &self.place
+    }
+
     pub(crate) const fn from_slot(place: HandleSlot) -> Self {
         Histogram { place, buckets: Buckets::Auto }
     }

@@ -33,6 +33,7 @@ pub(crate) mod prepare;
 pub(crate) mod read;
 pub(crate) mod sampler;
 mod slice;
+pub(crate) mod stages;
 pub(crate) mod state_set;
 pub(crate) mod timer;
 pub(crate) mod updown;

@@ -20,6 +20,7 @@ pub(crate) mod resume;
 mod scan;
 mod scope;
 pub(crate) mod settings;
+pub(crate) mod slowest;
 mod sorted_map;
 mod state;
 

@@ -75,6 +75,8 @@ pub(crate) struct Tables {
     pub(crate) settings: settings::Settings,
     /// The hooks that are called before each cut.
     pub(super) collectors: List<Hook>,
+    /// The slowest operations of each metric that has stages.
+    pub(super) slowest: Vec<Arc<super::slowest::Slowest>>,
     /// The callbacks to run when an engine starts.
     pub(super) deferred: Vec<Deferred>,
     /// The sweepers that expire an adapter's idle series after each cut.

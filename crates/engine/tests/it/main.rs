@@ -35,6 +35,7 @@ mod registry_settings;
 mod removal;
 mod safety;
 mod shapes;
+mod stages;
 mod stragglers;
 mod summaries;
 mod typed;

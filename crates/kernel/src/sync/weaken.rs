@@ -80,6 +80,10 @@ pub enum Site {
     BindingLoad,
     /// The compare-and-swap by which an operation claims its slot.
     OperationClaim,
+    /// The swap that publishes the record of a slow operation.
+    SlowestPublish,
+    /// The number that ties the floor of the slowest operations to its interval.
+    SlowestInterval,
 }
 
 #[cfg(tachometer_loom)]

@@ -1,6 +1,7 @@
 //! Filters the series of a snapshot.
 
-use super::{Columns, Snapshot};
+use super::slow::SlowOperationParts;
+use super::{Columns, SlowOperation, Snapshot};
 use crate::definition::is_histogram;
 use crate::layout::{FamilyLayout, Layout, SeriesLayout};
 use std::sync::Arc;
@@ -54,7 +55,15 @@ impl Snapshot {
         (layout.scalars, layout.histograms) = (some.scalars.len(), some.histograms.len());
         some.layout = Arc::new(layout);
         let rejected = keep(super::REJECTED_RECORDS, &[]).then(|| self.rejected.clone());
+        let is_kept = |operation: &&SlowOperation| {
+            let labels = &SlowOperationParts::of(operation).labels;
+            let mut families = some.layout.families.iter();
+            let family = families.find(|family| family.definition.name == operation.metric());
+            family
+                .is_some_and(|it| it.series.binary_search_by(|one| one.labels.cmp(labels)).is_ok())
+        };
         Snapshot {
+            slowest: self.slowest.iter().filter(is_kept).cloned().collect(),
             columns: some,
             rejected: rejected.unwrap_or_default(),
             reasons: self.reasons.clone(),

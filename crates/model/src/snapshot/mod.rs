@@ -15,12 +15,14 @@ pub mod hdr_v2;
 pub mod histogram;
 pub mod outgoing;
 pub mod series;
+pub mod slow;
 pub mod straggler;
 
 pub use columns::Columns;
 pub use delta::Delta;
 pub use histogram::{ExplicitBuckets, HistogramSnapshot};
 pub use series::{SeriesView, Value};
+pub use slow::SlowOperation;
 pub use straggler::Straggler;
 
 use crate::Kind;
@@ -49,6 +51,7 @@ pub struct Snapshot {
     pub(crate) moving: usize,
     pub(crate) deferred: usize,
     pub(crate) stragglers: Vec<Straggler>,
+    pub(crate) slowest: Vec<SlowOperation>,
     pub(crate) columns: Columns,
     pub(crate) rejected: Vec<(String, u64)>,
     /// The registration error of each entry in `rejected`.
@@ -93,6 +96,12 @@ impl Snapshot {
     /// Returns the number of shards that were read while a thread was in the middle of an update.
     pub fn moving_shards(&self) -> usize {
         self.moving
+    }
+
+    /// Returns the slowest operations that `Stages` recorded since the engine's previous snapshot,
+    /// slowest first. Each operation is in one snapshot only; a history collects them all.
+    pub fn slowest(&self) -> &[SlowOperation] {
+        &self.slowest
     }
 
     /// Returns all series, ordered by name and labels.
@@ -334,6 +343,8 @@ pub struct Header {
     pub deferred: usize,
     /// See [`Snapshot::stragglers`].
     pub stragglers: Vec<Straggler>,
+    /// See [`Snapshot::slowest`].
+    pub slowest: Vec<SlowOperation>,
     /// See [`Snapshot::rejected_records`].
     pub rejected: Vec<(String, u64)>,
     /// The registration error of each entry in `rejected`.
@@ -370,13 +381,25 @@ pub trait SnapshotExt {
 
 impl SnapshotExt for Snapshot {
     fn new(header: Header, columns: Columns) -> Snapshot {
-        let Header { generation, moment, moving, deferred, stragglers, rejected, reasons } = header;
-        Snapshot { generation, moment, moving, deferred, stragglers, columns, rejected, reasons }
+        let Header { generation, moment, moving, deferred, stragglers, slowest, rejected, reasons } =
+            header;
+        Snapshot {
+            generation,
+            moment,
+            moving,
+            deferred,
+            stragglers,
+            slowest,
+            columns,
+            rejected,
+            reasons,
+        }
     }
 
     fn with_columns(&self, columns: Columns) -> Snapshot {
         let (rejected, reasons) = (self.rejected.clone(), self.reasons.clone());
-        Snapshot { columns, rejected, reasons, stragglers: self.stragglers.clone(), ..*self }
+        let (stragglers, slowest) = (self.stragglers.clone(), self.slowest.clone());
+        Snapshot { columns, rejected, reasons, stragglers, slowest, ..*self }
     }
 
     fn columns_mut(&mut self) -> &mut Columns {

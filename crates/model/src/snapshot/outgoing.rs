@@ -10,7 +10,7 @@
 use super::columns::HistogramRow;
 use super::cursor::{Cursor, Matching};
 use super::gain::Gains;
-use super::{Columns, Snapshot};
+use super::{Columns, Snapshot, SnapshotExt as _};
 use crate::definition::DefinitionExt as _;
 use crate::definition::{is_cumulative, is_summary};
 use crate::layout::{
@@ -283,9 +283,7 @@ impl Outgoing {
             let source = if gone.is_empty() { all.layout.id } else { 0 };
             self.last = (source, unused, columns.layout.clone());
         }
-        let (rejected, reasons) = (now.rejected.clone(), now.reasons.clone());
-        let stragglers = now.stragglers.clone();
-        (Arc::new(Snapshot { columns, rejected, reasons, stragglers, ..**now }), waits)
+        (Arc::new(now.with_columns(columns)), waits)
     }
 }
 

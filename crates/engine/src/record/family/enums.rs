@@ -236,6 +236,10 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
         self.place.unregister();
     }
 
+    pub(crate) fn place(&self) -> &HandleSlot {
+        &self.place
+    }
+
     pub(crate) fn from_bound(bound: HeldSlot) -> Self {
         Self::from_slot(HandleSlot::bound(bound))
     }

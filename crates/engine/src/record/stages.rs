@@ -1,0 +1,168 @@
+//! Times operations stage by stage, and keeps the slowest. The protocol is in the kernel's `slowest` module.
+
+use crate::limits::MAX_STAGES;
+use crate::registry::slowest::Slowest;
+use crate::{Counter, EnumFamily, Error, Histogram, LabelEnum, Metric, Stamp, Unit, group};
+use std::any::Any;
+use std::fmt;
+use std::marker::PhantomData;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Records operations that pass through the stages `S`, and keeps the slowest of them.
+///
+/// A histogram shows that some operations were slow. This type also shows which ones, and where
+/// their time went.
+///
+/// ```
+/// use tachometer::{Engine, EnumFamily, Histogram, Registry, StageTimer, Stages, Unit, labels};
+/// labels! { enum Stage("stage") { Queue = "queue", Disk = "disk" } }
+///
+/// let registry = Registry::new();
+/// let metric = |name| registry.metric(name, "Writes.").unit(Unit::Nanoseconds);
+/// let by_stage: EnumFamily<Histogram, Stage> = metric("write_stage_seconds").enum_family()?;
+/// let writes = Stages::new(&metric("write_seconds").histogram()?, &by_stage)?;
+///
+/// let mut timer = StageTimer::start();
+/// // … wait in a queue, perhaps until another thread takes the timer …
+/// timer.end_stage(Stage::Queue);
+/// // … write …
+/// timer.end_stage(Stage::Disk);
+/// writes.finish(timer, 42);
+///
+/// let engine = Engine::builder().registry(&registry).start()?;
+/// for write in engine.refresh().slowest() {
+///     println!("write {}: {:?}", write.id(), write.stages().collect::<Vec<_>>());
+/// }
+/// # Ok::<(), tachometer::Error>(())
+/// ```
+///
+/// Each snapshot has the [`SLOWEST_OPERATIONS`](crate::limits::SLOWEST_OPERATIONS) slowest
+/// operations of each metric since the previous snapshot, over all of the metric's series. See
+/// [`Snapshot::slowest`](crate::Snapshot::slowest). A history stores them.
+///
+/// Recording takes no lock and does not allocate. A metric takes 6 KiB, however many series it has.
+#[derive(Clone)]
+pub struct Stages<S: LabelEnum> {
+    total: Histogram,
+    stages: StageSeries<S>,
+    slowest: Arc<Slowest>,
+}
+
+#[derive(Clone)]
+enum StageSeries<S: LabelEnum> {
+    Histograms(EnumFamily<Histogram, S>),
+    Counters(EnumFamily<Counter, S>),
+}
+
+impl<S: LabelEnum> Stages<S> {
+    /// Creates a recorder that records the duration of each operation in `total`, and that of each
+    /// of its stages in `stages`. The slowest operations have the name and the labels of `total`.
+    ///
+    /// `stages` is a family of histograms or of counters. Counters only add up the time in each
+    /// stage, and take far less memory if there are thousands of label sets.
+    ///
+    /// # Errors
+    /// Returns an error if a metric is not registered with [`Unit::Nanoseconds`], `stages` has
+    /// another type, there are more than [`MAX_STAGES`] stages, or another series of `total` has
+    /// different stages.
+    pub fn new<M: Metric>(total: &Histogram, stages: &EnumFamily<M, S>) -> Result<Self, Error> {
+        let invalid = |reason| Err(Error::InvalidSetting { setting: "stages", reason });
+        // Cloning registers a `static`.
+        let (total, stages) = (total.clone(), stages.clone());
+        let (name, count) = (total.place().name(), S::VALUES.len());
+        for place in [total.place(), stages.place()] {
+            if place.unit() != Unit::Nanoseconds {
+                let name = place.name();
+                return invalid(format!("{name:?} must be registered with Unit::Nanoseconds"));
+            }
+        }
+        if count > MAX_STAGES {
+            return invalid(format!("{name} has {count} stages, but the limit is {MAX_STAGES}"));
+        }
+        let any: &dyn Any = &stages;
+        let histograms = any.downcast_ref().cloned().map(StageSeries::Histograms);
+        let counters = || any.downcast_ref().cloned().map(StageSeries::Counters);
+        let Some(stages) = histograms.or_else(counters) else {
+            return invalid(format!("the stages of {name} must be histograms or counters"));
+        };
+        let registry = total.place().registry().unwrap_or_default();
+        Ok(Stages { slowest: registry.slowest_of(&name, S::VALUES)?, total, stages })
+    }
+
+    /// Records an operation and returns its duration, which is the sum of its stages. `id`
+    /// identifies it to a reader, as a log index or a request number does.
+    ///
+    /// The total and all stages are recorded in one [`group`], so their sums agree in every complete
+    /// snapshot. A stage that the operation skipped counts as zero. This does not read the clock,
+    /// so the time since the last stage ended is not included.
+    #[inline]
+    pub fn finish(&self, timer: StageTimer<S>, id: u64) -> Duration {
+        let (total, nanos) = (self.total.as_ref(), &timer.nanos[..S::VALUES.len()]);
+        let sum = nanos.iter().fold(0u64, |sum, nanos| sum.wrapping_add(*nanos));
+        let (all, group) = (S::ALL.iter().zip(nanos), group());
+        match &self.stages {
+            StageSeries::Histograms(family) => {
+                all.for_each(|(stage, nanos)| group.record(family.at(*stage), *nanos));
+            }
+            StageSeries::Counters(family) => {
+                all.for_each(|(stage, nanos)| group.add(family.at(*stage), *nanos));
+            }
+        }
+        group.record(total, sum);
+        drop(group);
+        self.slowest.offer(total.slot, id, timer.start, sum, nanos);
+        Duration::from_nanos(sum)
+    }
+}
+
+impl<S: LabelEnum> fmt::Debug for Stages<S> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Stages").field("total", &self.total).finish_non_exhaustive()
+    }
+}
+
+/// Times the stages of one operation, until it is passed to [`Stages::finish`].
+///
+/// It borrows nothing, so it can travel with the operation between threads and tasks. Dropping it
+/// records nothing.
+#[derive(Debug)]
+#[must_use = "nothing is recorded until the timer is passed to `Stages::finish`"]
+pub struct StageTimer<S> {
+    start: Stamp,
+    /// The end of the latest stage.
+    last: Stamp,
+    nanos: [u64; MAX_STAGES],
+    stages: PhantomData<fn(S)>,
+}
+
+impl<S: LabelEnum> StageTimer<S> {
+    /// Starts an operation now.
+    #[inline(always)]
+    pub fn start() -> Self {
+        Self::start_at(Stamp::now())
+    }
+
+    /// Starts an operation at a time that was read earlier.
+    #[inline(always)]
+    pub fn start_at(start: Stamp) -> Self {
+        StageTimer { start, last: start, nanos: [0; MAX_STAGES], stages: PhantomData }
+    }
+
+    /// Adds the time since the previous stage ended, or since the start, to `stage`. Stages can end
+    /// in any order, and more than once. This reads the clock once.
+    #[inline(always)]
+    pub fn end_stage(&mut self, stage: S) {
+        self.end_stage_at(stage, Stamp::now());
+    }
+
+    /// Like [`end_stage`](Self::end_stage) with a time that was read earlier, such as one for a
+    /// whole batch. Does nothing if that is before the end of the previous stage.
+    #[inline(always)]
+    pub fn end_stage_at(&mut self, stage: S, end: Stamp) {
+        if let Some(nanos) = self.nanos.get_mut(stage.index()) {
+            *nanos = nanos.wrapping_add(end.ns_since(self.last));
+        }
+        self.last = self.last.max(end);
+    }
+}

@@ -1,0 +1,137 @@
+//! The tables in which a registry keeps the slowest operations of each metric until the next snapshot.
+
+use super::{HeldSlot, Inner};
+use crate::limits::{MAX_STAGES, SLOWEST_OPERATIONS};
+use crate::tell::{Level, tell};
+use crate::{Error, SlowOperation, Stamp};
+use std::cmp::Reverse;
+use std::sync::{Arc, Once};
+use std::time::Duration;
+use tachometer_kernel::locks;
+use tachometer_kernel::slowest::Table;
+use tachometer_model::layout::Layout;
+use tachometer_model::snapshot::slow::{SlowOperationParts, StagedMetric};
+
+/// The records of a table. Those that hold no kept operation are for threads that are inserting one.
+const RECORDS: usize = 64;
+
+/// An operation as a table holds it: the slot of its histogram, its ID, its start, and its stages.
+type Record = [u64; HEADER + MAX_STAGES];
+const HEADER: usize = 3;
+
+/// The slowest operations of all series of one metric.
+#[derive(Debug)]
+pub(crate) struct Slowest {
+    metric: Arc<StagedMetric>,
+    table: Table<{ HEADER + MAX_STAGES }>,
+    warning: Once,
+}
+
+impl Slowest {
+    /// Offers an operation that took `total` nanoseconds, and was recorded in the histogram at `slot`.
+    #[inline(always)]
+    pub(crate) fn offer(&self, slot: u32, id: u64, start: Stamp, total: u64, nanos: &[u64]) {
+        self.table.offer(total, || {
+            let mut record: Record = Default::default();
+            record[..HEADER].copy_from_slice(&[slot.into(), id, start.to_bits()]);
+            record[HEADER..].iter_mut().zip(nanos).for_each(|(word, nanos)| *word = *nanos);
+            record
+        });
+    }
+}
+
+impl HeldSlot {
+    /// Returns the registry of the series, if it still exists.
+    pub(crate) fn registry(&self) -> Option<Arc<Inner>> {
+        self.owners().next()?.scope.as_ref()?.registry.upgrade()
+    }
+}
+
+impl Inner {
+    /// Returns the table of the histogram `name`, and creates it if necessary.
+    pub(crate) fn slowest_of(&self, name: &str, stages: &[&str]) -> Result<Arc<Slowest>, Error> {
+        let _setup = locks::setup();
+        let all = &mut self.lock().slowest;
+        if let Some(known) = all.iter().find(|known| known.metric.name == name) {
+            if known.metric.stages == stages {
+                return Ok(known.clone());
+            }
+            let reason = format!(
+                "{name} already has the stages {:?}; use the same stages for all series of a metric",
+                known.metric.stages
+            );
+            return Err(Error::InvalidSetting { setting: "stages", reason });
+        }
+        let stages = stages.iter().map(|stage| (*stage).to_owned()).collect();
+        let slowest = Arc::new(Slowest {
+            metric: Arc::new(StagedMetric { name: name.to_owned(), stages }),
+            table: Table::new(SLOWEST_OPERATIONS, RECORDS),
+            warning: Once::new(),
+        });
+        all.push(slowest.clone());
+        Ok(slowest)
+    }
+
+    /// Returns all tables. One to which nothing can be offered any more is returned for the last time. Takes the cutter's lock.
+    pub(crate) fn slowest_tables(&self) -> Vec<Arc<Slowest>> {
+        let _no_fork = locks::cutter();
+        let mut tables = self.lock();
+        let mut all: Vec<_> =
+            tables.slowest.extract_if(.., |table| Arc::get_mut(table).is_some()).collect();
+        all.extend(tables.slowest.iter().cloned());
+        all
+    }
+}
+
+/// The operations that were taken out of the tables. They have no labels yet.
+#[derive(Debug)]
+pub(crate) struct Taken(Vec<(Arc<StagedMetric>, Vec<Record>)>, Option<Stamp>);
+
+impl Taken {
+    /// Empties `tables`. Called before the cut, so that the snapshot's histograms include each of the operations.
+    pub(crate) fn from_tables(tables: &[Arc<Slowest>]) -> Taken {
+        let take = |slowest: &Arc<Slowest>| {
+            let mut records = Vec::new();
+            let missed = slowest.table.take(|record| records.push(record));
+            if missed > 0 {
+                let (name, threads) = (&slowest.metric.name, RECORDS - SLOWEST_OPERATIONS);
+                let message = format!(
+                    "{missed} operations of {name} were left out of its slowest, because {threads} \
+                     other threads were adding one at the same time"
+                );
+                slowest.warning.call_once(|| tell(Level::Warn, message));
+            }
+            (!records.is_empty()).then(|| (slowest.metric.clone(), records))
+        };
+        let taken: Vec<_> = tables.iter().filter_map(take).collect();
+        // The first reading calibrates the clock, which a program without timers does not need.
+        let now = (!taken.is_empty()).then(Stamp::now);
+        Taken(taken, now)
+    }
+
+    /// Returns the operations whose series are in `layout`, slowest first. `unix` is the time at which they were taken.
+    pub(crate) fn resolve(self, layout: &Layout, unix: Duration) -> Vec<SlowOperation> {
+        let Taken(taken, Some(now)) = self else { return Vec::new() };
+        let mut found = Vec::new();
+        for (metric, records) in taken {
+            let families = &layout.families;
+            let at = families.binary_search_by(|family| family.definition.name.cmp(&metric.name));
+            for series in at.iter().flat_map(|at| &families[*at].series) {
+                let slot = series.source.slot().map(|slot| slot as u64);
+                for [_, id, start, nanos @ ..] in records.iter().filter(|it| Some(it[0]) == slot) {
+                    let age = Duration::from_nanos(now.ns_since(Stamp::from_bits(*start)));
+                    let parts = SlowOperationParts {
+                        metric: metric.clone(),
+                        labels: series.labels.clone(),
+                        id: *id,
+                        start: unix.saturating_sub(age),
+                        nanos: *nanos,
+                    };
+                    found.push(parts.assemble());
+                }
+            }
+        }
+        found.sort_by_key(|operation| (Reverse(operation.duration()), operation.start()));
+        found
+    }
+}

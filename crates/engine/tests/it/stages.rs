@@ -1,0 +1,180 @@
+//! Operations with stages, and the slowest of them in each snapshot.
+
+use std::collections::BTreeSet;
+use std::thread;
+use std::time::Duration;
+use tachometer::limits::SLOWEST_OPERATIONS;
+use tachometer::{
+    Clock as _, Counter, Engine, EnumFamily, Gauge, Histogram, LabelEnum, ManualClock, Metric,
+    Registry, SlowOperation, Snapshot, StageTimer, Stages, Stamp, Unit, labels,
+};
+use test_support::counting::allocations;
+use test_support::{by_hand, own_process};
+
+labels! {
+    enum Stage("stage") { Queue = "queue", Disk = "disk", Reply = "reply" }
+    enum Other("stage") { Only = "only" }
+    enum Nine("stage") { A = "a", B = "b", C = "c", D = "d", E = "e", F = "f", G = "g", H = "h", I = "i" }
+}
+
+const MS: Duration = Duration::from_millis(1);
+
+fn register<M: Metric, S: LabelEnum>(scope: &Registry, name: &str) -> Result<Stages<S>, String> {
+    let metric = |name| scope.metric(name, "Writes.").unit(Unit::Nanoseconds);
+    let stages: EnumFamily<M, S> = metric(name).enum_family().unwrap();
+    let total = metric("write_seconds").histogram().unwrap();
+    Stages::new(&total, &stages).map_err(|error| error.to_string())
+}
+
+fn with_histograms(scope: &Registry) -> Stages<Stage> {
+    register::<Histogram, _>(scope, "stage_seconds").unwrap()
+}
+
+/// Finishes an operation whose first two stages take this many ticks of the clock each.
+fn finish(writes: &Stages<Stage>, id: u64, ticks: u64) -> Duration {
+    let at = |stages: u64| Stamp::from_bits(1 + stages * ticks);
+    let mut timer = StageTimer::start_at(at(0));
+    timer.end_stage_at(Stage::Queue, at(1));
+    timer.end_stage_at(Stage::Disk, at(2));
+    writes.finish(timer, id)
+}
+
+fn ids(snapshot: &Snapshot) -> Vec<u64> {
+    snapshot.slowest().iter().map(SlowOperation::id).collect()
+}
+
+#[test]
+fn an_operation_has_its_id_labels_start_and_stages() {
+    own_process(|| {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
+        let builder = Engine::builder().registry(&registry).manual(&clock).label("node", "a");
+        let engine = builder.start().unwrap();
+        let scope = |group| registry.scope([("group", group)]).unwrap();
+        let [_idle, writes] = ["1", "2"]
+            .map(|group| register::<Counter, Stage>(&scope(group), "stage_seconds_total").unwrap());
+        let start = clock.now().unix;
+        let mut timer = clock.drive_timers(StageTimer::start);
+        for (stage, millis) in [(Stage::Disk, 5), (Stage::Queue, 2), (Stage::Disk, 1)] {
+            clock.advance(millis * MS);
+            let end = || clock.drive_timers(|| timer.end_stage(stage));
+            thread::scope(|threads| drop(threads.spawn(end)));
+        }
+        timer.end_stage_at(Stage::Reply, Stamp::from_bits(0));
+        clock.advance(100 * MS);
+        assert_eq!(writes.finish(timer, 77), 8 * MS);
+
+        let snapshot = clock.drive_timers(|| engine.refresh());
+        let [write] = snapshot.slowest() else { panic!("{:?}", snapshot.slowest()) };
+        assert_eq!((write.metric(), write.id()), ("write_seconds", 77));
+        assert_eq!((write.start(), write.duration()), (start, 8 * MS));
+        assert_eq!(Vec::from_iter(write.labels()), [("group", "2"), ("node", "a")]);
+        let stages = [("queue", 2 * MS), ("disk", 6 * MS), ("reply", Duration::ZERO)];
+        assert_eq!(Vec::from_iter(write.stages()), stages);
+        let disk = snapshot.counter_with("stage_seconds_total", &[("stage", "disk")]);
+        assert_eq!(disk, Ok(6_000_000));
+        assert_eq!(snapshot.histogram("write_seconds").unwrap().sum(), 8_000_000);
+        let only =
+            |group: &str| snapshot.filtered(|_, labels| labels.iter().any(|it| it.1 == group));
+        assert_eq!((ids(&only("1")), ids(&only("2"))), (vec![], vec![77]));
+        assert!(engine.refresh().slowest().is_empty());
+    });
+}
+
+#[test]
+fn each_snapshot_has_the_slowest_of_its_interval_without_allocating() {
+    let registry = Registry::new();
+    let engine = by_hand(&registry);
+    let groups = ["1", "2"].map(|it| with_histograms(&registry.scope([("group", it)]).unwrap()));
+    finish(&groups[0], 0, 0);
+    // Each interval is faster than the one before it.
+    for limit in [1_000, 100, 10] {
+        let record = || {
+            for id in (0..limit).map(|step| step * 7 % limit + 1) {
+                finish(&groups[id as usize % 2], id, id * 1_000);
+            }
+        };
+        assert_eq!(allocations(record), 0);
+        let expected = Vec::from_iter((1..=limit).rev().take(SLOWEST_OPERATIONS));
+        assert_eq!(ids(&engine.refresh()), expected);
+    }
+}
+
+#[test]
+fn the_last_operations_of_a_removed_scope_are_kept() {
+    let registry = Registry::new();
+    let (engine, scope) = (by_hand(&registry), registry.scope([("group", "1")]).unwrap());
+    finish(&with_histograms(&scope), 1, 1_000);
+    scope.unregister();
+    assert_eq!(ids(&engine.refresh()), [1]);
+    // The table is gone, so the metric can have other stages.
+    let scope = registry.scope([("group", "2")]).unwrap();
+    register::<Histogram, Other>(&scope, "other_seconds").unwrap();
+}
+
+#[test]
+fn static_handles_have_stages() {
+    static TOTAL: Histogram = Histogram::new("total_seconds", "Total.").unit(Unit::Nanoseconds);
+    static STAGES: EnumFamily<Histogram, Stage> =
+        EnumFamily::new("stage_seconds", "Stages.").unit(Unit::Nanoseconds);
+    own_process(|| {
+        finish(&Stages::new(&TOTAL, &STAGES).unwrap(), 9, 1_000);
+        assert_eq!(ids(&by_hand(Registry::global()).refresh()), [9]);
+    });
+}
+
+#[test]
+fn unsuitable_metrics_are_rejected() {
+    let registry = Registry::new();
+    let _writes = with_histograms(&registry);
+    let untimed = registry.histogram("size", "Sizes.").unwrap();
+    let stages = registry.metric("stage_seconds", "Writes.").unit(Unit::Nanoseconds);
+    let stages: EnumFamily<Histogram, Stage> = stages.enum_family().unwrap();
+    for (error, expected) in [
+        (register::<Histogram, Other>(&registry, "a_seconds").unwrap_err(), "already has"),
+        (register::<Histogram, Nine>(&registry, "b_seconds").unwrap_err(), "the limit is 8"),
+        (register::<Gauge, Stage>(&registry, "c_seconds").unwrap_err(), "histograms or counters"),
+        (Stages::new(&untimed, &stages).unwrap_err().to_string(), "Unit::Nanoseconds"),
+    ] {
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+/// Durations keep rising, so nearly every operation competes for the table.
+#[test]
+fn concurrent_operations_stay_whole_and_their_stages_add_up() {
+    // The engines of other tests would refine the clock's rate, and so reorder the operations.
+    own_process(stress);
+}
+
+fn stress() {
+    const THREADS: u64 = 4;
+    const EACH: u64 = 20_000;
+    let registry = Registry::new();
+    let (engine, writes) = (by_hand(&registry), with_histograms(&registry));
+    let mut seen = BTreeSet::new();
+    let mut check = |snapshot: &Snapshot| {
+        let sum = |name| snapshot.histogram(name).unwrap().sum();
+        assert_eq!(sum("write_seconds"), sum("stage_seconds"));
+        assert!(snapshot.slowest().len() <= SLOWEST_OPERATIONS);
+        for write in snapshot.slowest() {
+            let nanos = Vec::from_iter(write.stages().map(|(_, took)| took.as_nanos() as u64));
+            let expected = Stamp::from_bits(write.id() * 1_000).ns_since(Stamp::from_bits(0));
+            assert_eq!(nanos, [expected, expected, 0], "{write:?}");
+            assert!(seen.insert(write.id()), "{write:?} appears twice");
+        }
+    };
+    thread::scope(|threads| {
+        let writes = &writes;
+        let work = |first: u64| {
+            let ids = (0..EACH).map(move |step| first + step * THREADS);
+            threads.spawn(move || ids.for_each(|id| _ = finish(writes, id, id * 1_000)))
+        };
+        let workers = Vec::from_iter((1..=THREADS).map(work));
+        while !workers.iter().all(|worker| worker.is_finished()) {
+            check(&engine.refresh());
+        }
+    });
+    check(&engine.refresh());
+    let slowest = seen.iter().rev().take(SLOWEST_OPERATIONS).copied();
+    assert!(slowest.eq((1..=THREADS * EACH).rev().take(SLOWEST_OPERATIONS)));
+}

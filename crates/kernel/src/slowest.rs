@@ -1,0 +1,221 @@
+//! The slowest operations of an interval, in a table that any thread can write without a lock.
+//!
+//! The table has a pool of *records*, which hold the descriptions of operations, and a few *ranks*. A rank is one word: zero, or a
+//! duration and the index of a record. The *floor* is a duration that every rank has reached, so a faster operation is rejected
+//! with one load and one comparison.
+//!
+//! - **Offer:** compare with the floor · claim a free record (acquire) · write it · swap it into the lowest rank if that is lower
+//!   (release and acquire) · free the record that is left over (release) · raise the floor.
+//! - **Take:** swap zero into each rank (acquire) · read its record · free it (release) · reset the floor, with the next interval's
+//!   number (release). One thread takes at a time.
+//!
+//! # Correctness
+//!
+//! - **A record is never read in part.** It has one owner at a time: the pool, a thread or a rank. Ownership moves only by a
+//!   read-modify-write of the pool's bitmap or of a rank, which releases when it gives a record away and acquires when it receives
+//!   one. For the same reason, an operation is taken at most once. If a rank returns to a value that a thread saw earlier, that
+//!   thread's swap succeeds and it owns the record that is there now, which has the same duration.
+//! - **An operation is left out only if the table held as many others that were at least as slow as it has ranks.** Between two
+//!   takes a rank only rises. So a rank that was the lowest in a scan, and is unchanged at the swap, is still the lowest. A floor is
+//!   the lowest value of a scan, and so no higher than any rank. An offer that overlaps a take may be compared with the operations
+//!   of either interval.
+//! - **A floor does not outlive its interval.** A thread loads the floor before the scan, and raises it with a compare-and-swap. If
+//!   it loaded the new interval's number, its scan happens after the take. Otherwise the reset overwrites its value or makes its
+//!   swap fail. The number has 16 bits, so this assumes that no thread stays between those two steps for exactly a multiple of
+//!   65,536 takes. The cost would be one interval with too high a floor.
+//!
+//! An offer repeats its scan only if another thread has changed a rank, so it is lock-free. A thread that stops in an offer holds
+//! one record and delays nobody. An offer that finds no free record is counted. The models are in
+//! `loom-tests/tests/models/slowest.rs`.
+
+use crate::sync::weaken::{Site, is_weak, order};
+use crate::sync::{AtomicU64, Ordering};
+use std::ops::Deref;
+
+/// The low bits of a rank hold the index of a record, and those of the floor the number of the interval.
+const LOW_BITS: u32 = 16;
+const LOW: u64 = (1 << LOW_BITS) - 1;
+/// Longer durations, which are over 78 hours in nanoseconds, rank as equal.
+const MAX_DURATION: u64 = u64::MAX >> LOW_BITS;
+const EMPTY: u64 = 0;
+
+/// A word with a cache line of its own.
+#[derive(Debug)]
+#[repr(align(64))]
+struct Padded(AtomicU64);
+
+impl Deref for Padded {
+    type Target = AtomicU64;
+
+    #[inline(always)]
+    fn deref(&self) -> &AtomicU64 {
+        &self.0
+    }
+}
+
+/// The slowest operations since the last [`Table::take`], each described by `WORDS` words.
+#[derive(Debug)]
+pub struct Table<const WORDS: usize> {
+    floor: Padded,
+    ranks: Box<[AtomicU64]>,
+    records: Box<[[AtomicU64; WORDS]]>,
+    /// One bit for each record that is in the pool.
+    free: AtomicU64,
+    /// The number of offers that found the pool empty.
+    missed: AtomicU64,
+}
+
+impl<const WORDS: usize> Table<WORDS> {
+    /// Creates a table that keeps `ranks` operations. The other `records` are for offers in progress.
+    ///
+    /// # Panics
+    /// Panics unless `0 < ranks < records <= 64`.
+    pub fn new(ranks: usize, records: usize) -> Self {
+        assert!(0 < ranks && ranks < records && records <= 64);
+        let record = |_| std::array::from_fn(|_| AtomicU64::new(0));
+        Table {
+            floor: Padded(AtomicU64::new(0)),
+            ranks: (0..ranks).map(|_| AtomicU64::new(EMPTY)).collect(),
+            records: (0..records).map(record).collect(),
+            free: AtomicU64::new(u64::MAX >> (64 - records)),
+            missed: AtomicU64::new(0),
+        }
+    }
+
+    /// Keeps the operation that `describe` returns if it is among the slowest. A duration of zero never is.
+    #[inline(always)]
+    pub fn offer(&self, duration: u64, describe: impl FnOnce() -> [u64; WORDS]) {
+        // Relaxed: the floor publishes nothing to this load. An offer that happens after a take sees its reset by coherence.
+        if duration > self.floor.load(Ordering::Relaxed) >> LOW_BITS {
+            self.insert(duration.min(MAX_DURATION), describe());
+        }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn insert(&self, duration: u64, words: [u64; WORDS]) {
+        let Some(record) = self.claim() else {
+            // Relaxed: a count that publishes nothing.
+            self.missed.fetch_add(1, Ordering::Relaxed);
+            return;
+        };
+        for (cell, word) in self.records[record].iter().zip(words) {
+            // Relaxed: this thread owns the record, and the swap below releases it.
+            cell.store(word, Ordering::Relaxed);
+        }
+        let own = duration << LOW_BITS | record as u64;
+        let left_over = loop {
+            let (rank, lowest) = self.lowest();
+            if lowest >> LOW_BITS >= duration {
+                break own;
+            }
+            // AcqRel: releases this record to the swap that removes it, here or in `take`, and acquires the one that it replaces.
+            let ordering = order(Site::SlowestPublish, Ordering::AcqRel);
+            if rank.compare_exchange(lowest, own, ordering, Ordering::Relaxed).is_ok() {
+                break lowest;
+            }
+        };
+        if left_over != EMPTY {
+            self.release(left_over);
+        }
+        self.raise_floor();
+    }
+
+    /// Takes a record out of the pool.
+    fn claim(&self) -> Option<usize> {
+        // Relaxed: the swap checks the value.
+        let mut free = self.free.load(Ordering::Relaxed);
+        while free != 0 {
+            let rest = free & (free - 1);
+            // Acquire, pairs with `release`: the last owner has finished with the record.
+            match self.free.compare_exchange(free, rest, Ordering::Acquire, Ordering::Relaxed) {
+                Ok(_) => return Some(free.trailing_zeros() as usize),
+                Err(now) => free = now,
+            }
+        }
+        None
+    }
+
+    /// Returns the record of `rank`, which the caller owns, to the pool.
+    fn release(&self, rank: u64) {
+        // Release, pairs with `claim`.
+        self.free.fetch_or(1 << (rank & LOW), Ordering::Release);
+    }
+
+    /// Returns the lowest rank and its value.
+    fn lowest(&self) -> (&AtomicU64, u64) {
+        // Relaxed: no record is read on the strength of these values.
+        let all = self.ranks.iter().map(|rank| (rank, rank.load(Ordering::Relaxed)));
+        all.min_by_key(|(_, value)| *value).unwrap_or((&self.ranks[0], EMPTY))
+    }
+
+    fn raise_floor(&self) {
+        // Acquire, pairs with the reset in `take`: the scan sees no rank of an earlier interval than this floor's.
+        let floor = self.floor.load(Ordering::Acquire);
+        let raised = self.lowest().1 & !LOW | floor & LOW;
+        if raised > floor {
+            // Relaxed: a read-modify-write continues the reset's release. A failure leaves the floor too low, which is safe.
+            let _ =
+                self.floor.compare_exchange(floor, raised, Ordering::Relaxed, Ordering::Relaxed);
+        }
+    }
+
+    /// Calls `each` with the kept operations, in no particular order, and starts the next interval. Returns the number of offers
+    /// that found no free record.
+    pub fn take(&self, mut each: impl FnMut([u64; WORDS])) -> u64 {
+        for rank in &self.ranks {
+            // Acquire, pairs with the swap in `insert`.
+            let taken = rank.swap(EMPTY, Ordering::Acquire);
+            if taken != EMPTY {
+                // Relaxed: this thread owns the record.
+                let record = &self.records[(taken & LOW) as usize];
+                let words = record.each_ref().map(|cell| cell.load(Ordering::Relaxed));
+                self.release(taken);
+                each(words);
+            }
+        }
+        // Relaxed: only `take` changes the number.
+        let interval = self.floor.load(Ordering::Relaxed) & LOW;
+        let next = if is_weak(Site::SlowestInterval) { interval } else { (interval + 1) & LOW };
+        // Release, pairs with `raise_floor`.
+        self.floor.swap(next, Ordering::Release);
+        // Relaxed: see `insert`.
+        self.missed.swap(0, Ordering::Relaxed)
+    }
+}
+
+#[cfg(all(test, not(tachometer_loom)))]
+mod tests {
+    use super::*;
+
+    fn take(table: &Table<1>) -> (Vec<u64>, u64) {
+        let mut all = Vec::new();
+        let missed = table.take(|[word]| all.push(word));
+        all.sort_unstable();
+        (all, missed)
+    }
+
+    #[test]
+    fn an_operation_below_the_floor_is_not_described() {
+        let table = Table::new(2, 3);
+        for duration in [5, u64::MAX, 7] {
+            table.offer(duration, || [duration]);
+        }
+        table.offer(7, || unreachable!());
+        assert_eq!(take(&table), (vec![7, u64::MAX], 0));
+        table.offer(0, || unreachable!());
+        table.offer(1, || [1]);
+        assert_eq!(take(&table), (vec![1], 0));
+    }
+
+    #[test]
+    fn an_offer_without_a_free_record_is_counted() {
+        let table = Table::new(1, 2);
+        table.offer(1, || [1]);
+        let stopped = table.claim().unwrap();
+        table.offer(2, || [2]);
+        table.release(stopped as u64);
+        assert_eq!(take(&table), (vec![1], 1));
+        assert_eq!(take(&table), (vec![], 0));
+    }
+}

@@ -1,0 +1,74 @@
+//! Threads offer operations while the table is taken. The slowest are kept, whole and once, and no floor outlives its interval.
+
+use crate::{canaries, models};
+use loom::thread::{self, JoinHandle};
+use loom_tests::sometimes;
+use std::sync::Arc;
+use tachometer_kernel::slowest::Table;
+
+fn offer(table: &Table<2>, duration: u64) {
+    table.offer(duration, || [duration; 2]);
+}
+
+fn spawn_offer(table: &Arc<Table<2>>, duration: u64) -> JoinHandle<()> {
+    let table = table.clone();
+    thread::spawn(move || offer(&table, duration))
+}
+
+fn take(table: &Table<2>) -> Vec<u64> {
+    let mut all = Vec::new();
+    let missed = table.take(|[first, second]| {
+        assert!(first == second && first != 0, "a record is torn");
+        all.push(first);
+    });
+    assert_eq!(missed, 0);
+    all.sort_unstable();
+    all
+}
+
+/// Two threads compete for the lowest rank of a full table.
+fn competing() {
+    let table = Arc::new(Table::new(2, 4));
+    offer(&table, 10);
+    offer(&table, 25);
+    for thread in [20, 30].map(|duration| spawn_offer(&table, duration)) {
+        thread.join().unwrap();
+    }
+    assert_eq!(take(&table), [25, 30]);
+}
+
+/// Two offers overlap a take, and may reuse the record that it has read.
+fn taken_meanwhile() {
+    let table = Arc::new(Table::new(1, 3));
+    offer(&table, 10);
+    let threads = [20, 30].map(|duration| spawn_offer(&table, duration));
+    let mut all = take(&table);
+    threads.into_iter().for_each(|thread| thread.join().unwrap());
+    all.extend(take(&table));
+    assert_eq!(all.iter().filter(|duration| **duration == 30).count(), 1, "{all:?}");
+    assert!(all.len() == 1 || all[0] != all[1], "an operation was taken twice");
+    sometimes("both intervals have a new operation", all == [20, 30]);
+}
+
+/// A thread raises the floor while the table is taken.
+fn next_interval() {
+    let table = Arc::new(Table::new(1, 3));
+    let thread = spawn_offer(&table, 20);
+    let first = take(&table);
+    thread.join().unwrap();
+    offer(&table, 5);
+    let expected = if first.is_empty() { 20 } else { 5 };
+    assert_eq!(take(&table), [expected], "the floor is that of an earlier interval");
+    sometimes("the first take has the operation", !first.is_empty());
+}
+
+models! {
+    competing_offers: 3, competing();
+    offers_during_a_take: 2, taken_meanwhile();
+    the_floor_is_reset: 3, next_interval();
+}
+
+canaries! {
+    canary_publish: SlowestPublish, "is torn", 3, next_interval();
+    canary_interval: SlowestInterval, "an earlier interval", 3, next_interval();
+}
