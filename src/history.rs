@@ -83,8 +83,8 @@
 //! stores them. Its `refresh` therefore waits for the log thread, also for up to `HISTORY_PATIENCE`,
 //! instead of dropping rows.
 //!
-//! The log is written in format 2. A directory of format 1 is read and continued, after which
-//! programs that know only format 1 refuse it.
+//! The log is written in format 3. A directory of format 1 or 2 is read and continued, after which
+//! programs that know only those formats refuse it.
 //!
 //! A restart appears as a gap. All series of the new process start from zero, so the increases
 //! before and after the restart add up. If a process starts a history again on the same registry,

@@ -16,6 +16,7 @@ use crate::open::OpenArgs;
 use crate::query::QueryArgs;
 use crate::raft::config::LogKind;
 use crate::raft::{groups, isolation, kills};
+use crate::slowest::SlowestArgs;
 use crate::soak::SoakArgs;
 use crate::text::duration;
 use crate::top::TopArgs;
@@ -42,6 +43,8 @@ pub enum Command {
     Bench(BenchArgs),
     /// Query a running process with PromQL.
     Query(QueryArgs),
+    /// List the slowest operations of a running process, stage by stage.
+    Slowest(SlowestArgs),
     /// Show the health, alerts and charts of a running process in the terminal.
     Top(TopArgs),
     /// Serve the dashboard and query API from a history directory. The process that wrote it may be

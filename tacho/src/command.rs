@@ -11,7 +11,7 @@ use crate::soak::report::Verdict;
 use crate::soak::{self, SoakArgs};
 use crate::system::{Flags as _, System};
 use crate::{
-    artifact, bench, compare, fleet, generate, hotstuff, open, overhead, query, raft, run,
+    artifact, bench, compare, fleet, generate, hotstuff, open, overhead, query, raft, run, slowest,
     terminal, top,
 };
 
@@ -23,6 +23,7 @@ pub fn run(command: &Command) -> anyhow::Result<()> {
         Command::HotStuff(args) => drive::<hotstuff::cluster::Cluster>(args),
         Command::Bench(args) => print(&bench::run(args)?, args.json),
         Command::Query(args) => terminal::print(&query::ask(args)?),
+        Command::Slowest(args) => terminal::print(&slowest::ask(args)?),
         Command::Generate(command) => terminal::print(&generate::run(command)?),
         Command::Fleet(args) => fleet::run(args),
         Command::Top(args) => top::run(args),

@@ -6,7 +6,7 @@
 //! summarizes its last snapshot.
 //!
 //! `soak` runs a long workload, and `artifact` shows its results. `bench` measures the engine
-//! alone. `query` and `top` inspect a running process, `open` serves a persisted history, and
+//! alone. `query`, `slowest` and `top` inspect a running process, `open` serves a persisted history, and
 //! `fleet` scrapes many processes. `generate` writes files for Grafana and Prometheus.
 
 pub use tacho_clusters::{clock, cpu_time, hotstuff, load, profiler, raft, timeline};
@@ -31,6 +31,7 @@ pub mod query;
 pub mod report;
 pub mod run;
 pub mod settings;
+pub mod slowest;
 pub mod soak;
 pub mod summary;
 pub mod system;

@@ -61,7 +61,7 @@ use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::naming::has_labels;
 use tachometer_engine::resources::{Claim, Pace, Work};
 use tachometer_engine::runtime::Subscriber;
-use tachometer_engine::{Definition, Error, Snapshot};
+use tachometer_engine::{Definition, Error, SlowOperation, Snapshot};
 use tachometer_limits::HISTORY_PATIENCE;
 
 /// The stored snapshots of an engine. See the documentation of `tachometer::history`.
@@ -92,9 +92,11 @@ impl Subscriber for SharedStore {
     fn published(&self, snapshot: &Snapshot) {
         self.pace.want();
         // A skipped snapshot is included in the next one, except for series that end with it.
-        let is_skipped = || self.held.lock().layout.id == snapshot.columns().layout.id;
-        if !self.pace.wait().is_zero() && is_skipped() {
-            return;
+        if !self.pace.wait().is_zero() {
+            let mut store = self.held.lock();
+            if store.layout.id == snapshot.columns().layout.id {
+                return store.offer_slowest(snapshot.slowest());
+            }
         }
         if let Some(log) = self.log.get().filter(|_| self.is_manual) {
             log.queue.wait_for_room(HISTORY_PATIENCE);
@@ -172,6 +174,15 @@ impl History {
         to: Duration,
     ) -> Result<Window, Error> {
         self.read(name, labels, millis(from), millis(to))
+    }
+
+    /// Returns the stored [slowest operations](Snapshot::slowest) that were in progress at any time
+    /// from `from` to `to`, slowest first. Both are durations since the Unix epoch.
+    ///
+    /// The finest tier has the operations of every snapshot. A coarser tier has the four slowest of
+    /// each metric in each step.
+    pub fn slowest(&self, from: Duration, to: Duration) -> Vec<SlowOperation> {
+        self.store().slowest(from, to)
     }
 
     /// Locks the store, after waiting for it to load unless the current query opts out.

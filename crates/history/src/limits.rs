@@ -1,5 +1,6 @@
 //! Internal limits of the history. The released ones are in [`tachometer_limits`].
 
+use tachometer_engine::limits::{MAX_HISTOGRAMS, SLOWEST_OPERATIONS};
 use tachometer_limits::{HISTORY_BLOCK_ROWS, MIN_HISTORY_DISK_BYTES};
 
 /// The number of segments into which the disk space limit is divided.
@@ -27,6 +28,12 @@ pub(crate) const HISTORY_PACKING_WORK: usize = 4 << 10;
 /// The maximum number of label sets that are remembered while a log is loaded, so that series can
 /// share them. At the limit, all are forgotten.
 pub(crate) const MAX_SHARED_LABEL_SETS: usize = 1 << 17;
+/// The number of operations of one metric that a row of a coarser tier keeps as its slowest.
+pub(crate) const COARSE_SLOWEST_OPERATIONS: usize = 4;
+/// The slowest operations take at most the memory limit divided by this number.
+pub(crate) const SLOWEST_DIVISOR: usize = 8;
+/// The maximum number of operations that are read from a row. No process has histograms for more.
+pub(crate) const MAX_ROW_OPERATIONS: usize = MAX_HISTOGRAMS * SLOWEST_OPERATIONS;
 
 const _: () = assert!(
     HISTORY_SEGMENT_BYTES.0 as u64 * HISTORY_SEGMENTS / 2 <= MIN_HISTORY_DISK_BYTES,

@@ -21,6 +21,7 @@ mod zeros;
 use crate::History;
 use crate::reading::Reading;
 use crate::store::Store;
+use crate::store::axis::since_1970;
 use crate::store::series::Series as Stored;
 use crate::total::Total;
 use joined::Joined;
@@ -28,7 +29,7 @@ use scrapes::{Scrapes, times_of};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, MutexGuard, OnceLock};
 use tachometer_engine::columns::Gain;
-use tachometer_engine::{Definition, Kind};
+use tachometer_engine::{Definition, Kind, SlowOperation};
 use tachometer_query::current::{counts_from_zero, take};
 use tachometer_query::{
     Content, Distribution, Ends, Increase, InstantSample, Labels, Matcher, Metadata, QueryError,
@@ -189,6 +190,16 @@ impl Source for History {
             }
         }
         Ok(names.into_iter().map(str::to_owned).collect())
+    }
+
+    fn slowest_operations(
+        &self,
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Vec<SlowOperation>, QueryError> {
+        let all = self.slowest(since_1970(from_ms), since_1970(to_ms));
+        take(size_of_val(&*all))?;
+        Ok(all)
     }
 
     fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {

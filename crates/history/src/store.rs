@@ -11,6 +11,7 @@ mod bound;
 mod layouts;
 mod rows;
 pub(crate) mod series;
+pub(crate) mod slowest;
 pub(crate) mod staged;
 pub(crate) mod tier;
 pub(crate) mod track;
@@ -183,6 +184,7 @@ impl Store {
         }
         (self.anew, self.last_unix) = (Origin::New, snapshot.unix_time());
         self.take(snapshot, &changed);
+        self.offer_slowest(snapshot.slowest());
         self.push_row(0, time, &columns.gains);
         self.release_ended();
         for tier in 1..self.tiers.len() {

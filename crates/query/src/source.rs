@@ -12,6 +12,7 @@ use super::matcher::Matcher;
 use super::settings::Settings;
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use tachometer_engine::SlowOperation;
 
 /// The bit pattern of the NaN that Prometheus uses as a staleness marker.
 pub const STALE_BITS: u64 = 0x7ff0_0000_0000_0002;
@@ -126,6 +127,21 @@ pub trait Source: Send + Sync {
         Vec::new()
     }
 
+    /// Returns the stored slowest operations that were in progress at any time in
+    /// `from_ms..=to_ms`, in any order. By default there are none.
+    ///
+    /// # Errors
+    ///
+    /// Returns the same errors as [`Source::select`].
+    fn slowest_operations(
+        &self,
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Vec<SlowOperation>, QueryError> {
+        let _ = (from_ms, to_ms);
+        Ok(Vec::new())
+    }
+
     /// Evaluates a whole query, for sources such as remote servers that do their own evaluation.
     ///
     /// [`Query::instant`] and [`Query::range`] call this first. If it returns `None`, which is the
@@ -197,6 +213,14 @@ impl<S: Source + ?Sized> Source for Arc<S> {
 
     fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {
         (**self).metadata(metric)
+    }
+
+    fn slowest_operations(
+        &self,
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Vec<SlowOperation>, QueryError> {
+        (**self).slowest_operations(from_ms, to_ms)
     }
 
     fn evaluate(

@@ -9,6 +9,7 @@ use std::borrow::Borrow;
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::ops::Deref;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use tachometer_engine::SlowOperation;
 use tachometer_engine::resources::Allowance;
 use tachometer_limits::MAX_RECORDED_SERIES;
 use tachometer_query::syntax::Inspect;
@@ -297,6 +298,14 @@ where
 
     fn metadata(&self, metric: Option<&str>) -> Vec<tachometer_query::Metadata> {
         self.base.metadata(metric)
+    }
+
+    fn slowest_operations(
+        &self,
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Vec<SlowOperation>, QueryError> {
+        self.base.slowest_operations(from_ms, to_ms)
     }
 }
 

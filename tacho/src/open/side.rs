@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use tachometer::History;
 use tachometer::query::{
     Content, Distribution, Increase, Labels, Matcher, Metadata, QueryError, Series, Source,
 };
+use tachometer::{History, SlowOperation};
+use tachometer_engine::columns::SlowOperationParts;
 
 const INSTANCE: &str = "instance";
 /// The new name for a series' existing `instance` label, as in Prometheus.
@@ -46,6 +47,23 @@ impl Source for Side {
             }
         }
         Ok(found)
+    }
+
+    fn slowest_operations(
+        &self,
+        from_ms: i64,
+        to_ms: i64,
+    ) -> Result<Vec<SlowOperation>, QueryError> {
+        let mut all = Vec::new();
+        for (name, history) in &self.0 {
+            for operation in history.slowest_operations(from_ms, to_ms)? {
+                let labels = with_name(&Labels::new(operation.labels()), name);
+                let labels = labels.iter().map(|(k, v)| (k.to_owned(), v.to_owned())).collect();
+                let parts = SlowOperationParts::of(&operation).clone();
+                all.push(SlowOperationParts { labels, ..parts }.assemble());
+            }
+        }
+        Ok(all)
     }
 
     fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {

@@ -60,7 +60,7 @@ fn answer(args: &QueryArgs) -> anyhow::Result<String> {
 }
 
 /// Returns the process's current time, which is where its data ends.
-fn now(backend: &Backend) -> Result<i64, BackendError> {
+pub(crate) fn now(backend: &Backend) -> Result<i64, BackendError> {
     backend.instant("time()", None).map(|answer| show::time_of(&answer).unwrap_or_default())
 }
 

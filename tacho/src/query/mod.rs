@@ -12,6 +12,7 @@ use clap::Args;
 
 use crate::access::{Access, DEFAULT_URL, duration, url};
 pub use ask::ask;
+pub(crate) use ask::now;
 pub use mark::in_files;
 
 #[derive(Clone, Debug, Args)]
@@ -47,7 +48,7 @@ pub struct QueryArgs {
     pub json: bool,
 }
 
-fn time(text: &str) -> Result<i64, String> {
+pub(crate) fn time(text: &str) -> Result<i64, String> {
     let ms = match text.parse::<f64>() {
         Ok(seconds) if seconds.is_finite() && seconds.abs() < 1e12 => {
             Some((seconds * 1000.0).round() as i64)

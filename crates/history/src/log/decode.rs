@@ -7,14 +7,14 @@ use crate::explicit;
 use crate::limits::MAX_SHARED_LABEL_SETS;
 use crate::store::series::Key;
 use crate::store::track::Class;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::sync::Arc;
-use tachometer_engine::columns::most_ordinals;
 use tachometer_engine::columns::precision_of;
+use tachometer_engine::columns::{StagedMetric, most_ordinals};
 use tachometer_engine::limits::{MAX_ADAPTER_BUCKETS, MAX_HELP_BYTES, MAX_LABELS, MAX_NAME_BYTES};
 use tachometer_engine::naming::{Labels, check_metric_name};
-use tachometer_engine::{Buckets, Definition, Kind};
+use tachometer_engine::{Buckets, Definition, Kind, SlowOperation};
 
 /// The state of a series in a segment.
 #[derive(Debug)]
@@ -72,6 +72,7 @@ pub(super) struct Row {
     pub(super) scalars: Vec<(usize, u64)>,
     /// The histograms that changed, with the positions of their gains in the payload.
     pub(super) gains: Vec<(usize, Range<usize>)>,
+    pub(super) slowest: Vec<SlowOperation>,
 }
 
 /// The definitions and label sets that were decoded. Series and segments share them.
@@ -80,6 +81,7 @@ pub(super) struct Names {
     definitions: HashMap<String, Arc<Definition>, foldhash::fast::RandomState>,
     /// Keyed by their encoded bytes.
     labels: HashMap<Box<[u8]>, Labels, foldhash::fast::RandomState>,
+    metrics: HashSet<Arc<StagedMetric>, foldhash::fast::RandomState>,
 }
 
 impl Names {
@@ -93,7 +95,19 @@ impl Names {
         definition
     }
 
-    fn labels(&mut self, input: &mut Input<'_>) -> Result<Labels, &'static str> {
+    pub(super) fn metric(&mut self, metric: StagedMetric) -> Arc<StagedMetric> {
+        if let Some(known) = self.metrics.get(&metric) {
+            return known.clone();
+        }
+        if self.metrics.len() >= MAX_SHARED_LABEL_SETS {
+            self.metrics.clear();
+        }
+        let metric = Arc::new(metric);
+        self.metrics.insert(metric.clone());
+        metric
+    }
+
+    pub(super) fn labels(&mut self, input: &mut Input<'_>) -> Result<Labels, &'static str> {
         let start = input.0;
         for _ in 0..2 * input.count()? {
             let length = input.count()?;
@@ -171,6 +185,7 @@ impl Decoder {
             };
             row.scalars.push((number, series.bits));
         }
+        row.slowest = super::slowest::decode(input, row.time, names)?;
         if !input.0.is_empty() {
             return Err("unexpected bytes follow a row");
         }

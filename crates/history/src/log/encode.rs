@@ -11,6 +11,7 @@
 //! | removed | count; then each series' number |
 //! | added | count; then each series' flags, definition and labels or number, age, full value |
 //! | changed | count; then each series' number, and its delta or the changed bits of a float |
+//! | slowest | the [slowest operations](super::slowest), if there are any |
 //!
 //! A float histogram has its bounds in its definition, and the counts and sums that [`explicit`]
 //! describes.
@@ -24,7 +25,7 @@ use crate::store::series::Key;
 use std::collections::HashMap;
 use std::sync::Arc;
 use tachometer_engine::columns::Gain;
-use tachometer_engine::{Definition, HistogramSnapshot, Kind, Unit};
+use tachometer_engine::{Definition, HistogramSnapshot, Kind, SlowOperation, Unit};
 
 /// The flags of an added series.
 pub(super) mod flags {
@@ -266,13 +267,14 @@ impl Encoder {
     }
 
     /// Finishes the row and appends it to `out`. Returns `true` if it is the first of a segment.
-    pub(super) fn end(&mut self, out: &mut Vec<u8>) -> bool {
+    pub(super) fn end(&mut self, out: &mut Vec<u8>, slowest: &[SlowOperation]) -> bool {
         let from = out.len();
         put_signed(out, self.time.wrapping_sub(self.last_time));
         for lines in [&self.removed, &self.added, &self.changed] {
             put(out, lines.count);
             out.extend_from_slice(&lines.bytes);
         }
+        super::slowest::encode(out, self.time, slowest);
         self.last_time = self.time;
         self.bytes += out.len() - from;
         let begins = self.key_bytes == 0;

@@ -19,8 +19,8 @@ use tachometer_limits::MAX_HISTORY_RECORD_BYTES;
 use tachometer_log::{Checksum, FRAME, Scanned, scan, seal};
 
 /// The version that is written. Version 2 adds float counters, float histograms and summaries to
-/// version 1, so one decoder reads both.
-pub(super) const VERSION: u32 = 2;
+/// version 1, and version 3 adds the slowest operations, so one decoder reads them all.
+pub(super) const VERSION: u32 = 3;
 const MAGIC: [u8; 8] = *b"tachhist";
 const PRELUDE: usize = 16;
 /// The size of a header, in bytes.

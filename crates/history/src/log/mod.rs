@@ -5,7 +5,8 @@
 //! of one tier, and its first row has the names and full values of all series. Old segments can
 //! therefore be deleted as whole files, and damage loses at most the rest of one segment.
 //!
-//! - [`encode`], [`decode`]: the encoding of a row; [`codec`]: the numbers in it.
+//! - [`encode`], [`decode`]: the encoding of a row; [`codec`]: the numbers in it; [`slowest`]: its
+//!   operations.
 //! - [`format`]: a segment's header.
 //! - [`thread`]: opens and loads the directory, then runs the writer.
 //! - [`queue`], [`writer`]: move rows from the aggregator to the disk, within the size limit.
@@ -22,6 +23,7 @@ mod queue;
 mod read_only;
 mod reading;
 mod replay;
+mod slowest;
 mod status;
 mod thread;
 mod writer;
@@ -39,6 +41,7 @@ pub(super) use thread::{LogSettings, OnDisk};
 use encode::Encoder;
 use queue::Job;
 use std::sync::Arc;
+use tachometer_engine::SlowOperation;
 use tachometer_limits::MAX_HISTORY_RECORD_BYTES;
 use tachometer_log::FRAME;
 
@@ -68,7 +71,7 @@ impl Log {
     }
 
     /// Finishes the row and queues it for writing. `time` determines when its segment expires.
-    pub(super) fn end(&mut self, tier: usize, time: i64) {
+    pub(super) fn end(&mut self, tier: usize, time: i64, slowest: &[SlowOperation]) {
         let encoder = &mut self.encoders[tier];
         if !encoder.is_recording() {
             return;
@@ -76,7 +79,7 @@ impl Log {
         let mut record = self.queue.buffer();
         record.clear();
         record.resize(FRAME, 0);
-        let begins = encoder.end(&mut record);
+        let begins = encoder.end(&mut record, slowest);
         if record.len() > MAX_HISTORY_RECORD_BYTES {
             let reason = format!(
                 "a row of {} bytes exceeds the limit of {MAX_HISTORY_RECORD_BYTES}: there are too many series",

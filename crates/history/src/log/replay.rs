@@ -125,6 +125,7 @@ impl<'a> Replay<'a> {
             self.begin_block(place);
         }
         self.store.end_row(tier);
+        self.store.keep_slowest(tier, row.time, std::mem::take(&mut row.slowest));
         self.finish_row(row.time);
         Ok(())
     }

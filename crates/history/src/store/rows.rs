@@ -69,9 +69,11 @@ impl Store {
         if begins_segment {
             self.log_unchanged(tier);
         }
+        let slowest = self.tiers[tier].slowest.take_pending();
         if let Some(log) = &mut self.log {
-            log.end(tier, self.axis.recorded(time));
+            log.end(tier, self.axis.recorded(time), &slowest);
         }
+        self.keep_slowest(tier, time, slowest);
         self.end_row(tier);
         (self.tiers[tier].pace, self.tiers[tier].shown) = (pace, self.counts.generations);
         if closes {

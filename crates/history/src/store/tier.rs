@@ -2,6 +2,7 @@
 
 use crate::column::ALLOCATION;
 use crate::packing::numbers;
+use crate::store::slowest::Slowest;
 use crate::store::staged::{IdSet, Staged};
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -44,6 +45,7 @@ pub(crate) struct Tier {
     pub(crate) pace: u64,
     /// Rows that have not yet been written to the columns of their series.
     pub(crate) staged: Staged,
+    pub(crate) slowest: Slowest,
     /// The series that changed or started since the last row.
     pub(crate) changed: IdSet,
     /// The progress of the sweep that drops expired blocks: the next series to visit, and the
@@ -220,13 +222,14 @@ impl Tier {
         (self.packed, self.open_bytes) = (0, 0);
         self.open = Vec::new();
         self.staged.clear();
+        self.slowest.drop_while(|_, _| true);
         self.aging = (0, 0);
     }
 
-    /// Returns the size in bytes of the times and the staged rows.
+    /// Returns the size in bytes of the times, the staged rows and the slowest operations.
     pub(crate) fn heap(&self) -> usize {
         let places = (self.blocks.capacity() - self.blocks.len()) * size_of::<Closed>();
-        self.packed + 8 * self.open.capacity() + places + self.staged.heap()
+        self.packed + 8 * self.open.capacity() + places + self.staged.heap() + self.slowest.heap()
     }
 
     pub(crate) fn step_of(&self, time: i64) -> i64 {

@@ -14,4 +14,5 @@ mod opening;
 mod read_only;
 mod refused;
 mod restart;
+mod slowest;
 mod upgrade;

@@ -6,6 +6,7 @@
 //! | `/api/v1/query` | `query`, `time`, `limit`, `timeout`, `lookback_delta`, `stats` | an instant query |
 //! | `/api/v1/query_range` | `query`, `start`, `end`, `step`, `limit`, `timeout`, `lookback_delta`, `stats` | a range query |
 //! | `/api/v1/query_exemplars` | `query`, `start`, `end` | the latest exemplars of its histograms: see [`exemplars`] |
+//! | `/api/v1/slowest` | `start`, `end`, `metric`, `match[]`, `limit` | the slowest operations: see [`slowest`] |
 //! | `/api/v1/format_query`, `/api/v1/parse_query` | `query` | the formatted expression, or its syntax tree |
 //! | `/api/v1/series` | `match[]` (at least one), `start`, `end`, `limit` | the matching series |
 //! | `/api/v1/labels` | `match[]`, `start`, `end`, `limit` | names of labels |
@@ -59,6 +60,7 @@ mod parameters;
 mod remote;
 #[cfg(all(feature = "history", feature = "rules"))]
 pub(super) mod rules;
+mod slowest;
 mod stats;
 mod status;
 mod syntax;
@@ -340,6 +342,7 @@ impl Api {
             Endpoint::LabelValues(name) => self.labels(request, Some(name), form),
             Endpoint::Metadata => self.metadata(form),
             Endpoint::Exemplars => self.exemplars(form),
+            Endpoint::Slowest => self.slowest(request, form),
             Endpoint::FormatQuery => syntax::format(form),
             Endpoint::ParseQuery => syntax::parse(form),
             Endpoint::Rules => self.rules_provider()?.rules(form),

@@ -9,6 +9,7 @@ pub(crate) enum Endpoint {
     LabelValues(String),
     Metadata,
     Exemplars,
+    Slowest,
     FormatQuery,
     ParseQuery,
     /// One of the [`STATUS`] pages.
@@ -38,6 +39,7 @@ impl Endpoint {
             "labels" => Endpoint::Labels,
             "metadata" => Endpoint::Metadata,
             "query_exemplars" => Endpoint::Exemplars,
+            "slowest" => Endpoint::Slowest,
             "format_query" => Endpoint::FormatQuery,
             "parse_query" => Endpoint::ParseQuery,
             "rules" => Endpoint::Rules,
@@ -61,7 +63,7 @@ impl Endpoint {
             Exemplars, FormatQuery, Heatmap, Labels, Live, ParseQuery, Query, QueryRange, Series,
         };
         let takes_query = matches!(self, Query | QueryRange | Exemplars | FormatQuery | ParseQuery);
-        takes_query || matches!(self, Series | Labels | Heatmap | Live)
+        takes_query || matches!(self, Series | Labels | Heatmap | Live | Endpoint::Slowest)
     }
 }
 

@@ -17,6 +17,7 @@ mod memory;
 
 mod process;
 mod rules;
+mod slowest;
 mod sums;
 mod tls;
 mod windows;

@@ -54,13 +54,13 @@ fn a_later_format_version_is_rejected_and_left_unchanged() {
     flush(&history);
     drop(history);
     let (path, mut bytes) = segments(&folder.log()).remove(0);
-    bytes[8] = 3;
+    bytes[8] = 4;
     let mut crc = flate2::Crc::new();
     crc.update(&bytes[..12]);
     bytes[12..16].copy_from_slice(&crc.sum().to_le_bytes());
     std::fs::write(&path, &bytes).unwrap();
     let error = refusal(&folder.log());
-    assert!(error.contains("version 3") && error.contains("upgrade the program"), "{error}");
+    assert!(error.contains("version 4") && error.contains("upgrade the program"), "{error}");
     assert_eq!(std::fs::read(&path).unwrap(), bytes);
 }
 

@@ -1,0 +1,81 @@
+//! Encodes and decodes the slowest operations of a row. A row without any omits this part.
+//!
+//! | part | content |
+//! |---|---|
+//! | metrics | count; then the following for each |
+//! | names | the metric's name; the count and the names of its stages |
+//! | operations | count; then each one's labels, ID, start and stages |
+//!
+//! The start is in nanoseconds before the time of the row, and the stages are in nanoseconds.
+
+use super::codec::{Input, put, put_signed, put_text};
+use super::decode::Names;
+use crate::limits::MAX_ROW_OPERATIONS;
+use std::time::Duration;
+use tachometer_engine::SlowOperation;
+use tachometer_engine::columns::{SlowOperationParts, StagedMetric};
+use tachometer_engine::limits::{MAX_LABEL_VALUE_BYTES, MAX_NAME_BYTES, MAX_STAGES};
+
+/// Converts the time of a row. Like the engine's clocks, it wraps at 64 bits.
+fn nanos(time: i64) -> u64 {
+    (time as u64).wrapping_mul(1_000_000)
+}
+
+pub(super) fn encode(out: &mut Vec<u8>, time: i64, operations: &[SlowOperation]) {
+    if operations.is_empty() {
+        return;
+    }
+    let parts: Vec<_> = operations.iter().map(SlowOperationParts::of).collect();
+    let metrics: Vec<_> = parts.chunk_by(|a, b| a.metric == b.metric).collect();
+    put(out, metrics.len() as u64);
+    for operations in metrics {
+        let StagedMetric { name, stages } = &*operations[0].metric;
+        put_text(out, name);
+        put(out, stages.len() as u64);
+        stages.iter().for_each(|stage| put_text(out, stage));
+        put(out, operations.len() as u64);
+        for operation in operations {
+            put(out, operation.labels.len() as u64);
+            for (name, value) in operation.labels.iter() {
+                put_text(out, name);
+                put_text(out, value);
+            }
+            put(out, operation.id);
+            put_signed(out, nanos(time).wrapping_sub(operation.start.as_nanos() as u64) as i64);
+            operation.nanos[..stages.len()].iter().for_each(|nanos| put(out, *nanos));
+        }
+    }
+}
+
+/// Reads what [`encode`] wrote at the end of the row at `time`.
+pub(super) fn decode(
+    input: &mut Input<'_>,
+    time: i64,
+    names: &mut Names,
+) -> Result<Vec<SlowOperation>, &'static str> {
+    let mut all = Vec::new();
+    if input.0.is_empty() {
+        return Ok(all);
+    }
+    for _ in 0..input.count()? {
+        let (name, count) = (input.text(MAX_NAME_BYTES)?.to_owned(), input.count()?);
+        if count > MAX_STAGES {
+            return Err("an operation has too many stages");
+        }
+        let stages = (0..count).map(|_| input.text(MAX_LABEL_VALUE_BYTES).map(str::to_owned));
+        let metric = names.metric(StagedMetric { name, stages: stages.collect::<Result<_, _>>()? });
+        for _ in 0..input.count()? {
+            if all.len() == MAX_ROW_OPERATIONS {
+                return Err("a row has too many operations");
+            }
+            let (metric, labels, id) = (metric.clone(), names.labels(input)?, input.number()?);
+            let start = Duration::from_nanos(nanos(time).wrapping_sub(input.signed()? as u64));
+            let mut nanos = [0; MAX_STAGES];
+            for stage in &mut nanos[..count] {
+                *stage = input.number()?;
+            }
+            all.push(SlowOperationParts { metric, labels, id, start, nanos }.assemble());
+        }
+    }
+    if all.is_empty() { Err("unexpected bytes follow a row") } else { Ok(all) }
+}

@@ -1,0 +1,114 @@
+//! The slowest operations of each row.
+//!
+//! A tier collects the operations of the snapshots since its last row, and keeps the slowest of each
+//! metric with the next one. Start times are on the [axis](super::axis).
+
+use crate::limits::{COARSE_SLOWEST_OPERATIONS, SLOWEST_DIVISOR};
+use crate::store::Store;
+use crate::store::axis::{millis, since_1970};
+use std::cmp::Reverse;
+use std::collections::VecDeque;
+use std::time::Duration;
+use tachometer_engine::SlowOperation;
+use tachometer_engine::columns::SlowOperationParts;
+use tachometer_engine::limits::SLOWEST_OPERATIONS;
+
+/// The operations of one tier.
+#[derive(Debug, Default)]
+pub(crate) struct Slowest {
+    /// Those of the next row, by metric and then slowest first.
+    pending: Vec<SlowOperation>,
+    /// Those of earlier rows, oldest first, with the time of the row.
+    kept: VecDeque<(i64, SlowOperation)>,
+    /// The memory of `kept`.
+    bytes: usize,
+}
+
+/// Returns the memory of a kept operation, as if it shared its labels with no series, and the queue
+/// were half empty.
+fn bytes_of(operation: &SlowOperation) -> usize {
+    let label = |(name, value): (&str, &str)| name.len() + value.len() + 2 * size_of::<String>();
+    2 * size_of::<(i64, SlowOperation)>() + operation.labels().map(label).sum::<usize>()
+}
+
+/// Returns `operation` with a start that is later by `by` milliseconds.
+fn shifted(operation: &SlowOperation, by: i64) -> SlowOperation {
+    let parts = SlowOperationParts::of(operation).clone();
+    let start = parts.start.saturating_add(since_1970(by)).saturating_sub(since_1970(-by));
+    SlowOperationParts { start, ..parts }.assemble()
+}
+
+impl Slowest {
+    /// Adds operations to the next row, which keeps the `most` slowest of each metric.
+    fn offer(&mut self, operations: impl Iterator<Item = SlowOperation>, most: usize) {
+        let mut all = std::mem::take(&mut self.pending);
+        all.extend(operations);
+        all.sort_by(|a, b| a.metric().cmp(b.metric()).then(b.duration().cmp(&a.duration())));
+        let metrics = all.chunk_by(|a, b| a.metric() == b.metric());
+        self.pending = metrics.flat_map(|slowest| slowest.iter().take(most).cloned()).collect();
+    }
+
+    pub(crate) fn take_pending(&mut self) -> Vec<SlowOperation> {
+        std::mem::take(&mut self.pending)
+    }
+
+    /// Drops the oldest operations for as long as `is_spare` accepts their time and the memory in use.
+    pub(crate) fn drop_while(&mut self, is_spare: impl Fn(i64, usize) -> bool) {
+        while let Some((time, operation)) = self.kept.front()
+            && is_spare(*time, self.bytes)
+        {
+            self.bytes -= bytes_of(operation);
+            self.kept.pop_front();
+        }
+        if self.kept.capacity() > 2 * self.kept.len() {
+            self.kept.shrink_to(self.kept.len() * 3 / 2);
+        }
+    }
+
+    pub(crate) fn heap(&self) -> usize {
+        self.bytes
+    }
+}
+
+impl Store {
+    /// Adds the operations of a snapshot to the next row of each tier.
+    pub(crate) fn offer_slowest(&mut self, operations: &[SlowOperation]) {
+        let ahead = self.axis.last().zip(self.axis.now()).map_or(0, |(last, now)| last - now);
+        for (at, tier) in self.tiers.iter_mut().enumerate().filter(|_| !operations.is_empty()) {
+            let most = if at == 0 { SLOWEST_OPERATIONS } else { COARSE_SLOWEST_OPERATIONS };
+            tier.slowest.offer(operations.iter().map(|it| shifted(it, ahead)), most);
+        }
+    }
+
+    /// Keeps the operations of the row at `time`, and drops those that are too old or do not fit.
+    pub(crate) fn keep_slowest(&mut self, tier: usize, time: i64, operations: Vec<SlowOperation>) {
+        let limit = self.max_bytes / SLOWEST_DIVISOR / self.tiers.len();
+        let (axis, tier) = (&self.axis, &mut self.tiers[tier]);
+        for operation in operations {
+            tier.slowest.bytes += bytes_of(&operation);
+            tier.slowest.kept.push_back((time, operation));
+        }
+        let oldest = axis.recorded(time).saturating_sub(tier.span);
+        tier.slowest.drop_while(|time, bytes| bytes > limit || axis.recorded(time) < oldest);
+    }
+
+    /// Returns the operations that overlap `from..=to`, slowest first.
+    pub(crate) fn slowest(&self, from: Duration, to: Duration) -> Vec<SlowOperation> {
+        let kept = self.tiers.iter().flat_map(|tier| &tier.slowest.kept);
+        let overlapping = kept.filter_map(|(_, operation)| {
+            let start = millis(operation.start());
+            let by = self.axis.shown(start) - start;
+            let start = operation.start().saturating_sub(since_1970(-by));
+            let overlaps = start <= to && start.saturating_add(operation.duration()) >= from;
+            overlaps.then(|| shifted(operation, by))
+        });
+        let mut all: Vec<_> = overlapping.collect();
+        all.sort_by_cached_key(|it| {
+            let SlowOperationParts { metric, labels, id, start, .. } = SlowOperationParts::of(it);
+            (Reverse(it.duration()), *start, *id, metric.name.clone(), labels.clone())
+        });
+        // Several tiers can have the same operation.
+        all.dedup();
+        all
+    }
+}

@@ -1,0 +1,116 @@
+//! The slowest operations in the tiers of a history, and on disk.
+
+use super::fixture::{Folder, START, builder, seconds};
+use std::time::Duration;
+use tachometer::{
+    Counter, Engine, EnumFamily, History, ManualClock, Registry, SlowOperation, StageTimer, Stages,
+    Unit, labels,
+};
+use test_support::loopback::PATIENCE;
+use test_support::{by_hand_with, own_process};
+
+labels! { enum Stage("stage") { Queue = "queue", Disk = "disk" } }
+
+const MS: Duration = Duration::from_millis(1);
+
+struct Writer {
+    engine: Engine,
+    clock: ManualClock,
+    writes: Stages<Stage>,
+    /// The operations of all snapshots.
+    seen: Vec<SlowOperation>,
+}
+
+impl Writer {
+    fn at(second: u64) -> Writer {
+        let (registry, clock) = (Registry::new(), ManualClock::at(seconds(second)));
+        let scope = registry.scope([("group", "7")]).unwrap();
+        let metric = |name| scope.metric(name, "Writes.").unit(Unit::Nanoseconds);
+        let stages: EnumFamily<Counter, Stage> =
+            metric("stage_seconds_total").enum_family().unwrap();
+        let writes = Stages::new(&metric("write_seconds").histogram().unwrap(), &stages).unwrap();
+        Writer { engine: by_hand_with(&registry, &clock), clock, writes, seen: Vec::new() }
+    }
+
+    /// Runs for a second that starts with a write, which takes one millisecond more than its ID.
+    fn step(&mut self, id: u32) {
+        let snapshot = self.clock.drive_timers(|| {
+            let mut timer = StageTimer::start();
+            for (stage, took) in [(Stage::Queue, MS), (Stage::Disk, id * MS)] {
+                self.clock.advance(took);
+                timer.end_stage(stage);
+            }
+            self.clock.advance(seconds(1) - self.writes.finish(timer, id.into()));
+            self.engine.refresh()
+        });
+        self.seen.splice(0..0, snapshot.slowest().iter().cloned());
+    }
+}
+
+fn everything(history: &History) -> Vec<SlowOperation> {
+    history.slowest(Duration::ZERO, Duration::MAX)
+}
+
+fn ids(operations: &[SlowOperation]) -> Vec<u64> {
+    operations.iter().map(SlowOperation::id).collect()
+}
+
+#[test]
+fn operations_are_read_back_by_another_process_and_after_a_restart() {
+    own_process(|| {
+        let (folder, mut writer) = (Folder::new(), Writer::at(START));
+        let history = builder(&folder.log()).start(&writer.engine).unwrap();
+        (0..12).for_each(|id| writer.step(id));
+        history.flush(PATIENCE).unwrap();
+        assert_eq!(writer.seen.len(), 12);
+        assert_eq!(everything(&history), writer.seen);
+        let opened = History::builder().directory(folder.log()).open().unwrap();
+        assert_eq!(everything(&opened), writer.seen);
+        // The range includes the last millisecond of one operation and the start of another.
+        assert_eq!(
+            ids(&opened.slowest(seconds(START + 3) + 4 * MS, seconds(START + 5))),
+            [5, 4, 3]
+        );
+        assert_eq!(ids(&opened.slowest(seconds(START + 3) + 5 * MS, seconds(START + 5) - MS)), [4]);
+        drop(history);
+
+        // The clock of the next process is an hour behind, so all earlier times are shifted.
+        let mut next = Writer::at(START - 3_600);
+        let history = builder(&folder.log()).start(&next.engine).unwrap();
+        history.loaded(PATIENCE).unwrap();
+        next.step(12);
+        let all = history.slowest(seconds(START - 3_620), seconds(START - 3_599));
+        assert_eq!(ids(&all), Vec::from_iter((0..=12).rev()));
+        assert_eq!(all[0], next.seen[0]);
+    });
+}
+
+#[test]
+fn a_coarse_tier_keeps_the_slowest_of_each_step() {
+    own_process(|| {
+        let (folder, mut writer) = (Folder::new(), Writer::at(START));
+        let history = builder(&folder.log()).start(&writer.engine).unwrap();
+        (0..200).for_each(|id| writer.step(id));
+        history.flush(PATIENCE).unwrap();
+        let opened = History::builder().directory(folder.log()).open().unwrap();
+        for history in [history, opened] {
+            // These five snapshots are one step, and older than the finest tier.
+            let step = history.slowest(seconds(START + 9), seconds(START + 14) - MS);
+            assert_eq!(ids(&step), [13, 12, 11, 10]);
+            assert_eq!(history.slowest(seconds(START + 190), Duration::MAX).len(), 10);
+        }
+    });
+}
+
+#[test]
+fn a_small_history_keeps_the_latest_operations() {
+    own_process(|| {
+        let mut writer = Writer::at(START);
+        let builder = History::builder().tier(seconds(1), seconds(3_600)).max_bytes(256 << 10);
+        let history = builder.start(&writer.engine).unwrap();
+        (0..500).for_each(|id| writer.step(id));
+        let kept = everything(&history);
+        assert!((50..200).contains(&kept.len()), "{}", kept.len());
+        assert_eq!(kept, writer.seen[..kept.len()]);
+    });
+}

@@ -1,0 +1,63 @@
+//! `/api/v1/slowest`: the slowest operations that overlap a time range, with their stages.
+//!
+//! ```json
+//! [{"metric":"raft_write_duration_seconds","labels":{"group":"7"},"id":"123","start":1700000000.25,
+//!   "duration":0.31,"stages":[{"name":"waiting","duration":0.01},{"name":"log_write","duration":0.3}]}]
+//! ```
+
+use super::parameters::{limit, selection, time};
+use super::write::to_json;
+use super::{Api, ApiError, Data, Form};
+use crate::json::{Json, Value, list, object};
+use std::cmp::Reverse;
+use tachometer_engine::SlowOperation;
+use tachometer_query::{Labels, METRIC_NAME, Matcher, Request};
+
+const DEFAULT_RANGE_MS: i64 = 5 * 60 * 1_000;
+const DEFAULT_LIMIT: usize = 20;
+
+impl Api {
+    pub(super) fn slowest(&self, request: &Request, form: &Form) -> Data {
+        let (start, end) = (time(form, "start")?, time(form, "end")?);
+        let end = end.unwrap_or_else(|| self.now().saturating_add(1).max(start.unwrap_or(0)));
+        let start = start.unwrap_or(end.saturating_sub(DEFAULT_RANGE_MS));
+        if end < start {
+            return Err(ApiError::parameter("end", "end timestamp must not be before start time"));
+        }
+        let limit = if form.first("limit").is_some() { limit(form)? } else { DEFAULT_LIMIT };
+        let (metric, (selectors, _)) = (form.first("metric"), selection(form)?);
+        let is_selected = |operation: &SlowOperation| {
+            let labels = Labels::new(operation.labels().chain([(METRIC_NAME, operation.metric())]));
+            let selects = |all: &Vec<Matcher>| all.iter().all(|matcher| matcher.matches(&labels));
+            selectors.is_empty() || selectors.iter().any(selects)
+        };
+        let mut all = self.source.slowest_operations(start, end)?;
+        all.retain(|operation| metric.is_none_or(|metric| metric == operation.metric()));
+        all.sort_by_key(|operation| Reverse(operation.duration()));
+        let mut listed = Vec::new();
+        for operation in &all {
+            request.check()?;
+            if listed.len() == limit {
+                break;
+            }
+            listed.extend(is_selected(operation).then_some(operation));
+        }
+        Ok(to_json(list(listed))?)
+    }
+}
+
+impl Value for &SlowOperation {
+    fn write(self, out: &mut Json) {
+        let labels = object(|out| self.labels().fold(out, |out, (name, it)| out.field(name, it)));
+        let stages = self.stages().map(|(name, duration)| {
+            object(move |out| out.field("name", name).field("duration", duration))
+        });
+        object(|out| {
+            // A string, because JavaScript's numbers cannot hold 64 bits.
+            out.field("metric", self.metric()).field("labels", labels);
+            out.field("id", &*self.id().to_string()).field("start", self.start());
+            out.field("duration", self.duration()).field("stages", list(stages))
+        })
+        .write(out);
+    }
+}

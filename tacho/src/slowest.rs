@@ -1,0 +1,135 @@
+//! `tacho slowest`: lists the slowest operations of a running process, stage by stage.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+use std::time::{Duration, UNIX_EPOCH};
+
+use anyhow::{Context, anyhow, bail};
+use clap::Args;
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::access::{self, Access, DEFAULT_URL, duration, url};
+use crate::query;
+use crate::terminal::escape;
+use crate::text::short;
+
+#[derive(Clone, Debug, Args)]
+pub struct SlowestArgs {
+    /// Series selectors, such as `raft_write_duration_seconds` or `{group="demo/0"}` [default: all
+    /// operations].
+    #[arg(value_name = "SELECTOR")]
+    pub selectors: Vec<String>,
+
+    /// URL of the process or of `tacho open`: http:// or https://, including any path prefix before
+    /// /api/v1, or `unix:` followed by a socket path.
+    #[arg(long, default_value = DEFAULT_URL, value_parser = url)]
+    pub url: String,
+
+    /// End of the time range, as Unix seconds or a timestamp such as 2026-11-21T17:00:00Z [default:
+    /// the time of the latest data].
+    #[arg(long, value_name = "TIME", value_parser = query::time, allow_negative_numbers = true)]
+    pub at: Option<i64>,
+
+    /// Length of the time range.
+    #[arg(long, value_name = "DURATION", value_parser = duration, default_value = "5m")]
+    #[arg(allow_hyphen_values = true)]
+    pub range: Duration,
+
+    /// Maximum number of operations, or 0 for all.
+    #[arg(long, value_name = "N", default_value_t = 20, allow_negative_numbers = true)]
+    pub limit: usize,
+
+    #[command(flatten)]
+    pub access: Access,
+
+    /// Print the response's `data` field as JSON.
+    #[arg(long)]
+    pub json: bool,
+}
+
+#[derive(Debug, Deserialize)]
+struct Operation {
+    metric: String,
+    labels: BTreeMap<String, String>,
+    id: String,
+    start: f64,
+    duration: f64,
+    stages: Vec<Stage>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Stage {
+    name: String,
+    duration: f64,
+}
+
+/// Requests the operations and returns the text to print.
+///
+/// # Errors
+///
+/// Fails with advice if the process does not respond or rejects the request.
+pub fn ask(args: &SlowestArgs) -> anyhow::Result<String> {
+    let (url, backend) = (&args.url, args.access.backend(&args.url)?);
+    let failed = |error| access::explain_error(url, &error);
+    let end = args.at.map_or_else(|| query::now(&backend), Ok).map_err(failed)? as f64 / 1_000.0;
+    let [start, end] = [end - args.range.as_secs_f64(), end].map(|time| format!("{time:.3}"));
+    let limit = args.limit.to_string();
+    let mut form = vec![("start", &*start), ("end", &*end), ("limit", &*limit)];
+    form.extend(args.selectors.iter().map(|selector| ("match[]", &**selector)));
+    let (status, body) = backend.get("/api/v1/slowest", &form).map_err(failed)?;
+    let answer: Value = serde_json::from_str(&body).unwrap_or_default();
+    match (status, answer["error"].as_str()) {
+        (200, _) => {}
+        (401 | 403, _) => return Err(access::denied(url)),
+        (400 | 422 | 500 | 503, Some(reason)) => return Err(anyhow!("{}", escape(reason))),
+        _ => bail!(
+            "{url} does not list slow operations (status {status})\nCheck that this is a \
+             tachometer listener, and that the process keeps a history and serves it."
+        ),
+    }
+    let operations = Vec::<Operation>::deserialize(&answer["data"]);
+    let operations = operations.with_context(|| format!("{url} sent no list of operations"))?;
+    if args.json {
+        return Ok(serde_json::to_string_pretty(&answer["data"])? + "\n");
+    }
+    if operations.is_empty() {
+        return Ok(format!(
+            "no operations in a range of {}; the Raft adapters and `tachometer::Stages` record them\n",
+            humantime::format_duration(args.range)
+        ));
+    }
+    Ok(operations.iter().map(describe).collect())
+}
+
+/// Returns two lines: the operation, and its stages.
+fn describe(operation: &Operation) -> String {
+    // A time after the year 9999 cannot be formatted.
+    let span = |seconds: f64| Duration::try_from_secs_f64(seconds.min(2e11)).unwrap_or_default();
+    let Operation { metric, labels, id, start, duration, stages } = operation;
+    let labels: Vec<_> = labels.iter().map(|(name, value)| format!("{name}={value:?}")).collect();
+    let start = humantime::format_rfc3339_millis(UNIX_EPOCH + span(*start));
+    let (total, series) = (short(span(*duration)), format!("{metric}{{{}}}", labels.join(", ")));
+    let mut text = format!("{total:>8}  {start}  {}  id {}\n", escape(&series), escape(id));
+    for (at, Stage { name, duration }) in stages.iter().enumerate() {
+        let separator = if at == 0 { "          " } else { ", " };
+        let _ = write!(text, "{separator}{} {}", escape(name), short(span(*duration)));
+    }
+    text + "\n"
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_operation_is_shown_with_its_stages() {
+        let json = r#"{"metric":"write_seconds","labels":{"group":"7"},"id":"12","start":1700000000.25,
+            "duration":0.375,"stages":[{"name":"queue","duration":0.125},{"name":"disk","duration":0.25}]}"#;
+        assert_eq!(
+            describe(&serde_json::from_str(json).unwrap()),
+            "  375 ms  2023-11-14T22:13:20.250Z  write_seconds{group=\"7\"}  id 12\n          \
+             queue 125 ms, disk 250 ms\n"
+        );
+    }
+}
