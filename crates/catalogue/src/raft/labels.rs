@@ -19,6 +19,21 @@ labels! {
         Error = "error",
     }
 
+    /// A stage of a write on the leader.
+    #[non_exhaustive]
+    pub enum WriteStage("stage") {
+        /// From the proposal until the node begins to append the entry.
+        Waiting = "waiting",
+        /// Until the entry is durable in the node's log.
+        LogWrite = "log_write",
+        /// Until the entry is committed.
+        Replication = "replication",
+        /// Until the state machine has applied it.
+        Apply = "apply",
+        /// Until the client has the result.
+        Response = "response",
+    }
+
     /// What made a node take a snapshot.
     pub enum SnapshotTrigger("trigger") {
         /// The log grew past its limit.

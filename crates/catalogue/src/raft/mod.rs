@@ -24,7 +24,7 @@
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!
-//! [`RaftOperationMetrics`] adds the operations that are in progress, and an alert for a node that hangs.
+//! [`RaftOperationMetrics`] adds the stages of writes, the operations that are in progress, and an alert for a node that hangs.
 //!
 //! Latencies are recorded in nanoseconds and exported in seconds.
 //!
@@ -39,7 +39,7 @@ mod peer;
 
 pub use labels::{
     ConfigChange, Direction, ElectionResult, NodeState, Outcome, Rejection, Rpc, RpcError,
-    SnapshotTrigger,
+    SnapshotTrigger, WriteStage,
 };
 pub use operations::RaftOperationMetrics;
 pub use peer::{PeerMetrics, RequestCounters};
@@ -246,7 +246,7 @@ bundle! {
                    .hold(Duration::from_secs(30))
                    .component("consensus")
                    .summary("Raft commits are slow")
-                   .description("The 99th percentile of commit latency has been high for 30 s: {{ $value | humanizeDuration }}.")
+                   .description(operations::SLOW_COMMITS)
                    .action("Check whether log appends or RPCs to peers are slow."));
         /// Entries committed together.
         pub commit_batch: Histogram = "commit_batch_entries", buckets(Buckets::Fixed(Buckets::COUNT))

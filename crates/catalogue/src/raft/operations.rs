@@ -1,11 +1,35 @@
-//! The operations that a Raft node has in progress.
+//! The stages of a Raft node's writes, and the operations that it has in progress.
 
+use super::WriteStage;
 use tachometer_engine::declare::{Alert, Severity};
-use tachometer_engine::{Family, Gauge, Unit, bundle};
+use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
+
+/// The description of `RaftCommitLatencyHigh`. It compares the time of each stage in the last minute with what as many writes took on
+/// average since the replica started, and names a stage only if its time has more than doubled.
+///
+/// The stage is not a label of the alert, because a change of label would restart its hold.
+pub(super) const SLOW_COMMITS: &str = concat!(
+    "The 99th percentile of commit latency has been high for 30 s: {{ $value | humanizeDuration }}.",
+    r#"{{ $of := "" }}{{ range $name, $text := $labels }}{{ if ne $name "__name__" }}"#,
+    r#"{{ $of = printf "%s%s=%q," $of $name $text }}{{ end }}{{ end }}"#,
+    r#"{{ $time := printf "raft_write_stage_seconds_total{%s}" $of }}"#,
+    r#"{{ $count := printf "raft_proposals_total{%sresult=%q}" $of "ok" }}"#,
+    r#"{{ with printf "topk(1, rate(%s[1m]) - 2 * %s * ignoring (stage, result) group_left () (rate(%s[1m]) / %s) > 0)""#,
+    r#" $time $time $count $count | query }} The stage that grew most is {{ . | first | label "stage" }}.{{ end }}"#,
+);
 
 bundle! {
-    /// Operations that one replica of a Raft group has started and not finished.
+    /// The writes of one replica of a Raft group by stage, and the operations that it has not finished.
     pub struct RaftOperationMetrics("raft_", "Raft operations") {
+        "Writes":
+        /// Time of a successful write on the leader, from its proposal to its response. The adapter
+        /// for `raft` times each batch of proposals until it is applied.
+        pub write_duration: Histogram = "write_duration_seconds", unit(Unit::Nanoseconds)
+            => asks("How long does a write take, and which were the slowest?"), titled("Write latency"), headline();
+        /// Time that writes spent in each stage. The stages add up to the sum of the write latency.
+        pub write_stages: EnumFamily<Counter, WriteStage> = "write_stage_seconds_total", unit(Unit::Nanoseconds)
+            => asks("Where do writes spend their time?"), titled("Time in each stage, per second");
+
         "Operations in progress":
         /// Operations in progress: `log_write`, `apply`, `snapshot_install`, and `ready` for one
         /// turn of the `Ready` loop.

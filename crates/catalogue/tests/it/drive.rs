@@ -221,7 +221,11 @@ pub fn all(registry: &Registry, driven: &mut Driven) {
             config_changes
         }
     );
-    drive!(driven, registry, RaftOperationMetrics { in_progress, oldest_age });
+    drive!(
+        driven,
+        registry,
+        RaftOperationMetrics { write_duration, write_stages, in_progress, oldest_age }
+    );
     drive!(
         driven,
         registry,

@@ -11,6 +11,7 @@ pub(crate) mod member;
 pub(crate) mod members;
 pub(crate) mod operations;
 pub(crate) mod silence;
+pub(crate) mod writes;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

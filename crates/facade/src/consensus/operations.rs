@@ -1,9 +1,9 @@
 //! The operations that a node has in progress, and the gauges that show them in each snapshot.
 
 use std::sync::Arc;
-use tachometer_catalogue::raft::RaftOperationMetrics;
+use tachometer_catalogue::raft::{RaftOperationMetrics, WriteStage};
 use tachometer_engine::adapter::{add_collector_of, attached};
-use tachometer_engine::{Collector, Error, Gauge, Operations, Registry, Unregister as _};
+use tachometer_engine::{Collector, Error, Gauge, Operations, Registry, Stages, Unregister as _};
 
 /// The number of simultaneous operations of one kind whose age is known. Further ones are only counted. They are the youngest when
 /// they start, so a stall is still seen.
@@ -47,6 +47,11 @@ impl<const N: usize> NodeOperations<N> {
         });
         let trackers = kinds.each_ref().map(|kind| kind.operations.clone());
         Ok((NodeOperations { metrics, kinds, collector }, trackers))
+    }
+
+    /// Returns a recorder for the stages of the node's writes.
+    pub fn write_stages(&self) -> Result<Stages<WriteStage>, Error> {
+        Stages::new(&self.metrics.write_duration, &self.metrics.write_stages)
     }
 
     pub fn unregister(&self) {

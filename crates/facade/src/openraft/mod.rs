@@ -34,6 +34,10 @@
 //! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics), whose alert fires if one hangs. A log that makes entries
 //! durable after `append` has returned needs an [`AppendTimer`] for that.
 //!
+//! [`ProbedRaft::client_write`] times each successful write by
+//! [stage](tachometer_catalogue::raft::WriteStage), and snapshots keep the slowest. That takes five
+//! clock reads and four uses of a per-node lock for each write, on the leader only.
+//!
 //! # Cost
 //!
 //! Every entry and RPC is counted, and one in [`SAMPLE_EVERY`] is timed. Handles are cached, so the

@@ -54,7 +54,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
         response
     }
 
-    /// Calls [`Raft::client_write`], and counts the proposed commands by outcome.
+    /// Calls [`Raft::client_write`], counts the proposed commands by outcome, and times the stages of
+    /// a successful write.
     ///
     /// If the future is dropped before it completes, as after a timeout, they count as errors, even
     /// if the entry is committed later.
@@ -72,8 +73,11 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
         let Some(shared) = recording(&self.shared) else {
             return self.raft.client_write(data).await;
         };
-        let write = Write::start(&shared.metrics, shared.contents.proposed(&data));
-        self.raft.client_write(data).await.inspect(|_| write.succeeded())
+        let write = Write::start(shared, shared.contents.proposed(&data));
+        self.raft
+            .client_write(data)
+            .await
+            .inspect(|response| write.succeeded(response.log_id.index))
     }
 
     /// Requests a Raft snapshot like `trigger().snapshot()`, and records `trigger` as its reason.

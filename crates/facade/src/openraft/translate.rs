@@ -67,7 +67,11 @@ pub(super) fn applied<C: RaftTypeConfig, K: Contents<C>>(
     apply: &mut Apply<'_, C::NodeId, K>,
     entry: &C::Entry,
 ) {
-    apply.entry(|it| it.commands(entry), |it, commit| it.proposed_at(entry, commit));
+    apply.entry(
+        entry.get_log_id().index,
+        |it| it.commands(entry),
+        |it, commit| it.proposed_at(entry, commit),
+    );
     if let Some(membership) = entry.get_membership() {
         apply.membership(entry.get_log_id().index, roles(membership));
     }

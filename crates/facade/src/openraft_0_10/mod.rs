@@ -37,6 +37,10 @@
 //! log makes entries durable after `append` has returned, use an [`AppendTimer`] to track its
 //! writes.
 //!
+//! [`ProbedRaft::client_write`] times each successful write by
+//! [stage](tachometer_catalogue::raft::WriteStage), and snapshots keep the slowest. That takes five
+//! clock reads and four uses of a per-node lock for each write, on the leader only.
+//!
 //! # Cost
 //!
 //! Every entry and RPC is counted, and one in [`SAMPLE_EVERY`] is timed. An append takes a per-node

@@ -50,7 +50,11 @@ where
             return self.machine.apply(entries).await;
         };
         let record = |(entry, responder): EntryResponder<C>| {
-            apply.entry(|it| it.commands(&entry), |it, commit| it.proposed_at(&entry, commit));
+            apply.entry(
+                entry.index(),
+                |it| it.commands(&entry),
+                |it, commit| it.proposed_at(&entry, commit),
+            );
             if let Some(membership) = entry.get_membership() {
                 let stored = StoredMembershipOf::<C>::new(None, membership);
                 apply.membership(entry.index(), roles::<C>(&stored));

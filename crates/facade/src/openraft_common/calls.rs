@@ -2,6 +2,7 @@
 
 use super::NodeId;
 use super::state::ProbeState;
+use super::writes::Writes;
 use crate::consensus::member::{Member, Peer};
 use std::sync::Arc;
 use std::time::Duration;
@@ -139,25 +140,31 @@ impl<Id, K> Drop for Call<'_, Id, K> {
 /// A client's write in progress. It is counted when it is dropped, so that a cancelled write counts as an error.
 pub(crate) struct Write<'a> {
     metrics: &'a RaftMetrics,
+    writes: &'a Writes,
     commands: u64,
-    outcome: Outcome,
+    proposed: Stamp,
+    /// The index of its entry, once it has succeeded.
+    index: Option<u64>,
 }
 
 impl<'a> Write<'a> {
     #[inline]
-    pub fn start(metrics: &'a RaftMetrics, commands: u64) -> Self {
-        Write { metrics, commands, outcome: Outcome::Error }
+    pub fn start<Id, K>(state: &'a ProbeState<Id, K>, commands: u64) -> Self {
+        let (metrics, writes) = (&state.metrics, &*state.writes);
+        Write { metrics, writes, commands, proposed: writes.begin(), index: None }
     }
 
     #[inline]
-    pub fn succeeded(mut self) {
-        self.outcome = Outcome::Ok;
+    pub fn succeeded(mut self, index: u64) {
+        self.index = Some(index);
     }
 }
 
 impl Drop for Write<'_> {
     #[inline]
     fn drop(&mut self) {
-        self.metrics.proposals.at(self.outcome).add(self.commands);
+        let outcome = if self.index.is_some() { Outcome::Ok } else { Outcome::Error };
+        self.metrics.proposals.at(outcome).add(self.commands);
+        self.writes.end(self.proposed, self.index);
     }
 }

@@ -3,6 +3,7 @@
 use super::contents::Commit;
 use super::elections::Vote;
 use super::state::{ProbeState, recording};
+use super::writes::Writes;
 use super::{NodeId, SAMPLE_EVERY};
 use crate::consensus::locked;
 use crate::consensus::members::Roles;
@@ -60,6 +61,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     pub fn committed(&self, index: u64) {
         let Some(shared) = &self.shared else { return };
         shared.committed(index);
+        shared.writes.committed(index);
         if shared.is_stamped || shared.is_paused() {
             return;
         }
@@ -85,7 +87,18 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         let shared = recording(&self.shared)?;
         let timed = self.sampler.as_mut().and_then(Sampler::draw);
         let (write, started) = (shared.log_writes.start(), Stamp::now());
-        Some(Append { shared, timed, write, started, first: None, count: 0, bytes: 0 })
+        let (number, is_durable) = (shared.writes.next_append(), self.sampler.is_some());
+        Some(Append {
+            shared,
+            timed,
+            write,
+            started,
+            number,
+            is_durable,
+            first: None,
+            count: 0,
+            bytes: 0,
+        })
     }
 
     pub fn truncated(&self, from: u64) {
@@ -106,6 +119,10 @@ pub(crate) struct Append<'a, Id, K> {
     timed: Option<NonZeroU32>,
     write: Operation<'a>,
     started: Stamp,
+    /// Its number, if it may contain a client's write.
+    number: Option<u64>,
+    /// Whether the entries are durable when the log's `append` returns.
+    is_durable: bool,
     first: Option<u64>,
     count: u64,
     bytes: u64,
@@ -121,13 +138,17 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
 
     #[inline]
     pub fn done(self) {
-        let Append { shared, timed, write, started, first, count, bytes } = self;
+        let Append { shared, timed, write, started, number, is_durable, first, count, bytes } =
+            self;
         drop(write);
         if let Some(weight) = timed {
             shared.metrics.log_append_duration.record_n(started.elapsed_ns(), weight.get().into());
         }
         if let Some(first) = first {
             locked(&shared.marks).append(first, count, bytes, started);
+            if let Some(number) = number {
+                shared.writes.appended(number, first..first + count, started, is_durable);
+            }
         }
     }
 }
@@ -136,37 +157,51 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
 /// `Probe::append_timer`.
 #[derive(Debug)]
 pub struct AppendTimer {
-    metrics: Option<(Histogram, Operations)>,
+    metrics: Option<(Histogram, Operations, Arc<Writes>)>,
     sampler: Sampler,
 }
 
 impl AppendTimer {
     pub(crate) fn new<Id, K>(state: Option<&ProbeState<Id, K>>) -> AppendTimer {
-        let metrics =
-            state.map(|it| (it.metrics.log_append_duration.clone(), it.log_writes.clone()));
+        let metrics = state.map(|it| {
+            (it.metrics.log_append_duration.clone(), it.log_writes.clone(), it.writes.clone())
+        });
         AppendTimer { metrics, sampler: Sampler::one_in(SAMPLE_EVERY) }
     }
 
     /// Marks the start of an append, which is then shown as in progress. One in [`SAMPLE_EVERY`] appends is timed.
     #[inline]
     pub fn start(&mut self) -> Appending {
-        Appending(self.metrics.as_ref().map(|(histogram, writes)| {
-            let timed = self.sampler.draw().map(|weight| (histogram.clone(), weight));
-            (writes.start().into_owned(), timed)
+        Appending(self.metrics.as_ref().map(|(histogram, log_writes, writes)| BackgroundAppend {
+            timed: self.sampler.draw().map(|weight| (histogram.clone(), weight)),
+            watched: writes.current_append().map(|number| (writes.clone(), number)),
+            write: log_writes.start().into_owned(),
         }))
     }
 }
 
 /// An append in progress. Dropping it ends the append without recording its duration.
 #[derive(Debug)]
-pub struct Appending(Option<(Operation<'static>, Option<(Histogram, NonZeroU32)>)>);
+pub struct Appending(Option<BackgroundAppend>);
+
+#[derive(Debug)]
+struct BackgroundAppend {
+    write: Operation<'static>,
+    timed: Option<(Histogram, NonZeroU32)>,
+    /// The number of the append, if it may contain a client's write.
+    watched: Option<(Arc<Writes>, u64)>,
+}
 
 impl Appending {
     /// Marks the entries as durable, to the extent that the log guarantees, and records the
     /// duration if this append was sampled.
     #[inline]
     pub fn durable(self) {
-        if let Some((write, Some((histogram, weight)))) = self.0 {
+        let Some(BackgroundAppend { write, timed, watched }) = self.0 else { return };
+        if let Some((writes, number)) = watched {
+            writes.durable(number);
+        }
+        if let Some((histogram, weight)) = timed {
             histogram.record_n(write.stop().as_nanos() as u64, weight.get().into());
         }
     }
@@ -197,7 +232,15 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
         let shared = recording(&self.shared)?;
         let (timed, leads) = (self.sampler.draw(), shared.elections.is_leader());
         let at = (leads && shared.is_stamped).then(Stamp::now);
-        Some(Apply { shared, timed, apply: shared.applies.start(), leads, at, commands: 0 })
+        Some(Apply {
+            shared,
+            timed,
+            apply: shared.applies.start(),
+            leads,
+            at,
+            commands: 0,
+            last: None,
+        })
     }
 
     /// Tracks the installation of a snapshot.
@@ -244,16 +287,20 @@ pub(crate) struct Apply<'a, Id, K> {
     /// The time of the commit. Set only on a leader whose entries have proposal timestamps.
     at: Option<Stamp>,
     commands: u64,
+    /// The index of the last entry.
+    last: Option<u64>,
 }
 
 impl<Id: NodeId, K> Apply<'_, Id, K> {
     #[inline]
     pub fn entry(
         &mut self,
+        index: u64,
         commands: impl FnOnce(&K) -> u64,
         proposed_at: impl FnOnce(&K, &Commit<'_>),
     ) {
         let shared = self.shared;
+        self.last = Some(index);
         if self.leads {
             self.commands += commands(&shared.contents);
         }
@@ -269,7 +316,10 @@ impl<Id: NodeId, K> Apply<'_, Id, K> {
 
     #[inline]
     pub fn done(self) {
-        let Apply { shared, timed, apply, commands, .. } = self;
+        let Apply { shared, timed, apply, commands, last, .. } = self;
+        if let Some(last) = last {
+            shared.writes.applied(last);
+        }
         if commands > 0 {
             shared.metrics.commit_batch.record(commands);
         }

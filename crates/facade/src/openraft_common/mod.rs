@@ -13,6 +13,7 @@ mod follow;
 mod hooks;
 mod state;
 mod watch;
+mod writes;
 
 pub use contents::{Commit, Plain};
 pub use hooks::{AppendTimer, Appending};

@@ -3,6 +3,7 @@
 use super::NodeId;
 use super::elections::Elections;
 use super::watch::Followed;
+use super::writes::Writes;
 use crate::consensus::marks::Marks;
 use crate::consensus::members::{Members, Roles, count_changes};
 use crate::consensus::operations::{APPLY, LOG_WRITE, NodeOperations, SNAPSHOT_INSTALL};
@@ -29,6 +30,7 @@ pub(crate) struct ProbeState<Id, K> {
     pub applies: Operations,
     pub snapshot_installs: Operations,
     pub marks: Mutex<Marks>,
+    pub writes: Arc<Writes>,
     /// The roles in the last applied membership, and the log index of the latest membership whose
     /// changes were counted.
     applied_members: Mutex<(Roles<Id>, Option<u64>)>,
@@ -55,6 +57,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let metrics = RaftMetrics::register(registry)?;
         let (operations, [log_writes, applies, snapshot_installs]) =
             NodeOperations::register(registry, [LOG_WRITE, APPLY, SNAPSHOT_INSTALL])?;
+        let writes = Arc::new(Writes::new(operations.write_stages()?));
         metrics.current_leader.set(NO_LEADER);
         let members = Members::default();
         members.with(&metrics, &node, |_| ());
@@ -71,6 +74,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             elections: Elections::default(),
             members,
             marks: Mutex::default(),
+            writes,
             applied_members: Mutex::default(),
             commit_index: AtomicU64::new(0),
             counted_upto: AtomicU64::new(0),

@@ -47,6 +47,9 @@
 //! The log append and apply durations run from `ready` until the application reports the work as
 //! done. If the loop reports both with one call of `advance`, each includes the other.
 //!
+//! The leader also times the proposals of each `Ready` by [stage](WriteStage), from the first
+//! proposal until the entries are applied. It cannot see the response to a client.
+//!
 //! # Stalls and idle groups
 //!
 //! Until it is reported as done, that work is shown as in progress in
@@ -67,10 +70,10 @@ use crate::consensus::operations::{APPLY, LOG_WRITE, NodeOperations, READY, SNAP
 use observer::{Kept, Observer};
 use raft::{RawNode, Storage};
 use std::sync::{Arc, Mutex};
-use tachometer_catalogue::raft::RaftMetrics;
+use tachometer_catalogue::raft::{RaftMetrics, WriteStage};
 use tachometer_engine::Unregister as _;
 use tachometer_engine::adapter::add_collector_of;
-use tachometer_engine::{Collector, Error, Operations, Registry};
+use tachometer_engine::{Collector, Error, Operations, Registry, Stages};
 
 /// The metrics of one node. See the [module documentation](self).
 ///
@@ -93,6 +96,7 @@ struct Shared {
     log_writes: Operations,
     applies: Operations,
     snapshot_installs: Operations,
+    write_stages: Stages<WriteStage>,
 }
 
 tachometer_engine::debug! { Probe { proposal_timeout } }
@@ -113,6 +117,7 @@ impl Probe {
         let (kept, members) = (Mutex::default(), Arc::<Members<u64>>::default());
         let collector = add_collector_of(registry, &members, Members::show_last_responses);
         let shared = Shared {
+            write_stages: operations.write_stages()?,
             kept,
             members,
             collector,

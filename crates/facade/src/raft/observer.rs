@@ -9,6 +9,7 @@ use crate::consensus::locked;
 use crate::consensus::marks::Marks;
 use crate::consensus::member::{Member, Peer};
 use crate::consensus::members::{Roles, count_changes};
+use crate::consensus::writes::Batches;
 use raft::eraftpb::{Entry, Message, MessageType};
 use raft::util::entry_approximate_size;
 use raft::{INVALID_ID, LightReady, Raft, Ready, SnapshotStatus, StateRole, Storage};
@@ -82,6 +83,8 @@ pub(super) struct Observer {
     proposals: Proposals,
     /// The entries that this node appended as the leader and that are not committed yet, with the time of their proposal.
     uncommitted: VecDeque<(Range<u64>, Stamp)>,
+    /// The proposals that this node appended as the leader, until they are applied.
+    batches: Batches,
     /// The time of the first proposal that is not in a `Ready` yet.
     proposed_at: Option<Stamp>,
     /// The commit index when commits were last counted.
@@ -140,6 +143,7 @@ impl Observer {
             leadership: None,
             proposals: Proposals::default(),
             uncommitted: VecDeque::new(),
+            batches: Batches::default(),
             proposed_at: None,
             committed: 0,
             ready: None,
@@ -185,6 +189,7 @@ impl Observer {
         let done = self.unpersisted.iter().take_while(|ready| is_done(ready)).count();
         self.unpersisted.drain(..done);
         self.unapplied.drain(..self.unapplied.partition_point(|(last, _)| *last <= log.applied));
+        self.batches.drain_applied(log.applied, |_, _| ());
     }
 
     /// Records elections, leader changes and commits. Called after everything that can cause one, because a leader can commit
@@ -221,6 +226,7 @@ impl Observer {
             self.contacts.values().filter_map(|it| it.member.peer.get()).for_each(Peer::lead);
         }
         self.uncommitted.clear();
+        self.batches.clear();
         self.show(raft);
     }
 
@@ -295,6 +301,7 @@ impl Observer {
             self.metrics().snapshot_index.set(index as f64);
             self.reconfigured(raft);
         }
+        let has_proposals = self.proposed_at.is_some();
         let proposed_at = self.proposed_at.take().unwrap_or(now);
         if let Some(first) = entries.first() {
             let marks = &mut locked(&self.probe.shared.kept).marks;
@@ -302,6 +309,9 @@ impl Observer {
             marks.append(first.index, entries.len() as u64, bytes_of(entries), proposed_at);
             if raft.state == StateRole::Leader {
                 let indexes = first.index..first.index + entries.len() as u64;
+                if has_proposals {
+                    self.batches.append(ready.number(), indexes.clone(), proposed_at, now);
+                }
                 self.uncommitted.push_back((indexes, proposed_at));
             }
         }
@@ -365,6 +375,9 @@ impl Observer {
             let counted = &mut locked(&self.probe.shared.kept).counted;
             metrics.entries_committed.add(log.committed.saturating_sub(*counted));
             *counted = log.committed.max(*counted);
+            if !self.batches.is_empty() {
+                self.batches.committed(log.committed, Stamp::now());
+            }
         }
         self.proposals.committed(metrics, log.committed, |index| log.term(index).ok());
         while let Some((indexes, since)) = self.uncommitted.front_mut()
@@ -386,6 +399,9 @@ impl Observer {
 
     /// Called when the `Ready`s up to `number` are persisted.
     pub(super) fn persisted(&mut self, number: u64) {
+        if !self.batches.is_empty() {
+            self.batches.durable(number, Stamp::now());
+        }
         let metrics = &self.probe.metrics;
         let done = self.unpersisted.partition_point(|ready| ready.number <= number);
         for ready in self.unpersisted.drain(..done) {
@@ -405,6 +421,8 @@ impl Observer {
         for (_, apply) in self.unapplied.drain(..done) {
             self.probe.metrics.apply_duration.record_duration(apply.stop());
         }
+        let stages = &self.probe.shared.write_stages;
+        self.batches.drain_applied(raft.raft_log.applied, |timer, id| _ = stages.finish(timer, id));
         self.show_indexes(raft);
     }
 

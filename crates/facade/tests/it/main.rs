@@ -10,6 +10,7 @@ mod openraft;
 mod opentelemetry;
 mod process;
 mod raft;
+mod raft_stages;
 mod repeated;
 mod tokio;
 mod tower;

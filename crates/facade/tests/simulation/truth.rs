@@ -177,6 +177,18 @@ impl Check<'_> {
         self.tallied(tally, "snapshot_transfers_total", &["receive,ok", "send,ok", "send,error"]);
     }
 
+    /// Checks that the stages of writes add up, and that nearly all writes have the shortest possible time of a log write and an apply.
+    pub fn write_stages(&mut self) {
+        let (name, shown) = ("write_stage_seconds_total", self.shown);
+        let [count, sum] = ["count", "sum"].map(|it| shown.get("write_duration_seconds", it));
+        let others = ["waiting", "log_write", "replication", "apply"].map(|it| shown.get(name, it));
+        let rest = sum * 1e9 - others.iter().sum::<f64>();
+        self.within(name, "response", rest - 1e3, rest + 1e3);
+        for (stage, shortest_ns) in [("log_write", 1e6), ("apply", 1e5)] {
+            self.within(name, stage, shortest_ns * (0.9 * count - 10.0), sum * 1e9 + 1e3);
+        }
+    }
+
     pub fn traffic(&mut self, tally: &Tally, peer: Id) {
         let peer = peer.to_string();
         self.tallied(tally, "append_entries_sent_total", &[&peer]);

@@ -121,11 +121,16 @@ impl<V: Version> Handle<V> {
         let handle = self.clone();
         self.spawn(|node| async move {
             handle.with(|node| node.record.open_writes += 1);
+            let began = runtime::now();
             let written = timeout(5 * SECOND, V::execute(node, Command::Write)).await;
             let outcome = if written == Ok(true) { "ok" } else { "error" };
             handle.with(|node| {
                 node.record.open_writes -= 1;
                 node.record.tally.add("proposals_total", outcome, 1);
+                if written == Ok(true) {
+                    let took = (runtime::now() - began).as_secs_f64();
+                    node.record.tally.observe("write_duration_seconds", took);
+                }
             });
         });
     }

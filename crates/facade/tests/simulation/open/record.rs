@@ -188,6 +188,8 @@ impl Record {
         let tally = &self.tally;
         check.events(tally);
         check.tallied(tally, "proposals_total", &["ok", "error"]);
+        check.tallied(tally, "write_duration_seconds", &["count", "sum"]);
+        check.write_stages();
         check.tallied(tally, "log_compactions_total", &[""]);
         check.tallied(tally, "commit_batch_entries", &["count", "sum"]);
         check.equals("votes_received", "", self.votes);

@@ -1,0 +1,210 @@
+//! Follows the entries that a leader appends until they are applied, to time each write by stage.
+//!
+//! A Raft library works on batches of entries, so the times are kept per batch, and only while a
+//! write may still need them.
+
+use std::collections::VecDeque;
+use std::ops::Range;
+use tachometer_catalogue::raft::WriteStage;
+use tachometer_engine::{StageTimer, Stamp};
+
+/// The maximum number of batches of one node.
+const MAX_BATCHES: usize = 4_096;
+
+/// The capacity that a node keeps while it has no batches.
+const IDLE_CAPACITY: usize = 16;
+
+/// Consecutive entries that were appended together.
+#[derive(Clone, Debug)]
+pub(crate) struct Batch {
+    indexes: Range<u64>,
+    /// The number of the append. Appends become durable in this order.
+    number: u64,
+    /// The number of its entries whose writes have ended.
+    claimed: u64,
+    /// The time of its first proposal, or else that of the append.
+    proposed: Stamp,
+    appended: Stamp,
+    durable: Option<Stamp>,
+    committed: Option<Stamp>,
+    applied: Option<Stamp>,
+}
+
+impl Batch {
+    /// Returns the stages of one of its writes, which lasted from `proposed` until `now`.
+    ///
+    /// A log write can overlap replication. The common time counts as the log write, unless the
+    /// entry was applied before it was durable on this node, and so did not wait for that.
+    pub fn timer(&self, proposed: Stamp, now: Stamp) -> StageTimer<WriteStage> {
+        // A state machine may respond before it has finished the batch.
+        let applied = self.applied.unwrap_or(now);
+        let mut timer = StageTimer::start_at(proposed);
+        timer.end_stage_at(WriteStage::Waiting, self.appended);
+        if let Some(durable) = self.durable.filter(|durable| *durable <= applied) {
+            timer.end_stage_at(WriteStage::LogWrite, durable);
+        }
+        timer.end_stage_at(WriteStage::Replication, self.committed.unwrap_or(applied));
+        timer.end_stage_at(WriteStage::Apply, applied);
+        timer.end_stage_at(WriteStage::Response, now);
+        timer
+    }
+}
+
+/// The batches of one node, in the order of the log.
+#[derive(Debug, Default)]
+pub(crate) struct Batches {
+    list: VecDeque<Batch>,
+    /// The latest append that became durable, and when. That can precede its call of `append`.
+    durable: Option<(u64, Stamp)>,
+}
+
+impl Batches {
+    /// Adds the entries of the append `number`, which began at `appended`. They replace any with the same or higher indexes.
+    pub fn append(&mut self, number: u64, indexes: Range<u64>, proposed: Stamp, appended: Stamp) {
+        while self.list.back().is_some_and(|last| last.indexes.start >= indexes.start) {
+            self.list.pop_back();
+        }
+        let is_full = self.list.len() >= MAX_BATCHES && self.pop_applied().is_none();
+        if let Some(last) = self.list.back_mut() {
+            if is_full {
+                // The oldest batches have the slowest writes, so the newest ones share their times.
+                (last.number, last.indexes.end) = (number, indexes.end);
+                (last.durable, last.committed) = (None, None);
+                return;
+            }
+            last.indexes.end = last.indexes.end.min(indexes.start);
+        }
+        let durable = self.durable.filter(|(latest, _)| *latest >= number).map(|(_, at)| at);
+        let (claimed, committed, applied) = (0, None, None);
+        let batch =
+            Batch { indexes, number, claimed, proposed, appended, durable, committed, applied };
+        self.list.push_back(batch);
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.list.is_empty()
+    }
+
+    /// Called when the appends up to `number` are durable.
+    pub fn durable(&mut self, number: u64, now: Stamp) {
+        self.durable = Some((number, now));
+        let end = self.list.partition_point(|batch| batch.number <= number);
+        self.mark(end, |batch| &mut batch.durable, now);
+    }
+
+    /// Called when the entries up to and including `index` are committed.
+    pub fn committed(&mut self, index: u64, now: Stamp) {
+        let mut end = self.list.partition_point(|batch| batch.indexes.end <= index + 1);
+        let has_room = self.list.len() < MAX_BATCHES;
+        let is_split = |batch: &&mut Batch| batch.indexes.start <= index && has_room;
+        if let Some(batch) = self.list.get_mut(end).filter(is_split) {
+            let rest = Batch { indexes: index + 1..batch.indexes.end, ..batch.clone() };
+            batch.indexes.end = index + 1;
+            end += 1;
+            self.list.insert(end, rest);
+        }
+        self.mark(end, |batch| &mut batch.committed, now);
+    }
+
+    /// Called when the entries up to and including `index` are applied.
+    pub fn applied(&mut self, index: u64, now: Stamp) {
+        let end = self.list.partition_point(|batch| batch.indexes.end <= index + 1);
+        self.mark(end, |batch| &mut batch.applied, now);
+    }
+
+    /// Sets one time of the first `end` batches, unless it is set already.
+    #[inline]
+    fn mark(&mut self, end: usize, time: impl Fn(&mut Batch) -> &mut Option<Stamp>, now: Stamp) {
+        let unset = self.list.range_mut(..end).rev().map(time).take_while(|time| time.is_none());
+        unset.for_each(|time| *time = Some(now));
+    }
+
+    /// Returns the batch of the entry `index`, whose write has ended. Forgets the batch after its last write.
+    pub fn claim(&mut self, index: u64) -> Option<Batch> {
+        let at = self.list.partition_point(|batch| batch.indexes.end <= index);
+        let batch = self.list.get_mut(at).filter(|batch| batch.indexes.contains(&index))?;
+        batch.claimed += 1;
+        if batch.claimed < batch.indexes.end - batch.indexes.start {
+            return Some(batch.clone());
+        }
+        self.list.remove(at)
+    }
+
+    /// Like [`Batches::applied`], if no write will claim the batches. Removes each and calls `finish` with its stages and last index.
+    pub fn drain_applied(&mut self, index: u64, finish: impl Fn(StageTimer<WriteStage>, u64)) {
+        if self.list.front().is_some_and(|first| first.indexes.end <= index + 1) {
+            let now = Stamp::now();
+            self.applied(index, now);
+            while let Some(batch) = self.pop_applied() {
+                finish(batch.timer(batch.proposed, now), batch.indexes.end - 1);
+            }
+        }
+    }
+
+    /// Removes and returns the oldest batch if it is applied.
+    fn pop_applied(&mut self) -> Option<Batch> {
+        self.list.front()?.applied?;
+        self.list.pop_front()
+    }
+
+    pub fn clear(&mut self) {
+        self.list.clear();
+        self.list.shrink_to(IDLE_CAPACITY);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(ticks: u64) -> Stamp {
+        Stamp::from_bits(ticks)
+    }
+
+    fn times(batch: Option<Batch>) -> [Option<u64>; 4] {
+        let Batch { appended, durable, committed, applied, .. } = batch.unwrap();
+        [Some(appended), durable, committed, applied].map(|time| time.map(Stamp::to_bits))
+    }
+
+    #[test]
+    fn each_entry_has_the_times_of_its_own_commit() {
+        let mut batches = Batches::default();
+        batches.durable(1, at(2));
+        batches.append(1, 10..13, at(0), at(1));
+        batches.append(2, 13..14, at(0), at(3));
+        batches.committed(10, at(4));
+        batches.applied(10, at(5));
+        batches.durable(2, at(6));
+        batches.committed(13, at(7));
+        batches.applied(12, at(8));
+        assert_eq!(times(batches.claim(13)), [Some(3), Some(6), Some(7), None]);
+        assert_eq!(times(batches.claim(12)), [1, 2, 7, 8].map(Some));
+        assert_eq!(times(batches.claim(10)), [1, 2, 4, 5].map(Some));
+        assert_eq!(times(batches.claim(11)), [1, 2, 7, 8].map(Some));
+        assert!(batches.is_empty() && batches.claim(11).is_none());
+    }
+
+    #[test]
+    fn replaced_entries_get_new_times() {
+        let mut batches = Batches::default();
+        batches.append(1, 1..4, at(0), at(1));
+        batches.append(2, 4..5, at(0), at(2));
+        batches.append(3, 2..3, at(0), at(3));
+        assert_eq!([1, 2].map(|index| times(batches.claim(index))[0]), [Some(1), Some(3)]);
+        assert!(batches.is_empty());
+    }
+
+    #[test]
+    fn at_the_limit_the_oldest_batch_is_kept_until_it_is_applied() {
+        let (mut batches, last) = (Batches::default(), 2 * MAX_BATCHES as u64);
+        for index in 1..=last {
+            batches.append(index, index..index + 1, at(index), at(index));
+        }
+        batches.committed(last - 1, at(last));
+        assert_eq!(batches.list.len(), MAX_BATCHES);
+        assert_eq!(times(batches.claim(last))[0], Some(MAX_BATCHES as u64));
+        batches.applied(2, at(last));
+        batches.append(last + 1, last + 1..last + 2, at(last), at(last));
+        assert!(batches.claim(1).is_none() && batches.claim(2).is_some());
+    }
+}

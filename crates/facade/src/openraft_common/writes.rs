@@ -1,0 +1,95 @@
+//! Times each client write by stage. The log and the state machine note when they handle an entry,
+//! and the write looks those times up by its log index when it returns.
+
+use crate::consensus::locked;
+use crate::consensus::writes::Batches;
+use std::ops::Range;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicU64, Ordering};
+use tachometer_catalogue::raft::WriteStage;
+use tachometer_engine::{Stages, Stamp};
+
+/// The client writes of one node. While there are none, as on a follower, each hook is one load.
+#[derive(Debug)]
+pub(crate) struct Writes {
+    stages: Stages<WriteStage>,
+    batches: Mutex<Batches>,
+    /// The number of writes in progress. Relaxed: a write reaches the hooks through openraft's channel.
+    open: AtomicU64,
+    /// The number of the latest append that may have a write. Relaxed: only the log's task uses it.
+    appends: AtomicU64,
+}
+
+impl Writes {
+    pub fn new(stages: Stages<WriteStage>) -> Writes {
+        let (batches, open, appends) = Default::default();
+        Writes { stages, batches, open, appends }
+    }
+
+    #[inline]
+    fn is_watched(&self) -> bool {
+        self.open.load(Ordering::Relaxed) > 0
+    }
+
+    /// Starts a write, for which [`Writes::end`] must be called.
+    #[inline]
+    pub fn begin(&self) -> Stamp {
+        self.open.fetch_add(1, Ordering::Relaxed);
+        Stamp::now()
+    }
+
+    /// Ends a write, and records it if it succeeded as the entry `index`.
+    pub fn end(&self, proposed: Stamp, index: Option<u64>) {
+        let mut batches = locked(&self.batches);
+        let claimed = index.and_then(|index| Some((index, batches.claim(index)?)));
+        // Under the lock, so that this does not remove the batch of a write that begins now.
+        if self.open.fetch_sub(1, Ordering::Relaxed) == 1 {
+            batches.clear();
+        }
+        drop(batches);
+        if let Some((index, batch)) = claimed {
+            self.stages.finish(batch.timer(proposed, Stamp::now()), index);
+        }
+    }
+
+    /// Returns the number of an append that begins, unless no write can be in it.
+    #[inline]
+    pub fn next_append(&self) -> Option<u64> {
+        let number = self.current_append()? + 1;
+        self.appends.store(number, Ordering::Relaxed);
+        Some(number)
+    }
+
+    /// Returns the number of the append that the log is handling.
+    #[inline]
+    pub fn current_append(&self) -> Option<u64> {
+        self.is_watched().then(|| self.appends.load(Ordering::Relaxed))
+    }
+
+    /// Called when the log's `append` has returned.
+    pub fn appended(&self, number: u64, indexes: Range<u64>, started: Stamp, is_durable: bool) {
+        let mut batches = locked(&self.batches);
+        batches.append(number, indexes, started, started);
+        if is_durable {
+            batches.durable(number, Stamp::now());
+        }
+    }
+
+    pub fn durable(&self, number: u64) {
+        locked(&self.batches).durable(number, Stamp::now());
+    }
+
+    #[inline]
+    pub fn committed(&self, index: u64) {
+        if self.is_watched() {
+            locked(&self.batches).committed(index, Stamp::now());
+        }
+    }
+
+    #[inline]
+    pub fn applied(&self, index: u64) {
+        if self.is_watched() {
+            locked(&self.batches).applied(index, Stamp::now());
+        }
+    }
+}

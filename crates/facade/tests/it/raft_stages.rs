@@ -1,0 +1,103 @@
+//! The stages of writes in the adapter for tikv's `raft`, and the alert that names one.
+
+use raft::storage::MemStorage;
+use std::time::Duration;
+use tachometer::catalogue::raft::RaftMetrics;
+use tachometer::facade::raft::{Probe, ProbedNode};
+use tachometer::rules::{RuleFile, RuleManager};
+use tachometer::{History, ManualClock, Registry};
+use test_support::{by_hand_with, own_process};
+
+const MS: Duration = Duration::from_millis(1);
+
+/// A sole voter whose loop takes a given time for each step.
+struct Leader {
+    node: ProbedNode<MemStorage>,
+    clock: ManualClock,
+}
+
+impl Leader {
+    fn start(registry: &Registry, group: &str, clock: &ManualClock) -> Leader {
+        let logger = slog::Logger::root(slog::Discard, slog::o!());
+        let storage = MemStorage::new_with_conf_state(([1], []));
+        let node = raft::RawNode::new(&raft::Config::new(1), storage, &logger).unwrap();
+        let probe = Probe::register(&registry.scope([("group", group)]).unwrap()).unwrap();
+        let mut leader = Leader { node: probe.follow(node), clock: clock.clone() };
+        leader.node.campaign().unwrap();
+        leader.handle_ready([0; 3]);
+        leader
+    }
+
+    fn write(&mut self, millis: [u32; 3]) {
+        self.node.propose(Vec::new(), vec![1]).unwrap();
+        self.handle_ready(millis);
+    }
+
+    fn handle_ready(&mut self, [waiting, log_write, apply]: [u32; 3]) {
+        self.clock.advance(waiting * MS);
+        let ready = self.node.ready();
+        self.clock.advance(log_write * MS);
+        self.node.store().wl().append(ready.entries()).unwrap();
+        let _ = self.node.advance_append(ready);
+        self.clock.advance(apply * MS);
+        self.node.advance_apply();
+    }
+}
+
+#[test]
+fn a_write_has_the_time_of_each_step_of_the_loop() {
+    own_process(|| {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1_000)));
+        let engine = by_hand_with(&registry, &clock);
+        let snapshot = clock.drive_timers(|| {
+            Leader::start(&registry, "a", &clock).write([2, 30, 400]);
+            engine.refresh()
+        });
+        let [write] = snapshot.slowest() else { panic!("{:?}", snapshot.slowest()) };
+        assert_eq!((write.metric(), write.id()), ("raft_write_duration_seconds", 2));
+        assert_eq!(write.start(), Duration::from_secs(1_000));
+        let stages = Vec::from_iter(write.stages().map(|(name, took)| (name, took.as_millis())));
+        let expected = [
+            ("waiting", 2),
+            ("log_write", 30),
+            ("replication", 0),
+            ("apply", 400),
+            ("response", 0),
+        ];
+        assert_eq!(stages, expected);
+    });
+}
+
+#[test]
+fn the_latency_alert_names_the_stage_that_grew_most_in_its_group() {
+    own_process(|| {
+        let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(1 << 30)));
+        let engine = by_hand_with(&registry, &clock);
+        let history = History::builder().start(&engine).unwrap();
+        let file = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
+        let rules = RuleManager::builder().file(file).start(&engine, &history).unwrap();
+        clock.drive_timers(|| {
+            let mut groups = ["a", "b", "c"].map(|group| Leader::start(&registry, group, &clock));
+            // In group a, the longest stage is not the one that grows. Group c was always slow.
+            let healthy = [[1, 1, 400], [1, 1, 1], [1, 300, 1]];
+            let slow = [[1, 300, 400], [300, 1, 1], [1, 300, 1]];
+            for (rounds, times) in [(200, healthy), (30, slow)] {
+                for _ in 0..rounds {
+                    groups.iter_mut().zip(times).for_each(|(group, millis)| group.write(millis));
+                    engine.refresh();
+                }
+            }
+        });
+        let descriptions: Vec<String> = rules.read(|rules| {
+            let alerts = rules.alerts().filter(|(_, name, _)| *name == "RaftCommitLatencyHigh");
+            alerts.map(|(.., it)| it.annotations.get("description").unwrap().to_owned()).collect()
+        });
+        let named = descriptions.iter().map(|text| text.split_once("ms.").expect(text).1);
+        let expected = [
+            " The stage that grew most is log_write.",
+            " The stage that grew most is waiting.",
+            "",
+        ];
+        assert_eq!(Vec::from_iter(named), expected);
+    });
+}
