@@ -15,6 +15,7 @@ use crate::listen::Listen;
 use crate::open::OpenArgs;
 use crate::query::QueryArgs;
 use crate::raft::config::LogKind;
+use crate::raft::stalls::Stall;
 use crate::raft::{groups, isolation, kills};
 use crate::slowest::SlowestArgs;
 use crate::soak::SoakArgs;
@@ -206,6 +207,11 @@ pub struct RaftArgs {
     #[arg(value_parser = duration, conflicts_with_all = ["compare", "overhead"])]
     pub slow_follower: Option<Duration>,
 
+    /// Stall the leader's log or state machine for 300ms every three seconds. With several groups,
+    /// only the first one stalls.
+    #[arg(long, value_enum, value_name = "WHAT", conflicts_with_all = ["compare", "overhead"])]
+    pub stall: Option<Stall>,
+
     /// Take a Raft snapshot on every node at this interval, in addition to those triggered by log
     /// size.
     #[arg(long, value_name = "DURATION", value_parser = duration, allow_hyphen_values = true)]
@@ -224,6 +230,7 @@ impl RaftArgs {
             kill_leader_every: None,
             isolate_follower: None,
             slow_follower: None,
+            stall: None,
             snapshot_every: None,
         }
     }

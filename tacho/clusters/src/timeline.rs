@@ -6,6 +6,8 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use serde::{Serialize, Serializer};
 
+use crate::raft::stalls::{self, Stall};
+
 /// Events beyond this limit are only counted.
 const MAX_EVENTS: usize = 1_000;
 
@@ -31,6 +33,11 @@ pub enum Event {
     #[serde(rename = "follower_back")]
     FollowerReconnected {
         node: u64,
+    },
+    LeaderStalled {
+        node: u64,
+        group: String,
+        stall: Stall,
     },
     GroupCreated {
         group: String,
@@ -134,6 +141,14 @@ impl fmt::Display for Event {
             Self::FollowerReconnected { node } => {
                 write!(f, "node {node} was reconnected to its peers")
             }
+            Self::LeaderStalled { node, group, stall } => {
+                let operation = if *stall == Stall::Disk { "log write" } else { "apply" };
+                let time = stalls::DURATION;
+                write!(
+                    f,
+                    "node {node}, the leader of {group}, stalls its next {operation} for {time:?}"
+                )
+            }
             Self::GroupCreated { group } => write!(f, "group {group} was created"),
             Self::GroupRemoved { group } => write!(f, "group {group} was removed"),
             Self::ReplicaStopped { replica } => write!(f, "replica {replica} was stopped"),
@@ -177,6 +192,7 @@ impl Event {
             Self::NodeRestarted { .. } => "node_restarted",
             Self::FollowerIsolated { .. } => "follower_isolated",
             Self::FollowerReconnected { .. } => "follower_back",
+            Self::LeaderStalled { .. } => "leader_stalled",
             Self::GroupCreated { .. } => "group_created",
             Self::GroupRemoved { .. } => "group_removed",
             Self::ReplicaStopped { .. } => "replica_stopped",
@@ -274,6 +290,7 @@ mod tests {
             Event::NodeRestarted { node: 1 },
             Event::FollowerIsolated { node: 1 },
             Event::FollowerReconnected { node: 1 },
+            Event::LeaderStalled { node: 1, group: String::new(), stall: Stall::Disk },
             Event::ReplicaStopped { replica: 1 },
             Event::ReplicaRestarted { replica: 1 },
             Event::ReplicaIsolated { replica: 1 },

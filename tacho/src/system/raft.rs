@@ -14,7 +14,7 @@ use crate::raft::cluster::Cluster;
 use crate::raft::config::{ClusterConfig, NODES};
 use crate::raft::groups::{self, Groups};
 use crate::raft::nodes::Nodes;
-use crate::raft::{isolation, kills};
+use crate::raft::{isolation, kills, stalls};
 use crate::report::Row;
 use crate::summary::Setup;
 use crate::text::grouped;
@@ -184,6 +184,9 @@ fn faults(nodes: &Arc<impl Nodes>, args: &RaftArgs, context: &RunContext) -> Tas
     }
     if let Some(span) = args.isolate_follower {
         tasks.spawn(isolation::isolate_followers(nodes.clone(), span, context.clone()));
+    }
+    if let Some(stall) = args.stall {
+        tasks.spawn(stalls::stall_leaders(nodes.clone(), stall, context.clone()));
     }
     if let Some(interval) = args.snapshot_every {
         tasks.spawn(take_snapshots(nodes.clone(), interval, context.clone()));

@@ -18,5 +18,6 @@ mod prometheus;
 mod query;
 mod reference;
 mod released;
+mod slowest;
 mod soak;
 mod top;

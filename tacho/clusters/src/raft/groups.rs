@@ -15,6 +15,7 @@ use tokio::task::JoinSet;
 use super::cluster::Cluster;
 use super::config::{ClusterConfig, LogKind};
 use super::nodes::Nodes;
+use super::stalls::Stall;
 use super::types::NodeId;
 use crate::context::RunContext;
 use crate::timeline::{Event, Timeline};
@@ -194,6 +195,10 @@ impl Nodes for Groups {
         for group in self.members.all() {
             group.set_isolated(node, is_isolated);
         }
+    }
+
+    fn stall_leader(&self, stall: Stall) -> Option<(String, NodeId)> {
+        self.members.nth(0).stall_leader(stall)
     }
 
     async fn take_snapshots(&self) {

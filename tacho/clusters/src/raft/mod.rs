@@ -8,7 +8,7 @@
 //!                            └─► state_machine ─► response to the client
 //! ```
 //!
-//! `load` runs the clients, while `kills` and `isolation` inject faults. `cluster` starts, stops
+//! `load` runs the clients, while `kills`, `isolation` and `stalls` inject faults. `cluster` starts, stops
 //! and isolates nodes. `node` assembles one node, and wraps its log, state machine, network and
 //! `Raft` in the openraft adapter, which records the metrics. `probe` describes this cluster's
 //! entries to the adapter, and `boundary` marks the adapter's code for the profiler.
@@ -33,5 +33,6 @@ pub mod probe;
 pub mod proposals;
 pub mod router;
 pub mod snapshots;
+pub mod stalls;
 pub mod state_machine;
 pub mod types;

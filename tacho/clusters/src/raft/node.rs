@@ -19,6 +19,7 @@ use super::probe::{NodeProbe, SnapshotTrigger};
 use super::proposals::Lanes;
 use super::router::{Endpoint, Router};
 use super::snapshots::Snapshots;
+use super::stalls::NextStall;
 use super::state_machine::{StateHandle, StateMachine};
 use super::types::{NodeId, Raft, RaftMetrics};
 
@@ -79,8 +80,9 @@ impl Node {
             let open = tokio::task::spawn_blocking(move || storage.open()).await?;
             let (log, snapshots) = open.with_context(|| format!("node {id} cannot start"))?;
             let hooks = &probe.hooks;
-            let log = log.attach(router.clone(), hooks.append_timer());
-            let machine = StateMachine::restored(snapshots)?;
+            let next_stall = NextStall::default();
+            let log = log.attach(router.clone(), hooks.append_timer()).stalling(next_stall.clone());
+            let machine = StateMachine::restored(snapshots)?.stalling(next_stall.clone());
             let (log_handle, state) = (log.handle(), machine.handle());
             let (network, settings) =
                 (Network { node: id, router: router.clone() }, config.openraft()?);
@@ -103,7 +105,7 @@ impl Node {
             let (proposals, lanes) = Lanes::start(&raft, &router);
             let compaction = Compaction { config, raft: raft.clone(), log: log_handle.clone() };
             let compaction = tokio::spawn(compaction.run());
-            router.connect(Endpoint { node: id, raft: raft.clone(), proposals, probe });
+            router.connect(Endpoint { node: id, raft: raft.clone(), proposals, probe, next_stall });
             Ok(Self { id, raft, router, log: log_handle, state, lanes, compaction })
         })
     }

@@ -3,6 +3,7 @@
 use super::cluster::Cluster;
 use super::config::NODES;
 use super::probe::SnapshotTrigger;
+use super::stalls::Stall;
 use super::types::NodeId;
 
 /// Three nodes into which faults can be injected.
@@ -18,6 +19,9 @@ pub trait Nodes: Send + Sync + 'static {
 
     /// Disconnects a node from its peers, or reconnects it.
     fn isolate(&self, node: NodeId, is_isolated: bool) -> impl Future<Output = ()> + Send;
+
+    /// Makes the leader of the first group stall once. Returns the group's name and the leader, if there is one.
+    fn stall_leader(&self, stall: Stall) -> Option<(String, NodeId)>;
 
     /// Requests a Raft snapshot on every running replica.
     fn take_snapshots(&self) -> impl Future<Output = ()> + Send;
@@ -38,6 +42,12 @@ impl Nodes for Cluster {
 
     async fn isolate(&self, node: NodeId, is_isolated: bool) {
         self.set_isolated(node, is_isolated);
+    }
+
+    fn stall_leader(&self, stall: Stall) -> Option<(String, NodeId)> {
+        let leader = self.router().leader_endpoint()?;
+        leader.next_stall.set(stall);
+        Some((self.config().name(), leader.node))
     }
 
     async fn take_snapshots(&self) {

@@ -14,6 +14,7 @@ use parking_lot::RwLock;
 
 use super::probe::NodeProbe;
 use super::proposals::ProposalSender;
+use super::stalls::NextStall;
 use super::types::{NodeId, Raft};
 
 /// The error for a running peer that is unreachable.
@@ -35,6 +36,7 @@ pub struct Endpoint {
     pub raft: Raft,
     pub proposals: ProposalSender,
     pub probe: NodeProbe,
+    pub next_stall: NextStall,
 }
 
 impl fmt::Debug for Endpoint {

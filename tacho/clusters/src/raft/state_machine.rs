@@ -13,6 +13,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
 use super::snapshots::{Snapshots, StoredSnapshot};
+use super::stalls::{NextStall, Stall};
 use super::types::{
     Batch, Entry, LogId, Membership, Snapshot, SnapshotMeta, StorageError, Types, Value,
 };
@@ -45,6 +46,7 @@ impl StateHandle {
 pub struct StateMachine {
     handle: StateHandle,
     snapshots: Arc<Snapshots>,
+    next_stall: NextStall,
 }
 
 impl StateMachine {
@@ -54,7 +56,13 @@ impl StateMachine {
             Some(stored) => decode(&stored.meta, &stored.state)?,
             None => State::default(),
         };
-        Ok(Self { handle: StateHandle { state: Arc::new(Mutex::new(state)) }, snapshots })
+        let handle = StateHandle { state: Arc::new(Mutex::new(state)) };
+        Ok(Self { handle, snapshots, next_stall: NextStall::default() })
+    }
+
+    /// Stalls whenever `next_stall` is set for it.
+    pub fn stalling(self, next_stall: NextStall) -> Self {
+        Self { next_stall, ..self }
     }
 
     pub fn handle(&self) -> StateHandle {
@@ -84,6 +92,7 @@ impl RaftStateMachine<Types> for StateMachine {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
+        self.next_stall.endure(Stall::Apply).await;
         let entries = entries.into_iter();
         let mut revisions = Vec::with_capacity(entries.size_hint().0);
         let mut state = self.handle.state.lock();

@@ -27,6 +27,7 @@ pub use self::entries::Entries;
 pub use self::recovery::RecoveryError;
 use self::writer::Writer;
 use super::router::Router;
+use super::stalls::{NextStall, Stall};
 use super::types::{Entry, LogId, StorageError, Types, Vote};
 use crate::profiler::in_hook;
 
@@ -54,7 +55,7 @@ impl OpenLog {
     /// `timer`.
     pub fn attach(self, router: Arc<Router>, timer: AppendTimer) -> LogStore {
         let reader = LogReader { entries: self.entries };
-        LogStore { reader, writer: self.writer, router, timer }
+        LogStore { reader, writer: self.writer, router, timer, next_stall: NextStall::default() }
     }
 }
 
@@ -65,9 +66,15 @@ pub struct LogStore {
     writer: Option<Arc<Writer>>,
     router: Arc<Router>,
     timer: AppendTimer,
+    next_stall: NextStall,
 }
 
 impl LogStore {
+    /// Stalls whenever `next_stall` is set for it.
+    pub fn stalling(self, next_stall: NextStall) -> Self {
+        Self { next_stall, ..self }
+    }
+
     /// Returns a handle for inspecting and closing the log after openraft has taken the store.
     pub fn handle(&self) -> LogHandle {
         LogHandle { reader: self.reader.clone(), writer: self.writer.clone() }
@@ -165,11 +172,13 @@ impl RaftLogStorage<Types> for LogStore {
         let entries: Vec<Entry> = entries.into_iter().collect();
         match &self.writer {
             None => {
+                self.next_stall.endure(Stall::Disk).await;
                 self.reader.entries.lock().append(entries);
                 done.log_io_completed(Ok(()));
             }
             Some(writer) => {
                 let appending = in_hook(|| self.timer.start());
+                self.next_stall.endure(Stall::Disk).await;
                 self.reader.entries.lock().append(entries.clone());
                 writer.append(entries, appending, done);
             }

@@ -1,0 +1,119 @@
+//! `tacho raft --stall` and `tacho slowest`: a stalled write is listed with its node and stage, in the
+//! running process and in `tacho open` after the process was killed.
+
+use std::io::{BufRead as _, BufReader};
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{self, Receiver};
+use std::time::Duration;
+
+use serde_json::Value;
+use tachometer::History;
+use test_support::loopback::{wait_for, wait_until};
+
+use crate::common::command::{has_in_order, output, tacho};
+
+/// A process that serves HTTP, and is killed on drop.
+struct Server {
+    child: Child,
+    url: String,
+    /// The lines of its standard error.
+    lines: Receiver<String>,
+}
+
+impl Server {
+    fn start(command: &mut Command) -> Server {
+        let mut child =
+            command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("it runs");
+        let (errors, (sender, lines)) = (child.stderr.take().expect("a pipe"), mpsc::channel());
+        let errors = BufReader::new(errors).lines().map_while(Result::ok);
+        std::thread::spawn(move || errors.for_each(|line| drop(sender.send(line))));
+        let mut server = Server { child, url: String::new(), lines };
+        let url = |line: String| Some(line[line.find("http://")?..].strip_suffix('/')?.to_owned());
+        server.url = server.lines.iter().find_map(url).expect("it prints its URL");
+        server
+    }
+
+    fn slowest(&self) -> Vec<Value> {
+        let url = format!("{}/api/v1/slowest?metric=raft_write_duration_seconds&limit=0", self.url);
+        let text = ureq::get(url).call().expect("an answer").body_mut().read_to_string();
+        let answer: Value = serde_json::from_str(&text.expect("text")).expect("JSON");
+        answer["data"].as_array().expect("a list").clone()
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+    }
+}
+
+fn seconds(of: &Value) -> f64 {
+    of["duration"].as_f64().expect("a duration")
+}
+
+fn check(flags: &str, stage: &str) {
+    let folder = tempfile::tempdir().expect("a folder");
+    let (directory, config) = (folder.path().join("history"), folder.path().join("tacho.toml"));
+    let text = format!("[history]\ndirectory = {:?}\n", directory.display().to_string());
+    std::fs::write(&config, text).expect("a file");
+    let mut command = tacho(&format!("raft {flags} --clients 2 --rate 100 --listen 127.0.0.1:0"));
+    let cluster =
+        Server::start(command.arg("--folder").arg(folder.path()).arg("--config").arg(&config));
+
+    // On a busy machine, leaders can change and other writes can be slow too.
+    let mut stalled = Vec::new();
+    let write = wait_for("a stalled write", || {
+        let node = |line: String| {
+            let (before, _) = line.split_once(", the leader of demo/0, stalls")?;
+            Some(before.rsplit(' ').next()?.to_owned())
+        };
+        stalled.extend(cluster.lines.try_iter().filter_map(node));
+        cluster.slowest().into_iter().find(|write| {
+            let mut stages = write["stages"].as_array().expect("a list").iter();
+            write["labels"]["group"] == "demo/0"
+                && stalled.iter().any(|node| write["labels"]["replica"] == **node)
+                && stages.any(|it| it["name"] == stage && seconds(it) > 0.29)
+        })
+    });
+    let stages = write["stages"].as_array().expect("a list");
+    let names: Vec<_> = stages.iter().map(|it| &it["name"]).collect();
+    assert_eq!(names, ["waiting", "log_write", "replication", "apply", "response"]);
+    assert!((stages.iter().map(seconds).sum::<f64>() - seconds(&write)).abs() < 1e-9, "{write}");
+
+    let id = write["id"].as_str().expect("a string");
+    // Rows reach the disk on another thread.
+    wait_until("the write on disk", || {
+        History::builder().directory(&directory).open().is_ok_and(|history| {
+            let all = history.slowest(Duration::ZERO, Duration::MAX);
+            let duration = |it: &tachometer::SlowOperation| it.duration().as_secs_f64();
+            all.iter().any(|it| it.id().to_string() == id && duration(it) > 0.29)
+        })
+    });
+    drop(cluster);
+
+    let opened = Server::start(tacho("open --listen 127.0.0.1:0").arg(&directory));
+    assert!(opened.slowest().contains(&write), "{write}");
+    let list =
+        |selector| output(tacho(&format!("slowest --limit 0 --url {} {selector}", opened.url)));
+    let (_, out, err) = list("{group=\"demo/0\"}");
+    assert!(has_in_order(&out, &["group=\"demo/0\"", &format!("id {id}\n"), stage]), "{out}{err}");
+    assert!(list("{group=\"none\"}").1.starts_with("no operations"));
+    let (result, _, err) = list("1+1");
+    assert!(!result.status.success() && err.contains("not a series selector"), "{err}");
+}
+
+#[test]
+fn a_stalled_disk_is_found() {
+    check("--stall disk", "log_write");
+}
+
+#[test]
+fn a_stalled_log_in_memory_is_found_among_groups() {
+    check("--stall disk --log memory --groups 5", "log_write");
+}
+
+#[test]
+fn a_stalled_state_machine_is_found_among_groups() {
+    check("--stall apply --log memory --groups 5", "apply");
+}
