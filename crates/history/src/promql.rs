@@ -11,6 +11,7 @@ mod ends;
 pub(crate) mod interest;
 mod joined;
 pub(crate) mod known;
+mod narrow;
 pub(crate) mod recorded;
 pub(crate) mod scrapes;
 mod selection;

@@ -3,6 +3,7 @@
 //! Rules and dashboards select the same names with each snapshot, and searching all series takes longer than reading the ones
 //! that are found. When series are added or removed, the cache is updated instead of rebuilt.
 
+use super::narrow::{is_uniform, narrow};
 use super::windows::Windows;
 use crate::store::Store;
 use crate::store::series::{Key, Series};
@@ -47,10 +48,18 @@ impl Entry {
     }
 }
 
+impl AsRef<Labels> for Entry {
+    fn as_ref(&self) -> &Labels {
+        &self.labels
+    }
+}
+
 /// The series of one name, sorted by labels.
 #[derive(Debug)]
 struct Named {
     entries: Vec<Entry>,
+    /// Whether all entries are known to have the same label names.
+    is_uniform: bool,
     bytes: usize,
     is_for_rules: bool,
 }
@@ -107,8 +116,10 @@ impl Known {
         if let Some(named) = name.and_then(|name| self.names.get(name)) {
             // Usually there are no other matchers, so no label has to be read.
             let others: Vec<_> = matchers.iter().filter(|one| one.metric() != name).collect();
-            let mut found = Vec::with_capacity(named.entries.len());
-            for entry in &named.entries {
+            let all = &*named.entries;
+            let parts = if named.is_uniform { narrow(all, &others) } else { vec![all] };
+            let mut found = Vec::with_capacity(parts.iter().map(|part| part.len()).sum());
+            for entry in parts.into_iter().flatten() {
                 if others.iter().all(|one| one.matches(&entry.labels)) {
                     found.extend(store.get(entry.id).map(|series| (series, entry.labels.clone())));
                 }
@@ -148,7 +159,10 @@ impl Known {
         }
         let mut entries: Vec<Entry> = all.iter().map(|series| self.texts.entry(series)).collect();
         entries.sort_by(|a, b| a.labels.cmp(&b.labels));
-        self.names.insert(name.into(), Named { entries, bytes, is_for_rules });
+        self.names.insert(
+            name.into(),
+            Named { is_uniform: is_uniform(&entries), entries, bytes, is_for_rules },
+        );
     }
 
     /// Applies the additions and removals of series since the last call.
@@ -174,6 +188,7 @@ impl Known {
             let has_grown = changed.contains(&**name);
             if has_grown {
                 named.entries.sort_by(|a, b| a.labels.cmp(&b.labels));
+                named.is_uniform = is_uniform(&named.entries);
             }
             if has_grown || named.entries.len() < before {
                 let entries: usize = named.entries.iter().map(Entry::bytes).sum();
