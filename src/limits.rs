@@ -35,7 +35,11 @@
 //! | [`METRICS_THREAD_HANDLES`] cached per thread (`metrics` feature) | The macro looks the handle up in the recorder's table, which is slower. | – |
 //! | An adapter's limit of series per metric, by default [`DEFAULT_FAMILY_LIMIT`] | Further label sets share the series `overflow="true"`, or are dropped if they are observed by a callback. | `tachometer_facade_refused_total{reason="limit"}` |
 //! | The capacity of an [`Operations`](crate::Operations), or 32 operations of one kind in a Raft node | Further operations are counted, but their age is unknown. | The log, and a count above the capacity |
+//! | [`MAX_STAGES`] of an operation | [`Stages::new`](crate::Stages::new) fails. | An error |
+//! | [`SLOWEST_OPERATIONS`] per metric and snapshot | Faster operations are only recorded in the metrics. | – |
+//! | 56 threads that add one of a metric's slowest operations at the same time | Further operations are only recorded in the metrics. | The log |
 //! | 131,072 requests to one peer without a response (`raft` feature) | The oldest counts as timed out. | `raft_rpc_errors_total` |
+//! | 4,096 appends of a Raft leader whose writes have not ended | Further writes share the stage times of the last append. A write that has been applied but has not returned may not be timed. | – |
 //! | [`MAX_OPENRAFT_MARKS`] checkpoints per log (the Raft adapters) | Old checkpoints are merged, so the ages and sizes of old entries are less exact. | – |
 //!
 //! # Budgets and configuration
@@ -145,6 +149,7 @@
 //! |---|---|---|
 //! | [`DEFAULT_HISTORY_BYTES`], or a quarter of the control group's memory limit | Retention is shortened. New series are rejected once the series themselves use two thirds of the limit. Series that rules read have priority. | Health, the log, `tachometer_history_dropped_chunks_total`, `tachometer_history_refused_series_total` |
 //! | [`HISTORY_GAP`] between two snapshots | Rows do not age during a longer gap. | [`Window::longest_gap`](crate::history::Window::longest_gap) |
+//! | An eighth of the memory limit for the slowest operations, and 4 per metric in each step of a coarser tier | The oldest operations are dropped. A step keeps its slowest. | – |
 //! | [`HISTORY_PATIENCE`] for loading persisted history | Readers get what has been loaded so far. | `tachometer_history_log_replay_seconds` |
 //! | [`DEFAULT_HISTORY_DISK_BYTES`] per directory | The oldest segments are deleted, starting with the coarsest tier. | Health, the log, `tachometer_history_log_deleted_segments_total{reason="bytes"}` |
 //! | [`MAX_HISTORY_QUEUE_ROWS`] or [`MAX_HISTORY_QUEUE_BYTES`] queued for the disk | Further rows are not written until the disk has caught up. An engine with a manual clock waits instead. | Health, the log, `tachometer_history_log_dropped_rows_total{reason="waiting"}` |
