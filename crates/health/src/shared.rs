@@ -1,12 +1,12 @@
 //! The state shared by handles, check threads and requests. Its main lock is held while a report is
 //! prepared, but never while a check or the rules run.
 
-use super::METRICS;
 use super::check::{CheckFn, call_check, unix_ms};
 use super::metrics::HealthMetrics;
 use super::report::{HealthReport, HealthState, RulesReport, json_with_components};
 use super::rollup::{PreparedReport, RollUp};
 use super::vitals::Vitals;
+use super::{METRICS, OTHER};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -170,11 +170,17 @@ impl Shared {
 
 /// Lists the unhealthy components in one line.
 fn describe_unhealthy(prepared: &PreparedReport) -> Option<String> {
-    let unhealthy =
-        prepared.components.iter().filter(|component| component.state > HealthState::Healthy);
-    let unhealthy: Vec<_> =
-        unhealthy.map(|component| format!("{} is {}", component.name, component.state)).collect();
-    let mut line = unhealthy.join(", ");
+    let unhealthy = prepared.components.iter().filter_map(|component| {
+        let problem = match component.state {
+            HealthState::Healthy => return None,
+            HealthState::Warning => "has a warning",
+            HealthState::Critical => "has a critical problem",
+            HealthState::Failing => "is failing",
+        };
+        let name = if component.name == OTHER { "an unnamed component" } else { &component.name };
+        Some(format!("{name} {problem}"))
+    });
+    let mut line = unhealthy.collect::<Vec<_>>().join(", ");
     if prepared.rules_late {
         line.push_str("; rules are no longer evaluated");
     }

@@ -89,7 +89,7 @@ fn a_component_follows_its_alerts_from_pending_to_resolved() {
         ("<", 0.0),
         "from the comparison that yields the value"
     );
-    assert_eq!(report.why.as_deref(), Some("consensus is critical"));
+    assert_eq!(report.why.as_deref(), Some("consensus has a critical problem"));
     assert!(report.ready && !report.ok);
 
     let report = fixture.step_until(11);

@@ -31,7 +31,7 @@ fn thread_that_delays_snapshots_is_named_in_a_warning() {
         assert_eq!(after_a_second().status, Healthy, "one incomplete snapshot is tolerated");
         let report = after_a_second();
         assert_eq!((report.status, report.ready), (Warning, true));
-        assert_eq!(report.why.as_deref(), Some("metrics is warning"));
+        assert_eq!(report.why.as_deref(), Some("metrics has a warning"));
         let [what] = issue_texts(&report, "metrics")[..] else { panic!("{report:?}") };
         let why = "snapshots are incomplete because these threads have not finished an update or closed a group: \"applier\" (";
         assert!(what.starts_with(why), "{what}");
