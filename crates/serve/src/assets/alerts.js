@@ -3,6 +3,7 @@
 import { byId, make } from "./dom.js";
 import { clock, counted, inUnit, lasting, moment } from "./format.js";
 import { showGroup } from "./groups.js";
+import { causeName, labelName } from "./nodes.js";
 
 /** The number of alerts of each rule that a row lists. The server sends the worst. */
 export const ALERTS_PER_RULE = 5;
@@ -27,7 +28,7 @@ const labelsOf = ({ labels }) => JSON.stringify(Object.entries(labels).sort());
 /** One alert of a cause. */
 function detail({ labels, annotations = {}, value, state }) {
   const { alertname, severity = "", component, group, ...others } = labels;
-  const names = Object.entries(others).map(([name, text]) => `${name} ${text}`);
+  const names = Object.entries(others).map(([name, text]) => `${labelName(name, Object.keys(others))} ${text}`);
   const about = [alertname, state, `value ${inUnit(Number(value), "number")}`, ...names, component ? `component ${component}` : ""];
   const link = group && make("button", { type: "button", class: "link", title: "Show only this group", onclick: () => showGroup(group) }, group);
   return make("li", { class: `said ${severity}`, "data-alert": alertname, "data-kind": state },
@@ -46,7 +47,8 @@ function details({ rules, alerts }) {
 
 /** A cause: the node at fault, the groups that it affects, what is wrong, and what to check next. */
 function row(cause, now) {
-  const { node, groups, state, alerts: [{ labels, annotations = {} }] } = cause;
+  const { groups, state, alerts: [{ labels, annotations = {} }] } = cause;
+  const node = cause.node && causeName(cause.node);
   const severity = cause.severity ?? "";
   const isResolved = state === "resolved";
   const since = seconds(cause.since);
@@ -122,12 +124,12 @@ export function showAlerts({ alerts, causes, notes = [] }, group, now) {
   all.sort((a, b) => rankOf(a) - rankOf(b) || !a.node - !b.node || seconds(b.since) - seconds(a.since));
   const [active, pending] = [all.filter(isFiring), all.filter((cause) => !isFiring(cause))];
   const gone = [...resolved.values()].sort((a, b) => b.resolvedAt - a.resolvedAt).slice(0, RESOLVED_ROWS);
-  trouble = active.length ? active[0].node ?? active[0].alerts[0].labels.alertname : "";
+  trouble = active.length ? causeName(active[0].node ?? active[0].alerts[0].labels.alertname) : "";
   if (active.length > 1) trouble += ` and ${active.length - 1} more`;
   const items = [...active.slice(0, ROWS), ...pending.slice(0, ROWS)];
   const title = heading(active.length, pending.length, group, causes.length - all.length);
   const outline = items.map(({ node, groups, rules, since, alerts: [first] }) => [node, groups, rules, since, node ?? labelsOf(first)]);
-  const signature = JSON.stringify([title, group, outline, gone.map((one) => one.resolvedAt), notes]);
+  const signature = JSON.stringify([title, group, labelName("replica"), outline, gone.map((one) => one.resolvedAt), notes]);
   if (signature === shown) return;
   shown = signature;
   const keyOf = ({ dataset }) => dataset.node ?? dataset.alert;

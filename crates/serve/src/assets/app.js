@@ -9,8 +9,10 @@ import { clock, lasting, moment } from "./format.js";
 import { loadGroups, showSearch, startSearch, useBundles } from "./groups.js";
 import { happened } from "./happened.js";
 import { showHealth } from "./health.js";
+import { chooseNodeWord, labelName } from "./nodes.js";
 import { Panel, view } from "./panel.js";
-import { RANGES, applyTheme, begin, change, follow, state, switchTheme } from "./state.js";
+import { showRange, startRange } from "./range.js";
+import { applyTheme, begin, change, follow, state, switchTheme } from "./state.js";
 import { QUANTILES } from "./heatmap.js";
 
 /** After how long without a tick, in seconds, data are stale: at the least, and in times that ticks are apart. */
@@ -38,6 +40,8 @@ let isGap = false;
 let trouble = null;
 /** Whose page it is. */
 let whose = "tachometer";
+/** Shows the latest alerts that are known. */
+let showLatestAlerts = () => {};
 
 /** The process's time: between ticks it goes on. */
 const now = () => last === null ? Date.now() / 1000 : Math.min(Date.now() / 1000 + offset, last.time + 2 * gap);
@@ -146,10 +150,14 @@ function onTick(tick, parameters) {
   say(byId("name"), whose);
   showState();
   // A backend that does not answer is not one without alerts.
-  if (tick.causes) showAlerts(tick, parameters.get("group"), tick.now ?? tick.time);
+  if (tick.causes) {
+    showLatestAlerts = () => showAlerts(tick, parameters.get("group"), tick.now ?? tick.time);
+    showLatestAlerts();
+  }
   if (before !== null && before.run !== tick.run) {
     // Another process: other bundles, another history.
     forget();
+    showLatestAlerts = () => {};
     build();
     return;
   }
@@ -262,10 +270,14 @@ async function build() {
     const known = await inventory();
     const all = groups(known);
     watchLayout(all, 2000);
+    chooseNodeWord(all.filter(describesService).flatMap(({ sections }) => sections).flatMap((section) => section.panels));
+    showLatestAlerts();
+    showFilters();
     for (const element of [...panels.keys()]) remove(element);
     byId("panels").replaceChildren(...layOut(all, place, soon));
     byId("happened").replaceChildren(place(happened(known.names)));
     exploring.run();
+    byId("panels").querySelector(".wide")?.scrollIntoView({ block: "nearest" });
     showState();
     soon();
     useBundles(all.filter(describesService), known.names);
@@ -276,37 +288,23 @@ async function build() {
 }
 
 function showFilters() {
+  const nameOf = (name) => labelName(name, Object.keys(state.filter));
   const chips = Object.entries(state.filter).map(([name, value]) => make("button", {
-    type: "button", class: "chip", "aria-label": `Remove the filter ${name} ${value}`,
+    type: "button", class: "chip", title: value, "aria-label": `Remove the filter ${nameOf(name)} ${value}`,
     onclick: () => {
       const filter = { ...state.filter };
       delete filter[name];
       change({ filter });
     },
-  }, `${name} = ${value} ×`));
+  }, make("span", { class: "name" }, `${nameOf(name)} = ${value}`), " ×"));
   byId("filters").hidden = chips.length === 0;
   byId("filters").replaceChildren(make("span", {}, "Only"), ...chips);
-}
-
-function showRanges() {
-  const buttons = RANGES.map(([seconds, name]) => make("button", {
-    type: "button", "aria-pressed": String(state.to === null && state.range === seconds), "data-range": String(seconds),
-    "aria-label": `the last ${lasting(seconds)}`, onclick: () => change({ range: seconds, from: null, to: null }),
-  }, name));
-  if (state.to !== null) {
-    buttons.push(make("button", {
-      type: "button", class: "back", onclick: () => change({ from: null, to: null }),
-    }, "Back to now"));
-  }
-  const had = document.activeElement?.dataset?.range;
-  byId("range").replaceChildren(...buttons);
-  if (had) byId("range").querySelector(`[data-range="${had}"]`)?.focus();
 }
 
 begin();
 const exploring = explore(place, remove, soon);
 exploring.show();
-showRanges();
+startRange(() => clockOf().now);
 showFilters();
 startSearch();
 
@@ -315,8 +313,12 @@ follow((changed) => {
     applyTheme();
     for (const panel of panels.values()) panel.redraw();
   }
-  if (changed.has("range") || changed.has("from") || changed.has("to")) { showRanges(); reload(); showState(); }
+  if (changed.has("range") || changed.has("from") || changed.has("to")) { showRange(); reload(); showState(); }
   if (changed.has("filter")) { showFilters(); showSearch(); reload(); }
+  if (changed.has("split") || changed.has("enlarged")) {
+    for (const panel of panels.values()) panel.arrange();
+    soon();
+  }
   if (changed.has("query")) { exploring.show(); exploring.run(); }
 });
 

@@ -57,7 +57,7 @@ export function groups({ bundles, metadata, names }) {
       title: title || bundle.title,
       panels: panels.map((panel) => {
         declared.add(panel.metric);
-        return panel.kind === "timeline" && panel.headline ? { ...panel, companions: extra } : panel;
+        return { ...panel, bundle: bundle.title, companions: panel.kind === "timeline" && panel.headline ? extra : undefined };
       }),
     }));
     // What nobody records here, an event store's panels beside a Raft cluster's, stays folded up behind the others.

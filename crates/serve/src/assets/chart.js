@@ -1,11 +1,13 @@
 // What all charts share: the frame of times that values stand in, axes, cursor, thresholds; and the chart of lines.
 
+import { timeLabels, valueLabels } from "./axes.js";
 import { colour, make, seriesColour } from "./dom.js";
-import { clock, inUnit } from "./format.js";
+import { inUnit } from "./format.js";
 
 /** Charts of one page move their cursors together. */
 const CURSOR = "page";
 const HEIGHT = 190;
+const ENLARGED_HEIGHT = 420;
 
 /** Times, and a row of values for each series. Shared by all lines of a chart. */
 export class Frame {
@@ -84,16 +86,22 @@ const timeSpace = (u, axis, from, to, size) => {
 export const timeAxis = () => ({
   stroke: () => colour("quiet"), font: FONT, size: 26, gap: 4, space: timeSpace,
   grid: { stroke: () => colour("grid"), width: 1 }, ticks: { show: false },
-  values: (u, times) => {
-    const isFine = times.length > 1 && times[1] - times[0] < 60;
-    return times.map((time) => clock(time, isFine));
-  },
+  values: (u, times) => timeLabels(times),
 });
 
+/** The width of a value axis, which fits its longest label. */
+function axisWidth({ ctx }, labels) {
+  ctx.save();
+  ctx.font = FONT;
+  const widths = (labels ?? []).map((label) => Math.ceil(ctx.measureText(label).width) + 10);
+  ctx.restore();
+  return Math.max(62, ...widths);
+}
+
 export const valueAxis = (unit) => ({
-  stroke: () => colour("quiet"), font: FONT, size: 62, gap: 6, space: 32,
+  stroke: () => colour("quiet"), font: FONT, size: axisWidth, gap: 6, space: 32,
   grid: { stroke: () => colour("grid"), width: 1 }, ticks: { show: false },
-  values: (u, values) => values.map((value) => inUnit(value, unit)),
+  values: (u, values) => valueLabels(values, unit),
 });
 
 /** What severities look like. */
@@ -150,12 +158,12 @@ export class Chart {
   }
 
   base() {
-    const { onCursor, onSelect, height = HEIGHT } = this.options;
+    const { onCursor, onSelect } = this.options;
     return {
       width: Math.max(this.element.clientWidth, 120),
-      height,
+      height: this.isEnlarged ? ENLARGED_HEIGHT : HEIGHT,
       legend: { show: false },
-      padding: [10, 22, 0, 0],
+      padding: [10, 28, 0, 0],
       cursor: {
         sync: { key: CURSOR }, y: false, points: { size: 6 },
         drag: { x: true, y: false, setScale: false },

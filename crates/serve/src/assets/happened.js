@@ -1,6 +1,7 @@
 // What happened: which alerts fired from when to when, where a process began anew, and which version runs since then.
 
-import { clock, lasting, moment } from "./format.js";
+import { clock, counted, lasting } from "./format.js";
+import { PEERS, REPORTERS, nodesOf } from "./nodes.js";
 
 /** Metrics that tell a version, in the conventions of Prometheus and OpenTelemetry, and the label that has it. */
 const VERSIONS = [
@@ -9,6 +10,8 @@ const VERSIONS = [
 
 /** So long after a process began, in seconds, its version may be told. */
 const TOGETHER = 60;
+/** If more nodes than this report an alert, they are counted instead of named. */
+const NAMED_REPORTERS = 3;
 
 /** What a process is called where a page shows several. */
 const of = ({ instance }) => instance ?? "";
@@ -26,14 +29,35 @@ export function happened(names) {
   // A counter of snapshots begins anew with its process; others say when they were started.
   const started = "-max by (instance) (tachometer_generations_total) or max by (instance) (process_start_time_seconds)";
   const fired = 'ALERTS{alertstate="firing"}';
+  const by = ["alertname", "severity", "instance", ...REPORTERS, ...PEERS].join(", ");
   return {
     metric: "ALERTS", title: "Event log", question: "Which alerts fired, and when did a process restart or change its version?",
     kind: "timeline", unit: "number", thresholds: [], states: [[1, "firing"]], histogram: null, gutter: 190,
-    isQuiet: true, isUnranked: true, points: 2880, events: 24, tell,
+    isQuiet: true, isUnranked: true, points: 2880, tell, lanes,
     // One that was shorter than a step fired, too.
-    targets: [{ expression: `max by (alertname, instance) (${fired} or max_over_time(${fired}[$step]))`, legend: "{{alertname}}" }],
+    targets: [{ expression: `max by (${by}) (${fired} or max_over_time(${fired}[$step]))`, legend: "{{alertname}}" }],
     companions: { numbers: [], changes: [{ title: "started", expression: started }, ...versions(names)] },
   };
+}
+
+/** Merges the alerts that have the same key into one row, which has a value whenever one of its `parts` has. */
+function merged(rows, keyOf) {
+  const all = new Map();
+  for (const row of rows) {
+    const key = keyOf(row.labels);
+    const { values = [], parts = [] } = all.get(key) ?? {};
+    all.set(key, { ...row, key, values: row.values.map((value, at) => value ?? values[at] ?? null), parts: [...parts, row] });
+  }
+  return [...all.values()];
+}
+
+/** One lane for each rule, however many nodes raise its alerts. */
+const lanes = (rows) => merged(rows, ({ alertname }) => alertname).map((row) => ({ ...row, labels: { alertname: row.key } }));
+
+/** The node that an alert is about. */
+function subject(labels) {
+  const { reporter, peer } = nodesOf(labels);
+  return peer || reporter;
 }
 
 /** Where the processes of a counter's rows began anew. */
@@ -72,8 +96,17 @@ function changes(times, { title, label, rows }) {
   return found;
 }
 
-/** When an alert fired, from and to. */
-function spells({ name, values }, { times, step }) {
+/** Names the nodes that raised an alert about a peer between two columns. */
+function reportedBy(parts, from, to) {
+  const active = parts.filter(({ values }) => values.slice(from, to + 1).some((value) => value !== null));
+  const nodes = active.map(({ labels }) => nodesOf(labels)).filter(({ reporter, peer }) => reporter && peer);
+  const names = [...new Set(nodes.map(({ reporter }) => reporter))].sort();
+  return names.length ? ` · reported by ${names.length > NAMED_REPORTERS ? counted(names.length, "peer") : names.join(", ")}` : "";
+}
+
+/** The periods in which an alert fired. */
+function spells({ labels, values, parts }, { times, step }) {
+  const name = labels.alertname;
   const found = [];
   values.forEach((value, at) => {
     if (value === null) return;
@@ -87,12 +120,12 @@ function spells({ name, values }, { times, step }) {
       const span = from === 0 ? "" : `, ${lasting(times[to] - times[from])}`;
       text = from === to ? `${name} fired for ${lasting(step)} at most` : `${name} fired until ${clock(times[to])}${span}`;
     }
-    return { time: times[from], isBar: true, text };
+    return { time: times[from], isBar: true, node: subject(labels), severity: labels.severity, text: text + reportedBy(parts, from, to) };
   });
 }
 
 /** What is to be told, by time: alerts, which are drawn as bars, and what else changed. */
-function tell(frame, { states, changes: [started, ...told] }) {
+function tell(frame, { reported, changes: [started, ...told] }) {
   const { times, step } = frame;
   const all = [...starts(times, started.rows), ...told.flatMap((one) => changes(times, one))].sort((a, b) => a.time - b.time);
   const events = [];
@@ -101,7 +134,7 @@ function tell(frame, { states, changes: [started, ...told] }) {
     if (same) same.what.push(...what);
     else events.push({ time, who, what: [...what] });
   }
-  const others = events.map(({ time, who, what }) => ({ time, text: `${who || "process"} ${what.join(" · ")}` }));
-  const alerts = states.flatMap((row) => spells(row, frame));
-  return [...alerts, ...others].sort((a, b) => a.time - b.time).map((event) => ({ ...event, at: moment(event.time) }));
+  const others = events.map(({ time, who, what }) => ({ time, node: who, text: `process ${what.join(" · ")}` }));
+  const byNode = merged(reported, (labels) => JSON.stringify([labels.alertname, labels.severity, subject(labels)]));
+  return [...byNode.flatMap((row) => spells(row, frame)), ...others].sort((a, b) => a.time - b.time);
 }

@@ -1,23 +1,27 @@
 // A panel: a question, and the chart that answers it. It knows what to ask for a range and for each tick, and draws what comes.
 
-import { answer } from "./api.js";
+import { answer, ask } from "./api.js";
 import { Chart, Frame, drawLines, empty, keyOf, latest } from "./chart.js";
 import { colour, failure, make, notes, say, seriesColour } from "./dom.js";
-import { clock, inUnit, moment, named, telling } from "./format.js";
+import { EventList } from "./events.js";
+import { inUnit, moment, named, telling } from "./format.js";
 import { Columns, QUANTILES, drawHeatmap } from "./heatmap.js";
+import { labelName } from "./nodes.js";
 import { filtered } from "./promql.js";
+import { TOTAL, split, totalRate } from "./split.js";
 import { change, state } from "./state.js";
 import { LANES, drawTimeline, ownViews } from "./timeline.js";
+import { Tools, panelId } from "./tools.js";
 import { MANY, WORST, count, narrowed, orderOf } from "./worst.js";
 
 /** Values across a chart, about. */
 const POINTS = 300;
 /** Seconds that a timeline shows one by one. */
 const FINE = 900;
-/** The latest changes below a timeline, unless its panel wants more. */
-const EVENTS = 6;
 /** Series in a legend, unless all are asked for. */
 const LEGEND = 8;
+/** A longer name may be cut short in a legend, so its tooltip has all of it. */
+const LONG_NAME = 40;
 /** The interval in seconds at which a panel with many series is reloaded, instead of being updated with each tick. */
 const RELOAD = 5;
 /** A heat map has fewer columns if it would otherwise read more histogram samples than this. */
@@ -43,6 +47,9 @@ const isQuantile = ({ expression, legend }) => {
 
 export class Panel {
   constructor(spec, clockOf, onRange, onLoaded) {
+    this.id = panelId(spec);
+    this.declared = spec;
+    /** What it shows, which differs from the declaration while it is split. */
     this.spec = spec;
     this.onLoaded = onLoaded;
     /** Whether it has too many series to be updated with each tick. This is unknown until it has loaded. */
@@ -57,7 +64,9 @@ export class Panel {
     this.legend = make("ul", { class: "legend", "aria-label": "Series; click one to see it alone" });
     this.at = make("span", { class: "at" });
     this.portion = make("span", { class: "portion" });
-    this.happened = make("ol", { class: "events", "aria-label": "Changes" });
+    this.caption = make("span", { class: "caption" });
+    this.events = new EventList();
+    this.tools = new Tools(spec, () => this.view());
     this.notes = make("div");
     const question = spec.question ? make("p", { class: "question" }, spec.question) : null;
     const alerts = (spec.thresholds ?? []).map(({ alert, severity }) => {
@@ -65,14 +74,40 @@ export class Panel {
     });
     this.element = make(
       "article", { class: `panel ${spec.kind}`, "data-metric": spec.metric, "aria-label": spec.title },
-      make("header", {}, make("h4", {}, spec.title), this.figure, question, ...alerts),
-      this.body, make("div", { class: "below" }, this.at, this.portion, this.legend), this.happened, this.notes,
+      make("header", {}, make("h4", {}, spec.title, this.caption), this.figure, question, ...alerts),
+      this.body, make("div", { class: "below" }, this.at, this.portion, this.legend, this.tools.buttons),
+      this.tools.menu, this.events.element, this.notes,
     );
     this.chart = new Chart(this.body, spec, {
       onCursor: (index) => this.point(index),
       onSelect: onRange,
     });
     this.body.append(empty("loading"));
+    this.arrange();
+  }
+
+  /** Splits and enlarges the panel as the state requires. */
+  arrange() {
+    this.tools.show();
+    const spec = split(this.declared, state.split.get(this.id));
+    if (spec.splitBy !== this.spec.splitBy) {
+      this.controller?.abort();
+      this.chart.destroyPlot();
+      this.chart.panel = spec;
+      Object.assign(this, { spec, frame: null, columns: null, rows: [], only: null, total: null, isLarge: null, isDue: true });
+      this.body.replaceChildren(empty("loading"));
+      const by = spec.splitBy === TOTAL ? "" : ` by ${labelName(spec.splitBy, spec.labels.map(({ name }) => name))}`;
+      say(this.caption, spec.splitBy ? ` · ${spec.statistic}${by}` : "");
+      say(this.portion, "");
+      this.point(null, true);
+    }
+    const isEnlarged = state.enlarged === this.id;
+    if (isEnlarged === Boolean(this.chart.isEnlarged)) return;
+    this.chart.isEnlarged = isEnlarged;
+    this.element.classList.toggle("wide", isEnlarged);
+    this.chart.destroyPlot();
+    this.redraw();
+    if (isEnlarged || this.element.contains(document.activeElement)) this.element.scrollIntoView({ block: "nearest" });
   }
 
   get isHeatmap() { return this.spec.kind === "heatmap" && Boolean(this.spec.histogram); }
@@ -112,9 +147,9 @@ export class Panel {
     if (this.spec.isUnranked) return { targets: all, isLarge: false };
     const at = { time: to, range: to - from, step };
     const own = this.isTimeline ? all.slice(0, this.spec.targets.length) : all;
-    const { histogram } = this.spec;
+    const { histogram, splitBy } = this.spec;
     const [histograms, ...totals] = await Promise.all([
-      this.isHeatmap ? count(filtered(`${histogram} or ${histogram}_count`, state.filter), at, signal) : 0,
+      this.isHeatmap || (histogram && splitBy) ? count(filtered(`${histogram} or ${histogram}_count`, state.filter), at, signal) : 0,
       ...own.map(({ text }) => count(text, at, signal)),
     ]);
     if (Math.max(histograms, ...totals) <= MANY) return { targets: all, isLarge: false };
@@ -123,8 +158,11 @@ export class Panel {
       const text = totals[index] > MANY ? await narrowed(target.text, orderOf(this.spec, index), at, signal) : target.text;
       return { ...target, text, total: totals[index] };
     }));
-    const points = histograms > MANY ? Math.max(MIN_COLUMNS, Math.floor(HEATMAP_SAMPLES / histograms)) : undefined;
-    return { targets, isLarge: true, points };
+    const readsAll = histograms > MANY && (this.isHeatmap || totals[0] <= MANY);
+    const points = readsAll ? Math.max(MIN_COLUMNS, Math.floor(HEATMAP_SAMPLES / histograms)) : undefined;
+    const rate = totalRate(this.spec);
+    const total = rate && await ask("query", { ...at, query: filtered(rate.expression, state.filter) }, signal);
+    return { targets, isLarge: true, points, total: series(total)[0]?.value };
   }
 
   /** Queries the whole range. */
@@ -136,7 +174,7 @@ export class Panel {
     if (this.filter !== state.filter && !this.spec.isUnranked) this.isLarge = null;
     this.filter = state.filter;
     try {
-      const { targets, isLarge, points } = await this.plan(this.view(), controller.signal);
+      const { targets, isLarge, points, total } = await this.plan(this.view(), controller.signal);
       controller.signal.throwIfAborted();
       this.isLarge = isLarge;
       const shown = this.view(points);
@@ -150,6 +188,7 @@ export class Panel {
         ? answer("heatmap", { ...range, query: this.cells(), quantile: QUANTILES.map(([q]) => q) }, controller.signal)
         : null;
       const [map, ...answers] = await Promise.all([cells, ...lines]);
+      controller.signal.throwIfAborted();
       const frame = new Frame(start, end, step);
       answers.forEach(({ data }, index) => {
         for (const { metric, values } of data.result) {
@@ -158,6 +197,7 @@ export class Panel {
       });
       this.frame = frame;
       this.asked = targets;
+      this.total = total;
       this.columns = null;
       if (map) {
         this.columns = new Columns(step);
@@ -192,7 +232,7 @@ export class Panel {
   tick(time, values, heatmaps) {
     if (!this.frame || this.isDue || this.isLarge === null || state.to !== null) return;
     if (this.isLarge) {
-      const interval = this.isHeatmap ? Math.min(Math.max(this.loaded.step, RELOAD), 3 * RELOAD) : RELOAD;
+      const interval = this.spec.histogram ? Math.min(Math.max(this.loaded.step, RELOAD), 3 * RELOAD) : RELOAD;
       if (!this.isLoading && time - this.loaded.to >= interval) this.load();
       return;
     }
@@ -222,9 +262,10 @@ export class Panel {
     // The worst series often share a group or a node, which must still be named.
     const declared = (this.spec.labels ?? []).map(({ name }) => name);
     if (this.isLarge) this.names = [...new Set(["group", ...declared, "node", "replica", ...this.names])];
+    if (this.spec.splitBy && !this.names.includes(this.spec.splitBy)) this.names.push(this.spec.splitBy);
     for (const row of this.frame.rows.values()) {
       const { legend, title } = this.asked[row.target] ?? {};
-      row.name = named(row.labels, title ? "" : legend, this.names, title ?? this.spec.title);
+      row.name = named(row.labels, title ? "" : legend, this.names, title ?? this.spec.title, this.spec.labelName);
       // What an alert looks at, beside what the panel is about.
       const watching = this.spec.targets.length > this.spec.thresholds.length && !this.isHeatmap && !this.isTimeline;
       const threshold = watching ? this.spec.thresholds[row.target] : null;
@@ -239,7 +280,7 @@ export class Panel {
     else if (this.isHeatmap) rows = this.drawHeatmap(window);
     else rows = this.drawLines(window);
     this.rows = rows;
-    const isEmpty = this.isHeatmap ? this.columns.bounds() === null : rows.length === 0 && !this.happened.children.length;
+    const isEmpty = this.isHeatmap ? this.columns.bounds() === null : rows.length === 0 && !this.events.element.children.length;
     this.element.classList.toggle("none", isEmpty);
     if (isEmpty) {
       this.chart.destroyPlot();
@@ -286,7 +327,7 @@ export class Panel {
     const rows = this.frame.shown();
     const reported = rows.filter((row) => row.target < first);
     // Among many series, the worst are often what one replica reports about another.
-    const own = this.isLarge ? reported : ownViews(reported);
+    const own = this.spec.lanes?.(reported) ?? (this.isLarge ? reported : ownViews(reported));
     const states = this.spec.isUnranked ? this.worstFirst(own) : this.worstOf(own, LANES);
     const names = (this.isLarge ? this.names : telling(own.map((row) => row.labels))).filter((name) => name !== "__name__");
     // One of two labels that always agree is enough.
@@ -295,20 +336,10 @@ export class Panel {
     const { numbers = [], changes = [] } = this.spec.companions ?? {};
     const group = (all, from) => all.map((one, index) => ({ ...one, rows: rows.filter((row) => row.target === from + index) }));
     const shownStates = this.only ? states.filter((row) => row.key === this.only) : states;
-    const groups = { states: shownStates, numbers: group(numbers, first), changes: group(changes, first + numbers.length) };
+    const groups = { reported, states: shownStates, numbers: group(numbers, first), changes: group(changes, first + numbers.length) };
     const { events, states: words, rows: shown } = drawTimeline(this.chart, this.frame, groups, window);
     this.words = words;
-    const most = this.spec.events ?? EVENTS;
-    const items = events.slice(-most).reverse().map(({ time, text, at = clock(time) }) => {
-      return make("li", { "data-time": String(time) }, make("time", {}, at), ` ${text}`);
-    });
-    if (events.length > most) items.push(make("li", { class: "earlier" }, `${events.length - most} earlier`));
-    const signature = events.map(({ time, text }) => `${time}${text}`).join();
-    if (signature !== this.happenings) {
-      this.happenings = signature;
-      this.happened.replaceChildren(...items);
-      this.element.dataset.events = String(events.length);
-    }
+    this.events.show(events);
     return shown.map((row) => ({ ...row, colour: null }));
   }
 
@@ -340,20 +371,33 @@ export class Panel {
     };
     this.list(rows.filter((row) => !this.only || this.only === row.key).map((row) => ({ row, text: text(row) })));
     const main = this.isHeatmap ? rows.find((row) => row.name === "p99") : rows.length === 1 || this.extreme ? rows[0] : null;
-    say(this.figure, main && !this.isTimeline ? `${this.isHeatmap ? "p99 " : this.extreme ? `${this.extreme} ` : ""}${text(main)}` : "");
+    const total = this.totalAt(at);
+    if (total !== null) say(this.figure, `total ${inUnit(total, this.spec.unit)}`);
+    else say(this.figure, main && !this.isTimeline ? `${this.isHeatmap ? "p99 " : this.extreme ? `${this.extreme} ` : ""}${text(main)}` : "");
     const words = rows.slice(0, LEGEND).map((row) => `${row.name} ${text(row)}`).join(", ");
     this.body.setAttribute("aria-label", `${this.spec.title}: ${words || "no values"}`);
   }
 
+  /** The total of a counter's series in a column, or the latest. A large panel knows only the latest. */
+  totalAt(column) {
+    const rate = this.frame && totalRate(this.spec);
+    if (!rate) return null;
+    if (this.isLarge !== false) return column === null ? this.total ?? null : null;
+    const rows = this.frame.shown().filter(({ target }) => target === rate.target);
+    const values = rows.map((row) => [row.labels, column === null ? latest(row) : row.values[column]]).filter(([, value]) => value !== null);
+    return rows.length > 1 && values.length > 0 ? rate.of(values) : null;
+  }
+
   list(entries) {
-    const isOne = entries.length === 1 && !this.only && !this.isLarge && !this.isHeatmap && !this.isTimeline;
+    const isNamed = this.only || this.isLarge || this.isHeatmap || this.isTimeline || (this.spec.splitBy ?? TOTAL) !== TOTAL;
+    const isOne = entries.length === 1 && !isNamed;
     const shown = isOne ? [] : entries.slice(0, this.isUnfolded ? entries.length : this.isLarge ? LEGEND / 2 : LEGEND);
     const signature = `${shown.map(({ row }) => row.key + row.colour).join()}|${entries.length}`;
     if (signature !== this.listed) {
       this.listed = signature;
       const items = shown.map(({ row }) => {
         const swatch = row.colour ? make("span", { class: "swatch", colour: row.colour }) : null;
-        const inside = [swatch, make("span", { class: "name" }, row.name), make("span", { class: "value" })];
+        const inside = [swatch, make("span", { class: "name", title: row.name.length > LONG_NAME && row.name }, row.name), make("span", { class: "value" })];
         const distinguishing = this.distinguishing(row);
         return make("li", {}, distinguishing.length
           ? make("button", {

@@ -1,8 +1,9 @@
 // What is shown, kept in the address behind the `#`: a link to the page is a link to this view.
 
 import { forgetColours } from "./dom.js";
+import { MAX_RANGE } from "./times.js";
 
-/** Ranges that are offered, in seconds. */
+/** Ranges that are offered, in seconds. @type {[number, string][]} */
 export const RANGES = [[300, "5m"], [900, "15m"], [3600, "1h"], [21_600, "6h"], [86_400, "24h"]];
 
 const listeners = new Set();
@@ -10,12 +11,18 @@ const listeners = new Set();
 export const state = {
   /** The last so many seconds; with `from` and `to`, those instead. */
   range: 300,
+  /** @type {number | null} */
   from: null,
+  /** @type {number | null} */
   to: null,
   /** Label to value: series without the label are shown as well. */
   filter: {},
   /** Ids of the groups that are unfolded. */
   open: new Set(),
+  /** The label by which each panel is split, by panel ID. */
+  split: new Map(),
+  /** The ID of the enlarged panel. @type {string | null} */
+  enlarged: null,
   query: "",
   /** "light", "dark", or what the system says. */
   theme: "",
@@ -40,7 +47,7 @@ function read() {
     const value = Number(given.get(name));
     return given.has(name) && Number.isFinite(value) && value > 0 ? value : null;
   };
-  state.range = Math.min(number("range") ?? 300, 31_536_000);
+  state.range = Math.min(number("range") ?? 300, MAX_RANGE);
   state.from = number("from");
   state.to = number("to");
   if (state.from === null || state.to === null || state.to <= state.from) state.from = state.to = null;
@@ -50,6 +57,9 @@ function read() {
     if (/^[A-Za-z_]\w*$/.test(pair.slice(0, Math.max(at, 0)))) state.filter[pair.slice(0, at)] = pair.slice(at + 1);
   }
   state.open = new Set(given.getAll("open"));
+  const splits = given.getAll("split").map((pair) => /^(.+)=([A-Za-z_]\w*|\*)$/.exec(pair)).filter(Boolean);
+  state.split = new Map(splits.map(([, id, label]) => [id, label]));
+  state.enlarged = given.get("enlarged");
   state.query = given.get("q") ?? "";
   state.theme = ["light", "dark"].includes(given.get("theme")) ? given.get("theme") : saved();
 }
@@ -59,7 +69,7 @@ function saved() {
 }
 
 /** What one goes back from; a section that was unfolded and a theme are not. */
-const STEPS = ["range", "from", "to", "filter", "query"];
+const STEPS = ["range", "from", "to", "filter", "query", "split", "enlarged"];
 
 function write(isStep) {
   const out = new URLSearchParams();
@@ -67,6 +77,8 @@ function write(isStep) {
   else if (state.range !== 300) out.set("range", state.range);
   for (const [name, value] of Object.entries(state.filter)) out.append("filter", `${name}=${value}`);
   for (const id of state.open) out.append("open", id);
+  for (const [id, label] of state.split) out.append("split", `${id}=${label}`);
+  if (state.enlarged) out.set("enlarged", state.enlarged);
   if (state.query) out.set("q", state.query);
   if (state.theme && state.theme !== saved()) out.set("theme", state.theme);
   const hash = out.toString();

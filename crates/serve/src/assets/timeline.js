@@ -166,7 +166,7 @@ function drawLane(u, index, lane, paint, room) {
 
 function cut(ctx, text, width) {
   if (ctx.measureText(text).width <= width) return text;
-  let short = text;
+  let short = text.slice(0, 100);
   while (short.length > 1 && ctx.measureText(`${short}…`).width > width) short = short.slice(0, -1);
   return `${short}…`;
 }
@@ -197,7 +197,7 @@ export function drawTimeline(chart, frame, groups, span) {
   const build = (base) => ({
     ...base,
     height,
-    padding: [14, 22, 0, 0],
+    padding: [14, 28, 0, 0],
     scales: { x: { time: true }, y: { range: [0, 1] } },
     axes: [timeAxis(), { show: true, size: gutter(panel, drawn), splits: () => [], grid: { show: false }, ticks: { show: false } }],
     series: [{}, { show: true, stroke: "transparent", points: { show: false } }],

@@ -105,6 +105,13 @@ impl Browser {
         self.run(&script).as_u64().expect("a number")
     }
 
+    /// Waits for an element that matches `selector`, and clicks it.
+    pub fn click(&self, selector: &str) {
+        let script =
+            format!("const one = document.querySelector({selector:?}); one?.click(); return !!one");
+        self.wait(selector, |browser| (browser.run(&script) == true).then_some(()));
+    }
+
     /// Presses each key in turn on the focused element.
     pub fn press(&self, keys: &str) {
         let press = |key: char| {

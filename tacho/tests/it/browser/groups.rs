@@ -2,12 +2,15 @@
 
 use std::time::Duration;
 
+use serde_json::json;
+
 use crate::browser::driver::{Browser, ENTER};
 use crate::browser::{TIMELINE, save_screenshot};
 use crate::common::broker::Broker;
 
 const LAG: &str = "[data-metric=raft_follower_lag_seconds]";
-const NODE: &str = ".alert[data-node='replica 3']";
+const COMMITTED: &str = "[data-metric=raft_entries_committed_total]";
+const NODE: &str = ".alert[data-node='node 3']";
 /// The height of a small laptop's browser window, in pixels.
 const FIRST_SCREEN: u32 = 600;
 
@@ -53,14 +56,32 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
     assert_eq!(broker.seconds_since_stop(), 15);
     let firing = format!("{NODE}[data-kind=firing][data-alert=RaftFollowerSilent] .line");
     let row = browser.wait("a firing row", |browser| on_first_screen(browser, &firing));
-    assert!(row.contains("replica 3") && row.contains("334 groups"), "{row}");
+    assert!(row.contains("node 3") && row.contains("334 groups"), "{row}");
     assert_eq!(browser.count(".alert"), 1);
     browser.wait_for_health("critical");
+    assert_eq!(browser.text("#health .why").as_deref(), Some("consensus has a critical problem"));
 
-    wait_for_first_entry(&browser, TIMELINE, &["node 3", "none"]);
+    // The event log has one row for each rule and node, however many groups are affected.
+    let events = "return [...document.querySelectorAll('#happened .events li')].map((row) => \
+                  [...row.children].slice(1).map((cell) => cell.textContent))";
+    let expected = json!([
+        ["node 3", "RaftFollowerLag started firing · reported by node 1"],
+        ["node 3", "RaftFollowerSilent started firing · reported by node 1"],
+    ]);
+    browser.wait("the event log", |browser| (browser.run(events) == expected).then_some(()));
+
+    wait_for_first_entry(&browser, TIMELINE, &["node 3 · reporting node 1", "none"]);
     wait_for_first_entry(&browser, LAG, &[Broker::WORST_GROUP, "follower 3", "8.8 min"]);
     let portion = browser.text(&format!("{LAG} .portion"));
     assert_eq!(portion.as_deref(), Some("The 8 highest of 668 series:"));
+    // Group N commits 10 + N % 97 entries per second, which adds up to 56,995.
+    browser.wait("the total of all groups", |browser| {
+        browser.text(&format!("{COMMITTED} .figure")).filter(|text| text == "total 57 k/s")
+    });
+    let names =
+        "return [...document.querySelectorAll('.name, .node')].map((one) => one.textContent)";
+    let names = browser.run(names).to_string();
+    assert!(names.contains("node 1") && !names.contains("replica"), "{names}");
     let height = browser.run("return document.documentElement.scrollHeight");
     assert!(height.as_u64().is_some_and(|pixels| pixels < 3_000), "{height}");
     save_screenshot(&browser, "groups.png");

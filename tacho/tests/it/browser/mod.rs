@@ -4,6 +4,7 @@
 //! With `PAGE_SCREENSHOTS=FOLDER`, the tests save screenshots in that directory.
 
 mod backend;
+mod controls;
 mod driver;
 mod groups;
 mod happened;

@@ -15,7 +15,6 @@ const QUERY_LIMIT: Duration = Duration::from_secs(600);
 pub struct Process {
     pub engine: Engine,
     clock: ManualClock,
-    /// The time of the latest snapshot, in seconds since the Unix epoch.
     now: u64,
     listener: Listener,
     _rules: RuleManager,
@@ -46,6 +45,11 @@ impl Process {
 
     pub fn url(&self) -> String {
         format!("http://{}", self.listener.local_addr())
+    }
+
+    /// The time of the latest snapshot, in seconds since the Unix epoch.
+    pub fn now(&self) -> u64 {
+        self.now
     }
 
     /// Closes the listener, and keeps the engine running until it is closed.

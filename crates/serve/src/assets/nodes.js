@@ -1,0 +1,51 @@
+// @ts-check
+// The labels that identify a node, and the word that the dashboard uses for one.
+
+/** @typedef {Record<string, string>} Labels */
+
+/** Labels that name the node that recorded a series. `cause.rs` in the rules crate has the same lists. */
+export const REPORTERS = ["replica", "node", "node_id"];
+/** Labels that name the peer that a series is about. */
+export const PEERS = ["peer", "follower", "validator"];
+/** Labels that together identify a consensus group. */
+export const GROUPS = ["cluster", "job", "namespace", "region", "group", "shard", "partition"];
+
+let isReplicaCalledNode = false;
+
+/**
+ * Calls replicas nodes if one of the panels does, as those of the Raft bundle do.
+ * @param {{ labels: { name: string }[] }[]} panels
+ */
+export function chooseNodeWord(panels) {
+  isReplicaCalledNode = panels.some(({ labels }) => labels.some(({ name }) => name === "node"));
+}
+
+/**
+ * The name to show for a label. Beside a `node` label, `replica` is the node that reports on that one.
+ * @param {string} name
+ * @param {string[]} [shown] The names of all labels that are shown with it.
+ * @returns {string}
+ */
+export function labelName(name, shown = []) {
+  if (name !== "replica" || !isReplicaCalledNode) return name;
+  return shown.includes("node") ? "reporting node" : "node";
+}
+
+/**
+ * The name to show for the node of an alert's cause, such as `replica 3`.
+ * @param {string} node
+ * @returns {string}
+ */
+export const causeName = (node) => node.replace(/^replica(?= )/, labelName("replica"));
+
+/**
+ * The node that recorded a series and the peer that the series is about. Each is "" if the labels do not name it.
+ * @param {Labels} labels
+ * @returns {{ reporter: string, peer: string }}
+ */
+export function nodesOf(labels) {
+  const [own, other] = [REPORTERS, PEERS].map((names) => names.find((name) => labels[name]));
+  const word = own === "replica" ? labelName(own) : "node";
+  const reporter = [own && `${word} ${labels[own]}`, labels.instance].filter(Boolean).join(" on ");
+  return { reporter, peer: other ? `${word} ${labels[other]}` : "" };
+}

@@ -1,0 +1,225 @@
+//! The controls of the panels and of the time range. All times are those of a manual clock.
+
+use serde_json::json;
+use tachometer::catalogue::raft::RaftMetrics;
+use tachometer::rules::RuleFile;
+use tachometer::{Counter, Family, Histogram, Registry, Unit};
+
+use crate::browser::driver::{Browser, ENTER};
+use crate::browser::{check_phone_layout, save_screenshot};
+use crate::common::broker::Process;
+
+const COMMITTED: &str = "[data-metric=raft_entries_committed_total]";
+const TERM: &str = "[data-metric=raft_current_term]";
+const DURATION: &str = "[data-metric=shop_request_duration_seconds]";
+const ORDERS: &str = "[data-metric=shop_orders]";
+const REQUESTS: &str = "[data-metric=shop_requests_total]";
+const STOCK: &str = "[data-metric=shop_stock]";
+
+/// Runs a service for a minute. It has two Raft groups of three nodes, and three routes, of which
+/// one is slow and one has a very long name that looks like markup.
+fn shop() -> Process {
+    let registry = Registry::new();
+    let mut replicas = Vec::new();
+    for (group, commits) in [("a", 10), ("b", 30)] {
+        for replica in 1..=3 {
+            let scope = registry.scope([("group", group), ("replica", &*replica.to_string())]);
+            let raft = RaftMetrics::register(&scope.expect("a scope")).expect("a bundle");
+            raft.current_term.set(f64::from(replica) + commits as f64);
+            replicas.push((raft, commits));
+        }
+    }
+    let durations = registry.metric("shop_request_duration_seconds", "Request duration.");
+    let durations: Family<Histogram, 1> =
+        durations.unit(Unit::Nanoseconds).family(["route"]).expect("a family");
+    let requests: Family<Counter, 1> =
+        registry.metric("shop_requests_total", "Requests.").family(["route"]).expect("a family");
+    let stock = registry.gauge("shop_stock", "Items in stock.").expect("a gauge");
+    let orders = registry.gauge("shop_orders", "Open orders.").expect("a gauge");
+    let rule = "{alert: Busy, expr: 'shop_requests_total > 0', labels: {severity: critical}, \
+                annotations: {summary: '{{ $labels.route }} is busy'}}";
+    let rules = RuleFile::parse("rules.yml", &format!("groups: [{{name: g, rules: [{rule}]}}]"));
+    let mut process = Process::start(&registry, rules.expect("rules"), true);
+    let long = format!("<img>{}", "W".repeat(240));
+    for second in 1..=60 {
+        for (route, milliseconds) in [("/cart", 2), ("/search", 400), (&*long, 1)] {
+            durations.at([route]).record(milliseconds * 1_000_000);
+            requests.at([route]).add(5);
+        }
+        for (raft, commits) in &replicas {
+            raft.entries_committed.add(*commits);
+        }
+        stock.set(123_456_000.0 + f64::from(second));
+        orders.set(f64::from(second));
+        process.advance(1);
+    }
+    process
+}
+
+/// Scrolls to a panel, because only visible panels load, and waits for a part of it to have `text`.
+fn wait_for_text(browser: &Browser, panel: &str, part: &str, text: &str) {
+    browser.wait(&format!("{text:?} in {panel} {part}"), |browser| {
+        browser.run(&format!("document.querySelector('{panel}')?.scrollIntoView()"));
+        browser.text(&format!("{panel} {part}")).filter(|found| found == text)
+    });
+}
+
+fn reload(browser: &Browser) {
+    let link = browser.run("return location.href");
+    browser.go("about:blank");
+    browser.go(link.as_str().expect("an address"));
+}
+
+fn check_totals(browser: &Browser) {
+    wait_for_text(browser, REQUESTS, ".figure", "total 15/s");
+    // Each of the three nodes counts every entry of its group.
+    wait_for_text(browser, COMMITTED, ".figure", "total 40/s");
+    browser.click(&format!("{COMMITTED} [data-tool=split]"));
+    browser.click(&format!("{COMMITTED} [data-label='*']"));
+    wait_for_text(browser, COMMITTED, ".figure", "40/s");
+    browser.click(&format!("{COMMITTED} [data-label=group]"));
+    wait_for_text(browser, COMMITTED, ".legend", "b30/sa10/s");
+    browser.click(&format!("{COMMITTED} [data-label=replica]"));
+    wait_for_text(browser, COMMITTED, ".legend", "node 140/snode 240/snode 340/s");
+    wait_for_text(browser, COMMITTED, "h4", "Entries committed per second · total by node");
+}
+
+fn check_splitting(browser: &Browser) {
+    // The values of a gauge are not added.
+    browser.click(&format!("{TERM} [data-tool=split]"));
+    wait_for_text(browser, TERM, ".split", "DefaultBy groupBy node");
+    browser.click(&format!("{TERM} [data-label=group]"));
+    wait_for_text(browser, TERM, ".legend", "b33a13");
+
+    browser.click(&format!("{DURATION} [data-tool=split]"));
+    browser.click(&format!("{DURATION} [data-label=route]"));
+    wait_for_text(browser, DURATION, ".legend .name", "route /search");
+    reload(browser);
+    wait_for_text(browser, DURATION, ".legend .name", "route /search");
+    let p99 = browser.text(&format!("{DURATION} .legend .value")).expect("a value");
+    let milliseconds = p99.strip_suffix(" ms").and_then(|number| number.parse::<u32>().ok());
+    assert!(milliseconds.is_some_and(|value| value.abs_diff(400) <= 4), "{p99}");
+    save_screenshot(browser, "split.png");
+    browser.click(&format!("{DURATION} [data-tool=split]"));
+    browser.click(&format!("{DURATION} .split button:not([data-label])"));
+    wait_for_text(browser, DURATION, ".legend .name", "p50");
+}
+
+/// Enlarges the panel of a large gauge, and reads the labels that it draws on its value axis.
+fn check_enlarging_and_axis_labels(browser: &Browser) {
+    wait_for_text(browser, STOCK, ".figure", "123 M");
+    browser.run(
+        "const prototype = CanvasRenderingContext2D.prototype, { fillText } = prototype;
+         window.leftEdges = {};
+         prototype.fillText = function (text, x, y) {
+           if (`${text}`.endsWith(' M')) leftEdges[text] = x - this.measureText(text).width;
+           fillText.call(this, text, x, y);
+         }",
+    );
+    let wait_for_size = |is_enlarged: bool| {
+        let script = format!(
+            "const box = document.querySelector('{STOCK} canvas')?.getBoundingClientRect();
+             return box && [box.width > innerWidth * 0.9, box.height > 300]"
+        );
+        let expected = json!([is_enlarged, is_enlarged]);
+        browser
+            .wait("the chart's size", |browser| (browser.run(&script) == expected).then_some(()));
+    };
+    browser.click(&format!("{STOCK} [data-tool=enlarge]"));
+    wait_for_size(true);
+    let labels = browser.wait("distinct labels", |browser| {
+        browser.run("return leftEdges").as_object().filter(|labels| labels.len() > 3).cloned()
+    });
+    assert!(labels.contains_key("123.45603 M"), "{labels:?}");
+    assert!(labels.values().all(|left| left.as_f64() >= Some(0.0)), "cut off: {labels:?}");
+    reload(browser);
+    wait_for_size(true);
+    browser.click(&format!("{STOCK} [data-tool=enlarge]"));
+    wait_for_size(false);
+}
+
+fn check_time_range(browser: &Browser, now: u64) {
+    let wait_for_range = |range: &str| {
+        let script = "return location.hash.slice(1).split('&').filter((part) => /^(from|to|range)=/.test(part)).join('&')";
+        browser.wait(range, |browser| (browser.run(script) == range).then_some(()));
+    };
+    let fixed = |from: u64, to: u64| format!("from={}&to={}", now - from, now - to);
+    let enter = |from: &str, to: &str| {
+        for (id, text) in [("from", from), ("to", to)] {
+            browser.run(&format!(
+                "const box = document.getElementById('{id}'); box.focus(); box.select()"
+            ));
+            browser.press(text);
+        }
+        browser.press(ENTER);
+    };
+    browser.click("#custom");
+    enter("noon", "now");
+    let error = browser.text("#times-error").expect("a message");
+    assert!(error.starts_with("\"noon\" is not a time."), "{error}");
+    enter("now-40s", "now-20s");
+    wait_for_range(&fixed(40, 20));
+    // The chart ends with the range, after 40 of the 60 seconds.
+    wait_for_text(browser, ORDERS, ".figure", "40");
+    browser.click("#earlier");
+    wait_for_range(&fixed(50, 30));
+    browser.click("#wider");
+    wait_for_range(&fixed(60, 20));
+    browser.click("#later");
+    wait_for_range("range=40");
+
+    // 2026-03-01 12:00 in a time zone that is nine hours ahead of UTC.
+    const NOON: i64 = 1_772_334_000;
+    browser.cdp("Emulation.setTimezoneOverride", &json!({ "timezoneId": "Asia/Tokyo" }));
+    let fixed = |from: i64, to: i64| json!({ "from": NOON + from, "to": NOON + to });
+    for (from, to, expected) in [
+        ("now-1h30m", "now", json!({ "range": 5_400, "from": null, "to": null })),
+        (" 9:00", "11:59:30", fixed(-10_800, -30)),
+        ("2026-02-28", "2026-02-28 12:00", fixed(-129_600, -86_400)),
+        ("2026-03-01T02:00:00Z", "1772333999", fixed(-3_600, -1)),
+        ("11:00", "10:00", json!("The end must be later than the start")),
+        ("13:00", "14:00", json!("The start is later than the newest data")),
+        ("now-60w", "now", json!("The range must not be longer than a year")),
+        ("2026-02-30", "now", json!("\"2026-02-30\" is not a time")),
+        ("11:00", "25:00", json!("\"25:00\" is not a time")),
+        ("", "now", json!("\"\" is not a time")),
+    ] {
+        let script = format!(
+            "return import('/page/times.js').then((times) => times.parseRange({from:?}, {to:?}, {NOON}))
+               .catch((error) => error.message.split('.')[0])"
+        );
+        assert_eq!(browser.run(&script), expected, "{from} to {to}");
+    }
+}
+
+/// Shows the long label in a legend, an alert and a filter.
+fn check_long_label(browser: &Browser) {
+    let long = format!("{REQUESTS} .legend li:has([title^='route <img>']) button");
+    wait_for_text(browser, REQUESTS, ".figure", "total 15/s");
+    let overflow = "return document.documentElement.scrollWidth - innerWidth";
+    assert_eq!(browser.run(overflow), 0);
+    check_phone_layout(browser, "long-label-phone.png");
+    browser.run(&format!(
+        "document.querySelector({long:?}).dispatchEvent(new MouseEvent('click', {{ shiftKey: true }}))"
+    ));
+    browser.wait("the filter", |browser| browser.text("#filters .chip"));
+    assert_eq!(browser.run(overflow), 0);
+    check_phone_layout(browser, "long-filter-phone.png");
+    assert_eq!(browser.count("main img"), 0);
+    browser.click("#filters .chip");
+}
+
+#[test]
+#[ignore = "needs Chromium"]
+fn panels_can_be_split_enlarged_and_moved_in_time() {
+    let process = shop();
+    let browser = Browser::start(1440, 900);
+    browser.go(&format!("{}/#open=other/shop", process.url()));
+    wait_for_text(&browser, "#health", ".why", "an unnamed component has a critical problem");
+    check_totals(&browser);
+    check_splitting(&browser);
+    check_long_label(&browser);
+    check_enlarging_and_axis_labels(&browser);
+    check_time_range(&browser, process.now());
+    assert_eq!(browser.console_errors(), [""; 0]);
+}
