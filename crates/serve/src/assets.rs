@@ -59,6 +59,7 @@ const FILES: &[File] = if cfg!(not(feature = "page")) {
         "panel.js" is SCRIPT,
         "promql.js" is SCRIPT,
         "range.js" is SCRIPT,
+        "slowest.js" is SCRIPT,
         "split.js" is SCRIPT,
         "state.js" is SCRIPT,
         "timeline.js" is SCRIPT,

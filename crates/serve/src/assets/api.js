@@ -35,15 +35,15 @@ async function exchange(path, parameters, signal, post) {
   const answer = await fetch(url, options);
   const text = await answer.text();
   let json;
-  try { json = JSON.parse(text); } catch { throw new Error(text.slice(0, 200) || `status ${answer.status}`); }
+  try { json = JSON.parse(text); } catch { json = { error: text.slice(0, 200) || undefined }; }
   if (json.status !== "success") {
     const error = new Error(json.error ?? `status ${answer.status}`);
-    throw Object.assign(error, { query: parameters.get("query") });
+    throw Object.assign(error, { query: parameters.get("query"), status: answer.status });
   }
   return json;
 }
 
-/** The data of an answer. */
+/** The data of an answer. @type {(path: string, parameters?: object, signal?: AbortSignal) => Promise<any>} */
 export const ask = (...question) => answer(...question).then(({ data }) => data);
 
 /** Asks the API, in turn: the data, with what is to be said of them in `warnings` and `infos`. */

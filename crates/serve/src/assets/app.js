@@ -2,7 +2,7 @@
 
 import { Live } from "./api.js";
 import { ALERTS_PER_RULE, forget, showAlerts, troubled } from "./alerts.js";
-import { describesService, groups, inventory, layOut } from "./bundles.js";
+import { describesService, groups, inventory, layOut, staged } from "./bundles.js";
 import { byId, colour, make, say } from "./dom.js";
 import { explore } from "./explore.js";
 import { clock, lasting, moment } from "./format.js";
@@ -275,9 +275,10 @@ async function build() {
     showFilters();
     for (const element of [...panels.keys()]) remove(element);
     byId("panels").replaceChildren(...layOut(all, place, soon));
+    byId("staged").replaceChildren(...staged(all).map(place));
     byId("happened").replaceChildren(place(happened(known.names)));
     exploring.run();
-    byId("panels").querySelector(".wide")?.scrollIntoView({ block: "nearest" });
+    document.querySelector(".panel.wide")?.scrollIntoView({ block: "nearest" });
     showState();
     soon();
     useBundles(all.filter(describesService), known.names);
@@ -315,7 +316,7 @@ follow((changed) => {
   }
   if (changed.has("range") || changed.has("from") || changed.has("to")) { showRange(); reload(); showState(); }
   if (changed.has("filter")) { showFilters(); showSearch(); reload(); }
-  if (changed.has("split") || changed.has("enlarged")) {
+  if (["split", "enlarged", "selected", "filter"].some((name) => changed.has(name))) {
     for (const panel of panels.values()) panel.arrange();
     soon();
   }

@@ -101,7 +101,17 @@ export function groups({ bundles, metadata, names }) {
     if (own.length > 0) out.unshift(other);
     else out.push(other);
   }
+  for (const panel of out.flatMap(({ sections }) => sections).flatMap(({ panels }) => panels)) {
+    const stages = `${panel.metric.replace(/(_duration)?_seconds$/, "")}_stage_seconds`;
+    panel.hasStages = panel.kind === "heatmap" && [stages, `${stages}_total`].some((name) => names.includes(name));
+  }
   return out;
+}
+
+/** The headline latencies that have stages. They are shown with the alerts, and `layOut` leaves them out. */
+export function staged(all) {
+  const panels = all.flatMap(({ sections }) => sections).flatMap((section) => section.panels).filter((panel) => panel.headline && panel.hasStages);
+  return panels.map((panel) => ({ ...panel, question: `${panel.question} Click a time to see the stages.`.trim() }));
 }
 
 /**
@@ -112,7 +122,7 @@ export function layOut(all, place, onOpen) {
   const out = [];
   for (const group of all) {
     const isHeadline = (panel) => panel.headline && !group.isIdle;
-    const headlines = group.sections.flatMap((section) => section.panels).filter(isHeadline);
+    const headlines = group.sections.flatMap((section) => section.panels).filter((panel) => isHeadline(panel) && !panel.hasStages);
     // States over time first: they are as wide as the page.
     headlines.sort((a, b) => (b.kind === "timeline") - (a.kind === "timeline"));
     const grid = headlines.length ? make("div", { class: "grid" }, ...headlines.map((panel) => place(panel))) : null;

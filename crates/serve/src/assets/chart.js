@@ -6,6 +6,8 @@ import { inUnit } from "./format.js";
 
 /** Charts of one page move their cursors together. */
 const CURSOR = "page";
+/** A movement of fewer pixels is a click, which selects the times within half as many pixels. */
+const DRAG = 8;
 const HEIGHT = 190;
 const ENLARGED_HEIGHT = 420;
 
@@ -171,11 +173,9 @@ export class Chart {
       hooks: {
         setCursor: [(u) => onCursor?.(u.cursor.idx ?? null)],
         setSelect: [(u) => {
-          if (u.select.width < 8) return;
-          const from = u.posToVal(u.select.left, "x");
-          const to = u.posToVal(u.select.left + u.select.width, "x");
+          const { left, width } = u.select;
           u.setSelect({ left: 0, width: 0, top: 0, height: 0 }, false);
-          onSelect?.(from, to);
+          if (width >= DRAG) onSelect?.(u.posToVal(left, "x"), u.posToVal(left + width, "x"));
         }],
       },
     };
@@ -189,11 +189,26 @@ export class Chart {
       this.element.replaceChildren();
       this.plot = new uPlot(build(this.base()), data, this.element);
       this.plot.root.querySelector("canvas").setAttribute("aria-hidden", "true");
+      this.listenForClicks(this.plot);
     } else {
       this.plot.setData(data, false);
     }
     // Also gives the other axis its range anew.
     this.plot.setScale("x", { min: from, max: to });
+  }
+
+  /** uPlot suppresses the `click` event if the mouse has moved by as little as one pixel. */
+  listenForClicks(u) {
+    let pressedAt = NaN;
+    u.over.addEventListener("pointerdown", ({ button, clientX }) => { pressedAt = button === 0 ? clientX : NaN; });
+    u.over.addEventListener("pointerup", ({ clientX }) => {
+      const isClick = Math.abs(clientX - pressedAt) < DRAG;
+      const x = clientX - u.over.getBoundingClientRect().left;
+      pressedAt = NaN;
+      // The chart may be replaced in response, so let uPlot see the end of the gesture first.
+      const [from, to] = [x - DRAG / 2, x + DRAG / 2].map((edge) => u.posToVal(edge, "x"));
+      if (isClick) setTimeout(() => this.options.onClick?.(from, to));
+    });
   }
 
   resize() {
@@ -202,15 +217,16 @@ export class Chart {
     }
   }
 
-  /** Arrow keys move the cursor from value to value. */
+  /** Arrow keys move the cursor from value to value, and Enter clicks at the cursor. */
   step(event) {
     const u = this.plot;
-    if (!u || !["ArrowLeft", "ArrowRight", "Home", "End"].includes(event.key)) return;
+    if (!u || !["ArrowLeft", "ArrowRight", "Home", "End", "Enter"].includes(event.key)) return;
     event.preventDefault();
     const times = u.data[0];
     const last = times.length - 1;
     const by = event.shiftKey ? 10 : 1;
     const at = u.cursor.idx ?? last;
+    if (event.key === "Enter") { this.options.onClick?.(times[at], times[at]); return; }
     const to = { ArrowLeft: at - by, ArrowRight: at + by, Home: 0, End: last }[event.key];
     const index = Math.min(Math.max(to, 0), last);
     u.setCursor({ left: u.valToPos(times[index], "x"), top: 10 });

@@ -32,6 +32,15 @@ export class Columns {
     while (this.all.length > 0 && this.all[0].time < time - span - this.step) this.all.shift();
   }
 
+  /**
+   * The time whose values are in the columns drawn between `from` and `to`. A column counts the values of at least three samples,
+   * which are `spacing` apart.
+   */
+  covered(from, to, spacing) {
+    const hit = this.all.filter(({ time }) => time >= from && time - this.step < to);
+    return hit.length ? { from: hit[0].time - Math.max(this.step, 3 * spacing), to: hit.at(-1).time } : { from, to };
+  }
+
   /** The lowest and the highest row that has values. */
   bounds() {
     let low = Infinity;
@@ -109,6 +118,20 @@ function drawCells(u, columns, [low, high]) {
   ctx.restore();
 }
 
+/** Outlines the selected time. */
+function drawSelection(u, { from, to }) {
+  const { ctx, bbox } = u;
+  const left = Math.max(u.valToPos(from, "x", true), bbox.left);
+  const right = Math.min(u.valToPos(to, "x", true), bbox.left + bbox.width);
+  if (right < left) return;
+  ctx.save();
+  ctx.setLineDash([]);
+  ctx.strokeStyle = colour("ink");
+  ctx.lineWidth = 1.5 * devicePixelRatio;
+  ctx.strokeRect(left, bbox.top, right - left, bbox.height);
+  ctx.restore();
+}
+
 /** Draws a heat map; `others` are lines beside the quantiles. Gives back the lines, as rows of a legend. */
 export function drawHeatmap(chart, columns, others, span) {
   const { panel } = chart;
@@ -155,7 +178,10 @@ export function drawHeatmap(chart, columns, others, span) {
         const now = chart.columns.bounds();
         if (now) drawCells(u, chart.columns, now);
       }],
-      draw: [(u) => drawThresholds(u, thresholds, panel.unit, logarithm)],
+      draw: [(u) => {
+        drawThresholds(u, thresholds, panel.unit, logarithm);
+        if (chart.selected) drawSelection(u, chart.selected);
+      }],
     },
   });
   const data = [times, ...lines.map((line) => line.values.map(logarithm))];

@@ -8,6 +8,7 @@ import { inUnit, moment, named, telling } from "./format.js";
 import { Columns, QUANTILES, drawHeatmap } from "./heatmap.js";
 import { labelName } from "./nodes.js";
 import { filtered } from "./promql.js";
+import { Slowest } from "./slowest.js";
 import { TOTAL, split, totalRate } from "./split.js";
 import { change, state } from "./state.js";
 import { LANES, drawTimeline, ownViews } from "./timeline.js";
@@ -67,6 +68,9 @@ export class Panel {
     this.caption = make("span", { class: "caption" });
     this.events = new EventList();
     this.tools = new Tools(spec, () => this.view());
+    this.slowest = this.isHeatmap && spec.unit === "seconds" ? new Slowest(this.id, spec.histogram, () => this.view()) : null;
+    if (this.slowest) this.tools.buttons.prepend(this.slowest.button);
+    this.body.classList.toggle("selectable", Boolean(this.slowest));
     this.notes = make("div");
     const question = spec.question ? make("p", { class: "question" }, spec.question) : null;
     const alerts = (spec.thresholds ?? []).map(({ alert, severity }) => {
@@ -76,19 +80,21 @@ export class Panel {
       "article", { class: `panel ${spec.kind}`, "data-metric": spec.metric, "aria-label": spec.title },
       make("header", {}, make("h4", {}, spec.title, this.caption), this.figure, question, ...alerts),
       this.body, make("div", { class: "below" }, this.at, this.portion, this.legend, this.tools.buttons),
-      this.tools.menu, this.events.element, this.notes,
+      this.tools.menu, this.slowest?.element, this.events.element, this.notes,
     );
     this.chart = new Chart(this.body, spec, {
       onCursor: (index) => this.point(index),
       onSelect: onRange,
+      onClick: (from, to) => this.slowest?.select(this.columns?.covered(from, to, clockOf().least) ?? { from: from - this.loaded.step, to }),
     });
     this.body.append(empty("loading"));
     this.arrange();
   }
 
-  /** Splits and enlarges the panel as the state requires. */
+  /** Splits and enlarges the panel, and lists its slowest operations, as the state requires. */
   arrange() {
     this.tools.show();
+    this.slowest?.show();
     const spec = split(this.declared, state.split.get(this.id));
     if (spec.splitBy !== this.spec.splitBy) {
       this.controller?.abort();
@@ -102,12 +108,14 @@ export class Panel {
       this.point(null, true);
     }
     const isEnlarged = state.enlarged === this.id;
-    if (isEnlarged === Boolean(this.chart.isEnlarged)) return;
-    this.chart.isEnlarged = isEnlarged;
-    this.element.classList.toggle("wide", isEnlarged);
-    this.chart.destroyPlot();
+    const selected = this.slowest?.span ?? null;
+    const isResized = isEnlarged !== Boolean(this.chart.isEnlarged);
+    if (!isResized && JSON.stringify(selected) === JSON.stringify(this.chart.selected ?? null)) return;
+    Object.assign(this.chart, { isEnlarged, selected });
+    this.element.classList.toggle("wide", isEnlarged || selected !== null);
+    if (isResized) this.chart.destroyPlot();
     this.redraw();
-    if (isEnlarged || this.element.contains(document.activeElement)) this.element.scrollIntoView({ block: "nearest" });
+    if (isEnlarged || selected || this.element.contains(document.activeElement)) this.element.scrollIntoView({ block: "nearest" });
   }
 
   get isHeatmap() { return this.spec.kind === "heatmap" && Boolean(this.spec.histogram); }

@@ -23,6 +23,8 @@ export const state = {
   split: new Map(),
   /** The ID of the enlarged panel. @type {string | null} */
   enlarged: null,
+  /** The time that is selected on a heat map. @type {{ panel: string, from: number, to: number } | null} */
+  selected: null,
   query: "",
   /** "light", "dark", or what the system says. */
   theme: "",
@@ -60,6 +62,8 @@ function read() {
   const splits = given.getAll("split").map((pair) => /^(.+)=([A-Za-z_]\w*|\*)$/.exec(pair)).filter(Boolean);
   state.split = new Map(splits.map(([, id, label]) => [id, label]));
   state.enlarged = given.get("enlarged");
+  const [, panel, from, to] = /^(.+)=(\d{1,11})-(\d{1,11})$/.exec(given.get("slowest") ?? "") ?? [];
+  state.selected = panel ? { panel, from: Number(from), to: Number(to) } : null;
   state.query = given.get("q") ?? "";
   state.theme = ["light", "dark"].includes(given.get("theme")) ? given.get("theme") : saved();
 }
@@ -69,7 +73,7 @@ function saved() {
 }
 
 /** What one goes back from; a section that was unfolded and a theme are not. */
-const STEPS = ["range", "from", "to", "filter", "query", "split", "enlarged"];
+const STEPS = ["range", "from", "to", "filter", "query", "split", "enlarged", "selected"];
 
 function write(isStep) {
   const out = new URLSearchParams();
@@ -79,6 +83,7 @@ function write(isStep) {
   for (const id of state.open) out.append("open", id);
   for (const [id, label] of state.split) out.append("split", `${id}=${label}`);
   if (state.enlarged) out.set("enlarged", state.enlarged);
+  if (state.selected) out.set("slowest", `${state.selected.panel}=${state.selected.from}-${state.selected.to}`);
   if (state.query) out.set("q", state.query);
   if (state.theme && state.theme !== saved()) out.set("theme", state.theme);
   const hash = out.toString();

@@ -10,7 +10,7 @@ use serde_json::json;
 use crate::browser::driver::Browser;
 use crate::browser::{
     LATENCY, TIMELINE, check_elections, check_latency, check_phone_layout, check_query_box, pixels,
-    save_screenshot, set_theme, wait_for_state,
+    save_screenshot, set_theme, wait_for_panels, wait_for_state,
 };
 use crate::common::running::{Cluster, RULES, SHIPPED};
 use test_support::servers::Server;
@@ -77,7 +77,7 @@ fn dashboard_works_with_a_prometheus_backend() {
     browser.go(&cluster.page());
     set_theme(&browser, "light");
     wait_for_state(&browser, "live");
-    browser.wait("panels", |browser| (browser.count(".panel canvas") >= 6).then_some(()));
+    wait_for_panels(&browser);
     check_latency(&browser);
     // The heat map must also work with classic buckets from the text format.
     browser.wait("cells of a heat map", |browser| {

@@ -30,6 +30,14 @@ fn wait_for_state(browser: &Browser, state: &str) {
     browser.wait(&format!("state {state}"), |browser| is_in_state(browser, state));
 }
 
+/// Scrolls to the bundles' panels, which only load while they are visible, and waits for them.
+fn wait_for_panels(browser: &Browser) {
+    browser.wait("panels", |browser| {
+        browser.run("document.getElementById('panels').scrollIntoView()");
+        (browser.count("#panels canvas") >= 6).then_some(())
+    });
+}
+
 /// Saves a screenshot if `PAGE_SCREENSHOTS` is set.
 fn save_screenshot(browser: &Browser, name: &str) {
     let Some(folder) = std::env::var_os("PAGE_SCREENSHOTS") else { return };
@@ -178,6 +186,7 @@ fn check_selector_filters(browser: &Browser) {
 /// Sets a filter by mouse and a range by keyboard, and checks that the URL restores both.
 fn check_filters_and_links(browser: &Browser, page: &str) {
     let button = "[data-metric=raft_entries_committed_total] .legend button";
+    wait_for_panels(browser);
     browser.wait("series in a legend", |browser| (browser.count(button) == 3).then_some(()));
     browser.run(&format!("document.querySelectorAll({button:?})[1].click()"));
     // A click isolates one series in this panel, and a second click restores the rest.
@@ -218,6 +227,7 @@ fn check_filters_and_links(browser: &Browser, page: &str) {
 
 /// Checks keyboard navigation to the panels, through the controls and into a chart.
 fn check_keyboard_navigation(browser: &Browser) {
+    wait_for_panels(browser);
     let timeline = format!("{TIMELINE} canvas");
     browser.wait("a timeline", |browser| (browser.count(&timeline) == 1).then_some(()));
     browser.run("document.activeElement.blur(); scrollTo(0, 0)");
@@ -286,7 +296,7 @@ fn dashboard_shows_a_cluster_and_reports_its_loss() {
     browser.go(&page);
     set_theme(&browser, "light");
     wait_for_state(&browser, "live");
-    browser.wait("panels", |browser| (browser.count(".panel canvas") >= 6).then_some(()));
+    wait_for_panels(&browser);
     check_latency(&browser);
     check_elections(&browser);
     save_screenshot(&browser, "page-light.png");
@@ -326,9 +336,7 @@ fn dashboard_shows_a_cluster_and_reports_its_loss() {
     let _cluster = Cluster::start(&address, "9s", &rules(folder.path()));
     wait_for_state(&browser, "live");
     // The restarted process has a new history, which the dashboard must load in full.
-    browser.wait("panels of the new process", |browser| {
-        (browser.count(".panel canvas") >= 6).then_some(())
-    });
+    wait_for_panels(&browser);
     check_latency(&browser);
     let console_errors = browser.console_errors();
     assert!(console_errors.iter().all(|one| one.contains("net::ERR_")), "{console_errors:?}");

@@ -1,0 +1,201 @@
+// @ts-check
+// The slowest operations of a time that was selected on a latency heat map, as one stacked bar of stages each.
+
+import { ask } from "./api.js";
+import { failure, make } from "./dom.js";
+import { counted, inUnit, moment, named, telling } from "./format.js";
+import { REPORTERS, nodesOf } from "./nodes.js";
+import { matchers } from "./promql.js";
+import { change, state } from "./state.js";
+
+/** @typedef {{ name: string, duration: number }} Stage */
+/** @typedef {{ from: number, to: number }} Span */
+/**
+ * An entry of `/api/v1/slowest`. Times and durations are in seconds.
+ * @typedef {{ metric: string, labels: Record<string, string>, id: string, start: number, duration: number, stages: Stage[] }} Operation
+ */
+
+/** The number of operations that are listed at first, and on request. */
+const FEW = 10;
+const MOST = 500;
+/** The number of series colours in the style sheet. */
+const COLOURS = 8;
+
+/** @param {number} duration */
+const seconds = (duration) => inUnit(duration, "seconds");
+/** @param {string} name */
+const stageName = (name) => name.replaceAll("_", " ");
+/** @param {Operation} operation */
+const longestStage = ({ stages }) => stages.toSorted((a, b) => b.duration - a.duration).at(0);
+
+/** @param {number} time */
+function withMilliseconds(time) {
+  const milliseconds = Math.round(time * 1000);
+  return `${moment(milliseconds / 1000)}.${String(milliseconds % 1000).padStart(3, "0")}`;
+}
+
+/**
+ * @param {Operation} operation
+ * @param {number} longest The duration of a bar that fills its cell.
+ * @param {(stage: string) => string} colourOf
+ * @returns {HTMLElement}
+ */
+function bar({ stages }, longest, colourOf) {
+  /** @param {Stage} stage */
+  const describe = ({ name, duration }) => `${stageName(name)} ${seconds(duration)}`;
+  const parts = stages.map((stage) => {
+    const part = make("span", { colour: colourOf(stage.name), title: describe(stage), "data-stage": stage.name });
+    part.style.width = `${100 * stage.duration / (longest || 1)}%`;
+    return part;
+  });
+  return make("div", { class: "stages", role: "img", "aria-label": stages.map(describe).join(", ") }, ...parts);
+}
+
+/**
+ * The legend of the stages, and the table of operations.
+ * @param {Operation[]} operations Slowest first.
+ * @returns {HTMLElement[]}
+ */
+function table(operations) {
+  const stages = [...new Set(operations.flatMap((operation) => operation.stages.map(({ name }) => name)))];
+  /** @param {string} stage */
+  const colourOf = (stage) => `var(--series-${stages.indexOf(stage) % COLOURS})`;
+  /** @param {string} stage */
+  const swatch = (stage) => make("span", { class: "swatch", colour: colourOf(stage) });
+  // The group and the node are named even if all operations share them.
+  const different = telling(operations.map(({ labels }) => labels)).filter((name) => ![...REPORTERS, "instance"].includes(name));
+  const names = [...new Set(["group", ...different])];
+  const hasSeveralMetrics = operations.some(({ metric }) => metric !== operations[0].metric);
+  const rows = operations.map((operation) => {
+    const { metric, labels, id, start, duration } = operation;
+    const place = [hasSeveralMetrics && metric, named(labels, "", names, "")].filter(Boolean).join(" · ");
+    const stage = longestStage(operation);
+    return make("tr", {},
+      make("td", { class: "start" }, withMilliseconds(start)),
+      make("td", { class: "place" }, make("strong", { class: "node" }, nodesOf(labels).reporter), " ", place),
+      make("td", { class: "id number" }, id),
+      make("td", { class: "duration number" }, seconds(duration)),
+      make("td", { class: "timing" }, bar(operation, operations[0].duration, colourOf)),
+      make("td", { class: "longest" }, ...stage ? [swatch(stage.name), `${stageName(stage.name)} ${seconds(stage.duration)}`] : []));
+  });
+  const headings = [["Started"], ["Where"], ["ID", "number"], ["Duration", "number"], ["Stages"], ["Longest stage"]];
+  return [
+    make("ul", { class: "legend", "aria-label": "Stages" }, ...stages.map((stage) => {
+      return make("li", {}, make("span", {}, swatch(stage), make("span", { class: "name" }, stageName(stage))));
+    })),
+    make("table", {},
+      make("thead", {}, make("tr", {}, ...headings.map(([text, kind]) => make("th", { scope: "col", class: kind }, text)))),
+      make("tbody", {}, ...rows)),
+  ];
+}
+
+/** @param {string} text */
+const note = (text) => make("p", { class: "note quiet" }, text);
+
+/**
+ * The first few operations, with a button for the others.
+ * @param {Operation[]} operations Slowest first.
+ * @returns {HTMLElement}
+ */
+function listing(operations) {
+  const element = make("div", { tabindex: "-1" }, ...table(operations.slice(0, FEW)));
+  const onclick = () => {
+    const limit = operations.length > MOST ? note(`Only the ${MOST} slowest are listed. Select a shorter time to see others.`) : "";
+    element.replaceChildren(...table(operations.slice(0, MOST)), limit);
+    element.focus({ preventScroll: true });
+  };
+  const more = Math.min(operations.length, MOST) - FEW;
+  if (more > 0) element.append(make("button", { type: "button", class: "link more", onclick }, `Show ${more} more`));
+  return element;
+}
+
+/**
+ * Queries the operations, and returns the elements that show them or say why there are none.
+ * @param {string} metric
+ * @param {Span} span
+ * @param {AbortSignal} signal
+ * @returns {Promise<HTMLElement[]>}
+ */
+async function load(metric, { from, to }, signal) {
+  const filter = matchers(state.filter);
+  // A selector needs a matcher that rejects the empty string.
+  const selection = { start: from, end: to, limit: MOST + 1, "match[]": filter ? [`{__name__=~".+",${filter}}`] : [] };
+  try {
+    /** @type {Operation[]} */
+    const own = await ask("slowest", { ...selection, metric }, signal);
+    if (own.length) return [listing(own)];
+    /** @type {Operation[]} */
+    const others = await ask("slowest", selection, signal);
+    const metrics = [...new Set(others.map((operation) => operation.metric))];
+    const origin = metrics.length === 1 ? metrics[0] : counted(metrics.length, "other metric");
+    if (others.length) return [note(`This histogram has no operations at this time. These are from ${origin}.`), listing(others)];
+    return [note(filter
+      ? "None of the slowest operations at this time match the filter."
+      : "No operations were kept for this time. Only a process that times them in stages has any, and a fleet or a backend has none.")];
+  } catch (caught) {
+    const error = /** @type {Error & { query: string, status?: number }} */ (caught);
+    if (error.status !== 404) return [failure(error)];
+    return [note("This server does not keep the slowest operations. Open the dashboard of the process that records them.")];
+  }
+}
+
+/** The part of a heat map's panel that lists the operations. */
+export class Slowest {
+  /**
+   * @param {string} panel The panel's ID.
+   * @param {string} metric Its histogram.
+   * @param {() => Span} range Returns the time range that the panel shows.
+   */
+  constructor(panel, metric, range) {
+    this.panel = panel;
+    this.metric = metric;
+    /** What the list was loaded for. */
+    this.signature = "";
+    this.controller = new AbortController();
+    /** @type {HTMLButtonElement} */
+    this.button = make("button", { type: "button", "data-tool": "slowest", onclick: () => this.select(this.span ? null : range()) }, "Slowest");
+    const close = () => {
+      this.button.focus({ preventScroll: true });
+      this.select(null);
+    };
+    /** @type {HTMLElement} */
+    this.heading = make("h5", { role: "status" });
+    /** @type {HTMLElement} */
+    this.list = make("div");
+    /** @type {HTMLElement} */
+    this.element = make("section", { class: "slowest", "aria-label": "Slowest operations", hidden: true },
+      make("div", { class: "head" }, this.heading, make("div", { class: "actions" },
+        make("button", { type: "button", onclick: () => this.select(range()) }, "Whole range"),
+        make("button", { type: "button", onclick: close }, "Close"))),
+      this.list);
+  }
+
+  /** @returns {Span | null} The time that is selected on this panel. */
+  get span() { return state.selected?.panel === this.panel ? state.selected : null; }
+
+  /** @param {Span | null} span */
+  select(span) {
+    change({ selected: span && { panel: this.panel, from: Math.floor(span.from), to: Math.ceil(span.to) } });
+  }
+
+  /** Updates the list to match the state. */
+  async show() {
+    const { span } = this;
+    const signature = JSON.stringify(span && [span, state.filter]);
+    if (signature === this.signature) return;
+    this.signature = signature;
+    this.controller.abort();
+    this.controller = new AbortController();
+    this.element.hidden = !span;
+    this.button.ariaExpanded = String(Boolean(span));
+    this.list.replaceChildren();
+    if (!span) return;
+    this.heading.textContent = `Slowest operations from ${moment(span.from)} to ${moment(span.to)}`;
+    this.list.append(make("p", { class: "quiet" }, "loading"));
+    const { signal } = this.controller;
+    const content = await load(this.metric, span, signal);
+    if (signal.aborted) return;
+    this.list.replaceChildren(...content);
+    this.element.scrollIntoView({ block: "nearest" });
+  }
+}
