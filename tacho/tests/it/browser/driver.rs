@@ -112,6 +112,26 @@ impl Browser {
         self.wait(selector, |browser| (browser.run(&script) == true).then_some(()));
     }
 
+    /// Clicks with the mouse at a `fraction` of an element's width, without scrolling. Returns `None`
+    /// if there is no such element, or that point is outside the window.
+    pub fn click_at(&self, selector: &str, fraction: f64) -> Option<()> {
+        let point = self.run(&format!(
+            "const box = document.querySelector({selector:?})?.getBoundingClientRect();
+             const y = box?.top + box?.height / 2;
+             return y > 0 && y < innerHeight - 1 ? [box.left + box.width * {fraction}, y].map(Math.round) : null"
+        ));
+        let steps = json!([
+            { "type": "pointerMove", "x": point[0].as_u64()?, "y": point[1] },
+            { "type": "pointerDown", "button": 0 },
+            { "type": "pointerUp", "button": 0 },
+        ]);
+        let actions = json!([{ "type": "pointer", "id": "mouse", "actions": steps }]);
+        self.command("actions", &json!({ "actions": actions }));
+        // Let the timers that the click has set run.
+        self.run("return new Promise((done) => setTimeout(done))");
+        Some(())
+    }
+
     /// Presses each key in turn on the focused element.
     pub fn press(&self, keys: &str) {
         let press = |key: char| {

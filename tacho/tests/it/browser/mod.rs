@@ -10,6 +10,7 @@ mod groups;
 mod happened;
 mod past;
 mod service;
+mod slowest;
 
 use std::path::PathBuf;
 use std::time::Duration;

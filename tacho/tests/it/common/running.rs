@@ -4,6 +4,7 @@ use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
+use std::sync::{Arc, Mutex};
 
 /// A rule that fires for a few seconds after each election.
 pub const RULES: &str = "groups: [{name: test, rules: [{alert: ElectionHeld, \
@@ -22,10 +23,11 @@ pub fn rules(folder: &Path) -> Vec<String> {
     ["--rules", SHIPPED, "--rules", &rules.display().to_string()].map(str::to_owned).into()
 }
 
-/// A `tacho raft` process, which is killed on drop.
+/// A `tacho` process with a dashboard, which receives SIGKILL on drop.
 pub struct Cluster {
     child: Child,
     pub address: SocketAddr,
+    log: Arc<Mutex<Vec<String>>>,
 }
 
 impl Cluster {
@@ -35,6 +37,11 @@ impl Cluster {
         // Use few clients, to leave CPU time for the browser.
         command.args(["raft", "--log", "memory", "--clients", "2", "--listen", address]);
         command.args(["--kill-leader-every", kills]).args(arguments);
+        Self::spawn(&mut command)
+    }
+
+    /// Runs `tacho raft` or `tacho open`, and waits until it prints the address of its dashboard.
+    pub fn spawn(command: &mut Command) -> Self {
         let spawned = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn();
         let mut child = spawned.expect("the command runs");
         let mut lines = BufReader::new(child.stderr.take().expect("a pipe")).lines();
@@ -42,14 +49,23 @@ impl Cluster {
         let address = lines.find_map(|line| {
             let line = line.expect("text");
             log.push(line.clone());
-            let address = line.strip_prefix("dashboard at http://")?.strip_suffix('/')?;
-            Some(address.parse().expect("an address"))
+            line.split_once(" http://")?.1.strip_suffix('/')?.parse().ok()
         });
-        std::thread::spawn(move || lines.for_each(drop));
-        Self {
-            child,
-            address: address.unwrap_or_else(|| panic!("no dashboard address was printed: {log:?}")),
-        }
+        let address =
+            address.unwrap_or_else(|| panic!("no dashboard address was printed: {log:?}"));
+        let log = Arc::new(Mutex::new(log));
+        let shared = Arc::clone(&log);
+        std::thread::spawn(move || {
+            for line in lines.map_while(Result::ok) {
+                shared.lock().expect("no panic").push(line);
+            }
+        });
+        Self { child, address, log }
+    }
+
+    /// The lines that the process has written to standard error so far.
+    pub fn log(&self) -> Vec<String> {
+        self.log.lock().expect("no panic").clone()
     }
 
     pub fn page(&self) -> String {
