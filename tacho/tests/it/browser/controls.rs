@@ -192,6 +192,33 @@ fn check_time_range(browser: &Browser, now: u64) {
     }
 }
 
+/// Selects a time by keyboard on a heat map whose operations have no stages.
+fn check_missing_operations(browser: &Browser, now: u64) {
+    let note = |start: &str| {
+        browser.wait(start, |browser| {
+            browser.text(".slowest .note").filter(|text| text.starts_with(start))
+        })
+    };
+    wait_for_text(browser, DURATION, ".legend .name", "p50");
+    browser.run(&format!("document.querySelector('{DURATION} .chart').focus()"));
+    browser.press(ENTER);
+    note("No operations were kept for this time.");
+    let hash = browser.run("return decodeURIComponent(location.hash)").to_string();
+    assert!(
+        hash.contains(&format!("slowest=shop_request_duration_seconds={}-{now}", now - 3)),
+        "{hash}"
+    );
+    // A server of an earlier version does not have the route.
+    browser.run(
+        "const { fetch } = window;
+         window.fetch = async (url, options) => `${url}`.includes('/slowest') ? new Response('', { status: 404 }) : fetch(url, options)",
+    );
+    browser.click(&format!("{DURATION} .slowest .actions button"));
+    note("This server does not keep the slowest operations.");
+    browser.click(&format!("{DURATION} [data-tool=slowest]"));
+    assert_eq!(browser.count(".slowest:not([hidden]), .panel.wide"), 0);
+}
+
 /// Shows the long label in a legend, an alert and a filter.
 fn check_long_label(browser: &Browser) {
     let long = format!("{REQUESTS} .legend li:has([title^='route <img>']) button");
@@ -218,6 +245,7 @@ fn panels_can_be_split_enlarged_and_moved_in_time() {
     wait_for_text(&browser, "#health", ".why", "an unnamed component has a critical problem");
     check_totals(&browser);
     check_splitting(&browser);
+    check_missing_operations(&browser, process.now());
     check_long_label(&browser);
     check_enlarging_and_axis_labels(&browser);
     check_time_range(&browser, process.now());
