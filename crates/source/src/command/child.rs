@@ -22,7 +22,7 @@ pub(super) struct Child {
 }
 
 impl Child {
-    /// Starts `program`, which is looked up in `PATH`, with an empty standard input.
+    /// Starts the program at this absolute path, with an empty standard input.
     pub(super) fn spawn(program: &Path, arguments: &[OsString]) -> io::Result<Child> {
         let arguments = [program.as_os_str()].into_iter().chain(arguments.iter().map(|it| &**it));
         let arguments = c_strings(arguments)?;
@@ -62,7 +62,7 @@ impl Child {
 
             let (argv, envp) = (pointers(&arguments), pointers(&variables));
             let file = arguments[0].as_ptr();
-            check(libc::posix_spawnp(
+            check(libc::posix_spawn(
                 &mut id,
                 file,
                 actions,

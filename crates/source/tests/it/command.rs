@@ -98,7 +98,7 @@ fn timeout_kills_the_process_group() {
 fn a_command_does_not_inherit_the_blocked_signals_of_its_thread() {
     // A shell may reset the mask itself, so `sed` reads its own.
     let program = ["-n", r#"s/^SigBlk:\s*\(.*\)/blocked{mask="\1"} 1/p"#, "/proc/self/status"];
-    let mut source = CommandSource::new("mask", "sed", program).unwrap();
+    let mut source = CommandSource::new("mask", "/bin/sed", program).unwrap();
     let poll = move || source.poll(&limits(LONG_TIMEOUT)).unwrap();
     let samples = tachometer_engine::runtime::spawn_thread("poll", poll).unwrap().join().unwrap();
     assert!(samples.get("blocked", &[("mask", "0000000000000000")]).is_some(), "{samples:?}");
