@@ -167,8 +167,8 @@ fn set(table: &mut Table, name: &str, value: &str) -> Result<Vec<String>, Config
     let mut first_error = None;
     for candidate in literal.into_iter().chain([text]) {
         let mut result = with_value(table, &path, candidate.clone());
-        // A value that starts with a bracket is a list with a mistake in it.
-        let is_item = candidate.is_str() && !value.trim_start().starts_with('[');
+        // A value that starts with a bracket or a brace is mistyped TOML. `{ env = "TOKEN" }` must not become a token.
+        let is_item = candidate.is_str() && !value.trim_start().starts_with(['[', '{']);
         if is_item && result.as_ref().is_err_and(|it| it.message().contains("expected a sequence"))
         {
             result = with_value(table, &path, Value::Array(vec![candidate]));

@@ -42,7 +42,8 @@ fn no_error_shows_a_secret() {
     }
     let variables = [
         ("TACHOMETER_LISTENER_USERS", "hunter2"),
-        ("TACHOMETER_LISTENER_BEARER_TOKENS", "hunter2"),
+        ("TACHOMETER_LISTENER_BEARER_TOKENS", "[hunter2]"),
+        ("TACHOMETER_LISTENER_BEARER_TOKENS", "{ env = \"hunter2\" }"),
         ("TACHOMETER_LISTENER_USER_ANN", "hunter2"),
         ("TACHOMETER_TARGETS_T_HEADERS", "Bearer hunter2"),
         ("TACHOMETER_TARGETS_T_PASSWORD", "hunter2"),
