@@ -48,5 +48,15 @@ bundle! {
                    .summary("The Raft node is stuck in {{ $labels.operation }}")
                    .description("A {{ $labels.operation }} operation has been in progress for {{ $value | humanizeDuration }}.")
                    .action("Check this node's disk, and take a stack trace of its process."));
+        /// Whether the node has stopped because of a fatal error, such as a failed write: 1 or 0.
+        /// Only openraft nodes stop themselves.
+        pub failed: Gauge = "failed"
+            => asks("Has an error stopped the node?"), titled("Failed"), combined(Combine::Max), states(&[(0.0, "no"), (1.0, "failed")]),
+               alert(Alert::when("RaftNodeFailed", "raft_failed == 1")
+                   .severity(Severity::Critical)
+                   .component("storage")
+                   .summary("The Raft node has stopped after a fatal error")
+                   .description("The node no longer takes part in its group, although its process is running.")
+                   .action("Find the error in this node's log, repair its storage, and restart it."));
     }
 }

@@ -224,7 +224,7 @@ pub fn all(registry: &Registry, driven: &mut Driven) {
     drive!(
         driven,
         registry,
-        RaftOperationMetrics { write_duration, write_stages, in_progress, oldest_age }
+        RaftOperationMetrics { write_duration, write_stages, in_progress, oldest_age, failed }
     );
     drive!(
         driven,

@@ -54,6 +54,12 @@ impl<const N: usize> NodeOperations<N> {
         Stages::new(&self.metrics.write_duration, &self.metrics.write_stages)
     }
 
+    /// Returns the gauge that shows whether an error has stopped the node.
+    #[cfg(any(feature = "openraft-base", feature = "openraft-0-10"))]
+    pub fn failed(&self) -> Gauge {
+        self.metrics.failed.clone()
+    }
+
     pub fn unregister(&self) {
         self.collector.unregister();
         // A node that is gone is not stuck, whatever the last snapshot found.
@@ -61,6 +67,7 @@ impl<const N: usize> NodeOperations<N> {
             kind.in_progress.set(0.0);
             kind.oldest_age.set(0.0);
         }
+        self.metrics.failed.set(0.0);
         self.metrics.unregister();
     }
 }

@@ -8,6 +8,7 @@ use crate::openraft_common::{
     Append, Apply, Candidate, LogHooks, MachineHooks, ProbeState, Status, Vote,
 };
 use openraft::entry::RaftPayload;
+use openraft::error::Fatal;
 use openraft::storage::LogState;
 use openraft::{
     AsyncRuntime, LogId, Membership, Node, NodeId, OptionalSend, OptionalSync, Raft, RaftLogId,
@@ -126,7 +127,14 @@ pub(super) fn follow<C: RaftTypeConfig, K: Contents<C>>(
     // Holding only the receiver lets the node end when the application drops it.
     let metrics = raft.metrics();
     let identity = std::ptr::from_ref(&*metrics.borrow()).addr();
-    let read = move || metrics.has_changed().ok().and_then(|_| status(&metrics.borrow()));
+    let failed = state.operations.failed();
+    let read = move || {
+        // A node publishes its error before it closes the channel.
+        let is_gone = metrics.has_changed().is_err();
+        let metrics = metrics.borrow();
+        failed.set(u8::from(!matches!(metrics.running_state, Ok(()) | Err(Fatal::Stopped))).into());
+        if is_gone { None } else { status(&metrics) }
+    };
     let config = raft.config();
     let [heartbeat, election] =
         [config.heartbeat_interval, config.election_timeout_max].map(Duration::from_millis);

@@ -7,6 +7,7 @@ use crate::openraft_common::ThreadBound as _;
 use crate::openraft_common::{Candidate, ProbeState, Status, Vote};
 use futures_util::FutureExt as _;
 use openraft_0_10::async_runtime::WatchReceiver as _;
+use openraft_0_10::errors::Fatal;
 use openraft_0_10::errors::RPCError;
 use openraft_0_10::storage::RaftStateMachine;
 use openraft_0_10::type_config::alias::{LogIdOf, StoredMembershipOf};
@@ -107,12 +108,15 @@ pub(super) fn follow<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>>(
     // Holding only the receiver lets the node end when the application drops it.
     let metrics = raft.metrics();
     let identity = std::ptr::from_ref(&*metrics.borrow_watched()).addr();
+    let failed = state.operations.failed();
     let read = move || {
         // A receiver reports a closed channel only after it has seen the last value.
         let mut metrics = metrics.clone();
         let _ = metrics.changed().now_or_never();
         let is_gone = matches!(metrics.changed().now_or_never(), Some(Err(_)));
-        if is_gone { None } else { status::<C>(&metrics.borrow_watched()) }
+        let metrics = metrics.borrow_watched();
+        failed.set(u8::from(!matches!(metrics.running_state, Ok(()) | Err(Fatal::Stopped))).into());
+        if is_gone { None } else { status::<C>(&metrics) }
     };
     let config = raft.config();
     let [heartbeat, election] =

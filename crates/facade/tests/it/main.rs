@@ -8,6 +8,7 @@ mod metrics_compat;
 mod metrics_idle;
 mod metrics_versions;
 mod openraft;
+mod openraft_0_10;
 mod opentelemetry;
 mod process;
 mod raft;

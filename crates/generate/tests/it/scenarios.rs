@@ -49,6 +49,7 @@ scenarios! {
     "RaftOperationStalled": {"raft_operations_oldest_age_seconds{operation=\"log_write\"}" "4x200"}
         / {"raft_operations_oldest_age_seconds{operation=\"log_write\"}" "0.01x200"}
         {"raft_operations_oldest_age_seconds{operation=\"snapshot_install\"}" "20x200"};
+    "RaftNodeFailed": {"raft_failed" "1x200"} / {"raft_failed" "0x200"};
 
     "HotStuffBlockTimeHigh": {"hotstuff_blocks_committed_total" "0+1x200"} / {"hotstuff_blocks_committed_total" "0+10x200"};
     "HotStuffDataStale": {"hotstuff_committed_height" "0+1x100"} / {"hotstuff_committed_height" "0+1x200"};

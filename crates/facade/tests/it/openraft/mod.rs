@@ -1,6 +1,7 @@
 //! The openraft 0.9 adapter on three real nodes and a fourth that joins and leaves. The exported series must match the nodes'
 //! own metrics.
 
+mod failure;
 mod follow;
 #[path = "../../../../../examples/openraft/network.rs"]
 mod network;

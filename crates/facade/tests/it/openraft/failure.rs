@@ -1,0 +1,101 @@
+//! An openraft 0.9 node that a storage error stops.
+
+use super::network::Switchboard;
+use super::store::{Log, Machine, Types};
+use openraft::storage::{LogFlushed, LogState, RaftLogStorage};
+use openraft::{
+    Config, Entry, LogId, OptionalSend, Raft, RaftLogReader, StorageError, StorageIOError, Vote,
+};
+use std::collections::BTreeMap;
+use std::fmt::Debug;
+use std::ops::RangeBounds;
+use std::sync::Arc;
+use std::time::Duration;
+use tachometer::facade::openraft::Probe;
+use tachometer::{Engine, Registry};
+use test_support::by_hand;
+
+type Stored<T> = Result<T, StorageError<u64>>;
+
+/// A log that cannot append if `fails` is set.
+struct FailingLog {
+    log: Log,
+    fails: bool,
+}
+
+impl RaftLogReader<Types> for FailingLog {
+    async fn try_get_log_entries<R: RangeBounds<u64> + Clone + Debug + OptionalSend>(
+        &mut self,
+        range: R,
+    ) -> Stored<Vec<Entry<Types>>> {
+        self.log.try_get_log_entries(range).await
+    }
+}
+
+impl RaftLogStorage<Types> for FailingLog {
+    type LogReader = Log;
+
+    async fn get_log_state(&mut self) -> Stored<LogState<Types>> {
+        self.log.get_log_state().await
+    }
+
+    async fn get_log_reader(&mut self) -> Log {
+        self.log.clone()
+    }
+
+    async fn save_vote(&mut self, vote: &Vote<u64>) -> Stored<()> {
+        self.log.save_vote(vote).await
+    }
+
+    async fn read_vote(&mut self) -> Stored<Option<Vote<u64>>> {
+        self.log.read_vote().await
+    }
+
+    async fn append<I>(&mut self, entries: I, callback: LogFlushed<Types>) -> Stored<()>
+    where
+        I: IntoIterator<Item = Entry<Types>> + OptionalSend,
+        I::IntoIter: OptionalSend,
+    {
+        if self.fails {
+            return Err(StorageIOError::write_logs(&std::io::Error::other("disk full")).into());
+        }
+        self.log.append(entries, callback).await
+    }
+
+    async fn truncate(&mut self, from: LogId<u64>) -> Stored<()> {
+        self.log.truncate(from).await
+    }
+
+    async fn purge(&mut self, upto: LogId<u64>) -> Stored<()> {
+        self.log.purge(upto).await
+    }
+}
+
+/// Starts a node, stops it with a failed write or with a shutdown, and returns `raft_failed`.
+async fn failed_after_stop(probe: &Probe<Types>, engine: &Engine, fails: bool) -> f64 {
+    let (network, log) = (Switchboard::default().of(1), FailingLog { log: Log::default(), fails });
+    let config = Arc::new(Config::default());
+    let raft = Raft::new(1, config, network, log, Machine::default()).await.unwrap();
+    let raft = probe.follow(raft);
+    assert_eq!(engine.refresh().gauge("raft_failed"), Ok(0.0));
+    let _ = raft.initialize(BTreeMap::from([(1, ())])).await;
+    if !fails {
+        // Not through the wrapper, so that the probe reads why the node stopped.
+        Raft::shutdown(&raft).await.unwrap();
+    }
+    let stopped = async {
+        while engine.refresh().gauge("raft_running") != Ok(0.0) {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), stopped).await.unwrap();
+    engine.refresh().gauge("raft_failed").unwrap()
+}
+
+#[tokio::test]
+async fn a_storage_error_is_a_failure_and_a_shutdown_is_not() {
+    let registry = Registry::new();
+    let (engine, probe) = (by_hand(&registry), Probe::<Types>::register(&registry, 1).unwrap());
+    assert_eq!(failed_after_stop(&probe, &engine, true).await, 1.0);
+    assert_eq!(failed_after_stop(&probe, &engine, false).await, 0.0);
+}
