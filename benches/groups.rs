@@ -293,7 +293,7 @@ fn scrape(groups: usize) -> Result {
 }
 
 /// Scrapes every 15 s. After the second scrape, ten other groups become the slowest, so that later
-/// pages have both sets of groups, and then the final values of the first set.
+/// responses contain both sets of groups, and then the final values of the first set.
 fn worst(groups: usize) -> Result {
     const COUNT: usize = 10;
     let engine =

@@ -37,7 +37,7 @@
 //! | The capacity of an [`Operations`](crate::Operations), or 32 operations of one kind in a Raft node | Further operations are counted, but their age is unknown. | The log, and a count above the capacity |
 //! | [`MAX_STAGES`] of an operation | [`Stages::new`](crate::Stages::new) fails. | An error |
 //! | [`SLOWEST_OPERATIONS`] per metric and snapshot | Faster operations are only recorded in the metrics. | – |
-//! | 56 threads that add one of a metric's slowest operations at the same time | Further operations are only recorded in the metrics. | The log |
+//! | 56 concurrent insertions into a metric's slowest operations | Further operations are only recorded in the metrics. | The log |
 //! | 131,072 requests to one peer without a response (`raft` feature) | The oldest counts as timed out. | `raft_rpc_errors_total` |
 //! | 4,096 appends of a Raft leader whose writes have not ended | Further writes share the stage times of the last append. A write that has been applied but has not returned may not be timed. | – |
 //! | [`MAX_OPENRAFT_MARKS`] checkpoints per log (the Raft adapters) | Old checkpoints are merged, so the ages and sizes of old entries are less exact. | – |

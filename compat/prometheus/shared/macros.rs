@@ -23,7 +23,8 @@ macro_rules! opts {
 
 /// Converts a label's name or value in [`opts!`]: with `Into<String>` if the original crate would, and otherwise with `ToString`.
 ///
-/// A method call skips `text` if its bounds are not met, and continues with the target of `Deref`.
+/// This uses autoderef specialization: if `T` does not meet the bounds of this type's `text`, method resolution falls back to the
+/// `Deref` target.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct LabelText<'a, T>(DisplayedLabel<'a, T>);

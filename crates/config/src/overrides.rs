@@ -167,7 +167,7 @@ fn set(table: &mut Table, name: &str, value: &str) -> Result<Vec<String>, Config
     let mut first_error = None;
     for candidate in literal.into_iter().chain([text]) {
         let mut result = with_value(table, &path, candidate.clone());
-        // A value that starts with a bracket is a list with a mistake in it.
+        // A string that starts with a bracket is a malformed list, not a single item.
         let is_item = candidate.is_str() && !value.trim_start().starts_with('[');
         if is_item && result.as_ref().is_err_and(|it| it.message().contains("expected a sequence"))
         {
@@ -189,7 +189,7 @@ fn set(table: &mut Table, name: &str, value: &str) -> Result<Vec<String>, Config
     Err(ConfigError::new(format!("the variable {name} (`{key}` in [{section}]): {error}")))
 }
 
-/// Returns a copy of `table` with `value` at `path`, if its type is right.
+/// Returns a copy of `table` with `value` at `path`, or an error if it has the wrong type.
 fn with_value(table: &Table, path: &[String], value: Value) -> Result<Table, toml::de::Error> {
     let mut changed = table.clone();
     insert(&mut changed, path, value);

@@ -1,7 +1,7 @@
 //! Recent extremes of gauges and histograms, exported as ordinary gauges.
 //!
 //! Both come from the extremes that the cut already finds for each histogram, so they need no
-//! protocol of their own, and other metrics record as before.
+//! protocol of their own, and add no cost to recording other metrics.
 
 mod gauge;
 mod histograms;
@@ -53,7 +53,7 @@ impl Peaks {
     }
 
     crate::setters! {
-        /// Sets how long a peak is exported. It can remain for a sixteenth longer. Use at least the
+        /// Sets how long a peak is exported. It can last up to 1/16 of the window longer. Use at least the
         /// longest scrape or push interval.
         ///
         /// A history extends the window to two steps of its coarsest tier, so that every tier has
@@ -65,7 +65,7 @@ impl Peaks {
     /// by `*`.
     ///
     /// The gauge is the largest value within the window, in the exported unit, or 0 if there is
-    /// none. It is exact, except for a histogram of which only buckets are known. It appears one
+    /// none. It is exact, unless only the histogram's buckets are known. It appears one
     /// snapshot after the histogram's series.
     pub fn histograms(mut self, patterns: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.histograms.extend(patterns.into_iter().map(Into::into));

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// The window moves in this many steps per length.
+/// The number of steps into which the window is divided.
 const STEPS: u128 = 16;
 
 /// The largest of the values that were recorded recently. A value counts for the length of the

@@ -1,7 +1,7 @@
 //! Combines series over a label, so that an export has a few series where the process has thousands.
 //!
 //! Two settings do this. [`SumOver`] sums counters and histograms. [`Worst`] does the same, and then
-//! takes the worst groups out of each sum again. A *group* is one value of its label.
+//! splits the worst groups out of each sum. A *group* is one value of the label that `Worst` names.
 //!
 //! | Module | Step |
 //! |---|---|
@@ -60,7 +60,7 @@ impl LabelSums {
         Some(LabelSums::with_follower(follower))
     }
 
-    /// Creates one of the readers of `follower`, to which the caller passes every snapshot.
+    /// Creates a reader that shares `follower`. The caller must pass every snapshot to `follower`.
     pub fn with_follower(follower: Arc<Follower>) -> LabelSums {
         let split = follower.rules.worst().map(|worst| Split::new(&follower.engine, worst));
         LabelSums { follower, plan: Plan::default(), split, last: None }
@@ -71,7 +71,7 @@ impl LabelSums {
         self.cached(now).unwrap_or_else(|| self.of_seen(&self.follower.see(now.clone())))
     }
 
-    /// Like [`LabelSums::of`], for a snapshot that the follower may have moved on from.
+    /// Like [`LabelSums::of`], for a snapshot that may be older than the follower's latest.
     pub fn of_seen(&mut self, seen: &Seen) -> Arc<Snapshot> {
         let (now, rules) = (&seen.latest, &self.follower.rules);
         if let Some(last) = self.cached(now) {

@@ -1,8 +1,8 @@
 //! A recorder for the `metrics` crate, which records updates from `counter!`, `gauge!` and
 //! `histogram!` in tachometer.
 //!
-//! One recorder serves versions 0.24 and 0.25. If a program's crates use both, equal names and
-//! labels are the same series.
+//! One recorder serves versions 0.24 and 0.25. If a program uses both, keys with the same name and
+//! labels refer to the same series.
 //!
 //! ```
 //! use std::time::Duration;
@@ -224,7 +224,7 @@ impl Recorder {
     /// Installs this recorder as the global recorder of `metrics` 0.24 and 0.25. This cannot be
     /// undone.
     ///
-    /// If only 0.25 already has a global recorder, it keeps that one, and a warning is logged.
+    /// If 0.25 already has a global recorder but 0.24 does not, 0.25 keeps its recorder and a warning is logged.
     ///
     /// # Errors
     /// Returns an error if `metrics` 0.24 already has a global recorder, as it does after an earlier

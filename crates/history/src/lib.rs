@@ -179,8 +179,8 @@ impl History {
     /// Returns the stored [slowest operations](Snapshot::slowest) that were in progress at any time
     /// from `from` to `to`, slowest first. Both are durations since the Unix epoch.
     ///
-    /// The finest tier has the operations of every snapshot. A coarser tier has the four slowest of
-    /// each metric in each step.
+    /// For each metric and step, the finest tier keeps the eight slowest operations, and a coarser
+    /// tier keeps the four slowest.
     pub fn slowest(&self, from: Duration, to: Duration) -> Vec<SlowOperation> {
         self.store().slowest(from, to)
     }

@@ -32,7 +32,7 @@ pub(crate) const MAX_SHARED_LABEL_SETS: usize = 1 << 17;
 pub(crate) const COARSE_SLOWEST_OPERATIONS: usize = 4;
 /// The slowest operations take at most the memory limit divided by this number.
 pub(crate) const SLOWEST_DIVISOR: usize = 8;
-/// The maximum number of operations that are read from a row. No process has histograms for more.
+/// The maximum number of operations that are read from a row. The histogram limit prevents a process from writing more.
 pub(crate) const MAX_ROW_OPERATIONS: usize = MAX_HISTOGRAMS * SLOWEST_OPERATIONS;
 
 const _: () = assert!(

@@ -124,7 +124,7 @@ impl HistoryBuilder {
             claim,
             pace: Pace::new(Work::History),
         });
-        // Each tier stores one snapshot per step, and two of those are less than two steps apart.
+        // Each tier stores one snapshot per step, so consecutive rows are less than two steps apart.
         let coarsest = tiers.last().map_or(0, |(step, _)| step.unsigned_abs());
         handle.keep_peaks_for(Duration::from_millis(2 * coarsest));
         let weak: Weak<SharedStore> = Arc::downgrade(&shared);

@@ -11,11 +11,11 @@
 //!
 //! # Correctness
 //!
-//! - **A record is never read in part.** It has one owner at a time: the pool, a thread or a rank. Ownership moves only by a
+//! - **A read of a record is never torn.** It has one owner at a time: the pool, a thread or a rank. Ownership moves only by a
 //!   read-modify-write of the pool's bitmap or of a rank, which releases when it gives a record away and acquires when it receives
 //!   one. For the same reason, an operation is taken at most once. If a rank returns to a value that a thread saw earlier, that
 //!   thread's swap succeeds and it owns the record that is there now, which has the same duration.
-//! - **An operation is left out only if the table held as many others that were at least as slow as it has ranks.** Between two
+//! - **An operation is left out only if every rank held another operation that was at least as slow.** Between two
 //!   takes a rank only rises. So a rank that was the lowest in a scan, and is unchanged at the swap, is still the lowest. A floor is
 //!   the lowest value of a scan, and so no higher than any rank. An offer that overlaps a take may be compared with the operations
 //!   of either interval.
@@ -32,10 +32,10 @@ use crate::sync::weaken::{Site, is_weak, order};
 use crate::sync::{AtomicU64, Ordering};
 use std::ops::Deref;
 
-/// The low bits of a rank hold the index of a record, and those of the floor the number of the interval.
+/// The low bits of a rank hold a record's index. The low bits of the floor hold the interval's number.
 const LOW_BITS: u32 = 16;
 const LOW: u64 = (1 << LOW_BITS) - 1;
-/// Longer durations, which are over 78 hours in nanoseconds, rank as equal.
+/// About 78 hours, in nanoseconds. Longer durations are clamped to this, and so rank as equal.
 const MAX_DURATION: u64 = u64::MAX >> LOW_BITS;
 const EMPTY: u64 = 0;
 
@@ -82,7 +82,7 @@ impl<const WORDS: usize> Table<WORDS> {
         }
     }
 
-    /// Keeps the operation that `describe` returns if it is among the slowest. A duration of zero never is.
+    /// Keeps the operation that `describe` returns if it is among the slowest. An operation of zero duration is never kept.
     #[inline(always)]
     pub fn offer(&self, duration: u64, describe: impl FnOnce() -> [u64; WORDS]) {
         // Relaxed: the floor publishes nothing to this load. An offer that happens after a take sees its reset by coherence.
@@ -144,7 +144,7 @@ impl<const WORDS: usize> Table<WORDS> {
 
     /// Returns the lowest rank and its value.
     fn lowest(&self) -> (&AtomicU64, u64) {
-        // Relaxed: no record is read on the strength of these values.
+        // Relaxed: these values are not used to access a record.
         let all = self.ranks.iter().map(|rank| (rank, rank.load(Ordering::Relaxed)));
         all.min_by_key(|(_, value)| *value).unwrap_or((&self.ranks[0], EMPTY))
     }
@@ -154,7 +154,7 @@ impl<const WORDS: usize> Table<WORDS> {
         let floor = self.floor.load(Ordering::Acquire);
         let raised = self.lowest().1 & !LOW | floor & LOW;
         if raised > floor {
-            // Relaxed: a read-modify-write continues the reset's release. A failure leaves the floor too low, which is safe.
+            // Relaxed: a read-modify-write continues the reset's release sequence. A failure leaves the floor too low, which is safe.
             let _ =
                 self.floor.compare_exchange(floor, raised, Ordering::Relaxed, Ordering::Relaxed);
         }

@@ -115,8 +115,8 @@ impl MonitorBuilder {
         self
     }
 
-    /// Exports only the [worst](Worst) values of a label, and a remainder, unless `[worst]` has a
-    /// label.
+    /// Exports only the [worst](Worst) values of a label, and a remainder, unless the configuration
+    /// sets `worst.label`, which takes precedence.
     pub fn export_worst(mut self, worst: Worst) -> Self {
         self.worst = Some(worst);
         self

@@ -193,7 +193,7 @@ impl Lane {
     }
 
     /// Returns the series to export. The selection of the worst groups advances only here, so that
-    /// the target receives the first and last value of each.
+    /// the target receives the first and last value of each group's series.
     fn exported(&mut self, offer: &Offer) -> Arc<Snapshot> {
         match (&mut self.sums, &offer.seen) {
             (Some(sums), Some(seen)) => sums.of_seen(seen),

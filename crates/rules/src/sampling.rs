@@ -25,7 +25,7 @@ impl RuleFile {
     /// | `keep_firing_for`, if set | four intervals |
     /// | `N` in `time() - x > N` | three intervals |
     /// | `for`, if set, unless the expression calls `time` or `timestamp` | one and a half intervals, so that one sample cannot fire the alert |
-    /// | `for`, if it is longer than a range that grew | four intervals, so that one event in that range still cannot fire the alert |
+    /// | `for`, if it is longer than the original length of a range that is raised | four intervals, so that one event in that range still cannot fire the alert |
     ///
     /// Annotations are not changed.
     ///
@@ -94,7 +94,7 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
         }
     };
     extend(&mut rule.keep_firing, min_range_ms);
-    // An event stays in a range for as long as the range is, so only a delay that outlasts it ignores single events.
+    // An event stays in a range for the range's length, so `for` ignores single events only if it outlasts the range.
     if short_ranges.iter().any(|range_ms| *range_ms < millis(rule.wait)) {
         extend(&mut rule.wait, min_range_ms);
     }

@@ -10,9 +10,9 @@ use tachometer::serve::rate_window;
 
 use super::{at, ms, rule_file};
 
-/// Data has ended early if it ends this long before the latest, and more than two of its own intervals.
+/// A history ends early if it trails the latest one by more than this, and by more than two of its snapshot intervals.
 const EARLY: Duration = Duration::from_secs(5);
-/// The interval of a history is measured on this many metrics, over this much of its end.
+/// A history's snapshot interval is estimated from this many metrics, over its last `PROBED_SPAN`.
 const PROBED_METRICS: usize = 8;
 const PROBED_SPAN: Duration = Duration::from_secs(300);
 
@@ -29,7 +29,7 @@ pub(super) fn is_early(history: &History, end: Duration, to: Duration) -> anyhow
     Ok(end + window.unwrap_or_default() / 2 < to)
 }
 
-/// Returns a rule that fires for each process in `early`, which has the time at which its data ends.
+/// Returns a rule that fires for each process in `early`, which lists each name with the time at which its data ends.
 pub(super) fn rules(mut early: Vec<(String, Duration)>) -> anyhow::Result<Option<RuleFile>> {
     early.sort_by_key(|(_, end)| *end);
     let rule = |(nth, (name, end)): (usize, &(String, Duration))| -> Value {

@@ -94,7 +94,7 @@ struct Contents {
     message: String,
     /// The time of each directory's last snapshot.
     ends: Vec<(String, Duration)>,
-    /// Those of `ends` that are well before the latest.
+    /// The entries of `ends` that are well before the latest.
     early: Vec<(String, Duration)>,
     /// The times of the earliest and the latest snapshot.
     kept: (Duration, Duration),

@@ -3,7 +3,7 @@
 use crate::runtime::{Child, List, TypeField};
 use std::fmt::{self, Write as _};
 
-/// Writes the fields of one message: on one line, or with `{:#}` on one line each.
+/// Writes the fields of a message on a single line, or one per line with `{:#}`.
 pub(crate) struct Printer<'a, 'f> {
     out: &'a mut fmt::Formatter<'f>,
     depth: usize,

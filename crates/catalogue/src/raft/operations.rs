@@ -4,10 +4,10 @@ use super::WriteStage;
 use tachometer_engine::declare::{Alert, Severity};
 use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
 
-/// The description of `RaftCommitLatencyHigh`. It compares the time of each stage in the last minute with what as many writes took on
-/// average since the replica started, and names a stage only if its time has more than doubled.
+/// The description of `RaftCommitLatencyHigh`. It compares each stage's time per write in the last minute with its
+/// average since the replica started, and names a stage only if that time has more than doubled.
 ///
-/// The stage is not a label of the alert, because a change of label would restart its hold.
+/// The stage is not a label of the alert, because a change of label would restart its `for` timer.
 pub(super) const SLOW_COMMITS: &str = concat!(
     "The 99th percentile of commit latency has been high for 30 s: {{ $value | humanizeDuration }}.",
     r#"{{ $of := "" }}{{ range $name, $text := $labels }}{{ if ne $name "__name__" }}"#,

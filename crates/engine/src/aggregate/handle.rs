@@ -159,7 +159,7 @@ impl EngineHandle {
         self.core.upgrade()?.worst.clone()
     }
 
-    /// Ranks the [`Worst`] groups by these alerts too, until they are dropped.
+    /// Adds a source of alerts by which [`Worst`] ranks groups. It is used until it is dropped.
     pub fn rank_by_alerts(&self, alerts: Weak<dyn ActiveAlerts>) {
         if let Some(core) = self.core.upgrade() {
             let mut all = core.alerts.lock().unwrap_or_else(PoisonError::into_inner);

@@ -206,7 +206,7 @@ impl Series {
         self
     }
 
-    /// Makes this the metric that [`Worst`](crate::Worst) ranks by, unless it is given another.
+    /// Makes this the metric by which [`Worst`](crate::Worst) ranks groups by default.
     pub fn ranks(mut self) -> Self {
         self.0.ranks = true;
         self

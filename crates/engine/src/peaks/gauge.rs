@@ -44,7 +44,7 @@ struct Inner {
     _registry: Registry,
 }
 
-/// The state that snapshots use. It has no handle, because a sweep may be the last to hold it, and
+/// The state that snapshots use. It holds no metric handle, because a sweep may be its last owner, and
 /// dropping a handle can wait for the cut.
 #[derive(Debug)]
 struct Tracker {

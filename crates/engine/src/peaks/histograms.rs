@@ -21,11 +21,11 @@ use tachometer_model::snapshot::Columns;
 #[derive(Debug, Default)]
 pub(crate) struct HistogramPeaks {
     settings: Peaks,
-    /// `None` if no histograms are selected. The condition reports a gauge whose name is taken.
+    /// `None` if no histograms are selected. The condition reports name conflicts with other metrics.
     publisher: Option<(Publisher, Condition)>,
     /// The ID of the layout that the indices in `tracked` belong to.
     layout: u64,
-    /// By the histogram's name and labels.
+    /// Keyed by the histogram's name, then by its labels.
     tracked: BTreeMap<String, BTreeMap<Labels, Tracked>>,
 }
 
@@ -34,7 +34,7 @@ struct Tracked {
     max: RecentMax<f64>,
     /// The histogram in the last snapshot.
     last: Option<Arc<HistogramSnapshot>>,
-    /// The indices of the histogram and of its gauge, which starts and ends later.
+    /// The indices of the histogram and of its gauge. The gauge is added and removed after the histogram.
     histogram: Option<usize>,
     gauge: Option<usize>,
     is_published: bool,

@@ -60,7 +60,7 @@ impl Exported {
         let (count, untimed) = (reading.timed + reading.untimed, reading.untimed);
         self.count.set(count as f64);
         self.oldest_age.set(self.operations.oldest_age().as_secs_f64());
-        // An operation stays without an age after the others have ended.
+        // An untimed operation stays untimed even after the count drops below the capacity.
         if untimed > 0 {
             self.warning.call_once(|| {
                 let message = format!(

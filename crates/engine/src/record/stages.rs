@@ -37,7 +37,7 @@ use std::time::Duration;
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 ///
-/// Each snapshot has the [`SLOWEST_OPERATIONS`](crate::limits::SLOWEST_OPERATIONS) slowest
+/// Each snapshot contains the [`SLOWEST_OPERATIONS`](crate::limits::SLOWEST_OPERATIONS) slowest
 /// operations of each metric since the previous snapshot, over all of the metric's series. See
 /// [`Snapshot::slowest`](crate::Snapshot::slowest). A history stores them.
 ///
@@ -91,7 +91,7 @@ impl<S: LabelEnum> Stages<S> {
     }
 
     /// Records an operation and returns its duration, which is the sum of its stages. `id`
-    /// identifies it to a reader, as a log index or a request number does.
+    /// identifies it among the slowest operations; use a log index or request number, for example.
     ///
     /// The total and all stages are recorded in one [`group`], so their sums agree in every complete
     /// snapshot. A stage that the operation skipped counts as zero. This does not read the clock,

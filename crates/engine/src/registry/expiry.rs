@@ -25,7 +25,7 @@ pub struct Generation<'a> {
     /// Returns the count in a slot, given its index and metric type.
     pub value: &'a dyn Fn(usize, Kind) -> u64,
     /// Returns the extremes of the histogram in a slot since the last call. The slot must not be in
-    /// any snapshot, which would lose them.
+    /// any snapshot, because this call resets the extremes and the snapshot would miss them.
     pub(crate) take_extremes: &'a dyn Fn(usize) -> Extremes,
     /// See [`Peaks::window`](crate::Peaks::window).
     pub(crate) peak_window: Duration,

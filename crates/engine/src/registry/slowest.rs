@@ -12,7 +12,7 @@ use tachometer_kernel::slowest::Table;
 use tachometer_model::layout::Layout;
 use tachometer_model::snapshot::slow::{SlowOperationParts, StagedMetric};
 
-/// The records of a table. Those that hold no kept operation are for threads that are inserting one.
+/// The number of records in a table. Those not needed for kept operations serve concurrent insertions.
 const RECORDS: usize = 64;
 
 /// An operation as a table holds it: the slot of its histogram, its ID, its start, and its stages.
@@ -72,7 +72,7 @@ impl Inner {
         Ok(slowest)
     }
 
-    /// Returns all tables. One to which nothing can be offered any more is returned for the last time. Takes the cutter's lock.
+    /// Returns all tables. A table that no recorder refers to is removed, and returned one last time. Takes the cutter's lock.
     pub(crate) fn slowest_tables(&self) -> Vec<Arc<Slowest>> {
         let _no_fork = locks::cutter();
         let mut tables = self.lock();

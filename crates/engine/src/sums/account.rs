@@ -1,8 +1,8 @@
 //! Divides the increases of one sum between the selected groups and the remainder.
 //!
-//! The exported series must never fall, must add up to the sum, and must have increases that add up
-//! to its increase, although a receiver sees no increase before the first sample of a series or after
-//! the last. Three rules achieve this:
+//! The exported series must never decrease, and must add up to the sum. Their increases must also add
+//! up to the sum's increase, even though a receiver sees no increase before the first sample of a
+//! series or after the last. Three rules achieve this:
 //!
 //! - Between two exports, each selected group gains its own increase, and the remainder gains the
 //!   rest. Values never move between series that continue.
@@ -22,7 +22,7 @@ use tachometer_model::layout::{Identity, Labels};
 /// The current value of one exported series of a selected group.
 #[derive(Debug)]
 pub(super) struct Reading {
-    /// The recorded series that it is the sum of. Usually there is one.
+    /// The recorded series that are summed into this value. Usually there is one.
     pub(super) sources: Vec<Identity>,
     pub(super) amount: Amount,
     pub(super) exemplars: Option<Arc<[Exemplar]>>,
@@ -45,7 +45,7 @@ pub(super) struct Departed {
     pub(super) amount: Amount,
     /// The Unix time of the last change.
     pub(super) changed: Duration,
-    /// That time in seconds, or a later number that no earlier value had.
+    /// The number in the `until` label: `changed` in seconds, raised if necessary to keep it unique.
     pub(super) stamp: u64,
 }
 
@@ -59,7 +59,7 @@ pub(super) struct Account {
     pub(super) created: Duration,
     pub(super) remainder: Amount,
     pub(super) shares: BTreeMap<Labels, Share>,
-    /// When shares were removed, within the handover time.
+    /// The removal time of each share that was removed within the last handover period.
     removed: BTreeMap<Labels, Duration>,
     pub(super) departed: Departed,
 }
@@ -97,7 +97,7 @@ impl Account {
         Some(self)
     }
 
-    /// Divides the increase up to `total`. `readings` are the series of the selected groups.
+    /// Distributes the increase from the previous total to `total`. `readings` are the series of the selected groups.
     pub(super) fn update(
         &mut self,
         total: Amount,

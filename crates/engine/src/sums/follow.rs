@@ -29,7 +29,7 @@ pub(super) struct Ended {
 
 #[derive(Clone, Debug)]
 pub(super) struct EndedSum {
-    /// The oldest of the series.
+    /// The first series that ended, with the earliest start time of all series in this sum.
     pub(super) series: SeriesLayout,
     /// The bits of a counter.
     pub(super) count: u64,
@@ -72,7 +72,7 @@ impl Ended {
 pub struct Seen {
     pub(super) latest: Arc<Snapshot>,
     pub(super) ended: Arc<BTreeMap<String, Ended>>,
-    /// The number of sums in `ended` at which those without a live series are forgotten.
+    /// If `ended` has more sums than this, those without a live series are dropped.
     limit: usize,
 }
 
@@ -117,7 +117,7 @@ impl Subscriber for Follower {
 
 impl Follower {
     /// Starts at the snapshot `latest`, with the sums `over` and the engine's [`Worst`](super::Worst)
-    /// setting. Its problems are reported for `part`. Returns `None` if nothing is to be combined.
+    /// setting. Problems are attributed to `part`. Returns `None` if nothing is to be combined.
     pub fn new(
         engine: &EngineHandle,
         latest: Arc<Snapshot>,
@@ -194,7 +194,7 @@ impl Follower {
         }
     }
 
-    /// Bounds memory if the labels that remain change all the time, too.
+    /// Bounds memory use when the labels that are not summed over also churn.
     fn limit_ended(&self, seen: &mut Seen) {
         let count =
             |all: &BTreeMap<_, Ended>| all.values().map(|one| one.sums.len()).sum::<usize>();

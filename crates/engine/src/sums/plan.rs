@@ -110,7 +110,7 @@ impl Plan {
     }
 }
 
-/// Adds the histograms at `parts` to those that have ended. The sum has the exemplars of the part with the latest one.
+/// Adds the histograms at `parts` to those that have ended. Exemplars come from the part with the newest exemplar.
 fn sum_of(
     family: &FamilyLayout,
     all: &Columns,

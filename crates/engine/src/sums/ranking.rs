@@ -1,8 +1,8 @@
 //! Selects the worst groups, with hysteresis.
 //!
 //! A selected group is compared by the worst rank that it had within the hold time, and any other
-//! group by its current rank. A group takes a place only if it is clearly worse than the holder. So
-//! within the hold time, a place changes hands only toward clearly worse ranks.
+//! group by its current rank. A group replaces a selected one only if it is clearly worse (see
+//! `MARGIN`). Within the hold time, each replacement therefore has a clearly worse rank than the last.
 
 use super::amount::Amount;
 use super::family;

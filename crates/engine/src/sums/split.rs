@@ -28,10 +28,10 @@ pub(super) struct Split {
     /// The registry's bundles, which remain for the last export after the engine is dropped.
     bundles: Vec<Arc<Bundle>>,
     ranking: Ranking,
-    /// By the name of the metric and the labels of its sum.
+    /// Keyed by the name of the metric and the labels of its sum.
     accounts: HashMap<(String, Labels), Account>,
-    /// The last layout, which encoders have cached, and what identifies it: the ID of the summed
-    /// layout, and the series that replace its sums.
+    /// The last layout, reused because encoders cache it. `layout_key` identifies it by the ID of the
+    /// summed layout and the series that replace its sums.
     layout: Arc<Layout>,
     layout_key: (u64, Vec<(Identity, usize)>),
 }
@@ -185,7 +185,7 @@ impl Split {
         series
     }
 
-    /// Reads the series of the selected groups, by the labels of their sum and then by their own.
+    /// Reads the series of the selected groups, keyed by the labels of their sum, then by their own labels.
     fn readings(&self, metric: &Metric<'_>) -> HashMap<Labels, BTreeMap<Labels, Reading>> {
         let (of, all) = (metric.definition, metric.snapshot.columns());
         let mut readings: HashMap<Labels, BTreeMap<Labels, Reading>> = HashMap::new();
@@ -227,8 +227,8 @@ fn exemplars_of(of: &Definition, all: &Columns, one: &SeriesLayout) -> Option<Ar
     is_histogram(of.kind).then(|| all.exemplars[one.value].clone()).flatten()
 }
 
-/// Returns a series that exists only in exports. Its identity, by which readers of differences
-/// follow it, depends on its name, labels and start time.
+/// Returns a series that exists only in exports. Its identity, which delta exporters use to
+/// track it, is derived from its name, labels and start time.
 fn derived(of: &Definition, labels: Labels, created: Duration) -> SeriesLayout {
     let mut hasher = DefaultHasher::new();
     (&of.name, &labels, created).hash(&mut hasher);
@@ -236,8 +236,8 @@ fn derived(of: &Definition, labels: Labels, created: Duration) -> SeriesLayout {
     SeriesLayout::new(labels, ValueSource::One, hasher.finish() | (1 << 63), created)
 }
 
-/// Returns the series for the final values of departed groups. It starts at its value, so that
-/// readers of differences do not count that again.
+/// Returns the series for the final values of departed groups. Its baseline equals its value, so that
+/// delta exporters do not count that value again.
 fn departed(of: &Definition, sum: &Labels, Account { departed, .. }: &Account) -> SeriesLayout {
     let mut labels = sum.to_vec();
     for (_, value) in labels.iter_mut().filter(|label| label.0 == REMAINDER) {

@@ -46,9 +46,9 @@ pub(super) const REMAINDER: &str = "remainder";
 /// | `group="(other)", remainder="until 1800000000"` | the final values of groups that have left the selection | |
 ///
 /// Every update is counted in exactly one series, so the series add up to the true totals, and so do
-/// their increases. None of them falls: the last kind is constant, and is replaced by a series with
-/// a later Unix time when another group leaves. A group that is selected again starts a new series
-/// at zero.
+/// their increases. None of them decreases: an `until` series is constant, and is replaced by one with
+/// a later Unix time when another group leaves. A group that is selected again after its series was
+/// removed starts a new series at zero.
 ///
 /// Summaries cannot be combined, and keep the label.
 #[derive(Clone, Debug, PartialEq)]
@@ -107,7 +107,7 @@ impl Worst {
 
     /// Ranks groups by `metric`, highest first: by the value of a gauge, the rate of a counter, or
     /// the 99th percentile of a histogram's recent values. If a group has several series, the worst
-    /// gauge counts, and counters and histograms are summed.
+    /// gauge value is used, and counters and histograms are summed.
     ///
     /// The default is the metric that a registered bundle [declares](Series::ranks). For Raft, that
     /// is the commit latency.

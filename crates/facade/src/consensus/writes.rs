@@ -18,7 +18,7 @@ const IDLE_CAPACITY: usize = 16;
 #[derive(Clone, Debug)]
 pub(crate) struct Batch {
     indexes: Range<u64>,
-    /// The number of the append. Appends become durable in this order.
+    /// The sequence number of the append. Appends become durable in this order.
     number: u64,
     /// The number of its entries whose writes have ended.
     claimed: u64,
@@ -33,7 +33,7 @@ pub(crate) struct Batch {
 impl Batch {
     /// Returns the stages of one of its writes, which lasted from `proposed` until `now`.
     ///
-    /// A log write can overlap replication. The common time counts as the log write, unless the
+    /// A log write can overlap replication. The overlap counts as the log write, unless the
     /// entry was applied before it was durable on this node, and so did not wait for that.
     pub fn timer(&self, proposed: Stamp, now: Stamp) -> StageTimer<WriteStage> {
         // A state machine may respond before it has finished the batch.
@@ -54,7 +54,7 @@ impl Batch {
 #[derive(Debug, Default)]
 pub(crate) struct Batches {
     list: VecDeque<Batch>,
-    /// The latest append that became durable, and when. That can precede its call of `append`.
+    /// The latest append that became durable, and when. This can be reported before `append` is called for it.
     durable: Option<(u64, Stamp)>,
 }
 
@@ -67,7 +67,7 @@ impl Batches {
         let is_full = self.list.len() >= MAX_BATCHES && self.pop_applied().is_none();
         if let Some(last) = self.list.back_mut() {
             if is_full {
-                // The oldest batches have the slowest writes, so the newest ones share their times.
+                // Merge into the newest batch. The oldest have the slowest writes, so keep their times exact.
                 (last.number, last.indexes.end) = (number, indexes.end);
                 (last.durable, last.committed) = (None, None);
                 return;
@@ -112,7 +112,7 @@ impl Batches {
         self.mark(end, |batch| &mut batch.applied, now);
     }
 
-    /// Sets one time of the first `end` batches, unless it is set already.
+    /// Sets the timestamp that `time` selects in the first `end` batches, unless it is already set.
     #[inline]
     fn mark(&mut self, end: usize, time: impl Fn(&mut Batch) -> &mut Option<Stamp>, now: Stamp) {
         let unset = self.list.range_mut(..end).rev().map(time).take_while(|time| time.is_none());
@@ -130,7 +130,8 @@ impl Batches {
         self.list.remove(at)
     }
 
-    /// Like [`Batches::applied`], if no write will claim the batches. Removes each and calls `finish` with its stages and last index.
+    /// Like [`Batches::applied`], for adapters that never claim batches. Removes each applied batch and calls `finish` with its
+    /// stages and last index.
     pub fn drain_applied(&mut self, index: u64, finish: impl Fn(StageTimer<WriteStage>, u64)) {
         if self.list.front().is_some_and(|first| first.indexes.end <= index + 1) {
             let now = Stamp::now();

@@ -6,7 +6,7 @@ pub(super) trait Key: Clone + PartialEq + 'static {
     fn hash(&self) -> u64;
     fn name(&self) -> &str;
     fn labels(&self) -> impl Iterator<Item = (&str, &str)>;
-    /// Whether both keys have the same addresses, which is cheaper to check than their text.
+    /// Whether both keys point to the same data, which is cheaper to check than comparing their text.
     fn is_identical(&self, other: &Self) -> bool;
     /// Returns a copy that is cheap to clone.
     fn retained(&self) -> Self;
@@ -19,7 +19,7 @@ pub(super) trait Key: Clone + PartialEq + 'static {
     }
 }
 
-/// A key of any version. Keys of different versions are different spellings of a series, like keys with their labels in another order.
+/// A key of any version. Keys of different versions are unequal but can name the same series, as can keys whose labels differ in order.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum AnyKey {
     V24(metrics::Key),

@@ -36,7 +36,7 @@
 //!
 //! [`ProbedRaft::client_write`] times each successful write by
 //! [stage](tachometer_catalogue::raft::WriteStage), and snapshots keep the slowest. That takes five
-//! clock reads and four uses of a per-node lock for each write, on the leader only.
+//! clock reads and four acquisitions of a per-node lock per write, on the leader only.
 //!
 //! # Cost
 //!

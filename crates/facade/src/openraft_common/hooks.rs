@@ -119,7 +119,7 @@ pub(crate) struct Append<'a, Id, K> {
     timed: Option<NonZeroU32>,
     write: Operation<'a>,
     started: Stamp,
-    /// Its number, if it may contain a client's write.
+    /// The append's sequence number, if it may contain a client's write.
     number: Option<u64>,
     /// Whether the entries are durable when the log's `append` returns.
     is_durable: bool,

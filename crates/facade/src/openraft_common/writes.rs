@@ -16,7 +16,7 @@ pub(crate) struct Writes {
     batches: Mutex<Batches>,
     /// The number of writes in progress. Relaxed: a write reaches the hooks through openraft's channel.
     open: AtomicU64,
-    /// The number of the latest append that may have a write. Relaxed: only the log's task uses it.
+    /// The sequence number of the latest append that may contain a write. Relaxed: only the log's task uses it.
     appends: AtomicU64,
 }
 
@@ -52,7 +52,7 @@ impl Writes {
         }
     }
 
-    /// Returns the number of an append that begins, unless no write can be in it.
+    /// Assigns a sequence number to a new append. Returns `None` if no write is in progress.
     #[inline]
     pub fn next_append(&self) -> Option<u64> {
         let number = self.current_append()? + 1;

@@ -170,7 +170,7 @@ impl Observer {
         &self.probe.metrics
     }
 
-    /// Runs a method of the `RawNode` as a part of the `Ready` loop in progress. It may read the storage, and hang there.
+    /// Runs a `RawNode` method and tracks it as a `ready` operation, because it may hang while reading the storage.
     pub(super) fn track<R>(&self, call: impl FnOnce() -> R) -> R {
         let _call = self.probe.shared.readies.start();
         call()

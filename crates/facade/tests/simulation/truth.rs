@@ -177,7 +177,7 @@ impl Check<'_> {
         self.tallied(tally, "snapshot_transfers_total", &["receive,ok", "send,ok", "send,error"]);
     }
 
-    /// Checks that the stages of writes add up, and that nearly all writes have the shortest possible time of a log write and an apply.
+    /// Checks that the stages of writes add up, and that `log_write` and `apply` total at least their minimum time for nearly all writes.
     pub fn write_stages(&mut self) {
         let (name, shown) = ("write_stage_seconds_total", self.shown);
         let [count, sum] = ["count", "sum"].map(|it| shown.get("write_duration_seconds", it));

@@ -5,7 +5,7 @@
 
 use tachometer_query::{Labels, MatchOp, Matcher};
 
-/// The number of values of a label without an equality matcher that are searched separately.
+/// For a label without an equality matcher, the maximum number of values that are searched separately.
 const MAX_RUNS: usize = 16;
 
 /// Whether all label sets have the same names.
@@ -16,7 +16,7 @@ pub(super) fn is_uniform<T: AsRef<Labels>>(all: &[T]) -> bool {
     all.windows(2).all(|pair| names(pair[0].as_ref()).eq(names(pair[1].as_ref())))
 }
 
-/// Returns parts of `all`, in order, that have every label set which satisfies `matchers`. `all`
+/// Returns subslices of `all`, in order, that include every label set that satisfies `matchers`. `all`
 /// must be sorted and [uniform](is_uniform).
 pub(super) fn narrow<'a, T: AsRef<Labels>>(all: &'a [T], matchers: &[&Matcher]) -> Vec<&'a [T]> {
     let required = |(name, _): (&str, &str)| {

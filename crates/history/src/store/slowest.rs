@@ -1,7 +1,7 @@
 //! The slowest operations of each row.
 //!
-//! A tier collects the operations of the snapshots since its last row, and keeps the slowest of each
-//! metric with the next one. Start times are on the [axis](super::axis).
+//! A tier collects the operations of the snapshots since its last row, and stores the slowest of each
+//! metric with its next row. Start times are on the [axis](super::axis).
 
 use crate::limits::{COARSE_SLOWEST_OPERATIONS, SLOWEST_DIVISOR};
 use crate::store::Store;
@@ -16,16 +16,16 @@ use tachometer_engine::limits::SLOWEST_OPERATIONS;
 /// The operations of one tier.
 #[derive(Debug, Default)]
 pub(crate) struct Slowest {
-    /// Those of the next row, by metric and then slowest first.
+    /// The operations for the next row, sorted by metric and then slowest first.
     pending: Vec<SlowOperation>,
-    /// Those of earlier rows, oldest first, with the time of the row.
+    /// The operations of earlier rows, oldest first, with the time of the row.
     kept: VecDeque<(i64, SlowOperation)>,
-    /// The memory of `kept`.
+    /// The estimated size of `kept`, in bytes.
     bytes: usize,
 }
 
-/// Returns the memory of a kept operation, as if it shared its labels with no series, and the queue
-/// were half empty.
+/// Estimates the size of a kept operation in bytes, assuming that its labels are not shared and that
+/// the queue is half empty.
 fn bytes_of(operation: &SlowOperation) -> usize {
     let label = |(name, value): (&str, &str)| name.len() + value.len() + 2 * size_of::<String>();
     2 * size_of::<(i64, SlowOperation)>() + operation.labels().map(label).sum::<usize>()
@@ -52,7 +52,7 @@ impl Slowest {
         std::mem::take(&mut self.pending)
     }
 
-    /// Drops the oldest operations for as long as `is_spare` accepts their time and the memory in use.
+    /// Drops the oldest operations while `is_spare` returns `true` for their row's time and the bytes in use.
     pub(crate) fn drop_while(&mut self, is_spare: impl Fn(i64, usize) -> bool) {
         while let Some((time, operation)) = self.kept.front()
             && is_spare(*time, self.bytes)

@@ -52,7 +52,7 @@ mod system {
     const REGISTERS: usize = 128;
     const MACH_SEND_INVALID_DEST: kern_return_t = 0x1000_0003;
     const MIG_SERVER_DIED: kern_return_t = -308;
-    /// How often a live thread's registers are requested. The call can be aborted, or can race with the thread's exit.
+    /// The maximum number of attempts to read a thread's registers. The call can be aborted, or can race with the thread's exit.
     const ATTEMPTS: usize = 3;
 
     unsafe extern "C" {
@@ -66,16 +66,16 @@ mod system {
         ) -> kern_return_t;
     }
 
-    /// Refuses under Rosetta, where reading a thread's registers can hang (<https://github.com/dotnet/runtime/issues/133797>).
+    /// Returns `false` under Rosetta, where reading a thread's registers can hang (<https://github.com/dotnet/runtime/issues/133797>).
     pub(crate) fn register() -> bool {
         !is_translated() && run()
     }
 
-    /// Whether Rosetta runs this process. Systems without Rosetta do not know the name.
+    /// Whether Rosetta runs this process. The sysctl does not exist on systems without Rosetta.
     fn is_translated() -> bool {
         let mut value: libc::c_int = 0;
         let (name, mut size) = (c"sysctl.proc_translated", size_of_val(&value));
-        // SAFETY: the name ends with a zero, and the call writes at most `size` bytes to `value`.
+        // SAFETY: the name is NUL-terminated, and the call writes at most `size` bytes to `value`.
         let result = unsafe {
             let value = (&raw mut value).cast();
             libc::sysctlbyname(name.as_ptr(), value, &mut size, std::ptr::null_mut(), 0)
@@ -121,8 +121,8 @@ mod system {
         result == libc::KERN_SUCCESS
     }
 
-    /// An exiting thread gives different errors as its port is torn down. One of them, `KERN_INVALID_ARGUMENT`, could also mean that
-    /// the request for registers is unsupported, so this asks a question that every live thread answers.
+    /// An exiting thread returns various errors as its port is torn down. One of them, `KERN_INVALID_ARGUMENT`, could also mean that
+    /// the request for registers is unsupported, so this calls `thread_info`, which succeeds for every live thread.
     fn has_ended(thread: mach_port_t) -> bool {
         let mut info = [0; libc::THREAD_BASIC_INFO_COUNT as usize];
         let (flavor, mut count) = (libc::THREAD_BASIC_INFO as _, libc::THREAD_BASIC_INFO_COUNT);

@@ -116,7 +116,7 @@ pub(crate) fn activity(_: u32) -> Activity {
 
 /// Calls `hook` with `token` when the calling thread ends. Returns `false` if that cannot be arranged.
 ///
-/// All calls in the process must pass the same `hook`. A thread's later call replaces its token, and does not fail.
+/// All calls in the process must pass the same `hook`. A later call on the same thread replaces the token, and cannot fail.
 ///
 /// A thread-local destructor would allocate when it is registered, which a signal handler must not do. A key does not, if it is
 /// among the first 32 of the process. The token is the key's value, because macOS frees thread-locals before it calls the hook.

@@ -117,7 +117,7 @@ impl HdrInterval {
     }
 }
 
-/// One line of a log. The `hdrhistogram` crate's parser is not used, because it takes a start time
+/// One line of a log. The `hdrhistogram` crate's parser is not used, because it mistakes a start time
 /// in whole seconds for a comment.
 enum Line<'a> {
     /// A blank line, a comment or the column headings.
@@ -138,7 +138,7 @@ impl<'a> Line<'a> {
         if let Some(comment) = line.strip_prefix('#') {
             return Self::comment(comment);
         }
-        // A tag can contain a semicolon, but Base64 has no separator, so the last one is the right one.
+        // A tag can contain a semicolon, but the final Base64 field cannot, so the last separator is the real one.
         let separator = line.chars().rfind(|c| matches!(c, ',' | ';' | '\t')).unwrap_or(',');
         let mut fields = Vec::from_iter(line.split(separator).map(unquote));
         while fields.pop_if(|field| field.is_empty()).is_some() {}

@@ -10,7 +10,7 @@ use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_export::Temporality;
 use tachometer_limits::MIN_PUSH_INTERVAL;
 
-/// What the environment has decided about a target.
+/// The settings of a target that came from environment variables.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Environment {
     /// The variable and value that turn the target off.
@@ -22,7 +22,7 @@ pub(crate) struct Environment {
 }
 
 impl Environment {
-    /// Names the variable in an error that its value has caused.
+    /// Adds the name of the responsible variable to `error`.
     pub(crate) fn attribute(&self, error: Error) -> Error {
         let (is_url, reason) = match &error {
             Error::InvalidSetting { setting, reason } => (*setting == "url", reason.clone()),
@@ -64,7 +64,7 @@ impl Target {
     ///   `DEFAULT_HISTOGRAM_AGGREGATION`.
     ///
     /// A variable that starts with `OTEL_EXPORTER_OTLP_METRICS_` takes precedence over the general
-    /// one. As the specification requires, choices are case-insensitive, and an invalid value is
+    /// one. As the specification requires, enum values are case-insensitive, and an invalid value is
     /// ignored with a warning. An unusable endpoint or TLS file is an error that names its variable.
     pub fn otlp_from_env() -> Target {
         let known = |name: &str| {

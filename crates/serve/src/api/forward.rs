@@ -58,7 +58,7 @@ pub(super) fn answer(
         // These are computed locally, from fetched samples or from the query text alone.
         Endpoint::Bundles | Endpoint::Heatmap | Endpoint::Live => return Ok(None),
         Endpoint::FormatQuery | Endpoint::ParseQuery => return Ok(None),
-        // A Prometheus server has no operations.
+        // A Prometheus server does not store the slowest operations.
         Endpoint::Slowest => return Ok(None),
     };
     for name in ["time", "start", "end"].iter().filter(|name| names.contains(name)) {

@@ -53,7 +53,7 @@ impl Value for &SlowOperation {
             object(move |out| out.field("name", name).field("duration", duration))
         });
         object(|out| {
-            // A string, because JavaScript's numbers cannot hold 64 bits.
+            // The ID is a string, because JavaScript's numbers cannot hold 64-bit integers.
             out.field("metric", self.metric()).field("labels", labels);
             out.field("id", &*self.id().to_string()).field("start", self.start());
             out.field("duration", self.duration()).field("stages", list(stages))

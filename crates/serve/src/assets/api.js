@@ -43,7 +43,7 @@ async function exchange(path, parameters, signal, post) {
   return json;
 }
 
-/** The data of an answer. @type {(path: string, parameters?: object, signal?: AbortSignal) => Promise<any>} */
+/** Sends a request and returns the response's data. @type {(path: string, parameters?: object, signal?: AbortSignal) => Promise<any>} */
 export const ask = (...question) => answer(...question).then(({ data }) => data);
 
 /** Asks the API, in turn: the data, with what is to be said of them in `warnings` and `infos`. */

@@ -6,7 +6,7 @@ import { inUnit } from "./format.js";
 
 /** Charts of one page move their cursors together. */
 const CURSOR = "page";
-/** A movement of fewer pixels is a click, which selects the times within half as many pixels. */
+/** The minimum length of a drag, in pixels. A shorter movement is a click, which selects a span this wide. */
 const DRAG = 8;
 const HEIGHT = 190;
 const ENLARGED_HEIGHT = 420;

@@ -33,7 +33,7 @@ export class Columns {
   }
 
   /**
-   * The time whose values are in the columns drawn between `from` and `to`. A column counts the values of at least three samples,
+   * The time span covered by the columns drawn between `from` and `to`. A column counts the values of at least three samples,
    * which are `spacing` apart.
    */
   covered(from, to, spacing) {

@@ -13,7 +13,7 @@ export const GROUPS = ["cluster", "job", "namespace", "region", "group", "shard"
 let isReplicaCalledNode = false;
 
 /**
- * Calls replicas nodes if one of the panels does, as those of the Raft bundle do.
+ * Shows `replica` as "node" if any panel has a `node` label, as in the Raft bundle.
  * @param {{ labels: { name: string }[] }[]} panels
  */
 export function chooseNodeWord(panels) {
@@ -21,7 +21,7 @@ export function chooseNodeWord(panels) {
 }
 
 /**
- * The name to show for a label. Beside a `node` label, `replica` is the node that reports on that one.
+ * The name to show for a label. Next to a `node` label, `replica` is shown as "reporting node".
  * @param {string} name
  * @param {string[]} [shown] The names of all labels that are shown with it.
  * @returns {string}

@@ -50,7 +50,7 @@ export class Panel {
   constructor(spec, clockOf, onRange, onLoaded) {
     this.id = panelId(spec);
     this.declared = spec;
-    /** What it shows, which differs from the declaration while it is split. */
+    /** The displayed spec. It differs from `declared` while the panel is split. */
     this.spec = spec;
     this.onLoaded = onLoaded;
     /** Whether it has too many series to be updated with each tick. This is unknown until it has loaded. */
@@ -386,7 +386,7 @@ export class Panel {
     this.body.setAttribute("aria-label", `${this.spec.title}: ${words || "no values"}`);
   }
 
-  /** The total of a counter's series in a column, or the latest. A large panel knows only the latest. */
+  /** The total of a counter's series in `column`, or the latest total if `column` is null. A large panel has only the latest. */
   totalAt(column) {
     const rate = this.frame && totalRate(this.spec);
     if (!rate) return null;

@@ -1,5 +1,5 @@
 // @ts-check
-// The slowest operations of a time that was selected on a latency heat map, as one stacked bar of stages each.
+// Lists the slowest operations in the span selected on a latency heat map, each with a stacked bar of its stages.
 
 import { ask } from "./api.js";
 import { failure, make } from "./dom.js";
@@ -15,7 +15,7 @@ import { change, state } from "./state.js";
  * @typedef {{ metric: string, labels: Record<string, string>, id: string, start: number, duration: number, stages: Stage[] }} Operation
  */
 
-/** The number of operations that are listed at first, and on request. */
+/** The number of operations that are listed initially (`FEW`) and after "Show more" (`MOST`). */
 const FEW = 10;
 const MOST = 500;
 /** The number of series colours in the style sheet. */
@@ -149,7 +149,7 @@ export class Slowest {
   constructor(panel, metric, range) {
     this.panel = panel;
     this.metric = metric;
-    /** What the list was loaded for. */
+    /** Identifies the query whose results are listed. */
     this.signature = "";
     this.controller = new AbortController();
     /** @type {HTMLButtonElement} */

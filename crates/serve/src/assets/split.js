@@ -14,7 +14,7 @@ import { state } from "./state.js";
  * @property {string} kind
  * @property {string} unit
  * @property {string | null} histogram
- * @property {{ expression: string, legend: string }[]} targets Those of the thresholds come first.
+ * @property {{ expression: string, legend: string }[]} targets The targets for thresholds come first.
  * @property {{ operator: string }[]} thresholds
  * @property {{ name: string }[]} labels
  * @property {boolean} [low_is_worse]
@@ -36,7 +36,7 @@ const REPLICATED = /_(committed|state_transitions|quorum_certificates|(leader|vi
 const isHeatmap = ({ kind, histogram }) => kind === "heatmap" && Boolean(histogram);
 
 /**
- * The index of the first target that is not there only for an alert.
+ * The index of the first target after those that exist only for alerts.
  * @param {Spec} spec
  */
 const firstOwn = ({ targets, thresholds }) => targets.length > thresholds.length ? thresholds.length : 0;

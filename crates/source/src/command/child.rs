@@ -37,7 +37,7 @@ impl Child {
         let (actions, attributes) = (actions.as_mut_ptr(), attributes.as_mut_ptr());
         let mut id = 0;
         // SAFETY: each structure is initialized before it is used, and is not moved. The strings and
-        // both arrays end with a zero, and outlive the call that reads them.
+        // both arrays are null-terminated, and outlive the call that reads them.
         unsafe {
             check(libc::posix_spawn_file_actions_init(actions))?;
             let _actions = Destroy(actions, libc::posix_spawn_file_actions_destroy);

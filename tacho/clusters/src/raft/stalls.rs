@@ -24,7 +24,7 @@ pub enum Stall {
     Apply = 2,
 }
 
-/// The stall that a node is due for, if any. Clones share it.
+/// A node's pending stall, if any. Clones share it.
 #[derive(Clone, Debug, Default)]
 pub struct NextStall(Arc<AtomicU8>);
 
@@ -34,7 +34,7 @@ impl NextStall {
         self.0.store(stall as u8, Ordering::Relaxed);
     }
 
-    /// Sleeps if the node is due for `stall`.
+    /// Sleeps if `stall` is pending.
     #[inline]
     pub async fn endure(&self, stall: Stall) {
         if self.0.load(Ordering::Relaxed) == stall as u8 {

@@ -114,7 +114,7 @@ fn check_stall(browser: &Browser, stall: &str, stage: &str) {
 #[test]
 #[ignore = "needs Chromium"]
 fn two_clicks_find_the_node_and_stage_of_a_stalled_write_among_1000_groups() {
-    // So many unoptimized groups are slow on a busy machine.
+    // An unoptimized build with this many groups is slow on a busy machine.
     let browser = Browser::start(1440, 1000).with_timeout(Duration::from_secs(300));
     check_stall(&browser, "disk", "log_write");
     check_stall(&browser, "apply", "apply");
