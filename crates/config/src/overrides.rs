@@ -189,7 +189,7 @@ fn set(table: &mut Table, name: &str, value: &str) -> Result<Vec<String>, Config
     Err(ConfigError::new(format!("the variable {name} (`{key}` in [{section}]): {error}")))
 }
 
-/// Returns a copy of `table` with `value` at `path`, if its type is right.
+/// Returns a copy of `table` with `value` at `path`, or an error if it has the wrong type.
 fn with_value(table: &Table, path: &[String], value: Value) -> Result<Table, toml::de::Error> {
     let mut changed = table.clone();
     insert(&mut changed, path, value);

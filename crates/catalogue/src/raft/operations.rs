@@ -4,10 +4,10 @@ use super::WriteStage;
 use tachometer_engine::declare::{Alert, Severity};
 use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
 
-/// The description of `RaftCommitLatencyHigh`. It compares the time of each stage in the last minute with what as many writes took on
-/// average since the replica started, and names a stage only if its time has more than doubled.
+/// The description of `RaftCommitLatencyHigh`. It compares each stage's time per write in the last minute with its
+/// average since the replica started, and names a stage only if that time has more than doubled.
 ///
-/// The stage is not a label of the alert, because a change of label would restart its hold.
+/// The stage is not a label of the alert, because a change of label would restart its `for` timer.
 pub(super) const SLOW_COMMITS: &str = concat!(
     "The 99th percentile of commit latency has been high for 30 s: {{ $value | humanizeDuration }}.",
     r#"{{ $of := "" }}{{ range $name, $text := $labels }}{{ if ne $name "__name__" }}"#,
@@ -48,5 +48,15 @@ bundle! {
                    .summary("The Raft node is stuck in {{ $labels.operation }}")
                    .description("A {{ $labels.operation }} operation has been in progress for {{ $value | humanizeDuration }}.")
                    .action("Check this node's disk, and take a stack trace of its process."));
+        /// Whether the node has stopped because of a fatal error, such as a failed write: 1 or 0.
+        /// Only openraft nodes stop themselves.
+        pub failed: Gauge = "failed"
+            => asks("Has an error stopped the node?"), titled("Failed"), combined(Combine::Max), states(&[(0.0, "no"), (1.0, "failed")]),
+               alert(Alert::when("RaftNodeFailed", "raft_failed == 1")
+                   .severity(Severity::Critical)
+                   .component("storage")
+                   .summary("The Raft node has stopped after a fatal error")
+                   .description("The node no longer takes part in its group, although its process is running.")
+                   .action("Find the error in this node's log, repair its storage, and restart it."));
     }
 }
