@@ -25,6 +25,8 @@ pub(crate) struct Batch {
     /// The time of its first proposal, or else that of the append.
     proposed: Stamp,
     appended: Stamp,
+    /// The value of [`Batches::log_ticks`] at its append.
+    log_ticks: u64,
     durable: Option<Stamp>,
     committed: Option<Stamp>,
     applied: Option<Stamp>,
@@ -32,14 +34,20 @@ pub(crate) struct Batch {
 
 impl Batch {
     /// Returns the stages of one of its writes, which lasted from `proposed` until `now`.
+    /// `log_ticks` is the value of [`Batches::log_ticks`] at the proposal.
+    ///
+    /// A node may not append while it writes earlier entries. That wait counts as the log write.
     ///
     /// A log write can overlap replication. The common time counts as the log write, unless the
     /// entry was applied before it was durable on this node, and so did not wait for that.
-    pub fn timer(&self, proposed: Stamp, now: Stamp) -> StageTimer<WriteStage> {
+    pub fn timer(&self, proposed: Stamp, log_ticks: u64, now: Stamp) -> StageTimer<WriteStage> {
         // A state machine may respond before it has finished the batch.
         let applied = self.applied.unwrap_or(now);
         let mut timer = StageTimer::start_at(proposed);
-        timer.end_stage_at(WriteStage::Waiting, self.appended);
+        let behind_log = self.log_ticks.saturating_sub(log_ticks);
+        let waited = Stamp::from_bits(self.appended.to_bits().saturating_sub(behind_log));
+        timer.end_stage_at(WriteStage::Waiting, waited);
+        timer.end_stage_at(WriteStage::LogWrite, self.appended);
         if let Some(durable) = self.durable.filter(|durable| *durable <= applied) {
             timer.end_stage_at(WriteStage::LogWrite, durable);
         }
@@ -56,6 +64,9 @@ pub(crate) struct Batches {
     list: VecDeque<Batch>,
     /// The latest append that became durable, and when. That can precede its call of `append`.
     durable: Option<(u64, Stamp)>,
+    /// The time that the log has spent on the batches that are durable, and the end of that time. Both are in ticks of the clock.
+    log_ticks: u64,
+    log_until: u64,
 }
 
 impl Batches {
@@ -75,10 +86,32 @@ impl Batches {
             last.indexes.end = last.indexes.end.min(indexes.start);
         }
         let durable = self.durable.filter(|(latest, _)| *latest >= number).map(|(_, at)| at);
-        let (claimed, committed, applied) = (0, None, None);
-        let batch =
-            Batch { indexes, number, claimed, proposed, appended, durable, committed, applied };
+        let (claimed, log_ticks, committed, applied) = (0, self.log_ticks, None, None);
+        let batch = Batch {
+            indexes,
+            number,
+            claimed,
+            proposed,
+            appended,
+            log_ticks,
+            durable,
+            committed,
+            applied,
+        };
         self.list.push_back(batch);
+        if let Some(durable) = durable {
+            self.add_log_time(appended, durable);
+        }
+    }
+
+    /// Returns the total time of finished log writes, in ticks. Time in which several overlap counts once.
+    pub fn log_ticks(&self) -> u64 {
+        self.log_ticks
+    }
+
+    fn add_log_time(&mut self, from: Stamp, to: Stamp) {
+        self.log_ticks += to.to_bits().saturating_sub(from.to_bits().max(self.log_until));
+        self.log_until = self.log_until.max(to.to_bits());
     }
 
     pub fn is_empty(&self) -> bool {
@@ -89,6 +122,10 @@ impl Batches {
     pub fn durable(&mut self, number: u64, now: Stamp) {
         self.durable = Some((number, now));
         let end = self.list.partition_point(|batch| batch.number <= number);
+        let written = self.list.range(..end).rev().take_while(|batch| batch.durable.is_none());
+        if let Some(from) = written.last().map(|first| first.appended) {
+            self.add_log_time(from, now);
+        }
         self.mark(end, |batch| &mut batch.durable, now);
     }
 
@@ -136,7 +173,7 @@ impl Batches {
             let now = Stamp::now();
             self.applied(index, now);
             while let Some(batch) = self.pop_applied() {
-                finish(batch.timer(batch.proposed, now), batch.indexes.end - 1);
+                finish(batch.timer(batch.proposed, batch.log_ticks, now), batch.indexes.end - 1);
             }
         }
     }
@@ -182,6 +219,18 @@ mod tests {
         assert_eq!(times(batches.claim(10)), [1, 2, 4, 5].map(Some));
         assert_eq!(times(batches.claim(11)), [1, 2, 7, 8].map(Some));
         assert!(batches.is_empty() && batches.claim(11).is_none());
+    }
+
+    #[test]
+    fn overlapping_log_writes_count_once() {
+        let mut batches = Batches::default();
+        batches.append(1, 1..2, at(0), at(10));
+        batches.append(2, 2..3, at(0), at(15));
+        batches.durable(1, at(20));
+        batches.durable(2, at(30));
+        batches.durable(3, at(45));
+        batches.append(3, 3..4, at(0), at(40));
+        assert_eq!((batches.claim(3).unwrap().log_ticks, batches.log_ticks()), (20, 25));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::NodeId;
 use super::state::ProbeState;
-use super::writes::Writes;
+use super::writes::{Proposed, Writes};
 use crate::consensus::member::{Member, Peer};
 use std::sync::Arc;
 use std::time::Duration;
@@ -142,7 +142,7 @@ pub(crate) struct Write<'a> {
     metrics: &'a RaftMetrics,
     writes: &'a Writes,
     commands: u64,
-    proposed: Stamp,
+    proposed: Proposed,
     /// The index of its entry, once it has succeeded.
     index: Option<u64>,
 }

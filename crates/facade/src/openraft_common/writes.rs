@@ -18,12 +18,21 @@ pub(crate) struct Writes {
     open: AtomicU64,
     /// The number of the latest append that may have a write. Relaxed: only the log's task uses it.
     appends: AtomicU64,
+    /// A copy of [`Batches::log_ticks`] that a write reads without the lock. Relaxed: a statistic.
+    log_ticks: AtomicU64,
+}
+
+/// The start of a write.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Proposed {
+    at: Stamp,
+    log_ticks: u64,
 }
 
 impl Writes {
     pub fn new(stages: Stages<WriteStage>) -> Writes {
-        let (batches, open, appends) = Default::default();
-        Writes { stages, batches, open, appends }
+        let (batches, open, appends, log_ticks) = Default::default();
+        Writes { stages, batches, open, appends, log_ticks }
     }
 
     #[inline]
@@ -33,13 +42,13 @@ impl Writes {
 
     /// Starts a write, for which [`Writes::end`] must be called.
     #[inline]
-    pub fn begin(&self) -> Stamp {
+    pub fn begin(&self) -> Proposed {
         self.open.fetch_add(1, Ordering::Relaxed);
-        Stamp::now()
+        Proposed { at: Stamp::now(), log_ticks: self.log_ticks.load(Ordering::Relaxed) }
     }
 
     /// Ends a write, and records it if it succeeded as the entry `index`.
-    pub fn end(&self, proposed: Stamp, index: Option<u64>) {
+    pub fn end(&self, proposed: Proposed, index: Option<u64>) {
         let mut batches = locked(&self.batches);
         let claimed = index.and_then(|index| Some((index, batches.claim(index)?)));
         // Under the lock, so that this does not remove the batch of a write that begins now.
@@ -48,7 +57,7 @@ impl Writes {
         }
         drop(batches);
         if let Some((index, batch)) = claimed {
-            self.stages.finish(batch.timer(proposed, Stamp::now()), index);
+            self.stages.finish(batch.timer(proposed.at, proposed.log_ticks, Stamp::now()), index);
         }
     }
 
@@ -73,10 +82,13 @@ impl Writes {
         if is_durable {
             batches.durable(number, Stamp::now());
         }
+        self.log_ticks.store(batches.log_ticks(), Ordering::Relaxed);
     }
 
     pub fn durable(&self, number: u64) {
-        locked(&self.batches).durable(number, Stamp::now());
+        let mut batches = locked(&self.batches);
+        batches.durable(number, Stamp::now());
+        self.log_ticks.store(batches.log_ticks(), Ordering::Relaxed);
     }
 
     #[inline]
