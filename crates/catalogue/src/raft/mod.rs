@@ -252,7 +252,7 @@ bundle! {
                    .component("consensus")
                    .summary("Raft commits are slow")
                    .description(operations::SLOW_COMMITS)
-                   .action("Check whether log appends or RPCs to peers are slow."));
+                   .action("Check whether log appends, RPCs to peers or the state machine are slow. `tacho slowest` shows the stages of slow writes."));
         /// Entries committed together.
         pub commit_batch: Histogram = "commit_batch_entries", buckets(Buckets::Fixed(Buckets::COUNT))
             => asks("How well are commits batched?"), titled("Entries per commit");

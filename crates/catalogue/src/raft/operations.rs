@@ -5,7 +5,8 @@ use tachometer_engine::declare::{Alert, Severity};
 use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
 
 /// The description of `RaftCommitLatencyHigh`. It compares the time of each stage in the last minute with what as many writes took on
-/// average since the replica started, and names a stage only if its time has more than doubled.
+/// average since the replica started, and names the stage that grew most if one has more than doubled. Otherwise, as when
+/// writes were slow from the start, it names the longest.
 ///
 /// The stage is not a label of the alert, because a change of label would restart its hold.
 pub(super) const SLOW_COMMITS: &str = concat!(
@@ -15,7 +16,9 @@ pub(super) const SLOW_COMMITS: &str = concat!(
     r#"{{ $time := printf "raft_write_stage_seconds_total{%s}" $of }}"#,
     r#"{{ $count := printf "raft_proposals_total{%sresult=%q}" $of "ok" }}"#,
     r#"{{ with printf "topk(1, rate(%s[1m]) - 2 * %s * ignoring (stage, result) group_left () (rate(%s[1m]) / %s) > 0)""#,
-    r#" $time $time $count $count | query }} The stage that grew most is {{ . | first | label "stage" }}.{{ end }}"#,
+    r#" $time $time $count $count | query }} The stage that grew most is {{ . | first | label "stage" }}."#,
+    r#"{{ else }}{{ with printf "topk(1, rate(%s[1m]) > 0)" $time | query }}"#,
+    r#" The longest stage is {{ . | first | label "stage" }}.{{ end }}{{ end }}"#,
 );
 
 bundle! {

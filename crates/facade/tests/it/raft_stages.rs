@@ -96,7 +96,7 @@ fn the_latency_alert_names_the_stage_that_grew_most_in_its_group() {
         let expected = [
             " The stage that grew most is log_write.",
             " The stage that grew most is waiting.",
-            "",
+            " The longest stage is log_write.",
         ];
         assert_eq!(Vec::from_iter(named), expected);
     });
