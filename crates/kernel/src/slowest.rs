@@ -82,11 +82,17 @@ impl<const WORDS: usize> Table<WORDS> {
         }
     }
 
+    /// Returns `false` if an operation of this duration is known not to be among the slowest.
+    #[inline(always)]
+    pub fn admits(&self, duration: u64) -> bool {
+        // Relaxed: the floor publishes nothing to this load. An offer that happens after a take sees its reset by coherence.
+        duration > self.floor.load(Ordering::Relaxed) >> LOW_BITS
+    }
+
     /// Keeps the operation that `describe` returns if it is among the slowest. A duration of zero never is.
     #[inline(always)]
     pub fn offer(&self, duration: u64, describe: impl FnOnce() -> [u64; WORDS]) {
-        // Relaxed: the floor publishes nothing to this load. An offer that happens after a take sees its reset by coherence.
-        if duration > self.floor.load(Ordering::Relaxed) >> LOW_BITS {
+        if self.admits(duration) {
             self.insert(duration.min(MAX_DURATION), describe());
         }
     }

@@ -66,6 +66,11 @@ impl HandleSlot {
         held.map_or_else(|| self.details.name().to_owned(), |held| held.definition().name.clone())
     }
 
+    /// The reference that keeps the slot alive, unless the handle is a `static`.
+    pub(crate) fn held(&self) -> Option<HeldSlot> {
+        self.details.held()
+    }
+
     pub(crate) fn unit(&self) -> Unit {
         self.details.held().map_or_else(|| self.details.unit(), |held| held.definition().unit)
     }

@@ -1,6 +1,7 @@
 //! Times operations stage by stage, and keeps the slowest. The protocol is in the kernel's `slowest` module.
 
 use crate::limits::MAX_STAGES;
+use crate::registry::HeldSlot;
 use crate::registry::slowest::Slowest;
 use crate::{Counter, EnumFamily, Error, Histogram, LabelEnum, Metric, Stamp, Unit, group};
 use std::any::Any;
@@ -45,6 +46,8 @@ use std::time::Duration;
 #[derive(Clone)]
 pub struct Stages<S: LabelEnum> {
     total: Histogram,
+    /// The registration of `total`, unless it is a `static`.
+    held: Option<HeldSlot>,
     stages: StageSeries<S>,
     slowest: Arc<Slowest>,
 }
@@ -87,7 +90,8 @@ impl<S: LabelEnum> Stages<S> {
             return invalid(format!("the stages of {name} must be histograms or counters"));
         };
         let registry = total.place().registry().unwrap_or_default();
-        Ok(Stages { slowest: registry.slowest_of(&name, S::VALUES)?, total, stages })
+        let (slowest, held) = (registry.slowest_of(&name, S::VALUES)?, total.place().held());
+        Ok(Stages { total, held, stages, slowest })
     }
 
     /// Records an operation and returns its duration, which is the sum of its stages. `id`
@@ -111,7 +115,10 @@ impl<S: LabelEnum> Stages<S> {
         }
         group.record(total, sum);
         drop(group);
-        self.slowest.offer(total.slot, id, timer.start, sum, nanos);
+        // An operation of an unregistered series would take the place of one that can be shown.
+        if self.slowest.admits(sum) && !self.held.as_ref().is_some_and(HeldSlot::is_unregistered) {
+            self.slowest.offer(total.slot, id, timer.start, sum, nanos);
+        }
         Duration::from_nanos(sum)
     }
 }

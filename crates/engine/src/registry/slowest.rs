@@ -1,5 +1,6 @@
 //! The tables in which a registry keeps the slowest operations of each metric until the next snapshot.
 
+use super::held::Flag;
 use super::{HeldSlot, Inner};
 use crate::limits::{MAX_STAGES, SLOWEST_OPERATIONS};
 use crate::tell::{Level, tell};
@@ -28,8 +29,14 @@ pub(crate) struct Slowest {
 }
 
 impl Slowest {
-    /// Offers an operation that took `total` nanoseconds, and was recorded in the histogram at `slot`.
+    /// Returns `false` if an operation that took `total` nanoseconds need not be offered.
     #[inline(always)]
+    pub(crate) fn admits(&self, total: u64) -> bool {
+        self.table.admits(total)
+    }
+
+    /// Offers an operation that took `total` nanoseconds, and was recorded in the histogram at `slot`.
+    #[cold]
     pub(crate) fn offer(&self, slot: u32, id: u64, start: Stamp, total: u64, nanos: &[u64]) {
         self.table.offer(total, || {
             let mut record: Record = Default::default();
@@ -41,6 +48,11 @@ impl Slowest {
 }
 
 impl HeldSlot {
+    /// Whether the series was unregistered.
+    pub(crate) fn is_unregistered(&self) -> bool {
+        self.owners().any(|life| life.is(Flag::Ended))
+    }
+
     /// Returns the registry of the series, if it still exists.
     pub(crate) fn registry(&self) -> Option<Arc<Inner>> {
         self.owners().next()?.scope.as_ref()?.registry.upgrade()

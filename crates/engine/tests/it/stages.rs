@@ -112,6 +112,17 @@ fn the_last_operations_of_a_removed_scope_are_kept() {
 }
 
 #[test]
+fn an_unregistered_series_displaces_no_operations() {
+    let registry = Registry::new();
+    let scopes = ["1", "2"].map(|group| registry.scope([("group", group)]).unwrap());
+    let (engine, [removed, live]) = (by_hand(&registry), scopes.each_ref().map(with_histograms));
+    scopes[0].unregister();
+    (0..SLOWEST_OPERATIONS).for_each(|_| _ = finish(&removed, 1, 9_000));
+    finish(&live, 2, 1_000);
+    assert_eq!(ids(&engine.refresh()), [2]);
+}
+
+#[test]
 fn static_handles_have_stages() {
     static TOTAL: Histogram = Histogram::new("total_seconds", "Total.").unit(Unit::Nanoseconds);
     static STAGES: EnumFamily<Histogram, Stage> =
