@@ -72,8 +72,10 @@ struct Stage {
 pub fn ask(args: &SlowestArgs) -> anyhow::Result<String> {
     let (url, backend) = (&args.url, args.access.backend(&args.url)?);
     let failed = |error| access::explain_error(url, &error);
-    let end = args.at.map_or_else(|| query::now(&backend), Ok).map_err(failed)? as f64 / 1_000.0;
-    let [start, end] = [end - args.range.as_secs_f64(), end].map(|time| format!("{time:.3}"));
+    let end_ms = args.at.map_or_else(|| query::now(&backend), Ok).map_err(failed)?;
+    let end_seconds = end_ms as f64 / 1_000.0;
+    let [start, end] =
+        [end_seconds - args.range.as_secs_f64(), end_seconds].map(|time| format!("{time:.3}"));
     let limit = args.limit.to_string();
     let mut form = vec![("start", &*start), ("end", &*end), ("limit", &*limit)];
     form.extend(args.selectors.iter().map(|selector| ("match[]", &**selector)));
@@ -94,21 +96,31 @@ pub fn ask(args: &SlowestArgs) -> anyhow::Result<String> {
         return Ok(serde_json::to_string_pretty(&answer["data"])? + "\n");
     }
     if operations.is_empty() {
-        return Ok(format!(
-            "no operations in a range of {}; the Raft adapters and `tachometer::Stages` record them\n",
-            humantime::format_duration(args.range)
-        ));
+        let (range, end) = (humantime::format_duration(args.range), timestamp(end_seconds));
+        let advice = if args.selectors.is_empty() {
+            "the Raft adapters and `tachometer::Stages` record them"
+        } else {
+            "check the selector, or omit it to list all"
+        };
+        return Ok(format!("no operations in the {range} before {end}; {advice}\n"));
     }
     Ok(operations.iter().map(describe).collect())
 }
 
+fn span(seconds: f64) -> Duration {
+    // A time after the year 9999 cannot be formatted.
+    Duration::try_from_secs_f64(seconds.min(2e11)).unwrap_or_default()
+}
+
+fn timestamp(seconds: f64) -> humantime::Rfc3339Timestamp {
+    humantime::format_rfc3339_millis(UNIX_EPOCH + span(seconds))
+}
+
 /// Returns two lines: the operation, and its stages.
 fn describe(operation: &Operation) -> String {
-    // A time after the year 9999 cannot be formatted.
-    let span = |seconds: f64| Duration::try_from_secs_f64(seconds.min(2e11)).unwrap_or_default();
     let Operation { metric, labels, id, start, duration, stages } = operation;
     let labels: Vec<_> = labels.iter().map(|(name, value)| format!("{name}={value:?}")).collect();
-    let start = humantime::format_rfc3339_millis(UNIX_EPOCH + span(*start));
+    let start = timestamp(*start);
     let (total, series) = (short(span(*duration)), format!("{metric}{{{}}}", labels.join(", ")));
     let mut text = format!("{total:>8}  {start}  {}  id {}\n", escape(&series), escape(id));
     for (at, Stage { name, duration }) in stages.iter().enumerate() {
