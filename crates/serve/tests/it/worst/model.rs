@@ -97,7 +97,7 @@ impl Selection {
         self.lags.retain(|group, _| live.contains_key(group));
         let newcomers: BTreeSet<_> =
             selected.iter().filter(|it| !self.lags.contains_key(*it)).collect();
-        for group in newcomers.iter().copied() {
+        for &group in &newcomers {
             self.lags.insert(group.clone(), Vec::new());
         }
         for (group, lags) in &mut self.lags {
