@@ -15,7 +15,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 ///
 /// Use it for a value such as a queue's length, which can rise and fall again between two scrapes.
 /// The extremes include every value that it had within the [window](crate::Peaks::window), however
-/// briefly. Reading does not reset them.
+/// briefly. Reading does not reset them. Like any gauge it starts at 0, which counts in the
+/// first window.
 ///
 /// ```
 /// use tachometer::{Engine, Registry};
@@ -163,9 +164,18 @@ impl MetricBuilder<'_> {
                 .iter()
                 .fold(metric.unit(Unit::None), |it, (name, value)| it.label(name, value))
         });
-        self.gauge_from(read(0, 1))?;
-        for (at, metric) in (1..).zip(extremes) {
-            metric.gauge_from(read(at, divisor))?;
+        let (registry, labels) = (self.registry, self.labels.clone());
+        let mut registered: Vec<String> = Vec::new();
+        for (at, metric) in std::iter::once(self).chain(extremes).enumerate() {
+            let name = metric.name.clone();
+            if let Err(error) = metric.gauge_from(read(at, if at == 0 { 1 } else { divisor })) {
+                let labels: Vec<_> = labels.iter().map(|it| (&*it.0, &*it.1)).collect();
+                for name in &registered {
+                    registry.unregister_series(name, &labels);
+                }
+                return Err(error);
+            }
+            registered.push(name);
         }
         Ok(gauge)
     }

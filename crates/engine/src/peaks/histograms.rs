@@ -3,12 +3,12 @@
 //! The gauges are registered as external series when the set of histograms changes. Their values are
 //! written straight into the snapshot that is being built, so they cover the same cut as the buckets.
 
-use super::Peaks;
+use super::{DEFAULT_PEAK_WINDOW, Peaks};
 use crate::degraded::{Condition, Part, registry_condition};
 use crate::external::{CollectedFamily, CollectedValue, Publisher};
 use crate::recent::RecentMax;
 use crate::sums::{family, matches_pattern};
-use crate::tell::Level;
+use crate::tell::{Level, tell};
 use crate::{HistogramSnapshot, Registry};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,6 +25,8 @@ pub(crate) struct HistogramPeaks {
     publisher: Option<(Publisher, Condition)>,
     /// The ID of the layout that the indices in `tracked` belong to.
     layout: u64,
+    /// Whether patterns that match nothing have been looked for, which happens after one window.
+    is_checked: bool,
     /// Keyed by the histogram's name, then by its labels.
     tracked: BTreeMap<String, BTreeMap<Labels, Tracked>>,
 }
@@ -81,7 +83,14 @@ impl HistogramPeaks {
 
     /// Lengthens the window to at least `window`.
     pub(crate) fn extend_window(&mut self, window: Duration) {
-        self.settings.window = self.settings.window.max(window);
+        let own = self.settings.window;
+        if own < window && own != DEFAULT_PEAK_WINDOW {
+            let message = format!(
+                "peaks are kept for {window:?} instead of {own:?}, so that the history's coarsest tier has them"
+            );
+            tell(Level::Info, message);
+        }
+        self.settings.window = own.max(window);
     }
 
     /// Records the extremes in `columns`, and sets their gauges. The caller must not hold the
@@ -92,6 +101,13 @@ impl HistogramPeaks {
         }
         if std::mem::replace(&mut self.layout, columns.layout.id) != columns.layout.id {
             self.follow(&columns.layout);
+        }
+        if now >= self.settings.window && !std::mem::replace(&mut self.is_checked, true) {
+            for pattern in &self.settings.histograms {
+                if !self.tracked.keys().any(|name| matches_pattern(pattern, name)) {
+                    tell(Level::Warn, format!("no histogram for peaks matches {pattern:?} so far"));
+                }
+            }
         }
         let mut has_changed = false;
         for tracked in self.tracked.values_mut().flat_map(BTreeMap::values_mut) {

@@ -3,6 +3,9 @@
 //! A selected group is compared by the worst rank that it had within the hold time, and any other
 //! group by its current rank. A group replaces a selected one only if it is clearly worse (see
 //! `MARGIN`). Within the hold time, each replacement therefore has a clearly worse rank than the last.
+//!
+//! The exception is a group with a firing alert, which is compared with the alerts that the holders
+//! have now. Otherwise resolved alerts would hide the one group that has not recovered.
 
 use super::amount::Amount;
 use super::family;
@@ -12,7 +15,7 @@ use crate::aggregate::handle::EngineHandle;
 use crate::declare::Bundle;
 use crate::degraded::{Condition, Part};
 use crate::recent::RecentMax;
-use crate::tell::Level;
+use crate::tell::{Level, tell};
 use crate::{Snapshot, Value};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -26,6 +29,8 @@ use tachometer_model::snapshot::SnapshotExt as _;
 const MARGIN: f64 = 0.25;
 /// The shortest time over which a rate or a quantile is computed.
 const SHORTEST_WINDOW: Duration = Duration::from_secs(10);
+/// How long an application has to register its first group before their absence is logged.
+const STARTUP: Duration = Duration::from_secs(60);
 /// The quantile by which histograms are ranked.
 const QUANTILE: f64 = 0.99;
 
@@ -77,6 +82,8 @@ pub(super) struct Ranking {
     selected: BTreeMap<String, RecentMax<Rank>>,
     scores: Scores,
     unranked: Condition,
+    /// Whether a setting that is probably incomplete or misspelt has been logged.
+    has_warned: bool,
 }
 
 impl Ranking {
@@ -85,6 +92,7 @@ impl Ranking {
             groups: Default::default(),
             selected: BTreeMap::new(),
             scores: Scores::default(),
+            has_warned: false,
             unranked: engine
                 .condition(Part::Engine, "the worst groups are ranked by a metric again"),
         }
@@ -127,6 +135,19 @@ impl Ranking {
                 .filter(|it| it.series.iter().any(|series| series.labels.get(label).is_some()))
         };
         let by = worst.ranked_by(bundles, |name| labelled(name).is_some());
+        let doubt = match self.groups.1.len() {
+            0 if snapshot.elapsed() >= STARTUP => Some(
+                "are not selected, because no series has that label; check `label` and `metrics`",
+            ),
+            groups if groups > worst.count && by.is_none() => {
+                Some("are ranked only by alerts, and then by name; set a metric in `by`")
+            }
+            _ => None,
+        };
+        if let Some(doubt) = doubt.filter(|_| !self.has_warned) {
+            self.has_warned = true;
+            tell(Level::Warn, format!("the worst values of {label:?} {doubt}"));
+        }
         match by.and_then(|(name, lowest)| Some((labelled(name)?, lowest))) {
             Some((family, lowest)) => {
                 self.unranked.clear();
@@ -159,7 +180,12 @@ impl Ranking {
         others.sort_unstable_by(|a, b| order(b.0, a.0).then_with(|| a.1.cmp(b.1)));
         for (rank, group) in others {
             if self.selected.len() >= worst.count {
-                let held = self.selected.iter().filter_map(|(name, it)| Some((it.get()?, name)));
+                let is_firing = rank.alert >= Some(Urgency::Firing);
+                let held = self.selected.iter().filter_map(|(name, held)| {
+                    let held = held.get()?;
+                    let alert = if is_firing { alerts.get(name).copied() } else { held.alert };
+                    Some((Rank { alert, ..held }, name))
+                });
                 let best = held.min_by(|a, b| order(a.0, b.0).then_with(|| b.1.cmp(a.1)));
                 let best = best.filter(|best| rank.is_clearly_worse_than(best.0));
                 let Some(replaced) = best.map(|best| best.1.clone()) else { break };

@@ -123,7 +123,10 @@ impl Split {
         columns: &mut Columns,
     ) -> Vec<SeriesLayout> {
         let (of, values) = (metric.definition, &metric.snapshot.columns().scalars);
-        let how = self.worst.combination(of, &self.bundles);
+        let stem = of.name.strip_suffix("_min").or(of.name.strip_suffix("_max"));
+        let stem = stem.and_then(|name| family(&metric.snapshot.columns().layout, name));
+        let stem = stem.map(|it| &*it.definition).filter(|it| it.kind == Kind::Gauge);
+        let how = self.worst.combination(of, stem, &self.bundles);
         let (mut series, mut combined) = (Vec::new(), BTreeMap::new());
         for (group, one) in metric.grouped() {
             let bits = values[one.value];

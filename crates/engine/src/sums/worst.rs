@@ -37,6 +37,8 @@ pub(super) const REMAINDER: &str = "remainder";
 /// metric. A selected group keeps its worst rank for the [hold](Self::hold) time, and loses its
 /// place only to a group with a more urgent alert, or with a value that is over 25 % worse.
 ///
+/// A firing alert always takes the place of a group whose alerts have resolved.
+///
 /// # Exported series
 ///
 /// | Labels | Counters and histograms | Gauges |
@@ -69,6 +71,7 @@ pub struct Worst {
 ///
 /// The default is `Sum` for up-down counters and for names that end in `_bytes`, `Min` for names
 /// that end in `_min` and where [lower values are worse](Series::low_is_worse), and `Max` otherwise.
+/// The `_min` and `_max` of a gauge that is summed are summed too, so that they bound it.
 /// NaN values are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -167,7 +170,13 @@ impl Worst {
         Some((series.full_name(), series.is_low_worse()))
     }
 
-    pub(super) fn combination(&self, gauge: &Definition, bundles: &[Arc<Bundle>]) -> Combine {
+    /// `stem` is the gauge whose minimum or maximum `gauge` is, if there is one.
+    pub(super) fn combination(
+        &self,
+        gauge: &Definition,
+        stem: Option<&Definition>,
+        bundles: &[Arc<Bundle>],
+    ) -> Combine {
         let name = gauge.name.as_str();
         let set = self.combined.iter().filter(|(pattern, _)| matches_pattern(pattern, name));
         let set = set.max_by_key(|(pattern, _)| (pattern == name, pattern.len())).map(|it| it.1);
@@ -176,6 +185,9 @@ impl Worst {
             // The formats allow only 0 and 1 for these.
             Some(Combine::Sum) if matches!(gauge.kind, Kind::Info | Kind::StateSet) => Combine::Max,
             Some(how) => how,
+            None if stem.is_some_and(|it| self.combination(it, None, bundles) == Combine::Sum) => {
+                Combine::Sum
+            }
             None if series.is_some_and(Series::is_low_worse) || name.ends_with("_min") => {
                 Combine::Min
             }
