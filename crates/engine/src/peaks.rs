@@ -65,8 +65,11 @@ impl Peaks {
     /// by `*`.
     ///
     /// The gauge is the largest value within the window, in the exported unit, or 0 if there is
-    /// none. It is exact, unless only the histogram's buckets are known. It appears one
-    /// snapshot after the histogram's series.
+    /// none. It appears one snapshot after the histogram's series.
+    ///
+    /// It is exact, except for an external histogram, and for a float histogram with a value that
+    /// its HDR buckets [omit](crate::HistogramSnapshot). It is then the upper bound of the value's
+    /// bucket, or the highest bound if the value is above that.
     pub fn histograms(mut self, patterns: impl IntoIterator<Item = impl Into<String>>) -> Self {
         self.histograms.extend(patterns.into_iter().map(Into::into));
         self

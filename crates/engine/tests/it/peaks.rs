@@ -82,6 +82,16 @@ fn a_peak_gauge_has_labels_a_unit_and_the_lifetime_of_its_scope() {
 }
 
 #[test]
+fn a_peak_gauge_that_cannot_be_registered_leaves_no_series() {
+    let registry = Registry::new();
+    let (engine, _) = start(&registry, "none");
+    registry.gauge("pool_max", "The limit.").unwrap();
+    assert!(registry.metric("pool", "Connections.").peak_gauge().is_err());
+    engine.refresh();
+    assert_eq!(engine.refresh().len(), 1);
+}
+
+#[test]
 fn no_peak_is_lost_while_threads_update_and_snapshots_are_taken() {
     const STEPS: u32 = 20_000;
     let registry = Registry::new();

@@ -115,6 +115,18 @@ fn gauges_are_combined_by_their_type_name_and_setting() {
 }
 
 #[test]
+fn the_peaks_of_a_summed_gauge_bound_its_sum() {
+    let process = Process::start(Worst::new("group", 0));
+    for group in ["a", "b"] {
+        let queue = process.group(group).metric("queue_bytes", "Queued.").peak_gauge().unwrap();
+        [10.0, -1.0, 7.0].into_iter().for_each(|value| queue.set(value));
+    }
+    let page = process.scrape_after(1);
+    let remainder = |suffix| page[&format!("queue_bytes{suffix}{REMAINDER}")];
+    assert_eq!(["_min", "", "_max"].map(remainder), [-2.0, 14.0, 20.0]);
+}
+
+#[test]
 fn counters_rank_by_their_recent_rate_and_histograms_by_their_recent_values() {
     let worst = || Worst::new("group", 1).hold(Duration::ZERO);
     for (worst, expected) in [

@@ -89,6 +89,30 @@ fn groups_with_an_alert_come_first_and_then_those_with_slow_commits() {
 }
 
 #[test]
+fn resolved_alerts_do_not_hide_a_group_that_is_failing() {
+    let process = Process::start(Worst::new("group", 2));
+    let history = History::builder().start(&process.engine).unwrap();
+    let rules = RuleManager::builder().file(shipped_rules());
+    let _rules = rules.start(&process.engine, &history).unwrap();
+    let register = |group: u64| RaftMetrics::register(&process.group(group)).unwrap();
+    let all: Vec<_> = (0..4).map(register).collect();
+    let mut page = Page::new();
+    for second in 0..45 {
+        for (group, raft) in all.iter().enumerate() {
+            // All groups lose their leader and recover. Then the last one loses it for good.
+            let has_leader = !(5..20).contains(&second) && (group < 3 || second < 30);
+            raft.running.set(1.0);
+            raft.current_leader.set(if has_leader { 1.0 } else { -1.0 });
+            if has_leader {
+                raft.commit_latency.record(1_000_000);
+            }
+        }
+        page = process.scrape_after(1);
+    }
+    assert_eq!(selected(&page), [0, 3]);
+}
+
+#[test]
 #[ignore = "needs promtool"]
 fn prometheus_fires_the_shipped_alerts_for_the_failing_groups_only() {
     let pages = scrapes(Worst::new("group", 3));
