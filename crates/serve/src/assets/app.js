@@ -172,8 +172,9 @@ function onTick(tick, parameters) {
   const values = new Map(parameters.getAll("query").map((query, index) => [query, tick.values[index]]));
   const heatmaps = new Map(parameters.getAll("heatmap").map((query, index) => [query, tick.heatmaps[index]]));
   for (const panel of panels.values()) {
-    // A large panel may have skipped the previous tick because it was loading.
-    if (!panel.isShown || !(isNew || panel.isLarge)) continue;
+    // A panel may have missed this time because it was loading, or because the stream did not have its queries yet.
+    const isBehind = panel.isLarge || (!panel.isDue && panel.frame?.times.at(-1) < tick.time);
+    if (!panel.isShown || !(isNew || isBehind)) continue;
     if (panel.isDue) { panel.load(); continue; }
     if (panel.wanted().queries.every((query) => values.has(query))) panel.tick(tick.time, values, heatmaps);
   }

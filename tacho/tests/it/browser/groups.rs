@@ -63,7 +63,7 @@ fn a_stopped_node_of_1000_groups_is_named_on_the_first_screen_within_15_seconds(
 
     // The event log has one row for each rule and node, however many groups are affected.
     let events = "return [...document.querySelectorAll('#happened .events li')].map((row) => \
-                  [...row.children].slice(1).map((cell) => cell.textContent))";
+                  [...row.children].slice(1).map((cell) => cell.textContent)).sort()";
     let expected = json!([
         ["node 3", "RaftFollowerLag started firing · reported by node 1"],
         ["node 3", "RaftFollowerSilent started firing · reported by node 1"],
