@@ -270,10 +270,12 @@ export class Panel {
     // The worst series often share a group or a node, which must still be named.
     const declared = (this.spec.labels ?? []).map(({ name }) => name);
     if (this.isLarge) this.names = [...new Set(["group", ...declared, "node", "replica", ...this.names])];
-    if (this.spec.splitBy && !this.names.includes(this.spec.splitBy)) this.names.push(this.spec.splitBy);
+    const { splitBy = TOTAL } = this.spec;
+    if (splitBy !== TOTAL && !this.names.includes(splitBy)) this.names.push(splitBy);
+    const unlabelled = splitBy === TOTAL ? this.spec.title : `no ${labelName(splitBy)}`;
     for (const row of this.frame.rows.values()) {
       const { legend, title } = this.asked[row.target] ?? {};
-      row.name = named(row.labels, title ? "" : legend, this.names, title ?? this.spec.title, this.spec.labelName);
+      row.name = named(row.labels, title ? "" : legend, this.names, title ?? unlabelled, this.spec.labelName);
       // What an alert looks at, beside what the panel is about.
       const watching = this.spec.targets.length > this.spec.thresholds.length && !this.isHeatmap && !this.isTimeline;
       const threshold = watching ? this.spec.thresholds[row.target] : null;

@@ -69,10 +69,10 @@ function table(operations) {
   const rows = operations.map((operation) => {
     const { metric, labels, id, start, duration } = operation;
     const place = [hasSeveralMetrics && metric, named(labels, "", names, "")].filter(Boolean).join(" · ");
-    const stage = longestStage(operation);
+    const [node, stage] = [nodesOf(labels).reporter, longestStage(operation)];
     return make("tr", {},
       make("td", { class: "start" }, withMilliseconds(start)),
-      make("td", { class: "place" }, make("strong", { class: "node" }, nodesOf(labels).reporter), " ", place),
+      make("td", { class: "place" }, make("div", { title: `${node} ${place}`.trim() }, make("strong", { class: "node" }, node), " ", place)),
       make("td", { class: "id number" }, id),
       make("td", { class: "duration number" }, seconds(duration)),
       make("td", { class: "timing" }, bar(operation, operations[0].duration, colourOf)),
