@@ -1,4 +1,4 @@
-//! Finds a stalled write among 1,000 real Raft groups, while they run and after `kill -9`.
+//! Finds a stalled write among many real Raft groups, while they run and after `kill -9`.
 
 use std::time::Duration;
 
@@ -11,15 +11,24 @@ use crate::common::page::get;
 use crate::common::running::Cluster;
 
 const PANEL: &str = "[data-metric=raft_write_duration_seconds]";
-/// The number of columns in the heat map of so many groups.
-const COLUMNS: u32 = 10;
+/// The time range of the first screen, in seconds.
+const RANGE: f64 = 300.0;
 /// A stall takes 300 ms. This allows for the difference between the timer's clock and the engine's.
 const STALL_SECONDS: f64 = 0.29;
 
-/// The node and ID of each stalled write that `server` has kept.
-fn stalled_writes(server: &Cluster, stage: &str, nodes: &[String]) -> Vec<(String, String)> {
+/// A write to `demo/0` that was stalled.
+#[derive(Debug)]
+struct Write {
+    node: String,
+    id: String,
+    /// In seconds since the Unix epoch.
+    end: f64,
+}
+
+/// The latest stalled write that `server` has kept.
+fn stalled_write(server: &Cluster, stage: &str, nodes: &[String]) -> Option<Write> {
     // An overloaded server may refuse the request.
-    let Ok((200, body)) = get(server.address, "/api/v1/slowest?limit=0") else { return Vec::new() };
+    let Ok((200, body)) = get(server.address, "/api/v1/slowest?limit=0") else { return None };
     let response: Value = serde_json::from_str(&body).expect("JSON");
     let stalled = |write: &Value| {
         let node = format!("node {}", write["labels"]["replica"].as_str()?);
@@ -27,9 +36,11 @@ fn stalled_writes(server: &Cluster, stage: &str, nodes: &[String]) -> Vec<(Strin
         let is_stalled = write["labels"]["group"] == "demo/0"
             && nodes.contains(&node)
             && stage["duration"].as_f64()? > STALL_SECONDS;
-        is_stalled.then_some((node, write["id"].as_str()?.to_owned()))
+        let end = write["start"].as_f64()? + write["duration"].as_f64()?;
+        is_stalled.then_some(Write { node, id: write["id"].as_str()?.to_owned(), end })
     };
-    response["data"].as_array().expect("a list").iter().filter_map(stalled).collect()
+    let all = response["data"].as_array().expect("a list").iter().filter_map(stalled);
+    all.max_by(|a, b| a.end.total_cmp(&b.end))
 }
 
 /// The nodes that the cluster says it has stalled. On a busy machine the leader can change.
@@ -41,8 +52,8 @@ fn stalled_nodes(cluster: &Cluster) -> Vec<String> {
     cluster.log().iter().filter_map(node).collect()
 }
 
-/// Whether the list has a row for one of `writes`, with a bar and a description of its stall.
-fn is_listed(browser: &Browser, stage: &str, writes: &[(String, String)]) -> bool {
+/// Whether the list has a row for `write`, with a bar and a description of its stall.
+fn is_listed(browser: &Browser, stage: &str, Write { node, id, .. }: &Write) -> bool {
     let script = format!(
         "return [...document.querySelectorAll('{PANEL} tbody tr')].map((row) => {{
            const part = row.querySelector('[data-stage={stage}]');
@@ -51,71 +62,89 @@ fn is_listed(browser: &Browser, stage: &str, writes: &[(String, String)]) -> boo
          }})"
     );
     let is_stalled = |row: &Value| {
-        let (name, time) = row[2].as_str()?.split_at_checked(stage.len())?;
+        let time = row[2].as_str()?.strip_prefix(&stage.replace('_', " "))?;
         let (number, unit) = time.trim().split_once(' ')?;
         let seconds = number.parse::<f64>().ok()? / if unit == "ms" { 1e3 } else { 1.0 };
-        let is_write =
-            |(node, id): &(String, String)| row[0] == format!("{node} demo/0") && row[1] == **id;
-        let is_drawn = name == stage.replace('_', " ") && row[3].as_f64()? > 0.0;
-        Some(writes.iter().any(is_write) && is_drawn && seconds >= STALL_SECONDS)
+        let is_write = row[0] == format!("{node} demo/0") && row[1] == **id;
+        Some(is_write && row[3].as_f64()? > 0.0 && seconds >= STALL_SECONDS)
     };
     browser.run(&script).as_array().expect("rows").iter().any(|row| is_stalled(row) == Some(true))
 }
 
-/// Opens the dashboard and finds one of `writes` with at most two clicks: on a column of the heat
-/// map and, if a busy machine made ten other writes even slower, on "Show more".
-fn find(browser: &Browser, server: &Cluster, stage: &str, writes: &[(String, String)]) {
+/// Opens the dashboard and finds `write` with at most two clicks: on its time in the heat map and,
+/// if a busy machine made ten other writes even slower, on "Show more".
+///
+/// The test cannot read the time axis, so it corrects its aim by the time that a click selected.
+fn find(browser: &Browser, server: &Cluster, stage: &str, write: &Write) {
+    let first_screen = format!(
+        "document.querySelector('{PANEL} [data-tool=slowest][aria-expanded=true]')?.click(); scrollTo(0, 0)"
+    );
+    let selected_time =
+        "const found = /slowest=.*=(\\d+)-(\\d+)/.exec(decodeURIComponent(location.hash));
+                         return found && (Number(found[1]) + Number(found[2])) / 2";
     browser.go(&server.page());
-    let mut columns = (0..COLUMNS).rev().cycle();
-    browser.wait(&format!("one of {writes:?}"), |browser| {
-        browser.run(&format!("document.querySelector('{PANEL} [data-tool=slowest][aria-expanded=true]')?.click(); scrollTo(0, 0)"));
-        let column = f64::from(columns.next()?);
-        browser.click_at(&format!("{PANEL} .u-over"), (column + 0.5) / f64::from(COLUMNS))?;
+    let mut aim = 1.0_f64;
+    browser.wait(&format!("{write:?} in the list"), |browser| {
+        browser.run(&first_screen);
+        aim = aim.clamp(0.002, 0.998);
+        browser.click_at(&format!("{PANEL} .u-over"), aim)?;
         // The click misses if a new alert has just moved the chart.
-        browser.text(&format!("{PANEL} .slowest:not([hidden])"))?;
+        aim += (write.end - browser.run(selected_time).as_f64()?) / RANGE;
         let result = format!("{PANEL} .slowest :is(table, .note, .error)");
         browser.wait("the list", |browser| browser.text(&result));
-        if !is_listed(browser, stage, writes) {
+        if !is_listed(browser, stage, write) {
             browser.run(&format!("document.querySelector('{PANEL} .slowest .more')?.click()"));
         }
-        is_listed(browser, stage, writes).then_some(())
+        is_listed(browser, stage, write).then_some(())
     });
 }
 
-fn check_stall(browser: &Browser, stall: &str, stage: &str) {
+fn check_stall(browser: &Browser, groups: u32, stall: &str, stage: &str) {
     let folder = tempfile::tempdir().expect("a folder");
     let (history, config) = (folder.path().join("history"), folder.path().join("tacho.toml"));
     let text = format!("[history]\ndirectory = {:?}\n", history.display().to_string());
     std::fs::write(&config, text).expect("a file");
-    // The clients write to the groups in turn, so `demo/0` has a write every two seconds.
-    let line = "raft --groups 1000 --log memory --clients 8 --rate 500 --listen 127.0.0.1:0";
-    let cluster = Cluster::spawn(tacho(line).args(["--stall", stall, "--config"]).arg(&config));
+    // The clients write to the groups in turn, so `demo/0` has one write per second.
+    let line = format!("raft --groups {groups} --rate {groups} --stall {stall} --log memory");
+    let mut command = tacho(&line);
+    let cluster =
+        Cluster::spawn(command.args(["--listen", "127.0.0.1:0", "--config"]).arg(&config));
     let open = || Cluster::spawn(tacho("open --listen 127.0.0.1:0").arg(&history));
-    let kept_by = |server: &Cluster| {
-        let writes = stalled_writes(server, stage, &stalled_nodes(&cluster));
-        (!writes.is_empty()).then_some(writes)
-    };
+    let kept_by = |server: &Cluster| stalled_write(server, stage, &stalled_nodes(&cluster));
 
-    let writes = browser.wait("a stalled write", |_| kept_by(&cluster));
-    find(browser, &cluster, stage, &writes);
+    let write = browser.wait("a stalled write", |_| kept_by(&cluster));
+    find(browser, &cluster, stage, &write);
     save_screenshot(browser, &format!("slowest-{stall}.png"));
     browser.go("about:blank");
 
     // The history reaches the disk on another thread.
-    let writes = browser.wait("a stalled write on disk", |_| kept_by(&open()));
+    let write = browser.wait("a stalled write on disk", |_| kept_by(&open()));
     drop(cluster);
     let opened = open();
-    find(browser, &opened, stage, &writes);
+    find(browser, &opened, stage, &write);
     save_screenshot(browser, &format!("slowest-{stall}-opened.png"));
     check_phone_layout(browser, "slowest-phone.png");
     browser.go("about:blank");
 }
 
+fn check_both_stalls(groups: u32) {
+    // Many groups are slow on a busy machine.
+    let browser = Browser::start(1440, 1000).with_timeout(Duration::from_secs(300));
+    check_stall(&browser, groups, "disk", "log_write");
+    check_stall(&browser, groups, "apply", "apply");
+}
+
+/// These are enough groups for the heat map to be loaded as that of 1,000 groups is.
 #[test]
 #[ignore = "needs Chromium"]
-fn two_clicks_find_the_node_and_stage_of_a_stalled_write_among_1000_groups() {
-    // So many unoptimized groups are slow on a busy machine.
-    let browser = Browser::start(1440, 1000).with_timeout(Duration::from_secs(300));
-    check_stall(&browser, "disk", "log_write");
-    check_stall(&browser, "apply", "apply");
+fn two_clicks_find_a_stalled_write_among_40_groups() {
+    check_both_stalls(40);
+}
+
+/// Unoptimized, so many groups do not finish starting on a busy machine. `./check stalls` runs this.
+#[test]
+#[ignore = "needs Chromium"]
+#[cfg(not(debug_assertions))]
+fn two_clicks_find_a_stalled_write_among_1000_groups() {
+    check_both_stalls(1_000);
 }
