@@ -5,8 +5,8 @@ use tachometer::catalogue::raft::RaftMetrics;
 use tachometer::rules::RuleFile;
 use tachometer::{Counter, Family, Histogram, Registry, Unit};
 
+use crate::browser::check_phone_layout;
 use crate::browser::driver::{Browser, ENTER};
-use crate::browser::{check_phone_layout, save_screenshot};
 use crate::common::broker::Process;
 
 const COMMITTED: &str = "[data-metric=raft_entries_committed_total]";
@@ -99,7 +99,6 @@ fn check_splitting(browser: &Browser) {
     let p99 = browser.text(&format!("{DURATION} .legend .value")).expect("a value");
     let milliseconds = p99.strip_suffix(" ms").and_then(|number| number.parse::<u32>().ok());
     assert!(milliseconds.is_some_and(|value| value.abs_diff(400) <= 4), "{p99}");
-    save_screenshot(browser, "split.png");
     browser.click(&format!("{DURATION} [data-tool=split]"));
     browser.click(&format!("{DURATION} .split button:not([data-label])"));
     wait_for_text(browser, DURATION, ".legend .name", "p50");
