@@ -134,14 +134,14 @@ fn check_both_stalls(groups: u32) {
     check_stall(&browser, groups, "apply", "apply");
 }
 
-/// These are enough groups for the heat map to be loaded as that of 1,000 groups is.
+/// With 120 histograms, the heat map is a large panel, as it is with 1,000 groups.
 #[test]
 #[ignore = "needs Chromium"]
 fn two_clicks_find_a_stalled_write_among_40_groups() {
     check_both_stalls(40);
 }
 
-/// Unoptimized, so many groups do not finish starting on a busy machine. `./check stalls` runs this.
+/// An unoptimized build cannot start this many groups on a busy machine. Run by `./check stalls`.
 #[test]
 #[ignore = "needs Chromium"]
 #[cfg(not(debug_assertions))]
