@@ -86,8 +86,8 @@ groups:
       component: consensus
       severity: warning
     annotations:
-      action: 'Check whether log appends or RPCs to peers are slow.'
-      description: 'The 99th percentile of commit latency has been high for 30 s: {{ $value | humanizeDuration }}.'
+      action: 'Check whether log appends, RPCs to peers or the state machine are slow. `tacho slowest` shows the stages of slow writes.'
+      description: 'The 99th percentile of commit latency has been high for 30 s: {{ $value | humanizeDuration }}.{{ $of := "" }}{{ range $name, $text := $labels }}{{ if ne $name "__name__" }}{{ $of = printf "%s%s=%q," $of $name $text }}{{ end }}{{ end }}{{ $time := printf "raft_write_stage_seconds_total{%s}" $of }}{{ $count := printf "raft_proposals_total{%sresult=%q}" $of "ok" }}{{ with printf "topk(1, rate(%s[1m]) - 2 * %s * ignoring (stage, result) group_left () (rate(%s[1m]) / %s) > 0)" $time $time $count $count | query }} The stage that grew most is {{ . | first | label "stage" }}.{{ else }}{{ with printf "topk(1, rate(%s[1m]) > 0)" $time | query }} The longest stage is {{ . | first | label "stage" }}.{{ end }}{{ end }}'
       summary: 'Raft commits are slow'
   - alert: RaftRpcErrors
     expr: 'raft:rpc_errors:ratio1m > 0.05 and ignoring (rpc, result) raft_rpc_requests_total{result="error"} unless sum without (rpc, result) (increase(raft_rpc_requests_total{result="error"}[4s])) <= 0.025 * sum without (rpc, result) (increase(raft_rpc_requests_total[4s]))'
