@@ -64,7 +64,8 @@ impl RaftLogStorage<Types> for FailingLog {
 async fn failed_after_stop(probe: &Probe<Types>, engine: &Engine, fails: bool) -> f64 {
     let (network, log) = (Network::default(), FailingLog { log: Log::default(), fails });
     let config = Arc::new(Config::default());
-    let raft = Raft::new(1, config, network, log, Machine::default()).await.unwrap();
+    let raft =
+        Raft::new(1, config, network, log, probe.state_machine(Machine::default())).await.unwrap();
     let raft = probe.follow(raft);
     assert_eq!(engine.refresh().gauge("raft_failed"), Ok(0.0));
     let _ = raft.initialize(BTreeMap::from([(1, ())])).await;
