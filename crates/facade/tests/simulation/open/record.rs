@@ -130,6 +130,7 @@ impl Record {
     ) {
         self.check_events(check);
         check.equals("running", "", status.is_some().into());
+        check.equals("failed", "", 0);
         let Some(mut status) = status else {
             return check.does_not_lead(&disk.members);
         };

@@ -264,6 +264,7 @@ impl Record {
             self.check_requests(*peer, environment, check);
         }
         check.equals("running", "", raft.is_some().into());
+        check.equals("failed", "", 0);
         let Some(raft) = raft else { return check.does_not_lead(&self.members) };
         let log = &raft.raft_log;
         check.equals("current_term", "", raft.term);
