@@ -178,13 +178,16 @@ impl Check<'_> {
     }
 
     /// Checks that the stages of writes add up, and that `log_write` and `apply` total at least their minimum time for nearly all writes.
-    pub fn write_stages(&mut self) {
+    ///
+    /// `unflushed` writes did not wait for the node's log, so they have no `log_write` stage.
+    pub fn write_stages(&mut self, unflushed: u64) {
         let (name, shown) = ("write_stage_seconds_total", self.shown);
         let [count, sum] = ["count", "sum"].map(|it| shown.get("write_duration_seconds", it));
         let others = ["waiting", "log_write", "replication", "apply"].map(|it| shown.get(name, it));
         let rest = sum * 1e9 - others.iter().sum::<f64>();
         self.within(name, "response", rest - 1e3, rest + 1e3);
-        for (stage, shortest_ns) in [("log_write", 1e6), ("apply", 1e5)] {
+        let flushed = count - unflushed as f64;
+        for (stage, shortest_ns, count) in [("log_write", 1e6, flushed), ("apply", 1e5, count)] {
             self.within(name, stage, shortest_ns * (0.9 * count - 10.0), sum * 1e9 + 1e3);
         }
     }

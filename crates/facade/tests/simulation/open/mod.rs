@@ -130,6 +130,10 @@ impl<V: Version> Handle<V> {
                 if written == Ok(true) {
                     let took = (runtime::now() - began).as_secs_f64();
                     node.record.tally.observe("write_duration_seconds", took);
+                    let mut operations = node.record.operations.iter();
+                    if operations.any(|(name, since)| *name == "log_write" && *since <= began) {
+                        node.record.unflushed_writes += 1;
+                    }
                 }
             });
         });

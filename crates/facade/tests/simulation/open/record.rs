@@ -51,6 +51,8 @@ pub struct Record {
     /// The operations in progress, and when each began.
     pub operations: Vec<(&'static str, Duration)>,
     pub open_writes: u64,
+    /// The writes that succeeded before they were durable on this node, because its followers formed a quorum.
+    pub unflushed_writes: u64,
     pub is_snapshot_requested: bool,
     /// The highest commit index, and the one since the last start.
     committed: (u64, u64),
@@ -190,7 +192,7 @@ impl Record {
         check.events(tally);
         check.tallied(tally, "proposals_total", &["ok", "error"]);
         check.tallied(tally, "write_duration_seconds", &["count", "sum"]);
-        check.write_stages();
+        check.write_stages(self.unflushed_writes);
         check.tallied(tally, "log_compactions_total", &[""]);
         check.tallied(tally, "commit_batch_entries", &["count", "sum"]);
         check.equals("votes_received", "", self.votes);

@@ -299,7 +299,7 @@ impl Record {
         }
         let commits = tally.get("commit_latency_seconds", "count");
         check.within("write_duration_seconds", "count", (commits > 100.0).into(), commits);
-        check.write_stages();
+        check.write_stages(0);
         check.equals("entries_committed_total", "", self.committed.1 - self.committed.0);
         check.equals("votes_received", "", self.votes.len() as u64);
         check.within("log_compactions_total", "", self.purges.1 as f64, self.purges.0 as f64);
