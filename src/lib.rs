@@ -127,14 +127,14 @@ pub mod serve;
 pub mod source;
 
 #[doc(inline)]
+pub use tachometer_adapters as facade;
+#[doc(inline)]
 pub use tachometer_catalogue as catalogue;
 #[cfg(feature = "config")]
 #[doc(inline)]
 pub use tachometer_config as config;
 #[doc(inline)]
 pub use tachometer_engine::declare;
-#[doc(inline)]
-pub use tachometer_facade as facade;
 #[cfg(feature = "promql")]
 pub mod query;
 #[cfg(feature = "rules")]

@@ -213,11 +213,9 @@
 //! | [`MAX_JSON_BYTES`] per artifact, [`MAX_DECODED_BYTES`] of memory for its metrics | The metrics are omitted. | The artifact's `metrics_left_out` |
 //! | [`ARTIFACT_PERIOD`] between writes | Changes go into the next write. Only a `SIGKILL` can lose them. | – |
 
+pub use tachometer_adapters::limits::*;
 pub use tachometer_engine::limits::*;
 pub use tachometer_export::limits::*;
-pub use tachometer_facade::limits::*;
-pub use tachometer_input::limits::*;
-pub use tachometer_limits::*;
 #[cfg(any(
     feature = "config",
     feature = "http",
@@ -232,3 +230,5 @@ pub use tachometer_push::limits::*;
 pub use tachometer_rules::limits::*;
 #[cfg(feature = "source")]
 pub use tachometer_source::limits::*;
+pub use tachometer_support::input::limits::*;
+pub use tachometer_support::limits::*;

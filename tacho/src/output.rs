@@ -5,7 +5,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
-use tachometer_log::StagedFile;
+use tachometer_records::StagedFile;
 
 /// Starts to write `path`, under a temporary name that none of the user's files has.
 pub(crate) fn stage(path: &Path) -> io::Result<StagedFile> {

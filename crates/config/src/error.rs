@@ -4,7 +4,7 @@ use super::keys::{KEYS, SECRETS};
 use std::fmt;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
-use tachometer_input::text::typographic;
+use tachometer_support::input::text::typographic;
 use toml::de::{DeTable, DeValue};
 
 /// An error in a configuration, with its location.

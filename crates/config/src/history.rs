@@ -8,7 +8,9 @@ use super::{Secret, Span, TargetUrl};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use tachometer_limits::{DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS};
+use tachometer_support::limits::{
+    DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS,
+};
 #[cfg(any(feature = "backend", feature = "history"))]
 use {super::error::set_if_some, tachometer_engine::Error};
 #[cfg(feature = "backend")]

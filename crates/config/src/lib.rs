@@ -117,8 +117,10 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::Path;
-use tachometer_input::{read_at_most, text::decoded};
-use tachometer_limits::{MAX_CONFIG_BYTES, MAX_NOTIFY_ENDPOINTS, MAX_PUSH_TARGETS, MAX_SOURCES};
+use tachometer_support::input::{read_at_most, text::decoded};
+use tachometer_support::limits::{
+    MAX_CONFIG_BYTES, MAX_NOTIFY_ENDPOINTS, MAX_PUSH_TARGETS, MAX_SOURCES,
+};
 
 /// An example configuration that documents every key and its default.
 pub const EXAMPLE: &str = include_str!("example.toml");

@@ -8,9 +8,9 @@ use tachometer_engine::{Engine, Error};
 use tachometer_export::{
     CsvEncoder, InfluxEncoder, OpenMetricsEncoder, ProtobufEncoder, Temporality, TextEncoder,
 };
-use tachometer_limits::{DEFAULT_PUSH_INTERVAL, DEFAULT_PUSH_TIME_LIMIT};
 use tachometer_net::settings::{HasSettings as _, Scheme};
 use tachometer_push::{Pusher, PusherBuilder, Target};
+use tachometer_support::limits::{DEFAULT_PUSH_INTERVAL, DEFAULT_PUSH_TIME_LIMIT};
 #[cfg(feature = "remote-write")]
 use {super::TargetVersion, tachometer_export::RemoteWriteVersion};
 

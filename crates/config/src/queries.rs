@@ -4,7 +4,9 @@
 use super::tables::settings;
 use super::{Config, ConfigError, Span};
 use std::path::Path;
-use tachometer_limits::{DEFAULT_QUERY_BYTES, DEFAULT_QUERY_SAMPLES, DEFAULT_QUERY_TIME_LIMIT};
+use tachometer_support::limits::{
+    DEFAULT_QUERY_BYTES, DEFAULT_QUERY_SAMPLES, DEFAULT_QUERY_TIME_LIMIT,
+};
 
 settings! {
     /// The `[queries]` section: limits and language options for queries that this process

@@ -11,7 +11,7 @@ use tachometer_engine::limits::{DEFAULT_FAMILY_LIMIT, MAX_SAMPLE_EVERY};
 use tachometer_engine::naming::check_pattern;
 use tachometer_engine::naming::check_settings;
 use tachometer_engine::{Error, Precision, Registry, RegistrySettings, Sampler};
-use tachometer_limits::DEFAULT_SAMPLE_EVERY;
+use tachometer_support::limits::DEFAULT_SAMPLE_EVERY;
 
 settings! {
     /// The `[recording]` section: histogram precision, the family limit and sampling. See

@@ -6,20 +6,20 @@ use super::tables::settings;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
-use tachometer_limits::MAX_RULE_FILES;
+use tachometer_support::limits::MAX_RULE_FILES;
 #[cfg(all(feature = "history", feature = "rules"))]
 use {
     super::{Config, error::set_if_some, files::files},
     tachometer_engine::Error,
-    tachometer_input::{
-        Allowance, read_file,
-        text::{decoded, typographic},
-    },
-    tachometer_limits::{DEFAULT_HISTORY_TIERS, MAX_RULE_FILE_BYTES},
     tachometer_rules::{
         RuleFile, RuleManager, RuleManagerBuilder, RuleSettings,
         limits::MAX_RULE_FILES_EXPANDED_BYTES, status::beyond_retention,
     },
+    tachometer_support::input::{
+        Allowance, read_file,
+        text::{decoded, typographic},
+    },
+    tachometer_support::limits::{DEFAULT_HISTORY_TIERS, MAX_RULE_FILE_BYTES},
 };
 
 settings! {

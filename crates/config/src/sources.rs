@@ -188,7 +188,8 @@ impl SourceConfig {
             (None, Some(program)) => format!(" {program}"),
             (None, None) => String::new(),
         };
-        let interval = self.interval.unwrap_or(Span(tachometer_limits::DEFAULT_SOURCE_INTERVAL));
+        let interval =
+            self.interval.unwrap_or(Span(tachometer_support::limits::DEFAULT_SOURCE_INTERVAL));
         format!("source {name}: {kind}{place}, every {interval}")
     }
 }

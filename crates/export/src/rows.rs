@@ -46,7 +46,7 @@ impl<'a> Named<'a> {
     /// Returns the FNV-1a hash of the name and labels, in hexadecimal.
     fn hash(self) -> String {
         let labels = self.labels.iter().flat_map(|(name, value)| [name.as_str(), value.as_str()]);
-        tachometer_input::text::fingerprint(std::iter::once(self.name).chain(labels))
+        tachometer_support::input::text::fingerprint(std::iter::once(self.name).chain(labels))
     }
 
     pub(super) fn labels(self) -> impl Iterator<Item = (&'a str, &'a str)> {

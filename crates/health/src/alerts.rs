@@ -8,8 +8,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 use tachometer_engine::limits::MAX_LABELS;
-use tachometer_limits::{MAX_HEALTH_COMPONENTS, MAX_HEALTH_ISSUES, MAX_HEALTH_NAME_BYTES};
 use tachometer_rules::{Alert, AlertState, Group, Rule, Rules};
+use tachometer_support::limits::{MAX_HEALTH_COMPONENTS, MAX_HEALTH_ISSUES, MAX_HEALTH_NAME_BYTES};
 
 /// The time at which each failing rule began to fail, keyed by file, group and index in the group.
 pub(super) type FailingSince = HashMap<(String, String, usize), i64>;

@@ -12,10 +12,10 @@ use std::time::Duration;
 use tachometer_engine::adapter::add_collector_of;
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::{Engine, Error};
-use tachometer_limits::{
+use tachometer_net::caller::Caller;
+use tachometer_support::limits::{
     MAX_HEALTH_CHECKS, MAX_HEALTH_COMPONENTS, MAX_HEALTH_NAME_BYTES, MIN_HEALTH_INTERVAL,
 };
-use tachometer_net::caller::Caller;
 
 /// A builder for a [`Health`].
 #[must_use = "health is not evaluated until `start` is called"]

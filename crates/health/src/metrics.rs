@@ -10,7 +10,7 @@ use tachometer_engine::declare::Bundle;
 use tachometer_engine::runtime::in_scope;
 use tachometer_engine::runtime::register_own_metrics;
 use tachometer_engine::{Counter, EnumFamily, Error, Family, Gauge, Histogram, Registry, Unit};
-use tachometer_limits::{HEALTH_SERIES_IDLE, MAX_HEALTH_COMPONENTS};
+use tachometer_support::limits::{HEALTH_SERIES_IDLE, MAX_HEALTH_COMPONENTS};
 
 tachometer_engine::labels! {
     enum LeftOut("what") { Issues = "issues", Components = "components" }

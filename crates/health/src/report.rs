@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 use tachometer_engine::diagnostics::Degradation;
-use tachometer_limits::MAX_HEALTH_TEXT_BYTES;
+use tachometer_support::limits::MAX_HEALTH_TEXT_BYTES;
 
 /// The health state of a component. States are ordered by severity, so the worst compares greatest.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
@@ -167,7 +167,7 @@ pub struct ComponentReport {
     /// `since`, in seconds.
     pub since_ms: i64,
     /// The current issues, worst first and then oldest first. Like the other lists of issues, it
-    /// has at most [`MAX_HEALTH_ISSUES`](tachometer_limits::MAX_HEALTH_ISSUES) entries.
+    /// has at most [`MAX_HEALTH_ISSUES`](tachometer_support::limits::MAX_HEALTH_ISSUES) entries.
     pub issues: Vec<Issue>,
     /// The number of issues omitted from `issues`.
     pub issues_left_out: usize,
@@ -271,7 +271,7 @@ pub(super) fn json_with_components(summary: &HealthReport, components: &str) -> 
 }
 
 /// A problem with a component. Strings are truncated at
-/// [`MAX_HEALTH_TEXT_BYTES`](tachometer_limits::MAX_HEALTH_TEXT_BYTES).
+/// [`MAX_HEALTH_TEXT_BYTES`](tachometer_support::limits::MAX_HEALTH_TEXT_BYTES).
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[non_exhaustive]
 pub struct Issue {
@@ -338,7 +338,8 @@ pub(super) fn truncate_text(text: &str) -> String {
     if text.len() <= MAX_HEALTH_TEXT_BYTES {
         return text.to_owned();
     }
-    let mut truncated = tachometer_input::text::truncate(text, MAX_HEALTH_TEXT_BYTES).to_owned();
+    let mut truncated =
+        tachometer_support::input::text::truncate(text, MAX_HEALTH_TEXT_BYTES).to_owned();
     truncated.push('…');
     truncated
 }

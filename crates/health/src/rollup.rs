@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_engine::diagnostics::Degradation;
-use tachometer_limits::MAX_HEALTH_ISSUES;
+use tachometer_support::limits::MAX_HEALTH_ISSUES;
 
 #[derive(Debug, Default)]
 pub(super) struct RollUp {

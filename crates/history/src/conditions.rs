@@ -6,7 +6,9 @@ use crate::store::{SHORTEST_RETENTION, Store};
 use std::sync::{Mutex, PoisonError};
 use tachometer_engine::diagnostics::{Condition, Level, Part, tell};
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_limits::{DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_TIERS, HISTORY_BLOCK_ROWS};
+use tachometer_support::limits::{
+    DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_TIERS, HISTORY_BLOCK_ROWS,
+};
 
 #[derive(Debug)]
 pub(crate) struct Conditions {

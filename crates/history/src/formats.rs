@@ -9,7 +9,7 @@ use std::ops::Range;
 use tachometer_engine::Precision;
 use tachometer_engine::columns::Gain;
 use tachometer_engine::resources::{Claim, Kept};
-use tachometer_limits::HISTORY_BLOCK_ROWS;
+use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// Non-empty buckets as ascending `(ordinal, count)` pairs, and the sum.
 pub type Part = (Vec<(u32, u64)>, u128);

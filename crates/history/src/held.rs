@@ -12,7 +12,7 @@ use std::time::Duration;
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_engine::{Moment, Snapshot};
-use tachometer_limits::{HISTORY_PATIENCE, MAX_HISTORY_QUEUE_ROWS, MAX_HISTORY_TIERS};
+use tachometer_support::limits::{HISTORY_PATIENCE, MAX_HISTORY_QUEUE_ROWS, MAX_HISTORY_TIERS};
 
 /// The backlog takes at most the history's memory limit divided by this number.
 const BACKLOG_DIVISOR: usize = 8;

@@ -62,7 +62,7 @@ use tachometer_engine::naming::has_labels;
 use tachometer_engine::resources::{Claim, Pace, Work};
 use tachometer_engine::runtime::Subscriber;
 use tachometer_engine::{Definition, Error, SlowOperation, Snapshot};
-use tachometer_limits::HISTORY_PATIENCE;
+use tachometer_support::limits::HISTORY_PATIENCE;
 
 /// The stored snapshots of an engine. See the documentation of `tachometer::history`.
 ///
@@ -318,7 +318,7 @@ impl History {
 
     /// Returns the parts of the directory that could not be read at startup and were skipped, each
     /// with its file, offset and reason. The list has at most
-    /// [`MAX_HISTORY_DAMAGE`](tachometer_limits::MAX_HISTORY_DAMAGE) entries.
+    /// [`MAX_HISTORY_DAMAGE`](tachometer_support::limits::MAX_HISTORY_DAMAGE) entries.
     pub fn damage(&self) -> &[Damage] {
         drop(self.store());
         self.shared.held.opened.get().map_or(&[], |opened| &opened.damage)

@@ -1,7 +1,7 @@
-//! Internal limits of the history. The released ones are in [`tachometer_limits`].
+//! Internal limits of the history. The released ones are in [`tachometer_support::limits`].
 
 use tachometer_engine::limits::{MAX_HISTOGRAMS, SLOWEST_OPERATIONS};
-use tachometer_limits::{HISTORY_BLOCK_ROWS, MIN_HISTORY_DISK_BYTES};
+use tachometer_support::limits::{HISTORY_BLOCK_ROWS, MIN_HISTORY_DISK_BYTES};
 
 /// The number of segments into which the disk space limit is divided.
 pub(crate) const HISTORY_SEGMENTS: u64 = 32;

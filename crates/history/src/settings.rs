@@ -16,7 +16,7 @@ use tachometer_engine::resources::{Claim, Kept, Pace, Work, within_cgroup};
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{Subscriber, registry_age, registry_id};
 use tachometer_engine::{Engine, Error};
-use tachometer_limits::{
+use tachometer_support::limits::{
     DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_DISK_BYTES, DEFAULT_HISTORY_TIERS, MAX_HISTORY_SPAN,
     MAX_HISTORY_TIERS, MIN_HISTORY_BYTES, MIN_HISTORY_DISK_BYTES, MIN_HISTORY_STEP,
 };
@@ -48,7 +48,7 @@ impl HistoryBuilder {
     /// coarser tier stores the last snapshot of each step.
     ///
     /// If no tier is added, the history uses
-    /// [`DEFAULT_HISTORY_TIERS`](tachometer_limits::DEFAULT_HISTORY_TIERS): one second for 15
+    /// [`DEFAULT_HISTORY_TIERS`](tachometer_support::limits::DEFAULT_HISTORY_TIERS): one second for 15
     /// minutes, and 15 seconds for 24 hours.
     pub fn tier(mut self, step: Duration, span: Duration) -> Self {
         self.tiers.push((step, span));
@@ -56,7 +56,7 @@ impl HistoryBuilder {
     }
 
     /// Sets the memory limit, in bytes. Defaults to
-    /// [`DEFAULT_HISTORY_BYTES`](tachometer_limits::DEFAULT_HISTORY_BYTES), or to a quarter of the
+    /// [`DEFAULT_HISTORY_BYTES`](tachometer_support::limits::DEFAULT_HISTORY_BYTES), or to a quarter of the
     /// memory limit of the process's control group if that is less.
     pub fn max_bytes(mut self, bytes: usize) -> Self {
         self.max_bytes = bytes;
@@ -73,7 +73,7 @@ impl HistoryBuilder {
     }
 
     /// Sets the size limit of the directory, in bytes. Defaults to
-    /// [`DEFAULT_HISTORY_DISK_BYTES`](tachometer_limits::DEFAULT_HISTORY_DISK_BYTES).
+    /// [`DEFAULT_HISTORY_DISK_BYTES`](tachometer_support::limits::DEFAULT_HISTORY_DISK_BYTES).
     pub fn disk_bytes(mut self, bytes: u64) -> Self {
         self.disk_bytes = bytes;
         self

@@ -11,12 +11,12 @@ use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::{Engine, Error, ManualClock};
 use tachometer_health::Health;
 use tachometer_history::History;
-use tachometer_limits::DEFAULT_NOTIFY_FLUSH_LIMIT;
 use tachometer_notify::Notifier;
 use tachometer_query::Settings;
 use tachometer_rules::RuleManager;
 use tachometer_rules::status::evaluator;
 use tachometer_serve::{Listener, ListenerBuilder};
+use tachometer_support::limits::DEFAULT_NOTIFY_FLUSH_LIMIT;
 
 /// A monitor that is dropped within this time of its start was probably not meant to stop.
 const EARLY_DROP: Duration = Duration::from_secs(1);

@@ -7,10 +7,10 @@ use tachometer_config::RulesConfig;
 use tachometer_engine::diagnostics::{Condition, Level, Part, tell};
 use tachometer_engine::runtime::{EngineHandle, Subscriber, Vital};
 use tachometer_engine::{Error, Snapshot};
-use tachometer_input::read_file;
-use tachometer_limits::MAX_RULE_FILE_BYTES;
 use tachometer_net::caller::Caller;
 use tachometer_rules::{RuleFile, RuleManager};
+use tachometer_support::input::read_file;
+use tachometer_support::limits::MAX_RULE_FILE_BYTES;
 
 /// How often the files are checked. With a manual clock, they are checked at each snapshot.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);

@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 use tachometer_engine::Error;
 use tachometer_engine::diagnostics::{Level, tell};
-use tachometer_input::read_file;
+use tachometer_support::input::read_file;
 
 use crate::limits::MAX_PEM_BYTES;
 

@@ -6,7 +6,7 @@ use base64::Engine as _;
 use std::fmt;
 use std::path::{Path, PathBuf};
 use tachometer_engine::Error;
-use tachometer_input::{read_file, text::decoded};
+use tachometer_support::input::{read_file, text::decoded};
 
 /// Encodes a username and password for HTTP basic authentication.
 pub fn basic_pair(user: &str, password: &str) -> String {

@@ -12,7 +12,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::path::Path;
 use std::sync::Arc;
 use tachometer_engine::Error;
-use tachometer_input::{read_file, text::utf8};
+use tachometer_support::input::{read_file, text::utf8};
 
 use crate::limits::MAX_PEM_BYTES;
 

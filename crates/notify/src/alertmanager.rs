@@ -8,12 +8,12 @@ use serde::Serializer;
 use std::borrow::Borrow;
 use std::time::Duration;
 use tachometer_engine::Error;
-use tachometer_limits::{DEFAULT_NOTIFY_RESEND_DELAY, MAX_NOTIFY_BATCH};
 use tachometer_net::client::Client;
 use tachometer_net::settings::Settings;
 use tachometer_net::url::Url;
 use tachometer_query::Labels;
 use tachometer_query::calendar::rfc3339_millis;
+use tachometer_support::limits::{DEFAULT_NOTIFY_RESEND_DELAY, MAX_NOTIFY_BATCH};
 
 /// A handler that sends alerts to Alertmanager (API v2), which groups, inhibits, routes and repeats
 /// notifications.

@@ -17,11 +17,11 @@ use tachometer_engine::naming::checked_labels;
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{EngineHandle, OwnThread, register_own_metrics};
 use tachometer_engine::{Engine, Error, Registry};
-use tachometer_limits::{DEFAULT_NOTIFY_FLUSH_LIMIT, MAX_NOTIFY_ENDPOINTS};
 use tachometer_net::client::{Client, Options};
 use tachometer_net::identity::add_instance;
 use tachometer_query::Labels;
 use tachometer_rules::status::millis;
+use tachometer_support::limits::{DEFAULT_NOTIFY_FLUSH_LIMIT, MAX_NOTIFY_ENDPOINTS};
 
 /// A destination for alerts: an [`Alertmanager`], a [`Webhook`], a [`Log`] or a [`Callback`].
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::time::Duration;
 use tachometer_engine::diagnostics::{Condition, Part};
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_limits::DEFAULT_NOTIFY_TIME_LIMIT;
+use tachometer_support::limits::DEFAULT_NOTIFY_TIME_LIMIT;
 
 /// A handler that calls a function for each alert that fires or resolves.
 ///
@@ -18,7 +18,7 @@ use tachometer_limits::DEFAULT_NOTIFY_TIME_LIMIT;
 ///
 /// A call cannot be interrupted. [`Notifier::shutdown`](super::Notifier::shutdown) stops waiting
 /// for it when the timeout expires. A call that lasts longer than
-/// [`DEFAULT_NOTIFY_TIME_LIMIT`](tachometer_limits::DEFAULT_NOTIFY_TIME_LIMIT) degrades monitoring,
+/// [`DEFAULT_NOTIFY_TIME_LIMIT`](tachometer_support::limits::DEFAULT_NOTIFY_TIME_LIMIT) degrades monitoring,
 /// because later alerts wait for it.
 ///
 /// ```

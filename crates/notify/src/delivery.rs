@@ -3,7 +3,7 @@
 use super::{Alertmanager, Callback, Log, Webhook};
 use std::time::Duration;
 use tachometer_engine::Error;
-use tachometer_limits::{
+use tachometer_support::limits::{
     DEFAULT_NOTIFY_QUEUE, DEFAULT_NOTIFY_RETRY_FIRST, DEFAULT_NOTIFY_RETRY_LONGEST,
     DEFAULT_NOTIFY_TIME_LIMIT, MAX_NOTIFY_QUEUE, MIN_NOTIFY_TIME,
 };
@@ -64,7 +64,7 @@ macro_rules! queue_setters {
     ($($handler:ident),*) => {$(
         impl $handler {
             /// Sets the queue's capacity in alerts. The default is
-            /// [`DEFAULT_NOTIFY_QUEUE`](tachometer_limits::DEFAULT_NOTIFY_QUEUE).
+            /// [`DEFAULT_NOTIFY_QUEUE`](tachometer_support::limits::DEFAULT_NOTIFY_QUEUE).
             ///
             /// When the queue is full, the oldest notifications that report only resolved alerts
             /// are dropped first, then the oldest of the rest. Dropped notifications are counted.

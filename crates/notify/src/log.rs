@@ -10,10 +10,10 @@ use std::io::{self, ErrorKind, Write};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::diagnostics::{escape, needs_escape};
-use tachometer_limits::MAX_NOTIFY_LINE_BYTES;
 use tachometer_query::calendar::rfc3339_millis;
 use tachometer_query::number::number_text;
 use tachometer_rules::AlertState;
+use tachometer_support::limits::MAX_NOTIFY_LINE_BYTES;
 
 /// A handler that writes a logfmt line for each alert that fires or resolves, to standard error or
 /// another writer.

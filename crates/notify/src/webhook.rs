@@ -9,13 +9,13 @@ use super::worker::{Deliver, Outcome};
 use serde::Serialize;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_input::text::truncate;
-use tachometer_limits::MAX_WEBHOOK_ALERTS;
 use tachometer_net::client::Client;
 use tachometer_net::settings::Settings;
 use tachometer_query::Labels;
 use tachometer_query::calendar::rfc3339_millis;
 use tachometer_rules::AlertState;
+use tachometer_support::input::text::truncate;
+use tachometer_support::limits::MAX_WEBHOOK_ALERTS;
 
 /// A handler that POSTs JSON in version 4 of Alertmanager's webhook format, so existing receivers
 /// work unchanged.
@@ -217,5 +217,7 @@ fn common<'a>(mut all: impl Iterator<Item = &'a Labels>) -> Labels {
 /// Returns Alertmanager's identifier for an alert: the FNV-1a hash of its labels, with the byte 255
 /// after each name and value.
 fn fingerprint(labels: &Labels) -> String {
-    tachometer_input::text::fingerprint(labels.iter().flat_map(|(name, value)| [name, value]))
+    tachometer_support::input::text::fingerprint(
+        labels.iter().flat_map(|(name, value)| [name, value]),
+    )
 }

@@ -8,8 +8,8 @@ use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_limits::MAX_NOTIFY_RETRY_AFTER;
 use tachometer_net::retry::Backoff;
+use tachometer_support::limits::MAX_NOTIFY_RETRY_AFTER;
 
 /// Delivers notifications to an endpoint.
 pub(super) trait Deliver: fmt::Debug + Send {

@@ -5,8 +5,8 @@ use super::own;
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use tachometer_export::end_of_lines;
-use tachometer_limits::{PUSH_DATAGRAMS_AT_ONCE, PUSH_DATAGRAMS_PAUSE};
 use tachometer_net::client::{Deadline, Dialer, Failure, Why};
+use tachometer_support::limits::{PUSH_DATAGRAMS_AT_ONCE, PUSH_DATAGRAMS_PAUSE};
 
 /// Sends `lines` in datagrams of at most `max_bytes`. They are sent in short bursts, because UDP
 /// does not report a full receive buffer.

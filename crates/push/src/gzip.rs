@@ -5,8 +5,8 @@ use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use std::io::Write as _;
-use tachometer_input::read_at_most;
-use tachometer_limits::MAX_PUSH_SPOOL_BYTES;
+use tachometer_support::input::read_at_most;
+use tachometer_support::limits::MAX_PUSH_SPOOL_BYTES;
 
 /// Compresses a payload, unless it already has a content encoding.
 pub(super) fn compress(payload: &mut Payload) {

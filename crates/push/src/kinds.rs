@@ -10,11 +10,11 @@ use tachometer_engine::Error;
 use tachometer_export::{GraphiteEncoder, InfluxEncoder, OtlpEncoder, StatsdEncoder, Temporality};
 #[cfg(feature = "remote-write")]
 use tachometer_export::{RemoteWriteEncoder, RemoteWriteVersion};
-use tachometer_limits::DEFAULT_PUSH_DATAGRAM_BYTES;
 use tachometer_net::identity::instance;
 use tachometer_net::secret::Credential;
 use tachometer_net::settings::Scheme;
 use tachometer_net::url::{Url, form};
+use tachometer_support::limits::DEFAULT_PUSH_DATAGRAM_BYTES;
 
 /// A target's format. It becomes a [`Protocol`] once all settings are known.
 #[derive(Debug)]

@@ -23,8 +23,8 @@ use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{Cursor, Follower, Gone, LabelSums, Outgoing, Seen, Tracked};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::runtime::{EngineHandle, unix_now};
-use tachometer_limits::{MAX_PUSH_GONE_SERIES, MAX_PUSH_RETRY_AFTER};
 use tachometer_net::retry::{Backoff, retry_after};
+use tachometer_support::limits::{MAX_PUSH_GONE_SERIES, MAX_PUSH_RETRY_AFTER};
 
 pub(super) struct Lane {
     sender: Sender,

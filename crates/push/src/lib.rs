@@ -55,8 +55,8 @@ use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{EngineHandle, OwnThread, Subscriber, register_own_metrics};
 use tachometer_engine::{Engine, Error, Snapshot};
-use tachometer_limits::{DEFAULT_PUSH_FLUSH_LIMIT, MAX_PUSH_TARGETS};
 use tachometer_net::client::Lookup;
+use tachometer_support::limits::{DEFAULT_PUSH_FLUSH_LIMIT, MAX_PUSH_TARGETS};
 use worker::{Event, Pending, Shared, Worker};
 
 /// Pushes an engine's snapshots to targets in the background. Requires the `push` feature.

@@ -3,8 +3,8 @@
 use super::outcome::Outcome;
 use std::io::{self, Read as _, Write as _};
 use std::net::Shutdown;
-use tachometer_limits::MAX_PUSH_RESPONSE_BYTES;
 use tachometer_net::client::{Deadline, Dialer, Failure, Why};
+use tachometer_support::limits::MAX_PUSH_RESPONSE_BYTES;
 
 /// Writes `lines` and waits for the peer to close its side, which confirms that it has read them. A
 /// peer that closes with unread lines resets the connection instead.

@@ -14,15 +14,15 @@ use std::time::Duration;
 use tachometer_engine::naming::checked_labels;
 use tachometer_engine::{Error, Kind};
 use tachometer_export::{Encoder, TextEncoder};
-use tachometer_limits::{
-    DEFAULT_PUSH_DATAGRAM_BYTES, DEFAULT_PUSH_INTERVAL, DEFAULT_PUSH_RETRY_FIRST,
-    DEFAULT_PUSH_RETRY_LONGEST, DEFAULT_PUSH_SPOOL_BYTES, DEFAULT_PUSH_SPOOL_ENTRIES,
-    DEFAULT_PUSH_TIME_LIMIT, MAX_PUSH_SPOOL_BYTES, MIN_PUSH_INTERVAL,
-};
 use tachometer_net::client::{Dialer, Headers};
 use tachometer_net::secret::{Credential, Redactor, Secret};
 use tachometer_net::settings::{self, Header};
 use tachometer_net::url::{Authority, Url};
+use tachometer_support::limits::{
+    DEFAULT_PUSH_DATAGRAM_BYTES, DEFAULT_PUSH_INTERVAL, DEFAULT_PUSH_RETRY_FIRST,
+    DEFAULT_PUSH_RETRY_LONGEST, DEFAULT_PUSH_SPOOL_BYTES, DEFAULT_PUSH_SPOOL_ENTRIES,
+    DEFAULT_PUSH_TIME_LIMIT, MAX_PUSH_SPOOL_BYTES, MIN_PUSH_INTERVAL,
+};
 
 /// The request method of an HTTP target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{Follower, Gone};
 use tachometer_engine::resources::{Work, Working};
-use tachometer_limits::MAX_PUSH_GONE_SERIES;
+use tachometer_support::limits::MAX_PUSH_GONE_SERIES;
 
 /// The state shared by the pusher's thread and its handle.
 #[derive(Debug)]

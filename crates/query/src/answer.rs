@@ -17,7 +17,7 @@ use super::value::{Sample, StepSeries, Steps, Value};
 use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
-use tachometer_limits::MAX_QUERY_STEPS;
+use tachometer_support::limits::MAX_QUERY_STEPS;
 
 /// A parsed PromQL query.
 ///

@@ -25,7 +25,7 @@ pub enum QueryError {
         /// A description of the problem and how to resolve it.
         reason: String,
     },
-    /// A limit was exceeded; see [`tachometer_limits`].
+    /// A limit was exceeded; see [`tachometer_support::limits`].
     TooMany {
         /// The resource that is limited.
         what: &'static str,

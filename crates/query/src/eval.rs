@@ -17,7 +17,7 @@ use super::value::{Point, Points, Sample, StepSeries, Steps, Value, merge_duplic
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_limits::MAX_QUERY_SUBSTEPS;
+use tachometer_support::limits::MAX_QUERY_SUBSTEPS;
 
 /// The units of work between two checks of the timeout.
 const WORK_PER_TIMEOUT_CHECK: u64 = 1 << 14;

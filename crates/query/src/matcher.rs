@@ -5,7 +5,7 @@ use super::error::QueryError;
 use super::labels::{Labels, METRIC_NAME};
 use regex::{Regex, RegexBuilder};
 use std::fmt;
-use tachometer_limits::MAX_QUERY_REGEX_BYTES;
+use tachometer_support::limits::MAX_QUERY_REGEX_BYTES;
 
 /// The number of automata and caches in a compiled regular expression. Each can reach the size
 /// limit.

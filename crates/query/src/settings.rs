@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tachometer_engine::Clock;
 use tachometer_engine::runtime::SystemClock;
-use tachometer_limits::{
+use tachometer_support::limits::{
     DEFAULT_QUERY_BYTES, DEFAULT_QUERY_POINTS, DEFAULT_QUERY_SAMPLES, DEFAULT_QUERY_TIME_LIMIT,
 };
 

@@ -12,8 +12,8 @@
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use tachometer_limits::{MAX_RULE_ALERTS, RESOLVED_RETENTION};
 use tachometer_query::Labels;
+use tachometer_support::limits::{MAX_RULE_ALERTS, RESOLVED_RETENTION};
 
 /// The state of an alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]

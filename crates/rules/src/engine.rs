@@ -15,9 +15,9 @@ use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::WeakRegistry;
-use tachometer_limits::DEFAULT_RECORDED_RETENTION;
 use tachometer_query::bound::{self, Bind};
 use tachometer_query::{Labels, QueryError, STALE, Sample, Settings, Source};
+use tachometer_support::limits::DEFAULT_RECORDED_RETENTION;
 
 /// Settings for rule evaluation.
 #[derive(Clone, Debug)]
@@ -414,7 +414,7 @@ impl Rules {
     /// rules.
     ///
     /// A sample is dropped if its series would exceed
-    /// [`MAX_RECORDED_SERIES`](tachometer_limits::MAX_RECORDED_SERIES) or the memory limit, or if it is not newer than
+    /// [`MAX_RECORDED_SERIES`](tachometer_support::limits::MAX_RECORDED_SERIES) or the memory limit, or if it is not newer than
     /// the last sample of its series. The latter happens when the clock goes backwards or two rules
     /// record the same series.
     pub fn dropped(&self) -> u64 {
@@ -426,7 +426,7 @@ impl Rules {
     /// # Errors
     ///
     /// Returns an error if the silence does not end after it starts, if it would match every alert,
-    /// or if there are already [`MAX_SILENCES`](tachometer_limits::MAX_SILENCES) silences.
+    /// or if there are already [`MAX_SILENCES`](tachometer_support::limits::MAX_SILENCES) silences.
     pub fn silence(&mut self, silence: Silence, now_ms: i64) -> Result<u64, QueryError> {
         self.silences.add(silence, now_ms)
     }

@@ -9,11 +9,11 @@ use super::seen::{InReach, patience_ms};
 use super::template::{Data, Template};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use tachometer_limits::MAX_RULE_ALERTS;
 use tachometer_query::bound::Inputs;
 use tachometer_query::{
     Answer, InstantSample, Labels, METRIC_NAME, Query, QueryError, Sample, Source,
 };
+use tachometer_support::limits::MAX_RULE_ALERTS;
 
 /// The name of the series for pending and firing alerts.
 pub(crate) const ALERTS: &str = "ALERTS";

@@ -11,11 +11,11 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use tachometer_engine::WeakRegistry;
 use tachometer_engine::naming::registered_names;
-use tachometer_limits::RULE_METRICS_PERIOD;
 use tachometer_query::spelling::nearest;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::syntax::{Node, Op};
 use tachometer_query::{METRIC_NAME, MatchOp, Matcher, Source};
+use tachometer_support::limits::RULE_METRICS_PERIOD;
 
 /// The result of checking that one rule's metrics exist.
 #[derive(Clone, Debug, Default)]

@@ -8,10 +8,10 @@ use super::yaml::{self, Kind, Node, Place};
 use crate::limits::{MAX_RULE_FILE_EXPANDED_BYTES, MAX_RULE_FILE_REGEX_BYTES};
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
-use tachometer_input::Allowance;
 use tachometer_query::duration;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{METRIC_NAME, Query};
+use tachometer_support::input::Allowance;
 
 /// How many times a byte of an expression counts towards [`MAX_RULE_FILE_EXPANDED_BYTES`].
 const EXPRESSION_WEIGHT: usize = 8;

@@ -11,12 +11,12 @@ use std::ops::Deref;
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use tachometer_engine::SlowOperation;
 use tachometer_engine::resources::Allowance;
-use tachometer_limits::MAX_RECORDED_SERIES;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{
     Answer, Distribution, Ends, InstantSample, Labels, Matcher, Query, QueryError, Sample, Series,
     Settings, Source, Times,
 };
+use tachometer_support::limits::MAX_RECORDED_SERIES;
 
 type Map<K, V> = HashMap<K, V, foldhash::fast::RandomState>;
 

@@ -5,9 +5,9 @@
 use super::alert::Alert;
 use super::evaluate::millis;
 use std::collections::{BTreeSet, HashMap, HashSet};
-use tachometer_limits::RULE_OUTAGE_TOLERANCE;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{Labels, Matcher, Query, Series, Source, is_stale};
+use tachometer_support::limits::RULE_OUTAGE_TOLERANCE;
 
 /// Whether the query may select one of the series in `all`, whose labels can be incomplete.
 pub(crate) fn reads_any(query: &Query, all: &HashSet<Labels>) -> bool {

@@ -7,8 +7,8 @@ use super::evaluate::millis;
 use super::silence::Silence;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use tachometer_limits::{HISTORY_GAP, RULE_OUTAGE_TOLERANCE};
 use tachometer_query::{Labels, MatchOp, Matcher};
+use tachometer_support::limits::{HISTORY_GAP, RULE_OUTAGE_TOLERANCE};
 
 /// The alerts and silences at one point in time. Created by [`Rules::state`] and consumed by
 /// [`Rules::restore`].

@@ -5,7 +5,7 @@
 use crate::span::Span;
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
-use tachometer_limits::MAX_ALERT_TIME;
+use tachometer_support::limits::MAX_ALERT_TIME;
 
 /// Alert thresholds for a consensus node. Each threshold that is set produces one alert.
 ///

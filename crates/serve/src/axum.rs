@@ -10,7 +10,7 @@ use axum::http::{HeaderValue, StatusCode, header::HeaderName};
 use axum::response::{IntoResponse as _, Response};
 use std::sync::Arc;
 use tachometer_engine::{Engine, Error};
-use tachometer_limits::MAX_HTTP_FORM_BYTES;
+use tachometer_support::limits::MAX_HTTP_FORM_BYTES;
 
 /// Returns an axum router with the endpoints of a [`Listener`](crate::Listener). Requires the
 /// `axum` feature.

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 use std::time::Duration;
-use tachometer_limits::MAX_HTTP_ANSWER_BYTES;
+use tachometer_support::limits::MAX_HTTP_ANSWER_BYTES;
 
 /// An output buffer for JSON.
 pub(super) struct Json {

@@ -9,7 +9,7 @@ use super::response::Outbox;
 use super::service::{Body, Reply};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
-use tachometer_limits::{HTTP_LIVE_BACKEND_GAP, HTTP_LIVE_GAP, HTTP_LIVE_PATIENCE};
+use tachometer_support::limits::{HTTP_LIVE_BACKEND_GAP, HTTP_LIVE_GAP, HTTP_LIVE_PATIENCE};
 
 /// The time between ticks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

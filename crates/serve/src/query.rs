@@ -9,7 +9,7 @@
 //! Names and values are percent-decoded, and `+` is a space. Unknown parameters are errors, so that
 //! a typo does not silently return the wrong series.
 
-use tachometer_limits::MAX_HTTP_FILTERS;
+use tachometer_support::limits::MAX_HTTP_FILTERS;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Query {

@@ -8,7 +8,7 @@ use super::formats::Formats;
 use super::metrics::{Code, Path};
 use super::query;
 use super::scrape::ScrapeKey;
-use tachometer_limits::{MAX_HTTP_FORM_BYTES, MAX_HTTP_HEADERS};
+use tachometer_support::limits::{MAX_HTTP_FORM_BYTES, MAX_HTTP_HEADERS};
 
 /// The error message for other methods on endpoints that accept forms.
 pub(super) const GET_OR_POST: &str = "only GET, HEAD and POST are supported";

@@ -129,7 +129,7 @@ impl Responder {
     /// The query endpoints (`ListenerBuilder::query`) read the body as a form; other endpoints
     /// ignore it. Queries are evaluated on the calling thread and can block it until their timeout.
     /// The caller is responsible for limiting how much of the body it reads. A form larger than
-    /// [`MAX_HTTP_FORM_BYTES`](tachometer_limits::MAX_HTTP_FORM_BYTES) results in status 413.
+    /// [`MAX_HTTP_FORM_BYTES`](tachometer_support::limits::MAX_HTTP_FORM_BYTES) results in status 413.
     pub fn respond_with<'a>(
         &self,
         method: &str,

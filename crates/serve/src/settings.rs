@@ -5,7 +5,7 @@ use std::fmt;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 use tachometer_engine::Error;
-use tachometer_limits::{
+use tachometer_support::limits::{
     HTTP_HEADER_TIMEOUT, HTTP_IDLE_TIMEOUT, HTTP_WRITE_TIMEOUT, MAX_HTTP_CONNECTIONS,
     MAX_HTTP_HEADER_BYTES, MAX_HTTP_PAGES, MAX_HTTP_RENDERS,
 };

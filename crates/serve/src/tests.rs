@@ -10,7 +10,7 @@ use std::cell::Cell;
 use std::io::{self, ErrorKind, Read, Write};
 use std::time::{Duration, Instant};
 use tachometer_engine::{Engine, ManualClock, Registry};
-use tachometer_limits::{
+use tachometer_support::limits::{
     HTTP_HEADER_TIMEOUT, HTTP_IDLE_TIMEOUT, HTTP_LINGER, HTTP_WRITE_TIMEOUT, MAX_HTTP_REQUESTS,
 };
 
@@ -211,8 +211,8 @@ fn scrape_is_rendered_once_per_format_coding_and_snapshot() {
 #[test]
 #[cfg(all(feature = "history", feature = "rules"))]
 fn event_stream_sends_heartbeats_and_drops_a_stalled_client() {
-    use tachometer_limits::HTTP_EVENT_HEARTBEAT;
     use tachometer_rules::RuleManager;
+    use tachometer_support::limits::HTTP_EVENT_HEARTBEAT;
     let registry = Registry::new();
     let engine = Engine::builder().registry(&registry).manual(&ManualClock::at(SECOND));
     let engine = engine.start().unwrap();

@@ -8,7 +8,7 @@ use tachometer_engine::columns::HistogramExt as _;
 use tachometer_engine::external::{ExternalValue, SeriesKey};
 use tachometer_engine::limits::MAX_HELP_BYTES;
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
-use tachometer_input::text::truncate;
+use tachometer_support::input::text::truncate;
 
 /// One engine series, derived from a sample.
 #[derive(Clone, Copy, Debug)]

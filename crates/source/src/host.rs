@@ -6,7 +6,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use tachometer_catalogue::node::Flow;
 use tachometer_engine::LabelEnum;
-use tachometer_input::read_at_most;
+use tachometer_support::input::read_at_most;
 
 /// A source for the local machine's CPU, memory, disk and network usage. It uses the same metric
 /// names as the catalogue's node metrics.

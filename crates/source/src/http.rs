@@ -4,10 +4,10 @@ use super::{PollLimits, SourceError};
 use flate2::read::MultiGzDecoder;
 use std::path::Path;
 use tachometer_engine::Error;
-use tachometer_input::read_at_most;
 use tachometer_net::client::{Client, Failure, Method, Options, Why};
 use tachometer_net::settings::Settings;
 use tachometer_net::url::Url;
+use tachometer_support::input::read_at_most;
 
 /// The content type and decompressed body of a response.
 pub(super) struct Response {

@@ -7,8 +7,8 @@ use std::time::Duration;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::limits::MAX_LABEL_VALUE_BYTES;
 use tachometer_engine::{Counter, Family, Gauge, Histogram, LabelEnum as _, Precision, Unit};
-use tachometer_input::text::truncate;
-use tachometer_limits::{MAX_SOURCES, SOURCE_SERIES_IDLE};
+use tachometer_support::input::text::truncate;
+use tachometer_support::limits::{MAX_SOURCES, SOURCE_SERIES_IDLE};
 
 /// The series limit for a family with one series per source. It is doubled because the series of
 /// removed sources take a while to expire.

@@ -14,8 +14,8 @@ use tachometer_engine::external::needs_scrape_times;
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{EngineHandle, register_own_metrics};
 use tachometer_engine::{Engine, Error, Moment};
-use tachometer_limits::{MAX_SOURCE_NAME_BYTES, MAX_SOURCES};
 use tachometer_net::caller::Caller;
+use tachometer_support::limits::{MAX_SOURCE_NAME_BYTES, MAX_SOURCES};
 
 /// A set of sources that are polled concurrently. See the [module documentation](super).
 ///
@@ -130,7 +130,7 @@ impl Sources {
     ///
     /// - the source's name is empty, too long or already in use;
     /// - a setting is invalid;
-    /// - the set already has [`MAX_SOURCES`](tachometer_limits::MAX_SOURCES) sources;
+    /// - the set already has [`MAX_SOURCES`](tachometer_support::limits::MAX_SOURCES) sources;
     /// - the operating system cannot start a thread.
     pub fn add(&self, source: impl Source + 'static, settings: PollSettings) -> Result<(), Error> {
         let shared = &self.shared;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 use tachometer_engine::Error;
-use tachometer_limits::{
+use tachometer_support::limits::{
     DEFAULT_SOURCE_BYTES, DEFAULT_SOURCE_INTERVAL, DEFAULT_SOURCE_SERIES,
     DEFAULT_SOURCE_TIME_LIMIT, MAX_SOURCE_TIME, MIN_SOURCE_TIME, SOURCE_STALE_INTERVALS,
 };
@@ -56,7 +56,7 @@ impl Default for PollSettings {
 }
 
 impl PollSettings {
-    /// Creates settings with the default [limits](tachometer_limits).
+    /// Creates settings with the default [limits](tachometer_support::limits).
     pub fn new() -> PollSettings {
         PollSettings {
             interval: DEFAULT_SOURCE_INTERVAL,

@@ -6,7 +6,7 @@ use std::fmt::Debug;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
 use tachometer_engine::{Engine, ManualClock, Registry, Snapshot};
-use tachometer_limits::TEST_CUT_TIMEOUT;
+use tachometer_support::limits::TEST_CUT_TIMEOUT;
 
 /// How long [`Collector::wait_until`] sleeps between snapshots.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);

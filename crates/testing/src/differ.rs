@@ -3,7 +3,7 @@
 use std::fmt;
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{HistogramSnapshot, SeriesView, Snapshot, Value};
-use tachometer_limits::MAX_TEST_LINES;
+use tachometer_support::limits::MAX_TEST_LINES;
 
 /// The change of one series between two snapshots.
 #[derive(Clone, Debug, PartialEq)]

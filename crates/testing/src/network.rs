@@ -9,7 +9,7 @@ use super::random::Random;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
-use tachometer_limits::{MAX_NETWORK_NODES, MAX_NETWORK_PARTITIONS};
+use tachometer_support::limits::{MAX_NETWORK_NODES, MAX_NETWORK_PARTITIONS};
 
 /// Simulated network conditions between nodes numbered 0 to n − 1. Clones share the conditions.
 ///

@@ -19,7 +19,7 @@ use tachometer::limits::MAX_CONFIG_BYTES;
 use tachometer::query::Settings;
 use tachometer::rules::{AlertState, Group, Rules};
 use tachometer::source::SourceStatus;
-use tachometer_input::read_file;
+use tachometer_support::input::read_file;
 
 use super::left_out::LeftOut;
 use super::{Shared, WatchContext, dashboard, peers, rules_of, targets};

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use tachometer::limits::{MAX_CONFIG_BYTES, MAX_RULE_FILE_BYTES};
 use tachometer_engine::diagnostics::escape_lines;
-use tachometer_input::{read_file, text::decoded};
+use tachometer_support::input::{read_file, text::decoded};
 
 /// The maximum number of errors that get an excerpt from the file.
 const MAX_EXCERPTS: usize = 100;

@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use tachometer::Backend;
 use tachometer::backend::{BackendError, parse_answer};
 use tachometer::query::{Answer, InstantSample, Labels, Sample, SampleRange};
-use tachometer_input::json::Document;
+use tachometer_support::input::json::Document;
 
 use super::alerts::{Alerts, by_cause};
 use super::bundles::{self, Bundle, Declared};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_engine::diagnostics::escape;
 use tachometer_engine::limits::MAX_JSON_COUNT;
-use tachometer_input::json::{Document, Json};
+use tachometer_support::input::json::{Document, Json};
 
 use crate::limits::{MAX_JSON_BYTES, MAX_JSON_MEMBERS};
 

@@ -15,8 +15,8 @@ use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::columns::{Parts, Sums, hdr_v2, is_histogram, octaves_of};
 use tachometer_engine::limits::{MAX_ADAPTER_BUCKETS, MAX_BUCKETS, MAX_JSON_COUNT};
 use tachometer_engine::{Error, ExplicitBuckets, HistogramSnapshot, Kind, Snapshot, Unit};
-use tachometer_input::Allowance;
-use tachometer_input::limits::MAX_DECODED_BYTES;
+use tachometer_support::input::Allowance;
+use tachometer_support::input::limits::MAX_DECODED_BYTES;
 
 /// The bytes of series that the first pass may keep, before the total size is known.
 const FIRST_PASS_BYTES: usize = 32 << 20;

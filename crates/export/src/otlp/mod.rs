@@ -390,7 +390,9 @@ fn unknown_service() -> String {
     match path.as_deref().and_then(std::path::Path::file_name) {
         Some(name) => {
             let mut name = format!("unknown_service:{}", name.to_string_lossy());
-            name.truncate(tachometer_input::text::truncate(&name, MAX_LABEL_VALUE_BYTES).len());
+            name.truncate(
+                tachometer_support::input::text::truncate(&name, MAX_LABEL_VALUE_BYTES).len(),
+            );
             name
         }
         None => "unknown_service".to_owned(),

@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use tachometer_engine::Precision;
 use tachometer_engine::columns::Gain;
-use tachometer_limits::HISTORY_BLOCK_ROWS;
+use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The fixed work of compressing a histogram's column. One unit of work is compressing one byte of
 /// scalars.

@@ -7,7 +7,7 @@ use std::fs::{DirEntry, File, OpenOptions};
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use tachometer_engine::Error;
-use tachometer_log::{Locked, create_private_folder, may_pass, open_or_create};
+use tachometer_records::{Locked, create_private_folder, may_pass, open_or_create};
 
 /// The lock file. It marks the directory as a history's, and is locked while a process uses it.
 const LOCK: &str = "tachometer-history.lock";

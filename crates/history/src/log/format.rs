@@ -11,12 +11,12 @@
 //! | 8 | the random ID of the registry |
 //! | 4 | CRC-32 of the preceding 33 bytes |
 //!
-//! Each record is one row in a [`tachometer_log`] frame. Checksums are chained from the header, so
+//! Each record is one row in a [`tachometer_records`] frame. Checksums are chained from the header, so
 //! a row is valid only at the position where it was written. All numbers are little-endian.
 
 use std::io::Read;
-use tachometer_limits::MAX_HISTORY_RECORD_BYTES;
-use tachometer_log::{Checksum, FRAME, Scanned, scan, seal};
+use tachometer_records::{Checksum, FRAME, Scanned, scan, seal};
+use tachometer_support::limits::MAX_HISTORY_RECORD_BYTES;
 
 /// The version that is written. Version 2 adds float counters, float histograms and summaries to
 /// version 1, and version 3 adds the slowest operations, so one decoder reads them all.

@@ -42,8 +42,8 @@ use encode::Encoder;
 use queue::Job;
 use std::sync::Arc;
 use tachometer_engine::SlowOperation;
-use tachometer_limits::MAX_HISTORY_RECORD_BYTES;
-use tachometer_log::FRAME;
+use tachometer_records::FRAME;
+use tachometer_support::limits::MAX_HISTORY_RECORD_BYTES;
 
 /// The aggregator's side of a log that is open for writing.
 #[derive(Debug)]

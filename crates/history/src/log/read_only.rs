@@ -13,8 +13,8 @@ use std::io::{self, BufReader, ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 use tachometer_engine::{Error, Moment};
-use tachometer_limits::{DEFAULT_HISTORY_TIERS, MAX_HISTORY_TIERS};
-use tachometer_log::Stopped;
+use tachometer_records::Stopped;
+use tachometer_support::limits::{DEFAULT_HISTORY_TIERS, MAX_HISTORY_TIERS};
 
 fn io_error(path: &Path, error: &io::Error) -> Error {
     Error::Io {

@@ -10,8 +10,8 @@ use crate::limits::{HISTORY_SEGMENT_BYTES, HISTORY_SEGMENTS};
 use crate::store::Store;
 use std::io::{BufReader, Read};
 use std::time::{Duration, Instant};
-use tachometer_limits::{HISTORY_SPAN_SEGMENTS, MAX_HISTORY_DAMAGE};
-use tachometer_log::{Scanned, Stopped};
+use tachometer_records::{Scanned, Stopped};
+use tachometer_support::limits::{HISTORY_SPAN_SEGMENTS, MAX_HISTORY_DAMAGE};
 
 /// The outcome of loading a directory.
 #[derive(Debug, Default)]

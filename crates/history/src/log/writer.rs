@@ -8,8 +8,8 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::{Arc, PoisonError};
 use std::time::Instant;
-use tachometer_limits::{HISTORY_LOG_SYNC, HISTORY_SPAN_SEGMENTS};
-use tachometer_log::{Checksum, Locked, LogFile, seal};
+use tachometer_records::{Checksum, Locked, LogFile, seal};
+use tachometer_support::limits::{HISTORY_LOG_SYNC, HISTORY_SPAN_SEGMENTS};
 
 /// The maximum number of buffers kept for reuse, and the maximum size of each.
 const SPARE: (usize, usize) = (4, 4 << 20);

@@ -26,7 +26,7 @@ pub(crate) use packer::{Packer, ROW_WORK, pack};
 use std::ops::Range;
 use tachometer_engine::Precision;
 use tachometer_engine::columns::{Gain, ends, most_ordinals};
-use tachometer_limits::HISTORY_BLOCK_ROWS;
+use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The number of buckets in a stretch.
 pub(crate) const STRETCH: usize = 16;

@@ -8,7 +8,7 @@ use crate::limits::HISTORY_STAGED_ROWS;
 use crate::packing::numbers;
 use std::sync::Arc;
 use tachometer_engine::columns::prefetch;
-use tachometer_limits::HISTORY_BLOCK_ROWS;
+use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The size of a piece's header, which has its number of values and its length.
 const HEAD: usize = 4;

@@ -12,8 +12,8 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use tachometer_engine::naming::{check_metric_name, checked_labels};
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
-use tachometer_limits::HISTORY_GAP;
 use tachometer_query::{Labels, METRIC_NAME, Sample, is_stale};
+use tachometer_support::limits::HISTORY_GAP;
 
 /// The series that rules record now.
 #[derive(Debug, Default)]

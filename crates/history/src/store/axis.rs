@@ -14,7 +14,7 @@
 
 use std::time::Duration;
 use tachometer_engine::Moment;
-use tachometer_limits::HISTORY_GAP;
+use tachometer_support::limits::HISTORY_GAP;
 
 /// The number of milliseconds by which snapshots can be ahead of the engine's time before readers
 /// see them shifted.

@@ -7,7 +7,7 @@ use crate::store::staged::{IdSet, Staged};
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
-use tachometer_limits::HISTORY_BLOCK_ROWS;
+use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// A block closes early once it takes an eighth of the memory limit, because only closed blocks can be dropped one at a time.
 /// It then has at least this many rows and bytes.

@@ -56,7 +56,7 @@ impl HdrInterval {
     pub fn read_log(log: &[u8], unit: Unit) -> Result<Vec<HdrInterval>, Error> {
         let unreadable = |at, reason| Error::Unreadable { what: "HdrHistogram log", at, reason };
         let (mut started, mut base, mut intervals) = (Duration::ZERO, None, Vec::new());
-        let log = tachometer_input::text::utf8(log);
+        let log = tachometer_support::input::text::utf8(log);
         for (line, number) in String::from_utf8_lossy(&log).lines().zip(1..) {
             match Line::parse(line).map_err(|why| unreadable(format!("line {number}"), why))? {
                 Line::Ignored => {}
@@ -183,7 +183,7 @@ fn seconds(text: &str) -> Result<Duration, String> {
     let (whole, fraction) = text.split_once(['.', ',']).unwrap_or((text, ""));
     let whole = whole.parse().ok().filter(|_| fraction.bytes().all(|byte| byte.is_ascii_digit()));
     let whole = whole.ok_or_else(|| {
-        let text = tachometer_input::text::truncate(text, 40);
+        let text = tachometer_support::input::text::truncate(text, 40);
         format!("{text:?} is not a time; expected seconds, such as 1.5")
     })?;
     let digits = fraction.bytes().chain(std::iter::repeat(b'0')).take(9);

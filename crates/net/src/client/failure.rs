@@ -2,8 +2,8 @@
 
 use std::fmt;
 use std::io::{self, ErrorKind};
-use tachometer_input::text::truncate;
-use tachometer_limits::MAX_NOTIFY_MESSAGE_BYTES;
+use tachometer_support::input::text::truncate;
+use tachometer_support::limits::MAX_NOTIFY_MESSAGE_BYTES;
 
 /// Why a request got no response.
 #[derive(Clone, Debug)]

@@ -27,8 +27,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
-use tachometer_input::read_at_most;
-use tachometer_limits::{
+use tachometer_support::input::read_at_most;
+use tachometer_support::limits::{
     BACKEND_IDLE_TIMEOUT, MAX_PUSH_RESPONSE_BYTES, MAX_PUSH_RESPONSE_HEAD_BYTES,
 };
 use transport::{NoResolver, Route};

@@ -10,7 +10,7 @@ use std::io::{Read as _, Write as _};
 use std::net::IpAddr;
 use tachometer_engine::Error;
 use tachometer_engine::diagnostics::{Level, tell};
-use tachometer_limits::{MAX_PUSH_RESPONSE_HEAD_BYTES, MAX_PUSH_RESPONSE_HEADERS};
+use tachometer_support::limits::{MAX_PUSH_RESPONSE_HEAD_BYTES, MAX_PUSH_RESPONSE_HEADERS};
 
 #[derive(Debug)]
 pub(super) struct Proxy {

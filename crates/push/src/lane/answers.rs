@@ -7,7 +7,7 @@ use crate::own::{Failure, Loss};
 use crate::protocol::Verdict;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use tachometer_engine::diagnostics::{Level, tell};
-use tachometer_limits::MAX_PUSH_MESSAGE_BYTES;
+use tachometer_support::limits::MAX_PUSH_MESSAGE_BYTES;
 
 impl Lane {
     /// Settles the first payload according to `response`. Returns `false` if it must be retried
@@ -129,7 +129,9 @@ fn advice(status: u16) -> &'static str {
 fn sanitize(message: &str) -> String {
     let plain = |c: char| if c.is_control() { ' ' } else { c };
     let mut message: String = message.trim().chars().map(plain).collect();
-    message.truncate(tachometer_input::text::truncate(&message, MAX_PUSH_MESSAGE_BYTES).len());
+    message.truncate(
+        tachometer_support::input::text::truncate(&message, MAX_PUSH_MESSAGE_BYTES).len(),
+    );
     message
 }
 

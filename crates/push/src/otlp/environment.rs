@@ -8,7 +8,7 @@ use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_export::Temporality;
-use tachometer_limits::MIN_PUSH_INTERVAL;
+use tachometer_support::limits::MIN_PUSH_INTERVAL;
 
 /// The settings of a target that came from environment variables.
 #[derive(Clone, Debug, Default)]

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use tachometer_engine::Snapshot;
 use tachometer_export::fields::Fields;
 use tachometer_export::{OtlpEncoder, OtlpRequests};
-use tachometer_limits::MAX_OTLP_REQUEST_BYTES;
+use tachometer_support::limits::MAX_OTLP_REQUEST_BYTES;
 
 /// The OTLP push protocol, which encodes each snapshot as an `ExportMetricsServiceRequest`.
 ///
@@ -141,7 +141,8 @@ fn parse_protobuf(answer: &[u8]) -> Option<(u64, String)> {
 
 /// Like [`parse_protobuf`], but for a JSON response.
 fn parse_json(answer: &[u8]) -> Option<(u64, String)> {
-    let answer: Json = serde_json::from_slice(&tachometer_input::text::utf8(answer)).ok()?;
+    let answer: Json =
+        serde_json::from_slice(&tachometer_support::input::text::utf8(answer)).ok()?;
     // `null` is equivalent to a missing field.
     let partial = answer.get("partialSuccess").filter(|partial| !partial.is_null())?;
     // Protobuf's JSON mapping writes 64-bit integers as strings, but parsers must also accept

@@ -10,8 +10,8 @@ use super::record::{self, Contents, MAGIC};
 use crate::protocol::Payload;
 use std::io::{self, ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
-use tachometer_limits::{MAX_PUSH_SPOOL_BYTES, PUSH_SPOOL_SLACK_BYTES};
-use tachometer_log::{Locked, LogFile, Owner, beside, open_or_create};
+use tachometer_records::{Locked, LogFile, Owner, beside, open_or_create};
+use tachometer_support::limits::{MAX_PUSH_SPOOL_BYTES, PUSH_SPOOL_SLACK_BYTES};
 
 #[derive(Debug)]
 pub(super) struct SpoolFile {

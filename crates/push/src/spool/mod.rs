@@ -22,7 +22,7 @@ use std::sync::Arc;
 use tachometer_engine::diagnostics;
 use tachometer_engine::resources::{Claim, Kept};
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_log::Keeping;
+use tachometer_records::Keeping;
 
 #[derive(Clone, Debug)]
 pub(super) struct Entry {

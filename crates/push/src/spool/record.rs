@@ -1,11 +1,11 @@
-//! The format of a spool file: a magic number, then records in the frames of [`tachometer_log`].
+//! The format of a spool file: a magic number, then records in the frames of [`tachometer_records`].
 //!
 //! A record starts with its kind and the payload's number in little-endian order. A payload is
 //! queued from its `ENTRY` record until a `SETTLED` record with the same number.
 
 use crate::protocol::Payload;
 use std::collections::BTreeMap;
-use tachometer_log::{Checksum, FRAME, push, scan};
+use tachometer_records::{Checksum, FRAME, push, scan};
 
 /// The first bytes of every spool file.
 pub const MAGIC: [u8; 16] = *b"tachometer-spl 1";

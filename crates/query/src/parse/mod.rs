@@ -14,7 +14,7 @@ use super::plan::{
 };
 use super::spelling::suggestion;
 use super::{duration, literal};
-use tachometer_limits::MAX_QUERY_DEPTH;
+use tachometer_support::limits::MAX_QUERY_DEPTH;
 pub(crate) use token::position;
 use token::{Kind, Token, invalid, tokens};
 

@@ -7,7 +7,7 @@ use crate::labels::METRIC_NAME;
 use crate::matcher::{MatchOp, Matcher};
 use crate::plan::{At, Ends, Selector, Shift};
 use std::sync::Arc;
-use tachometer_limits::MAX_QUERY_REGEXES;
+use tachometer_support::limits::MAX_QUERY_REGEXES;
 
 impl<'a> Parser<'a> {
     /// Parses the optional matchers in braces. `name` is the metric name before them, if any.

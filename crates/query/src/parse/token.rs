@@ -2,7 +2,7 @@
 
 use crate::error::QueryError;
 use tachometer_engine::declare::scan::{is_of_name, quoted};
-use tachometer_limits::{MAX_QUERY_BYTES, MAX_QUERY_OPERATIONS};
+use tachometer_support::limits::{MAX_QUERY_BYTES, MAX_QUERY_OPERATIONS};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Kind {

@@ -4,7 +4,7 @@
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tachometer_engine::resources::{Pace, Work};
-use tachometer_limits::RULE_OVERDUE_INTERVALS;
+use tachometer_support::limits::RULE_OVERDUE_INTERVALS;
 
 #[derive(Debug)]
 pub(super) struct Mailbox {

@@ -46,7 +46,7 @@ use tachometer_query::{QueryError, Source};
 /// never wait for it. If several snapshots arrive during an evaluation, the latest is evaluated
 /// next and the others are counted in `tachometer_rule_skipped_generations_total`.
 ///
-/// If no snapshot arrives for [`RULE_OVERDUE_INTERVALS`](tachometer_limits::RULE_OVERDUE_INTERVALS)
+/// If no snapshot arrives for [`RULE_OVERDUE_INTERVALS`](tachometer_support::limits::RULE_OVERDUE_INTERVALS)
 /// intervals, because the engine's thread hangs, has died or was stopped, the rules are evaluated
 /// once per interval at the current time so that stale data alerts can fire. For this reason, stop
 /// the manager before the engine.

@@ -18,9 +18,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tachometer_engine::Error;
 use tachometer_engine::diagnostics::Part;
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_input::text::utf8;
-use tachometer_limits::{MAX_RULE_STATE_BYTES, RULE_STATE_PERIOD, RULE_STATE_REFRESH};
-use tachometer_log::{Keeping, Owner, StagedFile, beside};
+use tachometer_records::{Keeping, Owner, StagedFile, beside};
+use tachometer_support::input::text::utf8;
+use tachometer_support::limits::{MAX_RULE_STATE_BYTES, RULE_STATE_PERIOD, RULE_STATE_REFRESH};
 
 /// The prefix of every state file.
 const HEAD: &[u8] = br#"{"format":"tachometer-rules","version":"#;

@@ -5,7 +5,7 @@
 //! stepped back, which shifts the times of all alerts.
 
 use crate::evaluate::millis;
-use tachometer_limits::HISTORY_GAP;
+use tachometer_support::limits::HISTORY_GAP;
 
 #[derive(Debug, Default)]
 pub(super) struct Times {

@@ -6,8 +6,8 @@ use super::draft::{AlertDraft, Draft};
 use super::error::{SettingError, invalid};
 use super::parts::{self, Subject};
 use std::time::Duration;
-use tachometer_limits::DEFAULT_HISTORY_TIERS;
 use tachometer_query::is_label_name;
+use tachometer_support::limits::DEFAULT_HISTORY_TIERS;
 
 /// A service level objective, with limits on how fast its error budget may be consumed.
 ///

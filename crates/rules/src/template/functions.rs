@@ -6,9 +6,9 @@ use super::value::{Value, joined};
 use super::{Data, time};
 use regex::RegexBuilder;
 use std::cmp::Ordering;
-use tachometer_limits::MAX_TEMPLATE_BYTES;
 use tachometer_query::Labels;
 use tachometer_query::duration;
+use tachometer_support::limits::MAX_TEMPLATE_BYTES;
 
 /// A function's name, and its minimum and maximum number of arguments.
 #[derive(Clone, Debug)]
@@ -255,7 +255,7 @@ fn slice(args: &[Value]) -> Result<Value, String> {
 }
 
 fn regex(pattern: &str) -> Result<regex::Regex, String> {
-    let limit = tachometer_limits::MAX_QUERY_REGEX_BYTES;
+    let limit = tachometer_support::limits::MAX_QUERY_REGEX_BYTES;
     let regex = RegexBuilder::new(pattern).size_limit(limit).dfa_size_limit(limit).build();
     regex.map_err(|error| format!("regular expression {pattern:?}: {error}"))
 }

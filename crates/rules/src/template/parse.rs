@@ -5,8 +5,8 @@ use super::tree::{Arg, ArgKind, Command, Item, Pipe};
 use super::value::Value;
 use std::collections::BTreeMap;
 use std::mem;
-use tachometer_limits::MAX_TEMPLATE_DEPTH;
 use tachometer_query::literal::quoted;
+use tachometer_support::limits::MAX_TEMPLATE_DEPTH;
 
 const SPACES: [char; 4] = [' ', '\t', '\r', '\n'];
 

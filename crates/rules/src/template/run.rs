@@ -4,8 +4,8 @@ use super::tree::{Arg, ArgKind, Command, Item, Pipe};
 use super::value::Value;
 use super::{Data, Template, functions, time};
 use std::mem;
-use tachometer_limits::{MAX_TEMPLATE_BYTES, MAX_TEMPLATE_LEVELS, MAX_TEMPLATE_STEPS};
 use tachometer_query::literal::quoted;
+use tachometer_support::limits::{MAX_TEMPLATE_BYTES, MAX_TEMPLATE_LEVELS, MAX_TEMPLATE_STEPS};
 
 /// Prometheus puts this before each template, and counts columns in errors from its start.
 const PREFIX: &str = "{{$labels := .Labels}}{{$externalLabels := .ExternalLabels}}{{$externalURL := .ExternalURL}}{{$value := .Value}}";

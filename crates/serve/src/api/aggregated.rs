@@ -18,13 +18,13 @@ use super::write::{number, response_too_large};
 use super::{ApiError, Form, excerpt, times};
 use std::collections::{BTreeMap, HashSet};
 use std::fmt::Write as _;
-use tachometer_limits::{DEFAULT_AGGREGATION_WINDOW, MAX_HTTP_ANSWER_BYTES};
 use tachometer_query::current::take;
 use tachometer_query::number::{quantile_of_sorted, sort};
 use tachometer_query::{
     Content, Distribution, Labels, Layout, QueryError, Series, Source, is_stale,
 };
 use tachometer_query::{Request, is_label_name};
+use tachometer_support::limits::{DEFAULT_AGGREGATION_WINDOW, MAX_HTTP_ANSWER_BYTES};
 
 const STATISTICS: [&str; 7] = ["avg", "min", "max", "sum", "p50", "p95", "p99"];
 const QUANTILES: [f64; 3] = [0.5, 0.95, 0.99];

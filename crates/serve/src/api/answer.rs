@@ -11,9 +11,9 @@ use super::{Api, ApiError, Form, warn_if_truncated};
 use crate::json::{Json, Value, raw};
 use crate::service::{Body, Position, StreamingBody};
 use std::sync::Arc;
-use tachometer_limits::MAX_HTTP_QUERY_ANSWER_BYTES;
 use tachometer_query::{Answer, Context, Distribution, InstantSample, Sample, SampleRange, Source};
 use tachometer_query::{Request, ResponseLimit, current};
+use tachometer_support::limits::MAX_HTTP_QUERY_ANSWER_BYTES;
 
 impl Api {
     pub(super) fn instant(

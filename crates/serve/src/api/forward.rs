@@ -9,9 +9,9 @@ use super::{ApiError, Call, Endpoint, Form, excerpt};
 use crate::backend::{Backend, BackendError, Shape};
 use crate::metrics::Code;
 use crate::service::Reply;
-use tachometer_limits::MAX_QUERY_BYTES;
 use tachometer_query::Settings;
 use tachometer_query::is_label_name;
+use tachometer_support::limits::MAX_QUERY_BYTES;
 
 /// Returns the backend's response, or `None` if the call is handled locally.
 pub(super) fn answer(

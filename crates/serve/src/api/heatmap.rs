@@ -21,11 +21,11 @@ use super::write::{JsonResult, number, seconds, to_json};
 use super::{Api, ApiError, Data, Form};
 use crate::json::{Json, Value, list, object};
 use std::collections::BTreeMap;
-use tachometer_limits::MAX_HEATMAP_COLUMNS;
 use tachometer_query::current::take;
 use tachometer_query::{
     Answer, Bucket, Context, Distribution, InstantSample, Labels, QueryError, Sample,
 };
+use tachometer_support::limits::MAX_HEATMAP_COLUMNS;
 
 const RESOLUTION: f64 = 4.0;
 

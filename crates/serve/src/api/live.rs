@@ -29,9 +29,11 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::runtime::{EngineHandle, Vital};
-use tachometer_limits::{HTTP_LIVE_BACKEND_GAP, MAX_HTTP_LIVE_QUERIES, MAX_HTTP_LIVE_SHARED};
 use tachometer_query::{Context, Request};
 use tachometer_query::{Query, QueryError, Settings};
+use tachometer_support::limits::{
+    HTTP_LIVE_BACKEND_GAP, MAX_HTTP_LIVE_QUERIES, MAX_HTTP_LIVE_SHARED,
+};
 
 /// The state and caches from which ticks are built.
 pub(super) struct Dashboard {

@@ -4,9 +4,9 @@ use super::{ApiError, Form, times};
 use crate::query::excerpt;
 use std::collections::BTreeSet;
 use std::time::Duration;
-use tachometer_limits::MAX_QUERY_STEPS;
 use tachometer_query::syntax::Inspect;
 use tachometer_query::{Context, Matcher, Query, QueryError, Settings};
+use tachometer_support::limits::MAX_QUERY_STEPS;
 
 pub(super) fn time(form: &Form, name: &str) -> Result<Option<i64>, ApiError> {
     let time = form.first(name).map(times::time).transpose();

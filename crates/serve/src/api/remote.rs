@@ -9,8 +9,8 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_limits::HTTP_LIVE_TIME_LIMIT;
 use tachometer_query::Settings;
+use tachometer_support::limits::HTTP_LIVE_TIME_LIMIT;
 
 /// The number of local metrics that a probe looks for.
 const PROBED_METRICS: usize = 10;

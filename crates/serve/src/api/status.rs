@@ -9,10 +9,10 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 use tachometer_engine::resources::Memory;
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_limits::HTTP_QUERY_THREADS;
 use tachometer_query::METRIC_NAME;
 use tachometer_query::calendar::rfc3339;
 use tachometer_query::{Request, duration};
+use tachometer_support::limits::HTTP_QUERY_THREADS;
 
 /// The default length of each cardinality list.
 const DEFAULT_LIMIT: usize = 10;

@@ -1,11 +1,11 @@
 //! Serializes values in Prometheus's JSON, with sample values as strings and times in seconds.
 
 use crate::json::{Json, Value, list, object};
-use tachometer_limits::MAX_HTTP_ANSWER_BYTES;
 use tachometer_query::current::{self, take};
 pub(super) use tachometer_query::number::write_number as plain;
 pub(super) use tachometer_query::number::{number, points, seconds};
 use tachometer_query::{Bucket, Distribution, Labels, Metadata, QueryError};
+use tachometer_support::limits::MAX_HTTP_ANSWER_BYTES;
 
 pub(super) type JsonResult = Result<String, QueryError>;
 

@@ -6,11 +6,11 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Error;
-use tachometer_limits::{DEFAULT_QUERY_TIME_LIMIT, MAX_HTTP_ANSWER_BYTES};
 use tachometer_net::client::{Client, Options};
 use tachometer_net::secret::Secret;
 use tachometer_net::settings::Settings;
 use tachometer_net::url::Url;
+use tachometer_support::limits::{DEFAULT_QUERY_TIME_LIMIT, MAX_HTTP_ANSWER_BYTES};
 
 /// A builder for a [`Backend`]. Requires the `backend` feature.
 ///

@@ -2,12 +2,12 @@
 //! the memory for parsed values is bounded by an [`Allowance`].
 
 use std::sync::Arc;
-use tachometer_input::Allowance;
-use tachometer_input::json::{Document, Items, Json};
 use tachometer_query::current::{inform, warn};
 use tachometer_query::{
     Answer, Bucket, Distribution, InstantSample, Labels, Metadata, Sample, SampleRange,
 };
+use tachometer_support::input::Allowance;
+use tachometer_support::input::json::{Document, Items, Json};
 
 /// The expected shape of the `data` in a forwarded response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

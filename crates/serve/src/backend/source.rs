@@ -4,12 +4,12 @@
 use super::{Backend, BackendError, client, read};
 use std::collections::HashSet;
 use std::sync::Arc;
-use tachometer_limits::MAX_BACKEND_WINDOW_MS;
 use tachometer_query::is_label_name;
 use tachometer_query::{
     Answer, Content, Distribution, Labels, Matcher, Metadata, Query, QueryError, STALE,
     SampleRange, Series, Settings, Source, Times,
 };
+use tachometer_support::limits::MAX_BACKEND_WINDOW_MS;
 
 impl Source for Backend {
     /// Fetches all samples of the matching series in the window, going back at most

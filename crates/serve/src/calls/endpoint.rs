@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use tachometer_engine::Error;
-use tachometer_limits::{MAX_HTTP_ANSWER_BYTES, MAX_HTTP_ENDPOINTS};
+use tachometer_support::limits::{MAX_HTTP_ANSWER_BYTES, MAX_HTTP_ENDPOINTS};
 
 /// A request to a custom endpoint. See
 /// [`ListenerBuilder::endpoint`](crate::ListenerBuilder::endpoint). Requires the `http` feature.

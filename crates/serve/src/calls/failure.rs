@@ -4,7 +4,7 @@ use crate::json::{Json, object};
 use crate::metrics::Code;
 use crate::service::Reply;
 use std::fmt;
-use tachometer_limits::{MAX_HTTP_LIVE_STREAMS, MAX_HTTP_QUERIES};
+use tachometer_support::limits::{MAX_HTTP_LIVE_STREAMS, MAX_HTTP_QUERIES};
 
 /// An API error. `kind` is the Prometheus error type.
 #[derive(Clone, Debug, PartialEq, Eq)]

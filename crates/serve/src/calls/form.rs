@@ -2,7 +2,7 @@
 //! `http.Request`.
 
 use crate::query::pairs;
-use tachometer_limits::MAX_HTTP_PARAMETERS;
+use tachometer_support::limits::MAX_HTTP_PARAMETERS;
 
 /// Names and values, percent-decoded.
 #[derive(Debug)]

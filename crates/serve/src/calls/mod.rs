@@ -19,7 +19,7 @@ use failure::{error_reply, panicked};
 use std::sync::Weak;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
-use tachometer_limits::{
+use tachometer_support::limits::{
     DEFAULT_QUERY_TIME_LIMIT, HTTP_BACKEND_THREADS, HTTP_LIVE_GAP, HTTP_LIVE_TIME_LIMIT,
     HTTP_QUERY_THREADS, MAX_HTTP_QUERIES,
 };

@@ -18,7 +18,7 @@ use std::sync::{Arc, Weak};
 use std::time::Instant;
 use tachometer_engine::resources::{Work, Working};
 use tachometer_engine::runtime::spawn_thread;
-use tachometer_limits::HTTP_LIVE_GAP;
+use tachometer_support::limits::HTTP_LIVE_GAP;
 
 /// A call with the token of its connection. `requester` dies when the client stops waiting.
 pub(crate) struct Job {

@@ -11,7 +11,7 @@ use crate::service::{Reply, Service, event_stream_head};
 use std::io::ErrorKind;
 use std::sync::{Arc, Weak};
 use std::time::Instant;
-use tachometer_limits::{HTTP_LEAVE_PATIENCE, HTTP_WRITE_TIMEOUT};
+use tachometer_support::limits::{HTTP_LEAVE_PATIENCE, HTTP_WRITE_TIMEOUT};
 
 impl<S: Stream> Connection<S> {
     pub(super) fn read_form(&mut self, now: Instant, service: &Service) -> Progress {

@@ -8,7 +8,7 @@ use crate::metrics::{Limit, ListenerMetrics};
 use std::io::ErrorKind;
 use std::sync::{Arc, Weak};
 use std::time::Instant;
-use tachometer_limits::{HTTP_EVENT_HEARTBEAT, HTTP_WRITE_TIMEOUT};
+use tachometer_support::limits::{HTTP_EVENT_HEARTBEAT, HTTP_WRITE_TIMEOUT};
 
 impl<S: Stream> Connection<S> {
     /// Sends events until there are no more or the stream blocks. Input is not read, so a

@@ -9,8 +9,8 @@ use std::io::Read;
 use std::os::fd::{AsFd as _, BorrowedFd};
 use std::path::Path;
 use std::time::{Duration, Instant};
-use tachometer_limits::MAX_SOURCE_MESSAGE_BYTES;
 use tachometer_net::client::shown;
+use tachometer_support::limits::MAX_SOURCE_MESSAGE_BYTES;
 
 /// Runs a program, and returns its output.
 pub(super) fn run(

@@ -2,8 +2,8 @@
 
 use crate::limits::SOURCE_SERIES_BYTES;
 use crate::{PollLimits, SourceError};
-use tachometer_input::limits::MAX_DECODED_BYTES;
-use tachometer_input::{Allowance, Exceeded};
+use tachometer_support::input::limits::MAX_DECODED_BYTES;
+use tachometer_support::input::{Allowance, Exceeded};
 
 /// Returns the memory allowance for parsing `page`. `limits` is `None` outside a poll, where the
 /// number of series is not limited.

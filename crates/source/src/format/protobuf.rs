@@ -8,7 +8,7 @@ use super::super::{
 use super::allowance::exceeded;
 use super::families::complete;
 use tachometer_export::fields::{Fields, Value, delimited};
-use tachometer_input::Allowance;
+use tachometer_support::input::Allowance;
 
 /// The maximum memory used per input byte while parsing a histogram or summary. One byte can become
 /// a delta and then a bucket.

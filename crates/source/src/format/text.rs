@@ -5,7 +5,7 @@ use super::allowance::{allowance, exceeded};
 use super::families::Families;
 use super::line::{self, excerpt, split_metric_name, unescape};
 use std::borrow::Cow;
-use tachometer_input::text::utf8;
+use tachometer_support::input::text::utf8;
 
 const BLANK: [char; 2] = [' ', '\t'];
 

@@ -8,9 +8,9 @@ use super::{PollLimits, Sample, SampleFamily, SampleKind, Samples, SourceError};
 use path::{Match, Path, Step, follow, walk};
 use tachometer_engine::Error;
 use tachometer_engine::limits::MAX_LABELS;
-use tachometer_input::Allowance;
-use tachometer_input::json::{Document, Json, Value};
-use tachometer_limits::MAX_MAPPING_METRICS;
+use tachometer_support::input::Allowance;
+use tachometer_support::input::json::{Document, Json, Value};
+use tachometer_support::limits::MAX_MAPPING_METRICS;
 
 /// A mapping from the fields of a JSON document to metrics.
 ///

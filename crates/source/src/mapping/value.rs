@@ -2,7 +2,7 @@
 
 use super::super::{ClassicHistogram, SampleKind, SampleValue, SummaryValue};
 use crate::format::{complete, excerpt};
-use tachometer_input::json::{Json, Value};
+use tachometer_support::input::json::{Json, Value};
 
 /// Converts a metric's value. Returns `None` for `null`. The caller prefixes an error with the path
 /// of the value.

@@ -6,8 +6,8 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::path::Path;
 use tachometer_engine::Error;
-use tachometer_input::text::utf8;
-use tachometer_log::StagedFile;
+use tachometer_records::StagedFile;
+use tachometer_support::input::text::utf8;
 
 /// Wraps an I/O error with the attempted operation, the path and advice.
 pub(super) fn io_error(attempt: &str, path: &Path, error: &io::Error) -> Error {

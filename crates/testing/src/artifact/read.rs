@@ -12,7 +12,7 @@ use tachometer_export::JsonSnapshot;
 use tachometer_export::json::node::{self, Node};
 use tachometer_export::json::{LATEST_VERSION, read_snapshot};
 use tachometer_export::limits::MAX_JSON_BYTES;
-use tachometer_input::{read_at_most, text::utf8};
+use tachometer_support::input::{read_at_most, text::utf8};
 
 const FILE_KIND: &str = "run artifact";
 

@@ -18,8 +18,8 @@ use std::time::{Duration, Instant};
 use tachometer_engine::diagnostics::Part;
 use tachometer_engine::runtime::{EngineHandle, OwnThread, SystemClock};
 use tachometer_engine::{Clock, Error, Snapshot};
-use tachometer_limits::ARTIFACT_PERIOD;
-use tachometer_log::{Keeping, may_pass};
+use tachometer_records::{Keeping, may_pass};
+use tachometer_support::limits::ARTIFACT_PERIOD;
 
 /// A run in progress and its report file. See the [module documentation](super) for an example.
 ///

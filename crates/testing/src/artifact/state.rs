@@ -11,8 +11,8 @@ use tachometer_engine::{Moment, Snapshot};
 use tachometer_export::json::{decoded_bytes, version_of};
 use tachometer_export::limits::MAX_JSON_BYTES;
 use tachometer_export::{Encoder, JsonEncoder};
-use tachometer_input::limits::MAX_DECODED_BYTES;
-use tachometer_limits::{
+use tachometer_support::input::limits::MAX_DECODED_BYTES;
+use tachometer_support::limits::{
     MAX_ARTIFACT_EVENTS, MAX_ARTIFACT_FACTS, MAX_ARTIFACT_READINGS, MAX_ARTIFACT_TEXT_BYTES,
 };
 
@@ -263,7 +263,11 @@ fn truncate_text(mut text: String) -> String {
     const ELLIPSIS: &str = "…";
     if text.len() > MAX_ARTIFACT_TEXT_BYTES {
         text.truncate(
-            tachometer_input::text::truncate(&text, MAX_ARTIFACT_TEXT_BYTES - ELLIPSIS.len()).len(),
+            tachometer_support::input::text::truncate(
+                &text,
+                MAX_ARTIFACT_TEXT_BYTES - ELLIPSIS.len(),
+            )
+            .len(),
         );
         text.push_str(ELLIPSIS);
     }

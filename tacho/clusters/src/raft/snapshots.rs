@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use openraft::LogIdOptionExt;
 use parking_lot::Mutex;
-use tachometer_log::sync_folder;
+use tachometer_records::sync_folder;
 
 use super::types::{Snapshot, SnapshotMeta};
 

@@ -5,7 +5,7 @@ use crate::packing::dense::range::{Coder, Probability};
 use crate::packing::dense::{Head, MAX_BLOCK_VALUES, STRETCH, Share, Stretches, Sums, segment};
 use tachometer_engine::Precision;
 use tachometer_engine::columns::Gain;
-use tachometer_limits::HISTORY_BLOCK_ROWS;
+use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The weight of one observed value.
 const VALUE_WEIGHT: u64 = 16;

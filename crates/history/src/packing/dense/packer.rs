@@ -9,7 +9,7 @@ use crate::packing::dense::{
 use crate::packing::plain;
 use tachometer_engine::Precision;
 use tachometer_engine::columns::Gain;
-use tachometer_limits::HISTORY_BLOCK_ROWS;
+use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
 /// The total gain of `rows`.
 fn whole(stretches: &Stretches, rows: &[(u32, Gain)]) -> Gain {

@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use tachometer_log::LogFile;
+use tachometer_records::LogFile;
 
 use super::super::types::{Entry, LogId, Vote};
 use super::record::{self, RecordRef};

@@ -1,9 +1,9 @@
 //! The records of the journal: changes to the log, encoded with postcard in the frames of
-//! [`tachometer_log`].
+//! [`tachometer_records`].
 
 use postcard::Error as CodecError;
 use serde::{Deserialize, Serialize};
-use tachometer_log::Checksum;
+use tachometer_records::Checksum;
 
 use super::super::types::{Entry, LogId, Vote};
 
@@ -39,14 +39,14 @@ const PAYLOAD_LIMIT: usize = 1 << 20;
 
 /// Encodes `record` and appends it to `buffer`.
 pub fn encode(record: RecordRef<'_>, buffer: &mut Vec<u8>) -> Result<(), CodecError> {
-    tachometer_log::push(buffer, |buffer| postcard::to_io(&record, buffer).map(drop))
+    tachometer_records::push(buffer, |buffer| postcard::to_io(&record, buffer).map(drop))
 }
 
 /// Calls `each` with the records of a segment, until one is incomplete or `each` rejects it.
 /// Returns the offset after the last accepted record.
 pub fn decode(segment: &[u8], mut each: impl FnMut(Record) -> Result<(), &'static str>) -> u64 {
     let whole = 0..segment.len() as u64;
-    tachometer_log::scan(segment, whole, Checksum::Payload, PAYLOAD_LIMIT, |payload| {
+    tachometer_records::scan(segment, whole, Checksum::Payload, PAYLOAD_LIMIT, |payload| {
         each(postcard::from_bytes(payload).map_err(|_| "the record is invalid")?)
     })
     .end

@@ -11,7 +11,7 @@ use std::fs::{self, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use tachometer_log::LogFile;
+use tachometer_records::LogFile;
 
 use super::super::types::{Entry, LogId, Vote};
 use super::entries::Entries;

@@ -5,7 +5,7 @@ use std::io::{ErrorKind, Write as _};
 use std::os::fd::AsRawFd as _;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
-use tachometer_log::StagedFile;
+use tachometer_records::StagedFile;
 
 /// Creates an empty directory. Returns its path and the path of `out` in it.
 fn directory(name: &str) -> (PathBuf, PathBuf) {

@@ -1,6 +1,6 @@
 //! Reading files that are truncated, corrupt or reordered.
 
-use tachometer_log::{Checksum, FRAME, Stopped, push, scan, seal};
+use tachometer_records::{Checksum, FRAME, Stopped, push, scan, seal};
 
 const HEADER: &[u8] = b"header";
 

@@ -4,8 +4,6 @@
 //! exist even when the crate that enforces them is not built. Do not add to them: every other limit
 //! is in the `limits` module of the crate that enforces it.
 
-#![warn(missing_docs)]
-
 mod config;
 mod health;
 mod history;

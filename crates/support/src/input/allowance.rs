@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::fmt;
 
-use crate::limits::{MAX_DECODED_BYTES, MAX_INPUT_EXPANSION, MIN_DECODED_BYTES};
+use crate::input::limits::{MAX_DECODED_BYTES, MAX_INPUT_EXPANSION, MIN_DECODED_BYTES};
 
 /// A limit on the memory that a reader may allocate for one input.
 ///

@@ -1,4 +1,4 @@
-//! Integration tests of `tachometer-facade`.
+//! Integration tests of `tachometer-adapters`.
 
 mod allocations;
 mod bodies;

@@ -1,6 +1,6 @@
 //! Exclusive ownership of a file.
 
-use tachometer_log::{Locked, Owner};
+use tachometer_records::{Locked, Owner};
 
 #[test]
 fn a_file_has_one_owner_and_a_stale_lock_file_is_ignored() {

@@ -1,13 +1,10 @@
-//! Reads untrusted input within bounded memory. An internal crate: applications use `tachometer`.
+//! Reads untrusted input within bounded memory.
 //!
 //! A reader has three steps, and each is bounded here:
 //!
 //! 1. [`read_file`] and [`read_at_most`] limit the bytes read, even from a device or decompressor.
 //! 2. [`text`] handles byte order marks, and `json` parses into at most 2.5 times the input's size.
 //! 3. An [`Allowance`] bounds what the reader builds from the result.
-
-#![forbid(unsafe_code)]
-#![warn(missing_docs)]
 
 mod allowance;
 #[cfg(feature = "json")]

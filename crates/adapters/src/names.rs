@@ -30,7 +30,7 @@ use tachometer_engine::{
     Buckets, Counter, Definition, Error, FloatCounter, FloatHistogram, Gauge, Histogram, Kind,
     Precision, Registry, Unit, UpDownCounter, WeakRegistry,
 };
-use tachometer_input::text::truncate;
+use tachometer_support::input::text::truncate;
 
 /// A type of metric that an adapter records in.
 pub(crate) trait Native: Sized + 'static {

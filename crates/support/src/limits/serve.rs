@@ -47,15 +47,15 @@ pub const MAX_HTTP_ENDPOINTS: usize = 64;
 /// queued, running or being sent. Other requests do not wait for them.
 pub const MAX_HTTP_QUERIES: usize = 64;
 /// The maximum size of a query API request body. It fits a percent-encoded query of
-/// [`MAX_QUERY_BYTES`](crate::MAX_QUERY_BYTES) and other parameters.
+/// [`MAX_QUERY_BYTES`](crate::limits::MAX_QUERY_BYTES) and other parameters.
 pub const MAX_HTTP_FORM_BYTES: usize = 256 << 10;
 /// The maximum number of parameters in a query API request.
 pub const MAX_HTTP_PARAMETERS: usize = 256;
 /// The maximum size of a query API response. It fits 50 series with
-/// [`MAX_QUERY_STEPS`](crate::MAX_QUERY_STEPS) points each.
+/// [`MAX_QUERY_STEPS`](crate::limits::MAX_QUERY_STEPS) points each.
 pub const MAX_HTTP_ANSWER_BYTES: usize = 16 << 20;
 /// The maximum size of the response to a PromQL query, which is held in memory only in chunks. It
-/// fits 200 series with [`MAX_QUERY_STEPS`](crate::MAX_QUERY_STEPS) points each.
+/// fits 200 series with [`MAX_QUERY_STEPS`](crate::limits::MAX_QUERY_STEPS) points each.
 pub const MAX_HTTP_QUERY_ANSWER_BYTES: usize = 64 << 20;
 /// How long a query keeps running after its client has closed the connection. The client may have
 /// closed only its sending half and still be waiting for the response.

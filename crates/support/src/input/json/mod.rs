@@ -82,7 +82,7 @@ impl Document {
     /// # Errors
     /// Returns an error if `text` is not JSON, or is nested more than 128 levels deep.
     pub fn parse(text: &[u8]) -> Result<Document, SyntaxError> {
-        build::document(&crate::text::utf8(text)).map_err(|error| {
+        build::document(&crate::input::text::utf8(text)).map_err(|error| {
             let message = error.to_string();
             let reason = message.rsplit_once(" at line ").map_or(&*message, |(reason, _)| reason);
             SyntaxError { line: error.line(), column: error.column(), reason: reason.to_owned() }

@@ -1,0 +1,8 @@
+//! Utilities that the crates of tachometer share. Applications use the crate `tachometer`.
+
+#![forbid(unsafe_code)]
+#![warn(missing_docs)]
+
+pub mod input;
+pub mod limits;
+pub mod sync;
