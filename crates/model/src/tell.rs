@@ -40,6 +40,5 @@ fn to_standard_error(line: &str) {
 /// Waits briefly for pending messages to reach the application's logger. Call this before the
 /// process may exit.
 pub fn settle() {
-    #[cfg(any(feature = "log", feature = "tracing"))]
-    host::settle();
+    tachometer_support::worker::wait_for_log_threads();
 }
