@@ -4,8 +4,8 @@ use crate::bundles::{BundleRules, registrations};
 use crate::error::{StartError, in_section};
 use crate::rule_files::{FileWatch, Fingerprint};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tachometer_config::Config;
 use tachometer_engine::declare::Bundle;
@@ -17,6 +17,7 @@ use tachometer_health::Health;
 use tachometer_history::History;
 use tachometer_notify::{Handler, Log, Notifier};
 use tachometer_rules::{RuleFile, RuleManager, RuleObserver, Rules};
+use tachometer_support::sync::Mutex;
 
 /// The rules, handlers and observers that the application adds to the configured ones.
 #[derive(Default)]
@@ -125,7 +126,7 @@ impl Alerting {
     pub(crate) fn load_new_bundles(&self, limit: Duration) {
         let Some(watch) = &self.bundles else { return };
         watch.reload_if_changed(true);
-        let reloaded = watch.reloaded.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let reloaded = watch.reloaded.lock().take();
         if let Some(reloaded) = reloaded {
             let _ = reloaded.recv_timeout(limit);
         }
@@ -183,7 +184,7 @@ const BUILT_IN: [&str; 2] = ["process_", "tachometer_"];
 
 impl Reload {
     fn run(&self) {
-        match &mut *self.mode.lock().unwrap_or_else(PoisonError::into_inner) {
+        match &mut *self.mode.lock() {
             Mode::Evaluate(files, bundles) => {
                 self.rules.replace(files.iter().cloned().chain(bundles.files(&self.registry)));
             }
@@ -222,7 +223,7 @@ impl Reload {
 impl BundleWatch {
     /// Reloads the rules if the bundles have changed. `in_background` avoids waiting for the evaluation in progress.
     fn reload_if_changed(&self, in_background: bool) {
-        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut seen = self.seen.lock();
         let current = registrations(&self.reload.registry);
         if std::mem::replace(&mut *seen, current) == *seen {
             return;
@@ -233,7 +234,7 @@ impl BundleWatch {
             let _ = finished.send(());
         };
         if in_background && spawn_thread("tachometer-reload", run).is_ok() {
-            *self.reloaded.lock().unwrap_or_else(PoisonError::into_inner) = Some(reloaded);
+            *self.reloaded.lock() = Some(reloaded);
         } else {
             self.reload.run();
         }

@@ -1,7 +1,7 @@
 //! Reloads the configured rule files when they change.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tachometer_config::RulesConfig;
 use tachometer_engine::diagnostics::{Condition, Level, Part, tell};
@@ -11,6 +11,7 @@ use tachometer_net::caller::Caller;
 use tachometer_rules::{RuleFile, RuleManager};
 use tachometer_support::input::read_file;
 use tachometer_support::limits::MAX_RULE_FILE_BYTES;
+use tachometer_support::sync::Mutex;
 
 /// How often the files are checked. With a manual clock, they are checked at each snapshot.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -93,7 +94,7 @@ impl FileWatch {
 
 impl Reloader {
     fn poll(&self) {
-        let mut fingerprints = self.fingerprints.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut fingerprints = self.fingerprints.lock();
         let current = Fingerprint::read(&self.config);
         // A half-written file can be valid, and loading it would discard alerts, so a change must
         // persist for two polls.

@@ -3,10 +3,9 @@
 //! That code may be slow or never return. With its own thread it blocks no other call, and the
 //! owner detaches the thread instead of waiting for it.
 
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tachometer_engine::Error;
-use tachometer_engine::runtime::OwnThread;
+use tachometer_support::worker::{Mailbox, Worker};
 
 /// A delay that is effectively infinite but cannot overflow an `Instant`.
 const MAX_DELAY: Duration = Duration::from_secs(1 << 31);
@@ -14,20 +13,12 @@ const MAX_DELAY: Duration = Duration::from_secs(1 << 31);
 /// The handle of a calling thread. Dropping it [ends](Caller::end) the calls.
 #[derive(Debug)]
 pub struct Caller {
-    thread: OwnThread,
-    control: Arc<Control>,
-}
-
-#[derive(Debug, Default)]
-struct Control {
-    state: Mutex<State>,
-    changed: Condvar,
+    worker: Worker<State>,
 }
 
 #[derive(Debug, Default)]
 struct State {
     is_calling: bool,
-    has_ended: bool,
     /// When the next call is due. During a call, this is the earliest deadline requested since it
     /// began.
     due: Option<Instant>,
@@ -44,40 +35,35 @@ impl Caller {
         attempt: &str,
         mut call: impl FnMut() -> Option<Duration> + Send + 'static,
     ) -> Result<Caller, Error> {
-        let control = Arc::<Control>::default();
-        let thread_control = control.clone();
-        let run = move || {
-            while thread_control.begin_call() {
+        let run = move |mailbox: &Mailbox<State>| {
+            while begin_call(mailbox) {
                 let Some(delay) = call() else { return };
-                thread_control.wait_for_next_call(delay);
+                wait_for_next_call(mailbox, delay);
             }
         };
-        Ok(Caller { thread: OwnThread::spawn(name, attempt, run)?, control })
+        Ok(Caller { worker: Worker::spawn(name, attempt, Mailbox::default(), run)? })
     }
 
     /// Schedules the next call to begin within `span`.
     pub fn call_within(&self, span: Duration) {
         let at = Instant::now() + span.min(MAX_DELAY);
-        let mut state = self.control.lock();
+        let mut state = self.worker.mailbox().lock();
         if state.due.is_none_or(|due| due > at) {
             state.due = Some(at);
-            self.control.changed.notify_all();
+            self.worker.mailbox().wake();
         }
     }
 
     /// Stops the thread. Joins it if it is idle, but does not wait for a call in progress. Does
     /// nothing in a forked child.
     pub fn end(&self) {
-        if self.thread.is_foreign() {
+        if self.worker.is_forked() {
             return;
         }
-        let mut state = self.control.lock();
-        state.has_ended = true;
-        let is_calling = state.is_calling;
-        drop(state);
-        self.control.changed.notify_all();
+        self.worker.mailbox().stop();
+        let is_calling = self.worker.mailbox().lock().is_calling;
         if !is_calling {
-            self.thread.join();
+            self.worker.join();
         }
     }
 }
@@ -88,33 +74,22 @@ impl Drop for Caller {
     }
 }
 
-impl Control {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
+/// Marks the start of a call. Returns `false` if the thread must exit instead.
+fn begin_call(mailbox: &Mailbox<State>) -> bool {
+    let mut state = mailbox.lock();
+    state.due = None;
+    state.is_calling = !mailbox.is_stopping();
+    state.is_calling
+}
 
-    /// Marks the start of a call. Returns `false` if the thread must exit instead.
-    fn begin_call(&self) -> bool {
-        let mut state = self.lock();
-        state.due = None;
-        state.is_calling = !state.has_ended;
-        state.is_calling
-    }
-
-    /// Waits until the next call is due or the thread must exit.
-    fn wait_for_next_call(&self, delay: Duration) {
-        let at = Instant::now() + delay.min(MAX_DELAY);
-        let mut state = self.lock();
-        state.is_calling = false;
-        state.due = state.due.into_iter().chain([at]).min();
-        while let Some(due) = state.due.filter(|_| !state.has_ended) {
-            let left = due.saturating_duration_since(Instant::now());
-            if left.is_zero() {
-                return;
-            }
-            let waited = self.changed.wait_timeout(state, left);
-            state = waited.unwrap_or_else(PoisonError::into_inner).0;
-        }
+/// Waits until the next call is due or the thread must exit.
+fn wait_for_next_call(mailbox: &Mailbox<State>, delay: Duration) {
+    let at = Instant::now() + delay.min(MAX_DELAY);
+    let mut state = mailbox.lock();
+    state.is_calling = false;
+    state.due = state.due.into_iter().chain([at]).min();
+    while let Some(due) = state.due.filter(|due| !mailbox.is_stopping() && Instant::now() < *due) {
+        state = mailbox.wait(state, Some(due));
     }
 }
 

@@ -11,17 +11,19 @@ use super::tracker::{Subscriptions, Tracker};
 use super::webhook::{self, Webhook};
 use super::worker::{self, Deliver};
 use super::{Notifier, Payload, Route};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::naming::checked_labels;
 use tachometer_engine::runtime::EngineExt as _;
-use tachometer_engine::runtime::{EngineHandle, OwnThread, register_own_metrics};
+use tachometer_engine::runtime::{EngineHandle, register_own_metrics};
 use tachometer_engine::{Engine, Error, Registry};
 use tachometer_net::client::{Client, Options};
 use tachometer_net::identity::add_instance;
 use tachometer_query::Labels;
 use tachometer_rules::status::millis;
 use tachometer_support::limits::{DEFAULT_NOTIFY_FLUSH_LIMIT, MAX_NOTIFY_ENDPOINTS};
+use tachometer_support::sync::Mutex;
+use tachometer_support::worker::{Mailbox, Worker};
 
 /// A destination for alerts: an [`Alertmanager`], a [`Webhook`], a [`Log`] or a [`Callback`].
 #[derive(Debug)]
@@ -185,10 +187,14 @@ impl NotifierBuilder {
         let mut notifier = Notifier { tracker, routes, threads, flush_limit, engine };
         for Endpoint { queue, deliver, delivery } in endpoints {
             let worker_queue = queue.clone();
-            let run = move || worker::run(&worker_queue, deliver, &delivery);
+            let run = move |_: &Mailbox<_>| worker::run(&worker_queue, deliver, &delivery);
             // If this fails, dropping `notifier` stops the threads that have already started.
-            let thread =
-                OwnThread::spawn("tachometer-notify", "start a thread for notifications", run)?;
+            let thread = Worker::spawn(
+                "tachometer-notify",
+                "start a thread for notifications",
+                queue.state.clone(),
+                run,
+            )?;
             notifier.threads.push((queue, thread));
         }
         Ok(notifier)

@@ -33,11 +33,13 @@ pub use status::{Flush, HandlerStatus};
 pub use webhook::Webhook;
 
 use queue::{Notification, Queue};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::Engine;
-use tachometer_engine::runtime::{EngineHandle, OwnThread};
+use tachometer_engine::runtime::EngineHandle;
 use tachometer_rules::{AlertState, Evaluation, RuleObserver, Rules};
+use tachometer_support::sync::Mutex;
+use tachometer_support::worker::Worker;
 use tracker::{Due, Tracker};
 
 /// Delivers alerts to handlers. See the documentation of `tachometer::notify`.
@@ -62,7 +64,7 @@ use tracker::{Due, Tracker};
 pub struct Notifier {
     tracker: Mutex<Tracker>,
     routes: Vec<Route>,
-    threads: Vec<(Arc<Queue>, OwnThread)>,
+    threads: Vec<(Arc<Queue>, Worker<queue::State>)>,
     flush_limit: Duration,
     /// Used to detect a forked child process, which has none of the threads.
     engine: EngineHandle,
@@ -119,11 +121,8 @@ impl Notifier {
         for (queue, _) in &self.threads {
             queue.begin_flush(deadline);
         }
-        for (queue, thread) in &self.threads {
-            // A callback that shuts its own notifier down cannot wait for itself.
-            if !thread.is_current() {
-                queue.wait_for_exit(deadline);
-            }
+        for (_, thread) in &self.threads {
+            thread.join_until(deadline);
         }
         for (queue, _) in &self.threads {
             queue.close();
@@ -168,7 +167,7 @@ impl RuleObserver for Notifier {
             return;
         }
         // The lock is held during dispatch, so that the queues stay in evaluation order.
-        let mut tracker = self.tracker.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut tracker = self.tracker.lock();
         let missed = self.threads.iter().flat_map(|(queue, _)| queue.take_missed()).collect();
         let due = tracker.evaluated(now_ms, evaluation, rules, &missed);
         self.dispatch(due);

@@ -13,11 +13,12 @@ use super::metrics::{DropReason, Endpoint as EndpointMetrics, Failure};
 use super::notice::{GroupChange, Notice, PostableAlert, ReportedAlert};
 use super::status::HandlerStatus;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::{EngineHandle, unix_now};
 use tachometer_query::Labels;
+use tachometer_support::worker::Mailbox;
 
 /// An entry in an endpoint's queue.
 #[derive(Clone, Debug)]
@@ -99,10 +100,8 @@ impl Notification {
 
 #[derive(Debug)]
 pub(super) struct Queue {
-    state: Mutex<State>,
-    /// Signalled when entries are added, the final flush begins, the queue closes or the worker
-    /// exits.
-    changed: Condvar,
+    /// Woken when entries are added, the final flush begins or the queue closes.
+    pub(super) state: Mailbox<State>,
     /// `None` if the engine does not record its own metrics.
     metrics: Option<EndpointMetrics>,
     pub(super) capacity: usize,
@@ -115,7 +114,7 @@ pub(super) struct Queue {
 }
 
 #[derive(Debug, Default)]
-struct State {
+pub(super) struct State {
     /// The entries by position, which is their delivery order.
     entries: BTreeMap<u64, Notification>,
     /// The positions of the entries that report no firing alert.
@@ -137,7 +136,6 @@ struct State {
     attempted_during_flush: bool,
     /// Whether new entries are dropped.
     is_closed: bool,
-    has_exited: bool,
     status: HandlerStatus,
 }
 
@@ -156,16 +154,8 @@ impl Queue {
             engine.condition(Part::Notify, format!("{name}: notifications are no longer dropped"));
         let (handler, endpoint) = (handler.to_owned(), endpoint.to_owned());
         let status = HandlerStatus { handler, endpoint, ..HandlerStatus::default() };
-        let state = Mutex::new(State { status, ..State::default() });
-        Queue {
-            state,
-            changed: Condvar::new(),
-            metrics,
-            capacity,
-            name,
-            delivery_failure,
-            data_loss,
-        }
+        let state = Mailbox::new(State { status, ..State::default() });
+        Queue { state, metrics, capacity, name, delivery_failure, data_loss }
     }
 
     /// Updates the endpoint's metrics, if they are enabled.
@@ -179,28 +169,13 @@ impl Queue {
         self.update_metrics(|metrics| metrics.queue.set(state.entries.len() as f64));
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn wait<'a>(
-        &self,
-        state: MutexGuard<'a, State>,
-        until: Option<Instant>,
-    ) -> MutexGuard<'a, State> {
-        // Without a deadline, wake once a day.
-        let day = Duration::from_secs(86_400);
-        let timeout = until.map_or(day, |until| until.saturating_duration_since(Instant::now()));
-        self.changed.wait_timeout(state, timeout).unwrap_or_else(PoisonError::into_inner).0
-    }
-
     /// Appends entries in order. Does not take the lock if there are none.
     pub(super) fn push_all(&self, entries: impl Iterator<Item = Notification>) {
         let mut entries = entries.peekable();
         if entries.peek().is_none() {
             return;
         }
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         for entry in entries {
             if state.is_closed {
                 self.record_drops(&mut state, DropReason::Shutdown, 1);
@@ -223,12 +198,12 @@ impl Queue {
         }
         self.update_length_gauge(&state);
         drop(state);
-        self.changed.notify_all();
+        self.state.wake();
     }
 
     /// Takes the firing alerts whose notifications were dropped, once the queue has drained.
     pub(super) fn take_missed(&self) -> HashSet<Labels> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if state.entries.is_empty() { std::mem::take(&mut state.missed) } else { HashSet::new() }
     }
 
@@ -240,9 +215,9 @@ impl Queue {
         max_len: usize,
         timeout: Duration,
     ) -> Option<(Vec<Notification>, Duration)> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         while state.entries.is_empty() && state.flush_deadline.is_none() && !state.is_closed {
-            state = self.wait(state, None);
+            state = self.state.wait(state, None);
         }
         let remaining = match state.flush_deadline {
             None => timeout,
@@ -258,7 +233,7 @@ impl Queue {
     /// Records that the entries in flight were delivered.
     pub(super) fn delivered(&self) {
         let now = unix_now();
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let count = state.finish_attempt(false);
         state.status.sent += count;
         state.status.last_success = Some(now);
@@ -274,7 +249,7 @@ impl Queue {
     /// Records a retryable failure. The entries in flight stay queued, unless newer copies replace
     /// them.
     pub(super) fn failed(&self, reason: Failure, message: String) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.finish_attempt(true);
         let warning = format!(
             "{} does not receive alerts: {message}; they stay queued and are retried",
@@ -289,7 +264,7 @@ impl Queue {
     /// Records a rejection. The entries in flight are dropped, unless there are several and `split`
     /// is set, in which case they are retried one at a time.
     pub(super) fn refused(&self, reason: Failure, message: String, split: bool) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         self.update_metrics(|metrics| metrics.failures.at(reason).inc());
 
         state.status.last_error = Some(message);
@@ -311,7 +286,7 @@ impl Queue {
     /// Waits before the next attempt. A final flush that began after the previous attempt started
     /// cuts the wait short, unless the server requested the delay.
     pub(super) fn back_off(&self, delay: Duration, server_requested: bool) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let retry_at = Instant::now() + delay;
         loop {
             let until = state.flush_deadline.map_or(retry_at, |deadline| retry_at.min(deadline));
@@ -321,30 +296,22 @@ impl Queue {
             if is_cut_short || state.is_closed || Instant::now() >= until {
                 return;
             }
-            state = self.wait(state, Some(until));
+            state = self.state.wait(state, Some(until));
         }
     }
 
     /// Begins the final flush, which lasts until `deadline`.
     pub(super) fn begin_flush(&self, deadline: Instant) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         state.flush_deadline =
             Some(state.flush_deadline.map_or(deadline, |previous| previous.min(deadline)));
         drop(state);
-        self.changed.notify_all();
-    }
-
-    /// Waits until the worker has exited or `deadline` has passed.
-    pub(super) fn wait_for_exit(&self, deadline: Instant) {
-        let mut state = self.lock();
-        while !state.has_exited && Instant::now() < deadline {
-            state = self.wait(state, Some(deadline));
-        }
+        self.state.wake();
     }
 
     /// Drops the queued entries, and any that are pushed later.
     pub(super) fn close(&self) {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if state.is_closed {
             return;
         }
@@ -354,18 +321,11 @@ impl Queue {
         *state = State { status, is_closed: true, ..State::default() };
         self.update_length_gauge(&state);
         drop(state);
-        self.changed.notify_all();
-    }
-
-    /// Closes the queue and records that the worker has exited.
-    pub(super) fn worker_exited(&self) {
-        self.close();
-        self.lock().has_exited = true;
-        self.changed.notify_all();
+        self.state.wake();
     }
 
     pub(super) fn status(&self) -> HandlerStatus {
-        let state = self.lock();
+        let state = self.state.lock();
         let mut status = state.status.clone();
         if !state.is_closed {
             status.waiting = state.entries.len();

@@ -65,5 +65,5 @@ pub(super) fn run(queue: &Arc<Queue>, mut deliver: Box<dyn Deliver>, delivery: &
             Err(_) => queue.refused(Failure::Panic, "it panicked".to_owned(), false),
         }
     }
-    queue.worker_exited();
+    queue.close();
 }

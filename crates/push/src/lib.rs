@@ -48,16 +48,18 @@ use spool::Spool;
 use std::collections::HashMap;
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, mpsc};
+use std::sync::{Arc, OnceLock, mpsc};
 use std::time::{Duration, Instant};
 use tachometer_engine::columns::{Follower, SumOver};
 use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_engine::runtime::EngineExt as _;
-use tachometer_engine::runtime::{EngineHandle, OwnThread, Subscriber, register_own_metrics};
+use tachometer_engine::runtime::{EngineHandle, Subscriber, register_own_metrics};
 use tachometer_engine::{Engine, Error, Snapshot};
 use tachometer_net::client::Lookup;
 use tachometer_support::limits::{DEFAULT_PUSH_FLUSH_LIMIT, MAX_PUSH_TARGETS};
-use worker::{Event, Pending, Shared, Worker};
+use tachometer_support::sync::Mutex;
+use tachometer_support::worker::{Mailbox, Worker};
+use worker::{Event, Pending, Scheduler, Shared};
 
 /// Pushes an engine's snapshots to targets in the background. Requires the `push` feature.
 ///
@@ -139,7 +141,7 @@ struct Running {
     engine: EngineHandle,
     events: mpsc::Sender<Event>,
     shared: Arc<Shared>,
-    thread: OwnThread<Flush>,
+    thread: Worker<(), Flush>,
     /// Set by the first call to `stop`.
     flush: OnceLock<Flush>,
 }
@@ -170,7 +172,7 @@ impl Pusher {
 
     /// Returns the status of each target, in the order in which the targets were added.
     pub fn status(&self) -> Vec<TargetStatus> {
-        self.0.shared.status.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.shared.status.lock().clone()
     }
 
     /// Sends any queued payloads and the final snapshot to every target, then stops the pusher's
@@ -188,17 +190,18 @@ impl Pusher {
 impl Running {
     /// See [`Pusher::stop`].
     fn stop(&self) -> Flush {
-        if self.thread.is_foreign() || self.thread.is_current() {
+        if self.thread.is_forked() || self.thread.is_current() {
             // A protocol that stops its own pusher cannot wait for it.
             return Flush::default();
         }
-        let request_stop = || {
+        let stop = || {
             // Take the snapshot here, so that a slow one delays the caller and not the targets.
             self.shared.offer(self.engine.refresh());
             // This fails only if the thread has already exited.
             let _ = self.events.send(Event::Stop);
+            self.thread.join().unwrap_or_default()
         };
-        self.flush.get_or_init(|| self.thread.stop(request_stop).unwrap_or_default()).clone()
+        self.flush.get_or_init(stop).clone()
     }
 }
 
@@ -336,13 +339,16 @@ impl PusherBuilder {
         let status = lanes.iter().map(|lane| lane.status.clone()).collect();
         let pending = Mutex::new(Pending::new(lanes.len(), latest, follower));
         let shared = Arc::new(Shared { status: Mutex::new(status), pending });
-        let worker = Worker {
+        let scheduler = Scheduler {
             events: received,
             lanes,
             shared: shared.clone(),
             flush_limit: self.flush_limit,
         };
-        let thread = OwnThread::spawn("tachometer-push", "start the pusher", move || worker.run())?;
+        let thread =
+            Worker::spawn("tachometer-push", "start the pusher", Mailbox::default(), move |_| {
+                scheduler.run()
+            })?;
         let (engine, flush) = (self.engine, OnceLock::new());
         let running = Arc::new(Running { engine, events, shared, thread, flush });
         let subscriber = Arc::downgrade(&running);

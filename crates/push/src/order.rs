@@ -3,9 +3,10 @@
 //! A request waits only until the previous one has connected, so it does not wait for a server that
 //! is slow to read or to respond.
 
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
+use tachometer_support::sync::Mutex;
 
 /// How long a request waits for a previous one that cannot connect. These waits run concurrently.
 const MAX_WAIT: Duration = Duration::from_secs(2);
@@ -25,7 +26,7 @@ pub(super) struct Ticket {
 impl Order {
     pub(super) fn ticket(&self) -> Ticket {
         let (next, receiver) = channel();
-        let previous = self.0.lock().unwrap_or_else(PoisonError::into_inner).replace(receiver);
+        let previous = self.0.lock().replace(receiver);
         Ticket { previous, next }
     }
 }

@@ -15,8 +15,8 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_engine::resources::{Work, Working};
-use tachometer_engine::runtime::OwnThread;
 use tachometer_net::client::{self, Client, Deadline, Dialer, Lookup, Options};
+use tachometer_support::worker::{Mailbox, Worker};
 
 /// A target's client.
 pub(super) enum Transport {
@@ -141,7 +141,7 @@ impl Sender {
         let (payloads, queue) = mpsc::channel();
         let sender = Sender { payloads, order, transport: Arc::new(transport) };
         let transport = sender.transport.clone();
-        let run = move || {
+        let run = move |_: &Mailbox| {
             for (payload, ticket) in queue {
                 let next = ticket.wait(timeout);
                 transport.dialer().inspect(|dialer| dialer.drop_on_connect(Some(next)));
@@ -157,7 +157,12 @@ impl Sender {
             }
         };
         // The thread is not joined, because connecting cannot be interrupted.
-        OwnThread::spawn("tachometer-send", "start the thread of a push target", run)?;
+        Worker::spawn(
+            "tachometer-send",
+            "start the thread of a push target",
+            Mailbox::default(),
+            run,
+        )?;
         Ok(sender)
     }
 

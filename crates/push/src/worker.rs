@@ -4,13 +4,14 @@
 use super::lane::{Lane, Offer};
 use super::outcome::Outcome;
 use super::status::{Flush, TargetStatus};
+use std::sync::Arc;
 use std::sync::mpsc::Receiver;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{Follower, Gone};
 use tachometer_engine::resources::{Work, Working};
 use tachometer_support::limits::MAX_PUSH_GONE_SERIES;
+use tachometer_support::sync::Mutex;
 
 /// The state shared by the pusher's thread and its handle.
 #[derive(Debug)]
@@ -42,13 +43,9 @@ impl Pending {
 }
 
 impl Shared {
-    fn pending(&self) -> MutexGuard<'_, Pending> {
-        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Records a snapshot, unless it is not newer than the latest.
     pub(super) fn offer(&self, snapshot: Arc<Snapshot>) {
-        let Pending { latest, gone, limit, follower } = &mut *self.pending();
+        let Pending { latest, gone, limit, follower } = &mut *self.pending.lock();
         if snapshot.generation() > latest.generation() {
             *limit = latest.len().max(*limit);
             for gone in gone {
@@ -65,7 +62,7 @@ impl Shared {
 
     /// Returns the latest snapshot, and the series that ended since the last call for this target.
     fn take(&self, target: usize) -> (Offer, Gone) {
-        let Pending { latest, gone, follower, .. } = &mut *self.pending();
+        let Pending { latest, gone, follower, .. } = &mut *self.pending.lock();
         let seen = follower.as_ref().map(|follower| follower.see(latest.clone()));
         (Offer { snapshot: latest.clone(), seen }, std::mem::take(&mut gone[target]))
     }
@@ -80,14 +77,14 @@ pub(super) enum Event {
     Stop,
 }
 
-pub(super) struct Worker {
+pub(super) struct Scheduler {
     pub(super) events: Receiver<Event>,
     pub(super) lanes: Vec<Lane>,
     pub(super) shared: Arc<Shared>,
     pub(super) flush_limit: Duration,
 }
 
-impl Worker {
+impl Scheduler {
     pub(super) fn run(mut self) -> Flush {
         let (mut stop_at, mut is_stopping, mut event) = (None, false, None);
         loop {
@@ -121,7 +118,7 @@ impl Worker {
             lane.tick(now, || self.shared.take(number));
             lane.step(now);
         }
-        let mut status = self.shared.status.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut status = self.shared.status.lock();
         for (published, lane) in status.iter_mut().zip(&self.lanes) {
             if *published != lane.status {
                 published.clone_from(&lane.status);
@@ -137,7 +134,7 @@ impl Worker {
             }
         }
         let targets: Vec<TargetStatus> = self.lanes.into_iter().map(Lane::close).collect();
-        *self.shared.status.lock().unwrap_or_else(PoisonError::into_inner) = targets.clone();
+        *self.shared.status.lock() = targets.clone();
         Flush { targets }
     }
 }

@@ -10,13 +10,13 @@ use super::own::{SourceMetrics, Sources};
 use super::series::{DropReason, LeftOut, SourceSeries};
 use super::{PollSettings, Samples, Source, SourceError, SourceStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tachometer_engine::Moment;
 use tachometer_engine::Registry;
 use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_net::retry::Backoff;
+use tachometer_support::sync::Mutex;
 
 pub(super) struct PolledSource {
     pub(super) name: String,
@@ -109,17 +109,13 @@ impl PolledSource {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// When the next poll is due, on the engine's monotonic clock.
     pub(super) fn due(&self) -> Duration {
-        self.lock().due
+        self.state.lock().due
     }
 
     pub(super) fn is_polling(&self) -> bool {
-        self.lock().started.is_some()
+        self.state.lock().started.is_some()
     }
 
     /// Whether no snapshot has been taken since the last poll changed the series.
@@ -129,7 +125,7 @@ impl PolledSource {
 
     /// Marks the start of a poll. Returns `false` if the source was removed.
     pub(super) fn begin(&self, now: Moment) -> bool {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         if !state.removed {
             state.started = Some(now);
             state.timed_out = false;
@@ -145,7 +141,7 @@ impl PolledSource {
         result: Result<Samples, SourceError>,
         no_jitter: bool,
     ) -> Option<CompletedPoll> {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let started = state.started.take()?;
         let timed_out = std::mem::take(&mut state.timed_out);
         let took = now.elapsed.saturating_sub(started.elapsed);
@@ -187,7 +183,7 @@ impl PolledSource {
 
     /// Fails a poll that has timed out, and ends series that are stale.
     pub(super) fn check(&self, now: Duration) -> CheckResult {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         let mut result = CheckResult::default();
         if state.removed {
             return result;
@@ -227,7 +223,7 @@ impl PolledSource {
 
     /// Updates the self-monitoring gauges before a snapshot.
     pub(super) fn update_gauges(&self, now: Duration) {
-        let state = self.lock();
+        let state = self.state.lock();
         self.awaits_snapshot.store(false, Ordering::Relaxed);
         if !state.removed {
             let age = state.last_good.map(|good| now.saturating_sub(good.elapsed));
@@ -238,20 +234,20 @@ impl PolledSource {
 
     /// Ends the series in a forked child, where the source is not polled.
     pub(super) fn end_in_child(&self) {
-        if let Ok(mut state) = self.state.try_lock() {
+        if let Some(mut state) = self.state.try_lock() {
             state.end_series();
         }
     }
 
     /// Ends the series permanently. Returns whether there were any to end.
     pub(super) fn remove(&self) -> bool {
-        let mut state = self.lock();
+        let mut state = self.state.lock();
         (state.removed, state.condition) = (true, None);
         state.end_series()
     }
 
     pub(super) fn status(&self, now: Duration) -> SourceStatus {
-        let state = self.lock();
+        let state = self.state.lock();
         SourceStatus {
             up: state.status.up && !state.timed_out,
             age: state.last_good.map(|good| now.saturating_sub(good.elapsed)),

@@ -6,7 +6,7 @@ use super::polled::{CompletedPoll, PolledSource};
 use super::{PollSettings, Polled, Receiver, Source, SourceError, SourceStatus};
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_engine::Registry;
 use tachometer_engine::adapter::add_collector_of;
@@ -16,6 +16,7 @@ use tachometer_engine::runtime::{EngineHandle, register_own_metrics};
 use tachometer_engine::{Engine, Error, Moment};
 use tachometer_net::caller::Caller;
 use tachometer_support::limits::{MAX_SOURCE_NAME_BYTES, MAX_SOURCES};
+use tachometer_support::sync::Mutex;
 
 /// A set of sources that are polled concurrently. See the [module documentation](super).
 ///
@@ -146,7 +147,7 @@ impl Sources {
         }
         super::check_settings(&settings, &name)?;
         let entry = {
-            let mut entries = lock(&shared.entries);
+            let mut entries = shared.entries.lock();
             if entries.iter().any(|entry| entry.name == name) {
                 return invalid(format!(
                     "the name {name:?} is used twice; give each source a unique name"
@@ -177,9 +178,9 @@ impl Sources {
         let set = shared.clone();
         let poll = move || set.engine.there().map(|_| set.poll_if_due(&entry));
         match Caller::start("tachometer-source", "start a source's thread", poll) {
-            Ok(worker) => lock(&self.guard.workers).push((name, worker)),
+            Ok(worker) => self.guard.workers.lock().push((name, worker)),
             Err(error) => {
-                lock(&shared.entries).retain(|entry| entry.name != name);
+                shared.entries.lock().retain(|entry| entry.name != name);
                 return Err(error);
             }
         }
@@ -195,7 +196,7 @@ impl Sources {
             return false;
         }
         let removed = {
-            let mut entries = lock(&self.shared.entries);
+            let mut entries = self.shared.entries.lock();
             let at = entries.iter().position(|entry| entry.name == name);
             at.map(|at| entries.remove(at))
         };
@@ -203,7 +204,7 @@ impl Sources {
             if entry.remove() {
                 self.shared.notify_ended(entry, self.shared.engine.now());
             }
-            let mut workers = lock(&self.guard.workers);
+            let mut workers = self.guard.workers.lock();
             let at = workers.iter().position(|(source_name, _)| source_name == name);
             let worker = at.map(|at| workers.swap_remove(at));
             drop((workers, worker));
@@ -256,12 +257,12 @@ impl SourceSet {
             // In a forked child, the lock may be held by a thread that no longer exists.
             return Vec::new();
         }
-        lock(&self.entries).clone()
+        self.entries.lock().clone()
     }
 
     /// Polls one source, unless it is already being polled.
     fn poll(&self, entry: &PolledSource) {
-        let Ok(mut source) = entry.source.try_lock() else { return };
+        let Some(mut source) = entry.source.try_lock() else { return };
         if !entry.begin(self.engine.now()) {
             return;
         }
@@ -316,7 +317,7 @@ impl SourceSet {
         if self.engine.is_foreign() {
             // Sources are not polled in a forked child. Do not block: a lock held at the time of
             // the fork is never released.
-            if let Ok(entries) = self.entries.try_lock() {
+            if let Some(entries) = self.entries.try_lock() {
                 for entry in entries.iter() {
                     entry.end_in_child();
                 }
@@ -369,10 +370,6 @@ const MAX_SLEEP: Duration = Duration::from_secs(3_600);
 const MIN_STORED_INTERVAL: Duration = Duration::from_secs(1);
 /// How long to wait before retrying a source that another thread is polling.
 const BUSY_RETRY: Duration = Duration::from_millis(5);
-
-fn lock<T>(list: &Mutex<Vec<T>>) -> MutexGuard<'_, Vec<T>> {
-    list.lock().unwrap_or_else(PoisonError::into_inner)
-}
 
 impl Drop for StopGuard {
     fn drop(&mut self) {
