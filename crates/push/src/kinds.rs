@@ -6,8 +6,11 @@ use super::protocol::{Page, Protocol};
 use super::remote_write::RemoteWrite;
 use super::statsd::Statsd;
 use super::target::{Address, Method, Target, UrlKind};
+use std::any::Any;
 use tachometer_engine::Error;
-use tachometer_export::{GraphiteEncoder, InfluxEncoder, OtlpEncoder, StatsdEncoder, Temporality};
+use tachometer_export::{
+    Encoder, GraphiteEncoder, InfluxEncoder, OtlpEncoder, StatsdEncoder, Temporality,
+};
 #[cfg(feature = "remote-write")]
 use tachometer_export::{RemoteWriteEncoder, RemoteWriteVersion};
 use tachometer_net::identity::instance;
@@ -53,6 +56,16 @@ pub(super) struct RemoteWriteOptions {
 }
 
 impl Format {
+    /// Returns the format that sends the output of `encoder`.
+    ///
+    /// A [`StatsdEncoder`] must learn what was delivered, or it sends each total as an increment.
+    pub(super) fn of_encoder(mut encoder: impl Encoder + 'static) -> Format {
+        match (&mut encoder as &mut dyn Any).downcast_mut::<StatsdEncoder>() {
+            Some(statsd) => Format::Custom(Box::new(Statsd::new(std::mem::take(statsd)))),
+            None => Format::Custom(Box::new(Page::new(encoder))),
+        }
+    }
+
     /// Creates the protocol. The error holds the name of the invalid setting and the reason.
     pub(super) fn protocol(
         self,

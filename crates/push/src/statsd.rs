@@ -46,3 +46,34 @@ impl Protocol for Statsd {
         self.prepared = None;
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Target;
+    use crate::kinds::Format;
+    use tachometer_engine::{Engine, Registry};
+
+    #[test]
+    fn targets_with_a_statsd_encoder_send_increments() {
+        // The targets are never started, so nothing is sent to these addresses.
+        for target in [
+            Target::http("http://127.0.0.1:0", StatsdEncoder::new()),
+            Target::lines("127.0.0.1:0", StatsdEncoder::new()),
+            Target::datagrams("127.0.0.1:0", StatsdEncoder::new()),
+        ] {
+            let Format::Custom(mut protocol) = target.format else { panic!("{target:?}") };
+            let registry = Registry::new();
+            let counter = registry.counter("requests_total", "Requests.").unwrap();
+            let engine = Engine::builder().registry(&registry).own_metrics(false).start().unwrap();
+            for increment in [3, 2] {
+                counter.add(increment);
+                let (snapshot, mut payloads) = (engine.refresh(), Vec::new());
+                protocol.prepare(&snapshot, &mut payloads);
+                let body = String::from_utf8_lossy(&payloads[0].body);
+                assert!(body.contains(&format!(":{increment}|c")), "{body}");
+                protocol.acknowledged(Part { generation: snapshot.generation(), index: 0 }, &[]);
+            }
+        }
+    }
+}

@@ -179,7 +179,7 @@ impl Target {
     /// Creates a target that `POST`s `encoder`'s output to `url`, which has the form
     /// `http://host:port/path` or uses `https://`.
     pub fn http(url: impl Into<String>, encoder: impl Encoder + 'static) -> Target {
-        Self::http_with(url, Page::new(encoder))
+        Self::from_url(url, UrlKind::Exact(Method::Post), Format::of_encoder(encoder))
     }
 
     /// Creates a target that `POST`s the payloads of `protocol` to `url`.
@@ -216,7 +216,7 @@ impl Target {
     /// The peer confirms delivery by closing its side after reading everything, as Carbon does. A
     /// peer that keeps its side open receives the same payload repeatedly.
     pub fn lines(address: impl Into<String>, encoder: impl Encoder + 'static) -> Target {
-        Self::lines_with(address, Page::new(encoder))
+        Self::new(Address::Lines(address.into()), Format::of_encoder(encoder))
     }
 
     /// Like [`Target::lines`], but sends the payloads of `protocol`.
@@ -227,7 +227,8 @@ impl Target {
     /// Creates a target that sends `encoder`'s output to `address` (`host:port`) as UDP datagrams
     /// of whole lines, as in StatsD.
     pub fn datagrams(address: impl Into<String>, encoder: impl Encoder + 'static) -> Target {
-        Self::datagrams_with(address, Page::new(encoder))
+        let address = Address::Datagrams(address.into(), DEFAULT_PUSH_DATAGRAM_BYTES);
+        Self::new(address, Format::of_encoder(encoder))
     }
 
     /// Like [`Target::datagrams`], but sends the payloads of `protocol`.
