@@ -55,14 +55,15 @@
 
 #![warn(missing_docs)]
 #![cfg_attr(tachometer_loom, allow(dead_code, unused_imports, improper_ctypes_definitions))]
+#![cfg_attr(tachometer_portable, allow(improper_ctypes_definitions))]
 #![allow(
     clippy::len_without_is_empty,
     clippy::new_without_default,
     reason = "only the engine uses it"
 )]
 
-#[cfg(not(target_pointer_width = "64"))]
-compile_error!("tachometer reserves address space for each thread and needs a 64-bit system");
+#[cfg(not(target_has_atomic = "64"))]
+compile_error!("tachometer needs a target with 64-bit atomics");
 
 mod bank;
 pub mod binding;

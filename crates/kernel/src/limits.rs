@@ -6,8 +6,9 @@ use std::time::Duration;
 ///
 /// After the first 64 threads each reserves at most 32 MiB, and after the first 1,024 8.4 MiB.
 pub const ARENA_BYTES: usize = 256 << 20;
-/// The most address space that is reserved for the storage that all threads share.
-pub const SHARED_ARENA_BYTES: usize = 64 << 30;
+/// The most address space that is reserved for the storage that all threads share: 64 GiB, or 1 GiB in
+/// the portable back end.
+pub const SHARED_ARENA_BYTES: usize = (if cfg!(tachometer_portable) { 1 } else { 64 }) << 30;
 /// The most threads that have a shard at the same time.
 pub const MAX_SHARDS: usize = 16_384;
 /// The most counters, up-down counters and gauges in a process, over all registries. Fewer if address space is short.

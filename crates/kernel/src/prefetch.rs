@@ -44,7 +44,7 @@ fn bytes(start: *const u8, len: usize) {
     }
 }
 
-#[cfg(all(target_arch = "x86_64", not(miri)))]
+#[cfg(all(target_arch = "x86_64", not(tachometer_portable)))]
 #[inline(always)]
 fn line(address: *const u8) {
     use std::arch::x86_64::{_MM_HINT_T0, _mm_prefetch};
@@ -52,6 +52,6 @@ fn line(address: *const u8) {
     unsafe { _mm_prefetch::<_MM_HINT_T0>(address.cast()) }
 }
 
-#[cfg(not(all(target_arch = "x86_64", not(miri))))]
+#[cfg(not(all(target_arch = "x86_64", not(tachometer_portable))))]
 #[inline(always)]
 fn line(_: *const u8) {}

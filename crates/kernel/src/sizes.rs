@@ -1,6 +1,7 @@
 //! How much address space shards and the shared storage reserve.
 
 use crate::limits::{ARENA_BYTES, MAX_SHARDS, SHARED_ARENA_BYTES};
+#[cfg(not(tachometer_portable))]
 use crate::platform::memory::address_space_limit;
 use crate::shard::Shard;
 use crate::shared::Shared;
@@ -26,6 +27,12 @@ pub(crate) const MEDIUM_SHARDS: usize = 1_024;
 // Relaxed: settings are made before other threads use them, and each shard keeps its own plan.
 static CONFIGURED_BYTES: AtomicUsize = AtomicUsize::new(0);
 static SHARD_LIMIT: AtomicUsize = AtomicUsize::new(MAX_SHARDS);
+
+/// The portable back end reserves no address space.
+#[cfg(tachometer_portable)]
+fn address_space_limit() -> Option<usize> {
+    None
+}
 
 /// The address space of the largest shard: as configured, or a thousandth of the process's limit.
 pub fn arena_bytes() -> usize {

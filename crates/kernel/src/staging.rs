@@ -118,6 +118,10 @@ impl Staging {
 
     /// Counts a cut, and frees the large log if it has been idle for long enough. Only the cut calls this.
     pub(crate) fn trim(&self) {
+        // The portable back end cannot free the log, so the shard keeps it.
+        if cfg!(tachometer_portable) {
+            return;
+        }
         let age = |loan| (1..=KEPT_CUTS).contains(&loan).then(|| loan - 1);
         // Acquire: pairs with the release in `drain`.
         if self.loan.fetch_update(Ordering::Acquire, Ordering::Relaxed, age) == Ok(1)

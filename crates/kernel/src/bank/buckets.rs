@@ -55,13 +55,13 @@ impl Layout {
 #[inline(always)]
 fn entry_offset(value: u64) -> usize {
     let index: u64;
-    #[cfg(all(target_arch = "x86_64", not(any(miri, tachometer_loom))))]
+    #[cfg(all(target_arch = "x86_64", not(any(tachometer_portable, tachometer_loom))))]
     // SAFETY: every x86-64 CPU executes this as either `lzcnt` or `bsr`. Both write only a register
     // and the flags.
     unsafe {
         std::arch::asm!("lzcnt {0}, {0}", inout(reg) value | 1 => index, options(pure, nomem, nostack));
     }
-    #[cfg(not(all(target_arch = "x86_64", not(any(miri, tachometer_loom)))))]
+    #[cfg(not(all(target_arch = "x86_64", not(any(tachometer_portable, tachometer_loom)))))]
     {
         index = (value | 1).ilog2().into();
     }

@@ -15,7 +15,7 @@ pub(crate) fn add(bank: Cells, slot: usize, n: u64) {
 }
 
 /// Like [`add`], but a signal handler cannot interrupt the addition.
-#[cfg(all(target_arch = "x86_64", not(any(miri, tachometer_loom))))]
+#[cfg(all(target_arch = "x86_64", not(any(tachometer_portable, tachometer_loom))))]
 #[inline(always)]
 pub(crate) fn add_in_one_instruction(bank: Cells, slot: usize, n: u64) {
     bank.bump_in_one_instruction::<{ cell(0) }>(slot, n);

@@ -5,7 +5,7 @@
 
 pub(crate) use system::{register, run};
 
-#[cfg(target_os = "linux")]
+#[cfg(all(target_os = "linux", not(tachometer_portable)))]
 mod system {
     /// A forked child inherits the registration.
     pub(crate) fn register() -> bool {
@@ -22,7 +22,7 @@ mod system {
     }
 }
 
-#[cfg(windows)]
+#[cfg(all(windows, not(tachometer_portable)))]
 mod system {
     use windows_sys::Win32::System::LibraryLoader::{GetModuleHandleA, GetProcAddress};
     use windows_sys::Win32::System::Threading::FlushProcessWriteBuffers;
@@ -44,7 +44,7 @@ mod system {
 }
 
 /// Reading a thread's registers makes the kernel stop that thread, which drains its store buffer.
-#[cfg(target_os = "macos")]
+#[cfg(all(target_os = "macos", not(tachometer_portable)))]
 mod system {
     use libc::{kern_return_t, mach_port_t};
 
@@ -138,7 +138,7 @@ mod system {
     }
 }
 
-#[cfg(not(any(target_os = "linux", target_os = "macos", windows)))]
+#[cfg(any(tachometer_portable, not(any(target_os = "linux", target_os = "macos", windows))))]
 mod system {
     pub(crate) fn register() -> bool {
         false

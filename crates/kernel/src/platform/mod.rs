@@ -7,10 +7,8 @@
 //! | [`thread`] | exit hook, ID, scheduler state | exit hook, ID | exit hook | exit hook, ID |
 //! | [`clock`] | boot time, CPU time | monotonic time, CPU time | the same | the same |
 
-#[cfg(not(any(unix, windows)))]
-compile_error!("tachometer needs threads and virtual memory, and supports Unix and Windows");
-
 pub(crate) mod barrier;
 pub mod clock;
+#[cfg(not(tachometer_portable))]
 pub(crate) mod memory;
 pub(crate) mod thread;

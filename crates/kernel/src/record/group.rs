@@ -62,9 +62,9 @@ impl Group {
     /// A signal handler joins the group and may add to the same counter, so it must not run between a load and a store.
     #[inline(always)]
     fn add(&self, slot: usize, n: u64) {
-        #[cfg(all(target_arch = "x86_64", not(any(miri, tachometer_loom))))]
+        #[cfg(all(target_arch = "x86_64", not(any(tachometer_portable, tachometer_loom))))]
         scalars::add_in_one_instruction(self.bank, slot, n);
-        #[cfg(not(all(target_arch = "x86_64", not(any(miri, tachometer_loom)))))]
+        #[cfg(not(all(target_arch = "x86_64", not(any(tachometer_portable, tachometer_loom)))))]
         {
             self.bank.store(STATE, UPDATING);
             compiler_fence(Ordering::SeqCst);

@@ -171,7 +171,8 @@ impl Log {
 
     /// The word of the index for `slot`. Fibonacci hashing spreads both neighbouring and evenly spaced slots.
     fn bucket(self, slot: u32) -> &'static Cell<u64> {
-        &self.index[(slot.wrapping_mul(0x9E37_79B9) as usize * self.index.len()) >> 32]
+        let hash = u64::from(slot.wrapping_mul(0x9E37_79B9));
+        &self.index[((hash * self.index.len() as u64) >> 32) as usize]
     }
 
     /// The links and headers of the entries with the same hash as `slot`.

@@ -129,6 +129,7 @@ fn finding_a_scalar_takes_few_steps_however_many_are_staged() {
 }
 
 #[test]
+#[cfg_attr(tachometer_portable, ignore = "the log is never freed")]
 fn the_large_log_is_lent_on_request_and_freed_when_idle() {
     let staging = staging();
     let fits = || (0..5_000).all(|n| staging.push(value(1, n)));

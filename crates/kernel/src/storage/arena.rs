@@ -93,7 +93,11 @@ impl Arena {
         plan: Plan,
         owner: impl FnOnce(Arena) -> T,
     ) -> Option<&'static mut T> {
-        const { assert!(size_of::<T>() <= OWNER_BYTES || cfg!(tachometer_loom)) };
+        const {
+            assert!(
+                size_of::<T>() <= OWNER_BYTES || cfg!(any(tachometer_loom, tachometer_portable))
+            )
+        };
         let base = Cells::reserve(plan.bytes())?;
         let banks = [0, 1].map(|index| base.at(plan.bank(index)));
         let [scalars, histograms, pool] = [0; 3].map(AtomicUsize::new);

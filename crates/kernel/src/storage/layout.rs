@@ -29,6 +29,7 @@ pub(crate) const JOURNAL_END: usize = 40;
 /// The link to the newest head in the pool.
 pub(crate) const FIRST_HEAD: usize = 48;
 /// The address of the gauges.
+#[cfg_attr(tachometer_portable, allow(dead_code, reason = "only the fast path needs it"))]
 pub(crate) const GAUGES: usize = 56;
 /// How far the aggregator has read the journal.
 pub(crate) const JOURNAL_TAIL: usize = 64;

@@ -4,17 +4,21 @@
 //! reservation with two banks.
 
 pub(crate) mod arena;
-#[cfg(not(tachometer_loom))]
+#[cfg(not(any(tachometer_loom, tachometer_portable)))]
 mod cells;
 pub(crate) mod layout;
 #[cfg(tachometer_loom)]
 pub(crate) mod modelled;
+#[cfg(tachometer_portable)]
+mod portable;
 
 use crate::sync::Ordering;
-#[cfg(not(tachometer_loom))]
+#[cfg(not(any(tachometer_loom, tachometer_portable)))]
 pub(crate) use cells::Cells;
 #[cfg(tachometer_loom)]
 pub(crate) use modelled::Cells;
+#[cfg(tachometer_portable)]
+pub(crate) use portable::Cells;
 
 impl Cells {
     /// A relaxed load.
@@ -30,21 +34,21 @@ impl Cells {
     }
 
     /// Whether the gate at offset `GATE` is above `value`. A relaxed load.
-    #[cfg(any(tachometer_loom, not(target_arch = "x86_64")))]
+    #[cfg(any(tachometer_loom, tachometer_portable, not(target_arch = "x86_64")))]
     #[inline(always)]
     pub(crate) fn is_above<const GATE: usize>(self, value: u64) -> bool {
         self.load(GATE) > value
     }
 
     /// Whether the gate at offset `GATE` is above zero.
-    #[cfg(any(tachometer_loom, not(target_arch = "x86_64")))]
+    #[cfg(any(tachometer_loom, tachometer_portable, not(target_arch = "x86_64")))]
     #[inline(always)]
     pub(crate) fn is_open<const GATE: usize>(self) -> bool {
         self.is_above::<GATE>(0)
     }
 
     /// Whether the bank's state is zero. A relaxed load.
-    #[cfg(any(tachometer_loom, not(target_arch = "x86_64")))]
+    #[cfg(any(tachometer_loom, tachometer_portable, not(target_arch = "x86_64")))]
     #[inline(always)]
     pub(crate) fn is_idle(self) -> bool {
         self.load(layout::STATE) == 0

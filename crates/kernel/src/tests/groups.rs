@@ -163,6 +163,7 @@ fn a_staged_group_becomes_direct_when_the_cut_is_over() {
 }
 
 #[test]
+#[cfg_attr(tachometer_portable, ignore = "the log is never freed")]
 fn large_groups_are_staged_once_one_has_been_torn() {
     fresh(|| {
         let (first, histogram) = (allot(Class::Scalar, 2 * MANY as usize), histogram());

@@ -3,13 +3,13 @@
 mod bank;
 mod gauges;
 mod groups;
-#[cfg(target_os = "linux")]
+#[cfg(all(target_os = "linux", not(tachometer_portable)))]
 mod memory;
 mod model;
 #[cfg(target_os = "linux")]
 mod process;
 mod recording;
-#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#[cfg(all(target_os = "linux", target_arch = "x86_64", not(tachometer_portable)))]
 mod signals;
 mod slots;
 mod stuck;

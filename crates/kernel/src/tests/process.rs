@@ -146,6 +146,7 @@ fn a_process_that_loses_membarrier_continues_with_fences() {
 }
 
 #[test]
+#[cfg_attr(tachometer_portable, ignore = "no address space is reserved")]
 fn a_thread_without_address_space_gets_an_error() {
     fresh(|| {
         sizes::configure(None, 0);

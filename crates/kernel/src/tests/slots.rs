@@ -58,6 +58,7 @@ fn free_ranges_are_joined_and_split_at_the_limit() {
 }
 
 #[test]
+#[cfg_attr(tachometer_portable, ignore = "expects 64 GiB of shared storage")]
 fn histograms_are_limited_by_slots_and_by_the_shared_pool() {
     fresh(|| {
         let take =

@@ -1,0 +1,157 @@
+//! [`Cells`] in safe Rust, for targets that cannot reserve address space.
+//!
+//! A reservation is a table of pages, which are allocated on the heap when they are opened and are
+//! never freed. This back end has no asymmetric barrier, so gates never open and every update takes
+//! the general path.
+
+#![forbid(unsafe_code)]
+
+use std::cell::Cell;
+use std::ops::Range;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+const PAGE_BYTES: usize = 64 << 10;
+
+type Page = OnceLock<Box<[AtomicU64]>>;
+
+static CLOSED: [AtomicU64; 8] = [const { AtomicU64::new(0) }; 8];
+
+/// A position in an arena, whose words are addressed by byte offsets from it.
+#[derive(Clone, Copy)]
+pub(crate) struct Cells {
+    /// Empty for the closed bank.
+    pages: &'static [Page],
+    start: usize,
+}
+
+impl PartialEq for Cells {
+    fn eq(&self, other: &Cells) -> bool {
+        self.start == other.start
+            && (std::ptr::eq(self.pages, other.pages)
+                || self.pages.is_empty() && other.pages.is_empty())
+    }
+}
+
+impl std::fmt::Debug for Cells {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Cells").field("start", &self.start).finish_non_exhaustive()
+    }
+}
+
+/// Returns `None` if there is no memory, or if the allocator has re-entered this function by
+/// recording a metric, which could otherwise recurse without end.
+fn allocate<T: Default>(len: usize) -> Option<Box<[T]>> {
+    thread_local!(static IS_ALLOCATING: Cell<bool> = const { Cell::new(false) });
+    if IS_ALLOCATING.replace(true) {
+        return None;
+    }
+    let mut items = Vec::new();
+    let reserved = items.try_reserve_exact(len);
+    IS_ALLOCATING.set(false);
+    reserved.ok()?;
+    items.resize_with(len, T::default);
+    Some(items.into())
+}
+
+/// The position within its word of the 32-bit count at `offset`.
+fn narrow_shift(offset: usize) -> usize {
+    offset % 8 * 8
+}
+
+impl Cells {
+    pub(crate) const fn closed() -> Cells {
+        Cells { pages: &[], start: 0 }
+    }
+
+    pub(crate) fn reserve(bytes: usize) -> Option<Cells> {
+        Some(Cells { pages: Box::leak(allocate(bytes.div_ceil(PAGE_BYTES))?), start: 0 })
+    }
+
+    pub(crate) fn open(self, range: Range<usize>) -> bool {
+        // `set` instead of `get_or_init`, so that no thread waits for an allocation.
+        self.pages_in(range).iter().all(|page| {
+            page.get().is_some() || allocate(PAGE_BYTES / 8).map(|new| page.set(new)).is_some()
+        })
+    }
+
+    fn pages_in(self, range: Range<usize>) -> &'static [Page] {
+        if range.is_empty() {
+            return &[];
+        }
+        let (start, end) = (self.start + range.start, self.start + range.end);
+        &self.pages[start / PAGE_BYTES..end.div_ceil(PAGE_BYTES)]
+    }
+
+    /// Zeroes whole pages, in a forked child.
+    pub(crate) fn reset(self, bytes: usize) {
+        for word in self.pages_in(0..bytes).iter().filter_map(OnceLock::get).flatten() {
+            word.store(0, Ordering::Relaxed);
+        }
+    }
+
+    pub(crate) fn place<T>(self, value: T) -> &'static mut T {
+        Box::leak(Box::new(value))
+    }
+
+    pub(crate) fn scratch(self, _: usize, len: usize) -> &'static [Cell<u64>] {
+        vec![Cell::new(0); len].leak()
+    }
+
+    pub(crate) fn at(self, offset: usize) -> Cells {
+        Cells { start: self.start + offset, ..self }
+    }
+
+    /// The word that contains the byte at `offset`.
+    #[inline]
+    pub(crate) fn word(self, offset: usize) -> &'static AtomicU64 {
+        let at = self.start + offset;
+        match self.pages.get(at / PAGE_BYTES) {
+            Some(page) => &page.get().expect("the page is open")[at % PAGE_BYTES / 8],
+            None => &CLOSED[at / 8],
+        }
+    }
+
+    pub(crate) fn read_own(self, offset: usize) -> u64 {
+        self.load(offset)
+    }
+
+    pub(crate) fn try_bump_narrow(self, offset: usize, n: u32) -> bool {
+        let has_room = self.load_narrow(offset) < 1 << 31;
+        if has_room {
+            self.bump(offset, u64::from(n) << narrow_shift(offset));
+        }
+        has_room
+    }
+
+    pub(crate) fn load_narrow(self, offset: usize) -> u64 {
+        self.load(offset) >> narrow_shift(offset) & u64::from(u32::MAX)
+    }
+
+    pub(crate) fn take_narrow(self, offset: usize) -> u64 {
+        let count = self.load_narrow(offset);
+        self.store(offset, self.load(offset) - (count << narrow_shift(offset)));
+        count
+    }
+
+    pub(crate) fn set_mark(self, offset: usize) {
+        let mark = 1_u64 << (offset % 8 * 8);
+        self.word(offset).fetch_or(mark.to_le(), Ordering::Relaxed);
+    }
+
+    pub(crate) fn gauges(self) -> Cells {
+        unreachable!("gates never open in the portable back end")
+    }
+
+    pub(crate) fn set_gauges(self, _: Cells) {}
+
+    pub(crate) fn prefetch_for_write<const START: usize>(self, _: usize) {}
+
+    pub(crate) fn unreserve(self, _: usize) {}
+
+    pub(crate) fn prefault(self, _: Range<usize>) {}
+
+    pub(crate) fn release(self, _: Range<usize>) {}
+
+    pub(crate) fn exclude_from_forks(self, _: usize) {}
+}
