@@ -276,7 +276,9 @@ fn counter_is_usable() -> bool {
     // Relaxed: this is only a cache, because CPUID is slow under a hypervisor.
     match IS_USABLE.load(Ordering::Relaxed) {
         0 => {
-            let is_usable = counter_is_invariant() && kernel_trusts_counter();
+            // madsim simulates only the system clock, and calibration against it would never end.
+            let is_allowed = !cfg!(any(madsim, miri, tachometer_portable));
+            let is_usable = is_allowed && counter_is_invariant() && kernel_trusts_counter();
             IS_USABLE.store(1 + is_usable as u64, Ordering::Relaxed);
             is_usable
         }

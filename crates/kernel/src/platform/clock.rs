@@ -69,6 +69,11 @@ pub fn monotonic() -> Duration {
 
 #[cfg(unix)]
 pub(super) fn read(clock: libc::clockid_t) -> Option<Duration> {
+    // madsim replaces `clock_gettime`, and panics on CPU clocks. A thread's has a negative ID.
+    let cpu_clocks = [libc::CLOCK_THREAD_CPUTIME_ID, libc::CLOCK_PROCESS_CPUTIME_ID];
+    if cfg!(madsim) && (cpu_clocks.contains(&clock) || i64::from(clock) < 0) {
+        return None;
+    }
     let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
     // SAFETY: writes only to `time`.
     let is_known = unsafe { libc::clock_gettime(clock, &mut time) } == 0;
