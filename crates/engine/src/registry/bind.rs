@@ -2,7 +2,7 @@
 
 use super::held::{Allotted, Flag, class_of};
 use super::interner::borrowed;
-use super::{Definition, HeldSlot, Kind, Life, REJECTED_RECORDS, Registry, Rejected, Unit};
+use super::{Definition, HeldSlot, Kind, REJECTED_RECORDS, Registration, Registry, Rejected, Unit};
 use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_LABELS, MAX_REJECTED};
 use crate::tell::{Level, tell};
 use std::sync::Arc;
@@ -58,8 +58,8 @@ impl Registry {
         let registered = state.checked_family(definition).definition.clone();
         let contents = state.scopes.enter(self);
         let held = HeldSlot::owning(registered, allotted, &contents.scope, &labels);
-        contents.add(held.life());
-        state.insert(held.life());
+        contents.add(held.registration());
+        state.insert(held.registration());
         Ok(held)
     }
 
@@ -131,9 +131,10 @@ impl Registry {
         }
         let registered = family.definition.clone();
         let contents = state.scopes.enter(self);
-        let life = Life::without_slot(registered, source, Some(contents.scope.clone()), labels);
-        contents.add(&life);
-        state.insert(&life);
+        let registration =
+            Registration::without_slot(registered, source, Some(contents.scope.clone()), labels);
+        contents.add(&registration);
+        state.insert(&registration);
         Ok(())
     }
 
@@ -162,8 +163,8 @@ impl Registry {
     fn pin(&self, bound: &HeldSlot) -> bool {
         let _setup = locks::setup();
         let _tables = self.inner.lock();
-        bound.owners().for_each(|life| life.set(Flag::Pinned));
-        bound.owners().all(|life| !life.is(Flag::Ended))
+        bound.owners().for_each(|registration| registration.set(Flag::Pinned));
+        bound.owners().all(|registration| !registration.is(Flag::Ended))
     }
 
     /// Slots for `len` series of a refused `static` handle.

@@ -2,7 +2,7 @@
 
 use super::held::Flag;
 use super::resume::note_discontinuity;
-use super::{Definition, Family, Kind, Life, Registry};
+use super::{Definition, Family, Kind, Registration, Registry};
 use crate::standalone::Borrowed;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -51,7 +51,7 @@ impl Registry {
             return false;
         }
         if let Some(live) = family.live(&labels) {
-            let same = live.life.borrowed().filter(|_| live.source().slot() == Some(slot));
+            let same = live.registration.borrowed().filter(|_| live.source().slot() == Some(slot));
             // Relaxed: it is used only under the registry's lock.
             return same.map(|it| it.further_inclusions.fetch_add(1, Ordering::Relaxed)).is_some();
         }
@@ -59,7 +59,7 @@ impl Registry {
         if is_widened {
             borrowed.widen();
         }
-        let registration = Life::borrowing(family.definition.clone(), borrowed, labels);
+        let registration = Registration::borrowing(family.definition.clone(), borrowed, labels);
         tables.had_external = true;
         tables.resumption.resume(&registration);
         tables.insert(&registration);
@@ -72,7 +72,7 @@ impl Registry {
         let can_widen = |family: &Family| {
             family.is_external
                 && family.definition.kind == Kind::Counter
-                && family.all().all(|series| series.life.borrowed().is_some())
+                && family.all().all(|series| series.registration.borrowed().is_some())
         };
         let setup = locks::setup();
         if !self.inner.lock().families.get(name).is_some_and(can_widen) {
@@ -85,7 +85,10 @@ impl Registry {
         if let Some(family) = tables.families.get_mut(name).filter(|it| can_widen(it)) {
             let widened = Definition { kind: Kind::FloatCounter, ..(*family.definition).clone() };
             family.definition = Arc::new(widened);
-            family.all().filter_map(|series| series.life.borrowed()).for_each(Borrowed::widen);
+            family
+                .all()
+                .filter_map(|series| series.registration.borrowed())
+                .for_each(Borrowed::widen);
             tables.edits.stop();
             note_discontinuity(&cutter);
         }
@@ -105,7 +108,7 @@ impl Registry {
             let labels = tables.labels.intern_in(&self.scope, &own);
             let series = tables.families.get(&definition.name).and_then(|it| it.live(&labels));
             let Some(series) = series.filter(|it| it.source().slot() == Some(slot)) else { return };
-            let registration = series.life.clone();
+            let registration = series.registration.clone();
             let further = registration.borrowed().map(|it| &it.further_inclusions);
             if let Some(further) = further.filter(|it| it.load(Ordering::Relaxed) > 0) {
                 further.fetch_sub(1, Ordering::Relaxed);

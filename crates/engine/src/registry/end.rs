@@ -1,16 +1,16 @@
 //! Unregistering series.
 //!
-//! *live* → unregistered: its [`Life`] is marked and queued → *ended*: snapshots still show it, but no registration finds it → a settled
+//! *live* → unregistered: its [`Registration`] is marked and queued → *ended*: snapshots still show it, but no registration finds it → a settled
 //! cut that began since was shown: *removed*.
 //!
-//! Handles keep the life, and with it the slots, so they cannot reach a series that is registered later. The slots are reused once the
+//! Handles keep the registration, and with it the slots, so they cannot reach a series that is registered later. The slots are reused once the
 //! series is removed and the last handle is dropped.
 
 use super::held::{Flag, NO_DETAIL, width_of};
 use super::interner::Key;
 use super::scan::CHUNK;
 use super::scope::Contents;
-use super::{HeldSlot, Hook, Inner, Kind, Life, Registry, Tables, checked_labels};
+use super::{HeldSlot, Hook, Inner, Kind, Registration, Registry, Tables, checked_labels};
 use crate::standalone::{Borrowed, Type};
 use crate::tell::{Level, tell};
 use std::sync::Arc;
@@ -24,7 +24,7 @@ use tachometer_model::layout::ValueSource;
 #[derive(Debug, Default)]
 #[must_use]
 pub(crate) struct Removed {
-    lives: Vec<Arc<Life>>,
+    registrations: Vec<Arc<Registration>>,
     hooks: Vec<Hook>,
     pub(super) scopes: Vec<Contents>,
 }
@@ -68,8 +68,12 @@ impl Registry {
         self.inner.unregister(|tables, removed| {
             for contents in tables.scopes.remove_within(&self.scope) {
                 contents.families.iter().for_each(|members| members.end(tables, removed));
-                for life in contents.lives.values().filter_map(|life| life.upgrade()) {
-                    tables.end(&life, removed);
+                for registration in contents
+                    .registrations
+                    .values()
+                    .filter_map(|registration| registration.upgrade())
+                {
+                    tables.end(&registration, removed);
                 }
                 let hooks =
                     contents.collectors.iter().filter_map(|id| tables.collectors.remove(*id));
@@ -101,7 +105,9 @@ impl Registry {
         self.inner.unregister(|tables, removed| {
             let labels = tables.labels.intern(labels);
             let series = tables.families.get(name).and_then(|family| family.live(&labels));
-            series.map(|series| series.life.clone()).is_some_and(|life| tables.end(&life, removed))
+            series
+                .map(|series| series.registration.clone())
+                .is_some_and(|registration| tables.end(&registration, removed))
         })
     }
 }
@@ -109,9 +115,11 @@ impl Registry {
 impl HeldSlot {
     /// Unregisters the series in these slots, and those that were registered together with them.
     pub(crate) fn unregister(&self) {
-        for life in self.owners() {
-            if let Some(registry) = life.scope.as_ref().and_then(|scope| scope.registry.upgrade()) {
-                registry.unregister(|tables, removed| tables.end(life, removed));
+        for registration in self.owners() {
+            if let Some(registry) =
+                registration.scope.as_ref().and_then(|scope| scope.registry.upgrade())
+            {
+                registry.unregister(|tables, removed| tables.end(registration, removed));
             }
         }
     }
@@ -126,7 +134,7 @@ impl Inner {
         let result = end(&mut tables, &mut removed);
         let has_engine = tables.running == Some(locks::forks());
         if !has_engine {
-            removed.lives = tables.remove_ended(usize::MAX).lives;
+            removed.registrations = tables.remove_ended(usize::MAX).registrations;
         }
         drop((tables, setup));
         drop(removed);
@@ -149,29 +157,29 @@ impl Inner {
             let mut merges = Vec::new();
             let mut quantiles = Vec::new();
             let mut tables = self.lock();
-            for life in tables.ended.range(start..due.min(start + CHUNK)) {
-                let family = tables.families.get(&life.definition.name);
+            for registration in tables.ended.range(start..due.min(start + CHUNK)) {
+                let family = tables.families.get(&registration.definition.name);
                 let Some(family) = family.filter(|it| !it.waiting.is_empty()) else { continue };
-                if life.is(Flag::Superseded) {
+                if registration.is(Flag::Superseded) {
                     continue;
                 }
-                let width = width_of(&life.definition);
-                for (index, labels) in life.labels().enumerate() {
+                let width = width_of(&registration.definition);
+                for (index, labels) in registration.labels().enumerate() {
                     let shown = family
                         .series
                         .get(&Key::of(labels))
-                        .filter(|it| !Arc::ptr_eq(&it.life, life));
+                        .filter(|it| !Arc::ptr_eq(&it.registration, registration));
                     let Some(shown) = shown else { continue };
-                    if life.must_follow(&shown.life) {
-                        if let Some(own) = life.borrowed() {
+                    if registration.must_follow(&shown.registration) {
+                        if let Some(own) = registration.borrowed() {
                             own.is_deferred.store(true, Relaxed);
                         }
-                    } else if life.definition.kind == Kind::Summary
+                    } else if registration.definition.kind == Kind::Summary
                         && labels.get("quantile").is_some()
                     {
-                        quantiles.push((life.clone(), shown.life.clone()));
+                        quantiles.push((registration.clone(), shown.registration.clone()));
                     } else {
-                        let (from, to) = (life.source(index), shown.source());
+                        let (from, to) = (registration.source(index), shown.source());
                         merges.push((from.storage().clone(), to.storage().clone(), width));
                     }
                 }
@@ -214,31 +222,38 @@ impl Inner {
     pub(crate) fn remove_ended(&self, due: usize) -> Removed {
         let mut removed = Removed::default();
         for start in (0..due).step_by(CHUNK) {
-            removed.lives.append(&mut self.lock().remove_ended(CHUNK.min(due - start)).lives);
+            removed
+                .registrations
+                .append(&mut self.lock().remove_ended(CHUNK.min(due - start)).registrations);
         }
         removed
     }
 }
 
 impl Tables {
-    /// Ends the series of `life`. Returns `false` if they have ended before, or cannot end.
-    pub(super) fn end(&mut self, life: &Arc<Life>, removed: &mut Removed) -> bool {
-        if life.is(Flag::Member) && life.can_end() {
-            let family = self.families.get(&life.definition.name);
+    /// Ends the series of `registration`. Returns `false` if they have ended before, or cannot end.
+    pub(super) fn end(&mut self, registration: &Arc<Registration>, removed: &mut Removed) -> bool {
+        if registration.is(Flag::Member) && registration.can_end() {
+            let family = self.families.get(&registration.definition.name);
             let families = family.into_iter().flat_map(|family| family.dynamic.values());
-            families.for_each(|members| members.dismiss(life));
+            families.for_each(|members| members.dismiss(registration));
         }
-        self.end_alone(life, removed)
+        self.end_alone(registration, removed)
     }
 
     /// Like [`Tables::end`], for series that are not members of any family now.
-    pub(super) fn end_alone(&mut self, life: &Arc<Life>, removed: &mut Removed) -> bool {
-        if !life.can_end() {
+    pub(super) fn end_alone(
+        &mut self,
+        registration: &Arc<Registration>,
+        removed: &mut Removed,
+    ) -> bool {
+        if !registration.can_end() {
             return false;
         }
-        self.push_ended(life);
-        if let Some(scope) = &life.scope {
-            let leave = |contents: &mut Contents| drop(contents.lives.remove(&life.id()));
+        self.push_ended(registration);
+        if let Some(scope) = &registration.scope {
+            let leave =
+                |contents: &mut Contents| drop(contents.registrations.remove(&registration.id()));
             removed.scopes.extend(self.scopes.leave(&scope.labels, leave));
         }
         true
@@ -247,7 +262,7 @@ impl Tables {
     /// Sets the ended quantile series `to` to the quantile of its own values combined with those of
     /// the later series `from`. If the values are unknown, as for another library's summary, the
     /// later quantile is used.
-    fn merge_quantile(&mut self, from: &Life, to: &Life) {
+    fn merge_quantile(&mut self, from: &Registration, to: &Registration) {
         let (ValueSource::Outside(later), ValueSource::Outside(shown)) =
             (from.source(0), to.source(0))
         else {
@@ -262,34 +277,34 @@ impl Tables {
         }
     }
 
-    /// Marks `life` as ended and queues it for removal.
-    pub(super) fn push_ended(&mut self, life: &Arc<Life>) {
-        life.set(Flag::Ended);
-        self.ended.push_back(life.clone());
+    /// Marks `registration` as ended and queues it for removal.
+    pub(super) fn push_ended(&mut self, registration: &Arc<Registration>) {
+        registration.set(Flag::Ended);
+        self.ended.push_back(registration.clone());
     }
 
     /// Removes the oldest registrations that have ended, at most `limit`.
     pub(super) fn remove_ended(&mut self, limit: usize) -> Removed {
-        let lives: Vec<_> = self.ended.drain(..limit.min(self.ended.len())).collect();
+        let registrations: Vec<_> = self.ended.drain(..limit.min(self.ended.len())).collect();
         if self.ended.is_empty() {
             self.ended.shrink_to(CHUNK);
         }
-        for life in &lives {
-            if life.borrowed().is_some_and(|it| it.is_deferred.swap(false, Relaxed)) {
-                self.ended.push_back(life.clone());
+        for registration in &registrations {
+            if registration.borrowed().is_some_and(|it| it.is_deferred.swap(false, Relaxed)) {
+                self.ended.push_back(registration.clone());
                 continue;
             }
-            self.final_quantiles.remove(&life.id());
-            life.labels().for_each(|labels| self.remove(life, labels));
-            self.give_up(&life.definition.name);
+            self.final_quantiles.remove(&registration.id());
+            registration.labels().for_each(|labels| self.remove(registration, labels));
+            self.remove_family_if_unused(&registration.definition.name);
         }
-        Removed { lives, ..Removed::default() }
+        Removed { registrations, ..Removed::default() }
     }
 }
 
-impl Life {
+impl Registration {
     /// Whether the final value of this registration cannot be added to that of `shown`, and needs a snapshot of its own.
-    fn must_follow(&self, shown: &Life) -> bool {
+    fn must_follow(&self, shown: &Registration) -> bool {
         // The handles of a standalone series read the same totals, so they must not be modified.
         let is_float = |it: &Borrowed| *it.series().of() == Type::FloatCounter;
         self.can_return()

@@ -170,25 +170,25 @@ pub fn unbind(
     let mut state = registry.inner.lock();
     let labels = state.labels.intern(labels);
     let family = state.families.get(name);
-    if bound.life().is(Flag::Ended) {
+    if bound.registration().is(Flag::Ended) {
         return true;
     }
     let Some(series) = family.and_then(|it| it.series.get(&Key::of(&labels))) else {
         return false;
     };
     // No new holder can be added while the lock is held.
-    if !Arc::ptr_eq(&series.life, bound.life()) || bound.has_other_holders() {
+    if !Arc::ptr_eq(&series.registration, bound.registration()) || bound.has_other_holders() {
         return false;
     }
-    state.remove(bound.life(), &labels);
-    state.scopes.forget(bound.life());
-    state.give_up(name);
+    state.remove(bound.registration(), &labels);
+    state.scopes.forget(bound.registration());
+    state.remove_family_if_unused(name);
     true
 }
 
 impl Tables {
     /// Frees the name of a family without series, unless some may still join: names that come and go must not pile up.
-    pub(super) fn give_up(&mut self, name: &str) {
+    pub(super) fn remove_family_if_unused(&mut self, name: &str) {
         let is_unused = |family: &Family| family.series.is_empty() && family.dynamic.is_empty();
         if !self.families.get(name).is_some_and(is_unused) {
             return;

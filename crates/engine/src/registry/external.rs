@@ -9,7 +9,7 @@
 
 use super::held::Flag;
 use super::interner::Key;
-use super::{Definition, Family, Kind, Life, Registry, Tables, checked_labels};
+use super::{Definition, Family, Kind, Registration, Registry, Tables, checked_labels};
 use crate::Error;
 use crate::external::reshape::can_reshape;
 use crate::summary::FinalQuantile;
@@ -59,24 +59,24 @@ pub enum Cause {
 #[derive(Debug)]
 pub(crate) struct Placed {
     labels: Labels,
-    life: Arc<Life>,
+    registration: Arc<Registration>,
 }
 
 impl Placed {
     /// Returns `true` if the registry has removed the series, because the application registered
     /// the same series or metric name.
     pub(crate) fn is_evicted(&self) -> bool {
-        Arc::strong_count(&self.life) == 1
+        Arc::strong_count(&self.registration) == 1
     }
 
     /// The definition that the registry had for the metric when the series was added.
     pub(crate) fn definition(&self) -> &Definition {
-        &self.life.definition
+        &self.registration.definition
     }
 
     /// Where the value of the series is.
     pub(crate) fn value(&self) -> Arc<Foreign> {
-        match self.life.source(0) {
+        match self.registration.source(0) {
             ValueSource::Outside(external) => external,
             _ => unreachable!("only external series are placed"),
         }
@@ -118,12 +118,14 @@ impl Registry {
     /// Keeps the `values` behind a quantile until it is removed. The caller must end it.
     pub(crate) fn keep_quantile(&self, placed: &Placed, values: FinalQuantile) {
         let _setup = locks::setup();
-        self.inner.lock().final_quantiles.insert(placed.life.id(), values);
+        self.inner.lock().final_quantiles.insert(placed.registration.id(), values);
     }
 
     /// [Ends](super::end) series whose page has their final values, and is not set again.
     pub(crate) fn end_external(&self, all: &[Placed]) {
-        self.inner.unregister(|tables, _| all.iter().for_each(|one| tables.push_ended(&one.life)));
+        self.inner.unregister(|tables, _| {
+            all.iter().for_each(|one| tables.push_ended(&one.registration))
+        });
     }
 }
 
@@ -163,7 +165,7 @@ impl Family {
     }
 
     fn has_live_series(&self) -> bool {
-        self.all().any(|series| !series.life.is(Flag::Ended))
+        self.all().any(|series| !series.registration.is(Flag::Ended))
     }
 }
 
@@ -225,12 +227,13 @@ impl Tables {
             family.definition = Arc::new(extended);
         }
         let source = ValueSource::Outside(Arc::new(external));
-        let life = Life::without_slot(family.definition.clone(), source, None, labels.clone());
+        let registration =
+            Registration::without_slot(family.definition.clone(), source, None, labels.clone());
         if has_changed {
             self.edits.stop();
         }
-        self.insert(&life);
-        Ok(Placed { labels, life })
+        self.insert(&registration);
+        Ok(Placed { labels, registration })
     }
 
     /// Returns the family whose name conflicts with an external series or with one of its samples.
@@ -242,8 +245,8 @@ impl Tables {
     }
 
     fn leave(&mut self, placed: &Placed) {
-        self.remove(&placed.life, &placed.labels);
-        self.give_up(&placed.life.definition.name);
+        self.remove(&placed.registration, &placed.labels);
+        self.remove_family_if_unused(&placed.registration.definition.name);
     }
 
     /// Removes a family that has only external series.
@@ -252,7 +255,7 @@ impl Tables {
             (family.series, family.waiting) = Default::default();
         }
         self.edits.stop();
-        self.give_up(name);
+        self.remove_family_if_unused(name);
     }
 
     /// Makes room for a metric of the application: drops each external metric that has its name, or one of the names of
@@ -280,9 +283,9 @@ impl Tables {
         while self.had_external
             && let Some(series) =
                 self.families.get(name).and_then(|it| it.series.get(&Key::of(labels)))
-            && (series.is_external() || series.life.borrowed().is_some())
+            && (series.is_external() || series.registration.borrowed().is_some())
         {
-            self.remove(&series.life.clone(), labels);
+            self.remove(&series.registration.clone(), labels);
         }
     }
 }

@@ -83,8 +83,8 @@ pub(crate) fn retire_detail(detail: u32, precision: Precision) {
 /// The state that the series of one registration share. Retires their slots when the last series
 /// and the last handle are dropped.
 #[derive(Debug)]
-pub(crate) struct Life {
-    /// See [`Life::id`]. Seven bytes leave room for the flags in the same word.
+pub(crate) struct Registration {
+    /// See [`Registration::id`]. Seven bytes leave room for the flags in the same word.
     id: [u8; 7],
     /// The definition that the slots were allocated for. It determines how they are written.
     pub(super) definition: Arc<Definition>,
@@ -95,7 +95,7 @@ pub(crate) struct Life {
     content: Content,
 }
 
-/// The first slot of a [`Life`], and what its slots are for.
+/// The first slot of a [`Registration`], and what its slots are for.
 #[derive(Debug)]
 enum Content {
     /// One series with these labels, whose slots it owns.
@@ -103,7 +103,7 @@ enum Content {
     Other(u32, Box<Other>),
 }
 
-/// A fact about a [`Life`] that holds from some time on.
+/// A fact about a [`Registration`] that holds from some time on.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Flag {
     /// Its series were unregistered.
@@ -122,7 +122,7 @@ pub(super) enum Flag {
     Superseded = 64,
 }
 
-/// The less common contents of a [`Life`].
+/// The less common contents of a [`Registration`].
 #[derive(Debug)]
 enum Other {
     /// The labels and the source of a series that has no slot.
@@ -141,9 +141,9 @@ enum Other {
     Owners(Box<[HeldSlot]>),
 }
 
-// Only the flags of a life change, and a handle cannot reach the callback in one.
-impl UnwindSafe for Life {}
-impl RefUnwindSafe for Life {}
+// Only the flags of a registration change, and a handle cannot reach the callback in one.
+impl UnwindSafe for Registration {}
+impl RefUnwindSafe for Registration {}
 
 impl Content {
     fn other(slot: usize, other: Other) -> Content {
@@ -155,36 +155,40 @@ fn narrow(slot: usize) -> u32 {
     u32::try_from(slot).expect("slots fit 32 bits")
 }
 
-/// Returns a new [ID](Life::id).
+/// Returns a new [ID](Registration::id).
 pub(super) fn next_registration_id() -> u64 {
     static IDS: AtomicU64 = AtomicU64::new(1);
     // Relaxed: IDs only need to be unique. At ten million a second, 56 bits last for two centuries.
     IDS.fetch_add(1, Ordering::Relaxed)
 }
 
-impl Life {
-    fn new(definition: Arc<Definition>, scope: Option<Arc<Scope>>, content: Content) -> Arc<Life> {
+impl Registration {
+    fn new(
+        definition: Arc<Definition>,
+        scope: Option<Arc<Scope>>,
+        content: Content,
+    ) -> Arc<Registration> {
         let [id @ .., _] = next_registration_id().to_le_bytes();
-        Arc::new(Life { id, definition, scope, flags: AtomicU8::new(0), content })
+        Arc::new(Registration { id, definition, scope, flags: AtomicU8::new(0), content })
     }
 
-    /// The life of a series whose value does not come from a slot.
+    /// The registration of a series whose value does not come from a slot.
     pub(super) fn without_slot(
         definition: Arc<Definition>,
         source: ValueSource,
         scope: Option<Arc<Scope>>,
         labels: Labels,
-    ) -> Arc<Life> {
-        Life::new(definition, scope, Content::other(0, Other::Source(labels, source)))
+    ) -> Arc<Registration> {
+        Registration::new(definition, scope, Content::other(0, Other::Source(labels, source)))
     }
 
-    /// The life of a standalone series in one registry.
+    /// The registration of a standalone series in one registry.
     pub(super) fn borrowing(
         definition: Arc<Definition>,
         borrowed: Borrowed,
         labels: Labels,
-    ) -> Arc<Life> {
-        Life::new(definition, None, Content::other(0, Other::Borrowed(labels, borrowed)))
+    ) -> Arc<Registration> {
+        Registration::new(definition, None, Content::other(0, Other::Borrowed(labels, borrowed)))
     }
 
     /// The slots of a standalone series.
@@ -263,9 +267,9 @@ impl Life {
     }
 }
 
-impl Drop for Life {
+impl Drop for Registration {
     fn drop(&mut self) {
-        // Each allocated range has one owning `Life`, and whatever records in the range keeps it.
+        // Each allocated range has one owning `Registration`, and whatever records in the range keeps it.
         if let Some(range) = self.range() {
             retire(range);
         }
@@ -281,7 +285,7 @@ impl Drop for Life {
 /// Keeps the storage slot that a handle records in allocated. It is one pointer wide.
 #[derive(Clone, Debug)]
 pub struct HeldSlot {
-    life: ManuallyDrop<Arc<Life>>,
+    registration: ManuallyDrop<Arc<Registration>>,
 }
 
 impl Drop for HeldSlot {
@@ -289,22 +293,22 @@ impl Drop for HeldSlot {
     fn drop(&mut self) {
         // Every lookup in a float family creates a handle, so sweeps poll those series instead of
         // being notified.
-        let is_watched = is_float(self.life.definition.kind);
-        let scope = self.life.scope.as_ref().filter(|_| !is_watched).cloned();
+        let is_watched = is_float(self.registration.definition.kind);
+        let scope = self.registration.scope.as_ref().filter(|_| !is_watched).cloned();
         // SAFETY: the field is not used again.
-        unsafe { ManuallyDrop::drop(&mut self.life) };
+        unsafe { ManuallyDrop::drop(&mut self.registration) };
         // Afterwards, so that the sweep which this causes sees one holder less.
         scope.inspect(|scope| scope.note_release());
     }
 }
 
 impl HeldSlot {
-    pub(super) fn of(life: Arc<Life>) -> HeldSlot {
-        HeldSlot { life: ManuallyDrop::new(life) }
+    pub(super) fn of(registration: Arc<Registration>) -> HeldSlot {
+        HeldSlot { registration: ManuallyDrop::new(registration) }
     }
 
-    pub(super) fn life(&self) -> &Arc<Life> {
-        &self.life
+    pub(super) fn registration(&self) -> &Arc<Registration> {
+        &self.registration
     }
 
     /// Takes ownership of the slots that were just allocated for the series of `labels`.
@@ -321,62 +325,63 @@ impl HeldSlot {
             [one] => Content::Series(narrow(range.slot), one.clone()),
             _ => Content::other(range.slot, Other::Several(labels.into())),
         };
-        let life = ManuallyDrop::new(Life::new(definition, Some(scope.clone()), content));
-        assert_eq!(life.range(), Some(range));
-        HeldSlot { life }
+        let registration =
+            ManuallyDrop::new(Registration::new(definition, Some(scope.clone()), content));
+        assert_eq!(registration.range(), Some(range));
+        HeldSlot { registration }
     }
 
     /// Like [`HeldSlot::owning`], for slots that are not series.
     pub(super) fn unlabelled(definition: Arc<Definition>, range: Range) -> HeldSlot {
         assert_eq!(range.class, class_of(&definition));
         let content = Content::other(range.slot, Other::Slots(range.len));
-        HeldSlot::of(Life::new(definition, None, content))
+        HeldSlot::of(Registration::new(definition, None, content))
     }
 
     /// A sink, which needs no owner.
     pub(super) fn sink(definition: Arc<Definition>) -> HeldSlot {
-        HeldSlot::of(Life::new(definition, None, Content::other(SINK, Other::Sink)))
+        HeldSlot::of(Registration::new(definition, None, Content::other(SINK, Other::Sink)))
     }
 
     /// Holds the slots of existing series, starting at `slot`. `owners` is not empty.
-    pub(super) fn sharing(slot: usize, owners: &[&Arc<Life>]) -> HeldSlot {
+    pub(super) fn sharing(slot: usize, owners: &[&Arc<Registration>]) -> HeldSlot {
         match owners {
             [owner] if owner.slot() == slot => HeldSlot::of(Arc::clone(owner)),
             _ => {
                 let definition = owners[0].definition.clone();
                 let owners = owners.iter().map(|owner| HeldSlot::of(Arc::clone(owner)));
                 let owners = Content::other(slot, Other::Owners(owners.collect()));
-                HeldSlot::of(Life::new(definition, None, owners))
+                HeldSlot::of(Registration::new(definition, None, owners))
             }
         }
     }
 
     /// The registration and the labels of the series in the first slot, which is not that of a rejected metric.
-    pub(super) fn series(&self) -> (&Arc<Life>, &Labels) {
+    pub(super) fn series(&self) -> (&Arc<Registration>, &Labels) {
         let owner = self.owners().next().expect("there is at least one");
         let index = (self.slot() - owner.slot()) / width_of(&owner.definition);
         (owner, owner.labels().nth(index).expect("each slot has a series"))
     }
 
     /// The registrations whose slots this holds.
-    pub(super) fn owners(&self) -> impl Iterator<Item = &Arc<Life>> {
-        let owners = match self.life.other() {
+    pub(super) fn owners(&self) -> impl Iterator<Item = &Arc<Registration>> {
+        let owners = match self.registration.other() {
             Some(Other::Owners(owners)) => owners,
             _ => std::slice::from_ref(self),
         };
-        owners.iter().map(HeldSlot::life)
+        owners.iter().map(HeldSlot::registration)
     }
 
     /// Returns the first slot.
     #[inline]
     pub fn slot(&self) -> usize {
-        self.life.slot()
+        self.registration.slot()
     }
 
     /// The slot of a float histogram's detail, or [`NO_DETAIL`].
     #[inline]
     pub(crate) fn detail(&self) -> u32 {
-        match self.life.other() {
+        match self.registration.other() {
             Some(&Other::Buckets(_, detail)) => detail,
             _ => NO_DETAIL,
         }
@@ -385,22 +390,22 @@ impl HeldSlot {
     /// Returns the definition that the slot was allocated for.
     #[inline]
     pub(crate) fn definition(&self) -> &Arc<Definition> {
-        &self.life.definition
+        &self.registration.definition
     }
 
     /// The slots that were allocated for this; `None` for a sink and for slots of other registrations.
     pub(crate) fn range(&self) -> Option<Range> {
-        self.life.range()
+        self.registration.range()
     }
 
     /// Whether anything holds the slot besides this value and its series in the registry: a handle, or another series.
     ///
     /// A result of `false` remains valid while the caller holds the registry's lock and does not clone this value.
     pub(crate) fn has_other_holders(&self) -> bool {
-        let is_shared = |owner: &HeldSlot| Arc::strong_count(&owner.life) > 2;
-        match self.life.other() {
+        let is_shared = |owner: &HeldSlot| Arc::strong_count(&owner.registration) > 2;
+        match self.registration.other() {
             Some(Other::Owners(owners)) => {
-                Arc::strong_count(&self.life) > 1 || owners.iter().any(is_shared)
+                Arc::strong_count(&self.registration) > 1 || owners.iter().any(is_shared)
             }
             _ => is_shared(self),
         }
@@ -414,7 +419,7 @@ impl HeldSlot {
 
     /// Converts this into a non-null pointer, aligned like a `usize`, that keeps holding the slot.
     pub fn into_raw(self) -> *const () {
-        Arc::as_ptr(&ManuallyDrop::new(self).life).cast()
+        Arc::as_ptr(&ManuallyDrop::new(self).registration).cast()
     }
 
     /// The inverse of [`HeldSlot::into_raw`].
@@ -435,8 +440,8 @@ mod tests {
 
     #[test]
     #[cfg(target_pointer_width = "64")]
-    fn a_life_takes_five_words() {
-        assert_eq!(size_of::<Life>(), 40);
+    fn a_registration_takes_five_words() {
+        assert_eq!(size_of::<Registration>(), 40);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! The series (*members*) of a family with dynamic labels: how they are looked up and how they join.
 //!
-//! Updates find a [`Member`] in a lock-free table. Everything else about it is in a [`Tenant`], under a mutex. [`register`] creates a
+//! Updates find a [`Member`] in a lock-free table. Everything else about it is in a [`MemberState`], under a mutex. [`register`] creates a
 //! family, [`sweep`] removes its idle members, [`remove`] those that the application names, and [`overflow`] deals with updates that
 //! find no room.
 //!
@@ -22,7 +22,7 @@ pub(crate) use key::hash_of;
 pub(crate) use register::Options;
 
 use super::expiry::Idle;
-use super::held::{Allotted, Flag, Life};
+use super::held::{Allotted, Flag, Registration};
 use super::scope::Scope;
 use super::{Definition, HeldSlot};
 use encoding::Encoding;
@@ -71,7 +71,7 @@ pub(crate) struct Members {
     unsettled: AtomicBool,
     /// A registration with other options was logged.
     warned: AtomicBool,
-    tenants: Mutex<Tenants>,
+    entries: Mutex<MemberList>,
     /// Where records go that find no room; the whole family's, if it was refused.
     overflow: HeldSlot,
     /// For up-down counters, the label values that were counted in the overflow series.
@@ -92,8 +92,8 @@ pub(crate) struct Member {
     pub(crate) lease: Lease,
     /// The owner of its slots. The reference is weak, because a series can expire only if it has no
     /// holders.
-    life: Weak<Life>,
-    /// The index of its tenant. Used under the mutex.
+    registration: Weak<Registration>,
+    /// The index of its entry. Used under the mutex.
     position: AtomicU32,
     /// Whether a gauge was updated, or a float metric looked up, since the last sweep. Comparing
     /// values is not enough, because a gauge can be set to the same value repeatedly.
@@ -118,15 +118,15 @@ impl Member {
 }
 
 #[derive(Debug, Default)]
-struct Tenants {
-    all: Vec<Tenant>,
+struct MemberList {
+    all: Vec<MemberState>,
     /// Counts the calls that gave a member a reason to go.
-    notices: u64,
+    sweep_requests: u64,
 }
 
 /// What registration and expiry need of a series.
 #[derive(Debug)]
-struct Tenant {
+struct MemberState {
     member: Arc<Member>,
     bound: HeldSlot,
     idle: Idle,
@@ -239,8 +239,8 @@ impl Members {
         own
     }
 
-    fn lock(&self) -> Held<'_, Tenants> {
-        lock(&self.tenants)
+    fn lock(&self) -> Held<'_, MemberList> {
+        lock(&self.entries)
     }
 
     /// Removes the members whose label `key` is `value`, once they have no handles and are no
@@ -249,20 +249,20 @@ impl Members {
         let Some(nth) = self.keys.iter().position(|own| own == key) else { return };
         let Some(value) = self.encoding(nth).parse(value) else { return };
         let _setup = locks::setup();
-        let mut tenants = self.lock();
-        for tenant in &mut tenants.all {
-            if has_value(&tenant.member.key, nth, value) {
-                tenant.forgotten = true;
+        let mut entries = self.lock();
+        for entry in &mut entries.all {
+            if has_value(&entry.member.key, nth, value) {
+                entry.forgotten = true;
                 // Clear the flag, so that it detects whether the gauge is set again.
-                tenant.member.is_touched.store(false, Ordering::Relaxed);
+                entry.member.is_touched.store(false, Ordering::Relaxed);
             }
         }
-        self.give_notice(&mut tenants);
+        self.request_full_sweep(&mut entries);
     }
 
     /// Makes the next sweep look at every member.
-    fn give_notice(&self, tenants: &mut Tenants) {
-        tenants.notices += 1;
+    fn request_full_sweep(&self, entries: &mut MemberList) {
+        entries.sweep_requests += 1;
         // Relaxed: a sweep that misses it leaves it for the next one.
         self.departures.store(SOME, Ordering::Relaxed);
         self.home.request_sweep();
@@ -279,23 +279,23 @@ impl Members {
         if self.has_ended() {
             return None;
         }
-        let mut tenants = self.lock();
+        let mut entries = self.lock();
         if owned {
-            self.give_notice(&mut tenants);
+            self.request_full_sweep(&mut entries);
         }
         let hash = hash_of(values);
         if let Some(member) = self.table.find(hash, |member| is_key(&member.key, values)) {
-            let tenant = &mut tenants.all[member.position.load(Ordering::Relaxed) as usize];
-            tenant.stay();
+            let entry = &mut entries.all[member.position.load(Ordering::Relaxed) as usize];
+            entry.stay();
             if had_handle {
                 // A handle's records are not seen as uses.
-                tenant.idle.renew();
+                entry.idle.renew();
             } else {
                 member.touch();
             }
-            tenant.had_handle |= had_handle;
-            tenant.owned |= owned;
-            return Some(tenant.bound.clone());
+            entry.had_handle |= had_handle;
+            entry.owned |= owned;
+            return Some(entry.bound.clone());
         }
         let texts = values.iter().enumerate().map(|(nth, value)| self.encoding(nth).format(*value));
         let labels = state.labels.intern_in(&self.scope, &self.own_labels(&Vec::from_iter(texts)));
@@ -303,7 +303,7 @@ impl Members {
         let registered = state.families[&self.definition.name].live(&labels);
         let is_adopted = registered.is_some();
         let bound = match registered {
-            _ if tenants.all.len() >= self.limit => None,
+            _ if entries.all.len() >= self.limit => None,
             // A series that cannot be adopted does not make the family full.
             Some(series) => Some(series.hold()?),
             None => self.allot(&mut slots, labels),
@@ -311,34 +311,34 @@ impl Members {
         let Some(bound) = bound else {
             self.show_overflow_in(&mut state);
             self.is_full.store(true, Ordering::Release);
-            self.lacks_slots.store(tenants.all.len() < self.limit, Ordering::Release);
+            self.lacks_slots.store(entries.all.len() < self.limit, Ordering::Release);
             self.home.request_sweep();
             return None;
         };
         // It may have been full for want of slots alone, which others have given back.
         self.is_full.store(false, Ordering::Relaxed);
-        let (life, _) = bound.series();
-        life.set(Flag::Member);
+        let (registration, _) = bound.series();
+        registration.set(Flag::Member);
         match is_adopted {
-            true => life.set(Flag::Adopted),
-            false => state.insert(life),
+            true => registration.set(Flag::Adopted),
+            false => state.insert(registration),
         }
         let member = Arc::new(Member {
             hash,
             key: state.member_keys.share(hash, values),
             lease: Lease::new(bound.slot() as u32),
-            life: Arc::downgrade(bound.life()),
-            position: AtomicU32::new(tenants.all.len() as u32),
+            registration: Arc::downgrade(bound.registration()),
+            position: AtomicU32::new(entries.all.len() as u32),
             is_touched: AtomicBool::new(!had_handle),
         });
         self.table.insert(member.clone());
-        let len = tenants.all.len();
-        if len == tenants.all.capacity() {
+        let len = entries.all.len();
+        if len == entries.all.capacity() {
             // Less than doubling, because each scope has its own list.
-            tenants.all.reserve_exact((len / 2).max(2));
+            entries.all.reserve_exact((len / 2).max(2));
         }
         let (idle, forgotten) = (Idle::default(), false);
-        tenants.all.push(Tenant {
+        entries.all.push(MemberState {
             member,
             bound: bound.clone(),
             idle,
@@ -352,22 +352,22 @@ impl Members {
     }
 }
 
-impl Tenants {
-    /// Takes out the tenant at `position`, and its member out of `table`.
-    fn take(&mut self, position: usize, table: &Table<Member>) -> Tenant {
-        let tenant = self.all.swap_remove(position);
+impl MemberList {
+    /// Takes out the entry at `position`, and its member out of `table`.
+    fn take(&mut self, position: usize, table: &Table<Member>) -> MemberState {
+        let entry = self.all.swap_remove(position);
         if let Some(moved) = self.all.get(position) {
             moved.member.position.store(position as u32, Ordering::Relaxed);
         }
-        table.remove(&tenant.member);
+        table.remove(&entry.member);
         if self.all.len() < self.all.capacity() / 4 {
             self.all.shrink_to_fit();
         }
-        tenant
+        entry
     }
 }
 
-impl Tenant {
+impl MemberState {
     /// The series was asked for, so it is no longer leaving or forgotten.
     fn stay(&mut self) {
         self.idle.keep();

@@ -32,7 +32,7 @@ pub use bind::checked_labels;
 pub use collectors::Collector;
 pub(crate) use collectors::Hook;
 pub use held::HeldSlot;
-pub(crate) use held::Life;
+pub(crate) use held::Registration;
 pub(crate) use state::{Family, Inner, Series, Tables};
 
 use crate::declare::Bundle;

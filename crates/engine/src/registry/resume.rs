@@ -16,7 +16,7 @@ use super::held::{Flag, next_registration_id};
 use super::interner::Key;
 use super::layout::Edit;
 use super::scan::CHUNK;
-use super::{Inner, Kind, Life, Tables};
+use super::{Inner, Kind, Registration, Tables};
 use crate::standalone::{Borrowed, Series};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -47,17 +47,17 @@ pub(super) struct Resumption {
     /// When `absent` reaches this size, the entries of dropped series are removed.
     prune_at: usize,
     /// The registrations that were given a baseline since the last cut.
-    resumed: Vec<Weak<Life>>,
+    resumed: Vec<Weak<Registration>>,
 }
 
 /// The address of a series, and the name and labels of its registration.
 type AbsentKey = (usize, String, Labels);
 
-fn labels_of(registration: &Life) -> &Labels {
+fn labels_of(registration: &Registration) -> &Labels {
     registration.labels().next().expect("a standalone registration has one series")
 }
 
-fn absent_key(registration: &Life, borrowed: &Borrowed) -> AbsentKey {
+fn absent_key(registration: &Registration, borrowed: &Borrowed) -> AbsentKey {
     let address = Arc::as_ptr(borrowed.series()).addr();
     (address, registration.definition.name.clone(), labels_of(registration).clone())
 }
@@ -91,7 +91,7 @@ fn final_state(kind: Kind, series: &SeriesLayout, columns: &Columns) -> Predeces
 impl Resumption {
     /// Makes `registration` continue its series' previous registration, if the series was
     /// unregistered earlier and has not been reset since.
-    pub(super) fn resume(&mut self, registration: &Arc<Life>) {
+    pub(super) fn resume(&mut self, registration: &Arc<Registration>) {
         let Some(borrowed) = registration.borrowed().filter(|_| !self.absent.is_empty()) else {
             return;
         };
@@ -103,7 +103,7 @@ impl Resumption {
         }
     }
 
-    fn remember(&mut self, registration: &Life, borrowed: &Borrowed, last: Predecessor) {
+    fn remember(&mut self, registration: &Registration, borrowed: &Borrowed, last: Predecessor) {
         if self.absent.len() >= self.prune_at {
             self.absent.retain(|_, (series, _)| series.strong_count() > 0);
             self.prune_at = 2 * self.absent.len() + 1;
@@ -170,7 +170,8 @@ impl Inner {
         }
         let mut tables = self.lock();
         let all = tables.families.get(name).into_iter().flat_map(|family| family.series.values());
-        let found = all.filter_map(|it| Some((*changed.get(&it.life.id())?, it.life.clone())));
+        let found = all
+            .filter_map(|it| Some((*changed.get(&it.registration.id())?, it.registration.clone())));
         let found: Vec<_> = found.collect();
         for (series, registration) in found {
             if fell(series) {
@@ -204,7 +205,7 @@ impl Inner {
     }
 }
 
-impl Life {
+impl Registration {
     /// Whether this is an unregistered standalone counter or histogram that the application still
     /// holds, and so could register again.
     pub(super) fn can_return(&self) -> bool {
@@ -215,16 +216,16 @@ impl Life {
 }
 
 impl Tables {
-    fn keep_final_value(&mut self, ended: &Life, last: Predecessor) {
+    fn keep_final_value(&mut self, ended: &Registration, last: Predecessor) {
         let Some(borrowed) = ended.borrowed() else { return };
         self.resumption.remember(ended, borrowed, last);
         // It may have been registered again already.
         let family = self.families.get(&ended.definition.name);
         let waiting = family.into_iter().flat_map(|it| it.queue(labels_of(ended)).skip(1));
-        waiting.for_each(|series| self.resumption.resume(&series.life));
+        waiting.for_each(|series| self.resumption.resume(&series.registration));
     }
 
-    fn restart_if_below_baseline(&mut self, registration: &Arc<Life>, cutter: &Cutter) {
+    fn restart_if_below_baseline(&mut self, registration: &Arc<Registration>, cutter: &Cutter) {
         let source = registration.source(0);
         if let Some(borrowed) = registration.borrowed()
             && let Some((slot, predecessor)) = source.slot().zip(source.predecessor())
@@ -235,12 +236,12 @@ impl Tables {
     }
 
     /// Gives a standalone series a new identity, so that readers treat it as a new series.
-    fn restart(&mut self, registration: &Arc<Life>) {
+    fn restart(&mut self, registration: &Arc<Registration>) {
         let Some(borrowed) = registration.borrowed() else { return };
         let Some(family) = self.families.get(&registration.definition.name) else { return };
         let labels = labels_of(registration);
         let shown = family.series.get(&Key::of(labels));
-        let shown = shown.filter(|it| Arc::ptr_eq(&it.life, registration));
+        let shown = shown.filter(|it| Arc::ptr_eq(&it.registration, registration));
         if let Some(series) = shown {
             self.edits.push(|| Edit::remove(labels, series));
         }
@@ -252,12 +253,13 @@ impl Tables {
 
     /// Replaces `ended` with the next queued registration for the same labels, if that registration
     /// continues it.
-    fn supersede(&mut self, ended: &Arc<Life>, cutter: &Cutter) {
+    fn supersede(&mut self, ended: &Arc<Registration>, cutter: &Cutter) {
         let Some(old) = ended.borrowed() else { return };
         let Some(family) = self.families.get(&ended.definition.name) else { return };
         let labels = labels_of(ended);
-        let next = family.queue(labels).skip_while(|it| !Arc::ptr_eq(&it.life, ended)).nth(1);
-        let Some(new) = next.and_then(|it| it.life.borrowed()) else { return };
+        let next =
+            family.queue(labels).skip_while(|it| !Arc::ptr_eq(&it.registration, ended)).nth(1);
+        let Some(new) = next.and_then(|it| it.registration.borrowed()) else { return };
         if Arc::ptr_eq(old.series(), new.series())
             || ended.is(Flag::Cleared) && new.series().refills(old.series(), cutter)
         {

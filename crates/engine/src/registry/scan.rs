@@ -32,7 +32,7 @@ pub(super) enum Progress {
     More,
     Done,
     /// The family was removed or replaced, along with the series that were visited so far.
-    Gone,
+    Removed,
 }
 
 impl Cursor {
@@ -51,7 +51,7 @@ impl Cursor {
         let family = tables.families.get_mut(&self.definition.name);
         let Some(family) = family.filter(|now| Arc::ptr_eq(&now.definition, &self.definition))
         else {
-            return Progress::Gone;
+            return Progress::Removed;
         };
         for (index, (key, series)) in family.series.after_mut(self.last.take()).enumerate() {
             visit(series);

@@ -5,7 +5,7 @@ use super::attached::Attached;
 use super::members::Members;
 use super::scan::CHUNK;
 use super::sorted_map::SortedMap;
-use super::{Inner, Life, Registry};
+use super::{Inner, Registration, Registry};
 use foldhash::fast::FixedState;
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{BuildHasher, Hash};
@@ -63,7 +63,7 @@ impl Scope {
 pub(super) struct Contents {
     pub(super) scope: Arc<Scope>,
     /// By ID. Members of families are not listed, and neither is anything in the scope without labels, which cannot end.
-    pub(super) lives: SortedMap<u64, Weak<Life>>,
+    pub(super) registrations: SortedMap<u64, Weak<Registration>>,
     pub(super) families: Vec<Arc<Members>>,
     /// Keys in the registry's list of collectors.
     pub(super) collectors: Vec<u64>,
@@ -71,9 +71,9 @@ pub(super) struct Contents {
 }
 
 impl Contents {
-    pub(super) fn add(&mut self, life: &Arc<Life>) {
+    pub(super) fn add(&mut self, registration: &Arc<Registration>) {
         if !self.scope.labels.is_empty() {
-            self.lives.insert(life.id(), Arc::downgrade(life));
+            self.registrations.insert(registration.id(), Arc::downgrade(registration));
         }
     }
 }
@@ -101,8 +101,8 @@ impl Scopes {
         self.by_labels.entry(key_of(&view.scope)).or_insert_with(|| {
             let labels = &view.scope;
             self.by_label.extend(labels.iter().map(|label| (hash_of(label), labels.clone())));
-            let (lives, families, collectors, attached) = Default::default();
-            Contents { scope: Scope::new(view), lives, families, collectors, attached }
+            let (registrations, families, collectors, attached) = Default::default();
+            Contents { scope: Scope::new(view), registrations, families, collectors, attached }
         })
     }
 
@@ -117,17 +117,17 @@ impl Scopes {
     ) -> Option<Contents> {
         let contents = self.by_labels.get_mut(&key_of(labels))?;
         remove(contents);
-        let Contents { lives, families, collectors, .. } = contents;
-        let is_empty = lives.is_empty() && families.is_empty() && collectors.is_empty();
+        let Contents { registrations, families, collectors, .. } = contents;
+        let is_empty = registrations.is_empty() && families.is_empty() && collectors.is_empty();
         (is_empty && !labels.is_empty()).then(|| self.remove(labels))?
     }
 
     /// Takes a series that has expired out of its scope, which stays.
-    pub(super) fn forget(&mut self, life: &Life) {
+    pub(super) fn forget(&mut self, registration: &Registration) {
         if let Some(contents) =
-            life.scope.as_ref().and_then(|it| self.by_labels.get_mut(&key_of(&it.labels)))
+            registration.scope.as_ref().and_then(|it| self.by_labels.get_mut(&key_of(&it.labels)))
         {
-            contents.lives.remove(&life.id());
+            contents.registrations.remove(&registration.id());
         }
     }
 

@@ -50,7 +50,7 @@ impl Slowest {
 impl HeldSlot {
     /// Whether the series was unregistered.
     pub(crate) fn is_unregistered(&self) -> bool {
-        self.owners().any(|life| life.is(Flag::Ended))
+        self.owners().any(|registration| registration.is(Flag::Ended))
     }
 
     /// Returns the registry of the series, if it still exists.

@@ -1,7 +1,7 @@
 //! The tables of a registry.
 
 use super::collectors::{Deferred, Hook};
-use super::held::{Flag, HeldSlot, Life};
+use super::held::{Flag, HeldSlot, Registration};
 use super::interner::{Interner, Key};
 use super::layout::{Edit, EditLog};
 use super::members::{Members, RecentKeys};
@@ -54,7 +54,7 @@ pub(crate) struct Tables {
     /// The registrations of each scope.
     pub(super) scopes: Scopes,
     /// The registrations that have [ended](super::end) and are still shown, oldest first.
-    pub(super) ended: VecDeque<Arc<Life>>,
+    pub(super) ended: VecDeque<Arc<Registration>>,
     /// The families of up-down counters that have an overflow series.
     pub(super) overflowed: List<Weak<Members>>,
     /// The changes since the latest layout.
@@ -109,8 +109,8 @@ pub(crate) struct Family {
 #[derive(Debug)]
 pub(crate) struct Series {
     /// Keeps the slots until the series goes; handles hold it too.
-    pub(super) life: Arc<Life>,
-    /// Its index among the series of `life`.
+    pub(super) registration: Arc<Registration>,
+    /// Its index among the series of `registration`.
     index: u32,
     /// Equal to [`Tables::epoch`] if the series was registered after the latest layout was started.
     pub(super) epoch: u32,
@@ -132,17 +132,19 @@ impl Family {
     pub(super) fn live(&self, labels: &Labels) -> Option<&Series> {
         let key = Key::of(labels);
         let newest = self.waiting.get(&key).and_then(|waiting| waiting.last());
-        newest.or_else(|| self.series.get(&key)).filter(|series| !series.life.is(Flag::Ended))
+        newest
+            .or_else(|| self.series.get(&key))
+            .filter(|series| !series.registration.is(Flag::Ended))
     }
 }
 
 impl Series {
     pub(super) fn source(&self) -> ValueSource {
-        self.life.source(self.index as usize)
+        self.registration.source(self.index as usize)
     }
 
     pub(super) fn labels(&self) -> &Labels {
-        self.life.labels().nth(self.index as usize).expect("each series has labels")
+        self.registration.labels().nth(self.index as usize).expect("each series has labels")
     }
 
     /// Whether it is an [external](super::external) series.
@@ -151,7 +153,7 @@ impl Series {
     }
 
     /// The source in a layout, where a histogram that `has_durations` shows its pair of slots.
-    pub(super) fn shown_source(&self, has_durations: bool) -> ValueSource {
+    pub(super) fn layout_source(&self, has_durations: bool) -> ValueSource {
         match self.source() {
             ValueSource::Head(slot) if has_durations => ValueSource::Pair(slot),
             source => source,
@@ -160,7 +162,7 @@ impl Series {
 
     /// Holds the slot of the series, if it has one.
     pub(super) fn hold(&self) -> Option<HeldSlot> {
-        Some(HeldSlot::sharing(self.source().slot()?, &[&self.life]))
+        Some(HeldSlot::sharing(self.source().slot()?, &[&self.registration]))
     }
 }
 
@@ -271,7 +273,7 @@ impl Tables {
                 || sources.all(|(index, source)| source.is_same(&expected(index))));
         if definition.kind == Kind::StateSet {
             // Not some of the states of another set.
-            whole &= found[0].life.labels().count() == labels.len();
+            whole &= found[0].registration.labels().count() == labels.len();
         }
         if !whole {
             let existing = format!(
@@ -281,19 +283,23 @@ impl Tables {
             return Err(Error::Conflict { existing, refused });
         }
         // Series that were registered separately could otherwise expire separately.
-        let mut owners: Vec<_> = found.iter().map(|series| &series.life).collect();
+        let mut owners: Vec<_> = found.iter().map(|series| &series.registration).collect();
         owners.dedup_by(|a, b| Arc::ptr_eq(a, b));
         Ok(Some(HeldSlot::sharing(slots[0], &owners)))
     }
 
-    /// Adds the series of `life` to their family. No live series has their labels.
-    pub(super) fn insert(&mut self, life: &Arc<Life>) {
-        let definition = &life.definition;
+    /// Adds the series of `registration` to their family. No live series has their labels.
+    pub(super) fn insert(&mut self, registration: &Arc<Registration>) {
+        let definition = &registration.definition;
         let family = self.families.get_mut(&definition.name).expect("made by `family`");
         let paired = DurationScale::of(definition).is_paired().then_some(&self.paired);
         let shown = paired.and_then(|paired| paired.get(&definition.name)?.as_ref());
-        for (index, labels) in life.labels().enumerate() {
-            let series = Series { life: life.clone(), index: index as u32, epoch: self.epoch };
+        for (index, labels) in registration.labels().enumerate() {
+            let series = Series {
+                registration: registration.clone(),
+                index: index as u32,
+                epoch: self.epoch,
+            };
             match family.series.get_mut(&Key::of(labels)) {
                 None => {
                     self.edits.push(|| Edit::add(&family.definition, shown, labels, &series));
@@ -315,12 +321,12 @@ impl Tables {
         }
     }
 
-    /// Removes the series that `life` has under the interned `labels`, if it still has one. A series that waits takes its place.
-    pub(super) fn remove(&mut self, life: &Arc<Life>, labels: &Labels) {
-        let name = &life.definition.name;
+    /// Removes the series that `registration` has under the interned `labels`, if it still has one. A series that waits takes its place.
+    pub(super) fn remove(&mut self, registration: &Arc<Registration>, labels: &Labels) {
+        let name = &registration.definition.name;
         let Some(family) = self.families.get_mut(name) else { return };
         let Some(entry) = family.series.get_mut(&Key::of(labels)) else { return };
-        let is_it = |series: &Series| Arc::ptr_eq(&series.life, life);
+        let is_it = |series: &Series| Arc::ptr_eq(&series.registration, registration);
         let mut waiting = family.waiting.remove(&Key::of(labels)).unwrap_or_default();
         if is_it(entry) {
             self.edits.push(|| Edit::remove(labels, entry));

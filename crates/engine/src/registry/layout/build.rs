@@ -81,11 +81,11 @@ impl<'a> Reader<'a> {
             }
             // An old series must not look new when the epoch wraps around.
             series.epoch = self.epoch.wrapping_sub(1);
-            let source = series.shown_source(*has_durations);
-            let (labels, life) = (series.labels().clone(), series.life.id());
+            let source = series.layout_source(*has_durations);
+            let (labels, life) = (series.labels().clone(), series.registration.id());
             family.push(SeriesLayout::new(labels, source, life, self.since));
         });
-        if progress == Progress::Gone {
+        if progress == Progress::Removed {
             family.clear();
         }
         if progress != Progress::More {

@@ -30,13 +30,13 @@ impl Edit {
         Edit {
             definition: with_durations.unwrap_or(definition).clone(),
             labels: labels.clone(),
-            life: series.life.id(),
-            source: Some(series.shown_source(with_durations.is_some())),
+            life: series.registration.id(),
+            source: Some(series.layout_source(with_durations.is_some())),
         }
     }
 
     pub(in crate::registry) fn remove(labels: &Labels, series: &Series) -> Edit {
-        let life = &series.life;
+        let life = &series.registration;
         Edit {
             definition: life.definition.clone(),
             labels: labels.clone(),

@@ -17,11 +17,11 @@ const LEAST_UNUSED: usize = 1 << 10;
 #[derive(Default)]
 struct FamilyEdits<'a> {
     old: Option<(usize, &'a FamilyLayout)>,
-    /// By life and by the address of the labels, which are interned.
+    /// By registration ID and by the address of the labels, which are interned.
     added: BTreeMap<(u64, usize), &'a Edit>,
     removed: Vec<&'a Edit>,
     /// The indices of the removed series in `old`, in ascending order.
-    gone: Vec<usize>,
+    removed_at: Vec<usize>,
 }
 
 struct Updater<'a> {
@@ -73,7 +73,7 @@ pub(super) fn updated(
     is_dense.then_some(Layout { changes: Some(changes), ..layout })
 }
 
-// A layout that was built during an edit may already reflect it, so edits are matched by their life.
+// A layout that was built during an edit may already reflect it, so edits are matched by their registration ID.
 impl Updater<'_> {
     /// Finds the removed series of a family, and frees their indices.
     fn remove(&mut self, edits: &mut FamilyEdits<'_>) {
@@ -81,27 +81,31 @@ impl Updater<'_> {
         for edit in &edits.removed {
             let labels = self.constants.extend(&edit.labels);
             let found = series.binary_search_by(|one| one.labels.cmp(&labels)).ok();
-            edits.gone.extend(found.filter(|&at| series[at].life == edit.life));
+            edits.removed_at.extend(found.filter(|&at| series[at].life == edit.life));
         }
-        edits.gone.sort_unstable();
-        edits.gone.dedup();
-        for &at in &edits.gone {
+        edits.removed_at.sort_unstable();
+        edits.removed_at.dedup();
+        for &at in &edits.removed_at {
             self.changes.removed.push(Position { family, at });
             self.layout.free_index(definition.kind, series[at].value);
         }
     }
 
     /// Appends a family with its new series.
-    fn add(&mut self, FamilyEdits { old, added: edits, gone, .. }: &FamilyEdits<'_>) -> Option<()> {
+    fn add(
+        &mut self,
+        FamilyEdits { old, added: edits, removed_at, .. }: &FamilyEdits<'_>,
+    ) -> Option<()> {
         let none = SeriesList::default();
         let series = old.map_or(&none, |(_, old)| &old.series);
-        let mut definition = old.filter(|_| gone.len() < series.len()).map(|it| &it.1.definition);
+        let mut definition =
+            old.filter(|_| removed_at.len() < series.len()).map(|it| &it.1.definition);
         let mut added = Vec::with_capacity(edits.len());
         for edit in edits.values() {
             let labels = self.constants.extend(&edit.labels);
             let at = match series.binary_search_by(|one| one.labels.cmp(&labels)) {
                 Ok(at) if series[at].life == edit.life => continue,
-                Ok(at) => gone.binary_search(&at).ok().map(|_| at)?,
+                Ok(at) => removed_at.binary_search(&at).ok().map(|_| at)?,
                 Err(at) => at,
             };
             if !Arc::ptr_eq(definition.get_or_insert(&edit.definition), &edit.definition) {
@@ -109,7 +113,7 @@ impl Updater<'_> {
             }
             let source = edit.source.clone()?;
             let mut new = SeriesLayout::new(labels, source, edit.life, self.created);
-            if gone.binary_search(&at).is_ok() && series[at].identity() == new.identity() {
+            if removed_at.binary_search(&at).is_ok() && series[at].identity() == new.identity() {
                 new.created_ns = series[at].created_ns;
             }
             added.push((at, new));
@@ -123,10 +127,10 @@ impl Updater<'_> {
         let family = self.layout.families.len();
         for (earlier, (at, one)) in added.iter_mut().enumerate() {
             one.value = self.layout.take_index(definition.kind);
-            let at = *at + earlier - gone.partition_point(|gone| gone < at);
+            let at = *at + earlier - removed_at.partition_point(|removed_at| removed_at < at);
             self.changes.added.push(Position { family, at });
         }
-        self.layout.push_family(definition.clone(), series.edited(gone, added));
+        self.layout.push_family(definition.clone(), series.edited(removed_at, added));
         Some(())
     }
 }

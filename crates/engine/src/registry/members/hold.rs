@@ -28,7 +28,7 @@ impl Members {
     ) -> Option<HeldSlot> {
         let member = self.keep_existing(inside, hash, values)?;
         member.touch();
-        member.life.upgrade().map(HeldSlot::of)
+        member.registration.upgrade().map(HeldSlot::of)
     }
 
     /// Returns the member for `values` unless it has expired, and cancels a pending expiry.

@@ -70,7 +70,7 @@ impl Members {
         if self.is_overflow_shown.load(Ordering::Relaxed) || self.has_ended() {
             return;
         }
-        let (life, labels) = self.overflow.series();
+        let (registration, labels) = self.overflow.series();
         let family = &tables.families[&self.definition.name];
         if self.definition.kind == Kind::UpDownCounter {
             let empty = || Box::new(Filter([const { AtomicU64::new(0) }; Filter::WORDS]));
@@ -80,10 +80,10 @@ impl Members {
                 .push(std::sync::Arc::downgrade(&family.dynamic[&Key::of(&self.scope)]));
         }
         // It takes the place of a series that was registered with these labels.
-        if let Some(other) = family.live(labels).map(|series| series.life.clone()) {
+        if let Some(other) = family.live(labels).map(|series| series.registration.clone()) {
             tables.remove(&other, labels);
         }
-        tables.insert(life);
+        tables.insert(registration);
         self.is_overflow_shown.store(true, Ordering::Release);
     }
 
@@ -94,10 +94,9 @@ impl Members {
         let Some(filter) = self.overflowed.get().filter(|_| level(cutter, overflow) > 0) else {
             return;
         };
-        let tenants = self.lock();
-        for tenant in tenants.all.iter().filter(|it| it.is_late && filter.contains(it.member.hash))
-        {
-            let slot = tenant.bound.slot();
+        let entries = self.lock();
+        for entry in entries.all.iter().filter(|it| it.is_late && filter.contains(it.member.hash)) {
+            let slot = entry.bound.slot();
             let owed = level(cutter, slot).saturating_neg().min(level(cutter, overflow));
             if owed > 0 {
                 cutter.transfer(overflow, slot, owed as u64);

@@ -119,7 +119,7 @@ impl Members {
         let keys = sibling.map_or_else(|| owned(keys), |other| other.keys.clone());
         let overflow = HeldSlot::owning(registered, allotted, &contents.scope, &[labels]);
         // It ends only with its family.
-        overflow.life().set(Flag::Pinned);
+        overflow.registration().set(Flag::Pinned);
         contents.scope.request_sweep();
         let members =
             Arc::new(Members::new(contents.scope.clone(), scope.clone(), keys, options, overflow));
@@ -190,7 +190,7 @@ impl Members {
             departures: AtomicU64::new(NONE),
             unsettled: AtomicBool::new(false),
             warned: AtomicBool::new(false),
-            tenants: Mutex::default(),
+            entries: Mutex::default(),
             overflow,
             overflowed: OnceBox::new(),
             has_ended: AtomicBool::new(false),

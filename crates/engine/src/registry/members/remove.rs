@@ -5,12 +5,12 @@
 
 use super::key::{Packed, is_key};
 use super::removals::ALL;
-use super::{Members, Tenant, hash_of};
+use super::{MemberState, Members, hash_of};
 use crate::registry::end::Removed;
 use crate::registry::held::Flag;
 use crate::registry::interner::Key;
 use crate::registry::scope::Contents;
-use crate::registry::{Kind, Life, Tables};
+use crate::registry::{Kind, Registration, Tables};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -19,7 +19,7 @@ impl Members {
     pub(crate) fn remove(&self, values: &[Packed<'_>]) -> bool {
         let Some(registry) = self.home.registry.upgrade() else { return false };
         registry.unregister(|tables, removed| {
-            self.take(values).map(|tenant| tenant.end(tables, removed)).is_some()
+            self.take(values).map(|entry| entry.end(tables, removed)).is_some()
         })
     }
 
@@ -27,7 +27,7 @@ impl Members {
     pub(crate) fn clear(&self) {
         let Some(registry) = self.home.registry.upgrade() else { return };
         registry.unregister(|tables, removed| {
-            self.take_all().iter().for_each(|tenant| tenant.end(tables, removed));
+            self.take_all().iter().for_each(|entry| entry.end(tables, removed));
         });
     }
 
@@ -57,23 +57,25 @@ impl Members {
         }
         let stays = self.is_pinned.load(Ordering::Relaxed);
         self.has_ended.store(!stays, Ordering::Release);
-        let tenants = self.take_all();
-        tenants.iter().filter(|it| !it.is_adopted).for_each(|it| it.end(tables, removed));
+        let entries = self.take_all();
+        entries.iter().filter(|it| !it.is_adopted).for_each(|it| it.end(tables, removed));
         if stays {
             return;
         }
         if self.is_overflow_shown.load(Ordering::Relaxed) {
-            tables.push_ended(self.overflow.life());
+            tables.push_ended(self.overflow.registration());
         }
         if let Some(family) = tables.families.get_mut(&self.definition.name) {
             family.dynamic.remove(&Key::of(&self.scope));
         }
-        tables.give_up(&self.definition.name);
+        tables.remove_family_if_unused(&self.definition.name);
     }
 
-    /// Drops the members whose series belong to `life`, which is about to end.
-    pub(in crate::registry) fn dismiss(&self, life: &Arc<Life>) {
-        for labels in life.labels().filter(|all| self.scope.iter().all(|it| all.contains(it))) {
+    /// Drops the members whose series belong to `registration`, which is about to end.
+    pub(in crate::registry) fn dismiss(&self, registration: &Arc<Registration>) {
+        for labels in
+            registration.labels().filter(|all| self.scope.iter().all(|it| all.contains(it)))
+        {
             let value = |key: &String| labels.get(key).unwrap_or_default();
             let texts: Vec<&str> = self.keys.iter().map(value).collect();
             let values = texts.iter().enumerate().map(|(nth, text)| self.encoding(nth).parse(text));
@@ -92,29 +94,31 @@ impl Members {
         self.removals.push(hash, keeps_hash);
     }
 
-    fn take(&self, values: &[Packed<'_>]) -> Option<Tenant> {
-        let mut tenants = self.lock();
+    fn take(&self, values: &[Packed<'_>]) -> Option<MemberState> {
+        let mut entries = self.lock();
         let member = self.table.find(hash_of(values), |member| is_key(&member.key, values))?;
         self.is_full.store(false, Ordering::Relaxed);
         self.count_removal(member.hash);
-        Some(tenants.take(member.position.load(Ordering::Relaxed) as usize, &self.table))
+        Some(entries.take(member.position.load(Ordering::Relaxed) as usize, &self.table))
     }
 
-    fn take_all(&self) -> Vec<Tenant> {
-        let mut tenants = self.lock();
+    fn take_all(&self) -> Vec<MemberState> {
+        let mut entries = self.lock();
         self.is_full.store(false, Ordering::Relaxed);
         self.count_removal(ALL);
-        tenants.all.iter().for_each(|tenant| self.table.remove(&tenant.member));
-        std::mem::take(&mut tenants.all)
+        entries.all.iter().for_each(|entry| self.table.remove(&entry.member));
+        std::mem::take(&mut entries.all)
     }
 }
 
-impl Tenant {
-    /// Ends the series of a tenant that has left its family.
+impl MemberState {
+    /// Ends the series of an entry that has left its family.
     fn end(&self, tables: &mut Tables, removed: &mut Removed) {
         match self.bound.series() {
-            (life, _) if life.is(Flag::Adopted) => tables.end(life, removed),
-            (life, _) => tables.end_alone(life, removed),
+            (registration, _) if registration.is(Flag::Adopted) => {
+                tables.end(registration, removed)
+            }
+            (registration, _) => tables.end_alone(registration, removed),
         };
     }
 }

@@ -6,7 +6,7 @@
 //! A gauge's value holds however long ago it was set. So a gauge is idle only after it has had handles and they were dropped; one
 //! that never had any stays until it is forgotten.
 
-use super::{Member, Members, NONE, SOME, Tenant, Tenants};
+use super::{Member, MemberList, MemberState, Members, NONE, SOME};
 use crate::registry::expiry::{Generation, Step};
 use crate::registry::held::is_float;
 use crate::registry::interner::Key;
@@ -34,41 +34,42 @@ impl Members {
             self.is_full.store(false, Ordering::Relaxed);
         }
         // Relaxed: a store that this load misses is handled after the next snapshot.
-        let (departures, let_go) = (self.departures.load(Ordering::Relaxed), self.home.releases());
-        if self.expire_after.is_none() && [NONE, let_go].contains(&departures) {
+        let (departures, releases) =
+            (self.departures.load(Ordering::Relaxed), self.home.releases());
+        if self.expire_after.is_none() && [NONE, releases].contains(&departures) {
             return;
         }
         let Some(registry) = self.home.registry.upgrade() else { return };
         // The members were not looked at for a while, so a higher count does not mean recent use.
         let was_quiet = self.expire_after.is_none() && departures != SOME;
-        let (mut end, mut notices, mut all_held) = (usize::MAX, None, true);
+        let (mut end, mut sweep_requests, mut all_held) = (usize::MAX, None, true);
         while end > 0 {
-            let mut tenants = self.lock();
-            let notices = *notices.get_or_insert(tenants.notices);
-            end = end.min(tenants.all.len());
+            let mut entries = self.lock();
+            let sweep_requests = *sweep_requests.get_or_insert(entries.sweep_requests);
+            end = end.min(entries.all.len());
             let start = end.saturating_sub(CHUNK);
             let mut due = Vec::new();
             for position in (start..std::mem::replace(&mut end, start)).rev() {
-                let tenant = &mut tenants.all[position];
+                let entry = &mut entries.all[position];
                 // A gauge that was registered outside the family keeps its value until it is unregistered.
-                if tenant.is_adopted && self.definition.kind == Kind::Gauge {
+                if entry.is_adopted && self.definition.kind == Kind::Gauge {
                     continue;
                 }
-                let held = tenant.bound.has_other_holders();
+                let held = entry.bound.has_other_holders();
                 // The handles of an adopted series notify its own scope when they are dropped, and float handles notify none.
-                let will_notify = !tenant.is_adopted && !is_float(self.definition.kind);
-                all_held &= held && will_notify || !(tenant.owned || tenant.forgotten);
-                match self.step(tenant, generation, (held, was_quiet)) {
+                let will_notify = !entry.is_adopted && !is_float(self.definition.kind);
+                all_held &= held && will_notify || !(entry.owned || entry.forgotten);
+                match self.step(entry, generation, (held, was_quiet)) {
                     Step::Stays => {}
-                    Step::Leaves => tenant.member.lease.revoke(),
-                    Step::Returns => tenant.stay(),
-                    Step::Goes => due.push(tenant.member.clone()),
+                    Step::Leaves => entry.member.lease.revoke(),
+                    Step::Returns => entry.stay(),
+                    Step::Goes => due.push(entry.member.clone()),
                 }
             }
-            if end == 0 && departures != NONE && tenants.notices == notices {
-                self.departures.store(if all_held { let_go } else { SOME }, Ordering::Relaxed);
+            if end == 0 && departures != NONE && entries.sweep_requests == sweep_requests {
+                self.departures.store(if all_held { releases } else { SOME }, Ordering::Relaxed);
             }
-            drop(tenants);
+            drop(entries);
             if !due.is_empty() {
                 let _setup = locks::setup();
                 self.remove_idle(&mut registry.lock(), &mut self.lock(), &due);
@@ -78,57 +79,57 @@ impl Members {
 
     fn step(
         &self,
-        tenant: &mut Tenant,
+        entry: &mut MemberState,
         generation: &Generation<'_>,
         (held, was_quiet): (bool, bool),
     ) -> Step {
-        let (kind, value) = (self.definition.kind, generation.count_of(&tenant.bound));
-        let take_touch = || tenant.member.is_touched.swap(false, Ordering::Relaxed);
+        let (kind, value) = (self.definition.kind, generation.count_of(&entry.bound));
+        let take_touch = || entry.member.is_touched.swap(false, Ordering::Relaxed);
         let is_new = match kind {
             Kind::Gauge => take_touch(),
-            _ if is_float(kind) => take_touch() | tenant.idle.count(value),
-            _ => tenant.idle.count(value),
+            _ if is_float(kind) => take_touch() | entry.idle.count(value),
+            _ => entry.idle.count(value),
         };
         if kind == Kind::Gauge && is_new {
             // It was set after it was forgotten, and that value holds.
-            tenant.forgotten = false;
+            entry.forgotten = false;
         }
         let is_open = match kind {
             // If it began again from zero, subtracting what was added would make it negative.
             Kind::UpDownCounter => value != 0,
-            Kind::Gauge => !tenant.had_handle,
+            Kind::Gauge => !entry.had_handle,
             _ => false,
         };
         let after = self.expire_after.filter(|_| !is_open);
-        let at_once = tenant.owned || tenant.forgotten;
+        let at_once = entry.owned || entry.forgotten;
         let is_due = |idle| at_once || after.is_some_and(|limit| idle >= limit);
-        tenant.idle.step(generation, is_new && !was_quiet || held, is_due)
+        entry.idle.step(generation, is_new && !was_quiet || held, is_due)
     }
 
     /// Removes the members that are `due`, unless they were asked for or removed since they were found idle.
-    fn remove_idle(&self, state: &mut Tables, tenants: &mut Tenants, due: &[Arc<Member>]) {
+    fn remove_idle(&self, state: &mut Tables, entries: &mut MemberList, due: &[Arc<Member>]) {
         for member in due {
             let position = member.position.load(Ordering::Relaxed) as usize;
-            let tenant = tenants.all.get_mut(position);
-            let Some(tenant) = tenant.filter(|it| Arc::ptr_eq(&it.member, member)) else {
+            let entry = entries.all.get_mut(position);
+            let Some(entry) = entry.filter(|it| Arc::ptr_eq(&it.member, member)) else {
                 continue;
             };
-            let (_, labels) = tenant.bound.series();
+            let (_, labels) = entry.bound.series();
             let is_waiting =
                 state.families[&self.definition.name].waiting.contains_key(&Key::of(labels));
-            if is_waiting || tenant.bound.has_other_holders() || !member.lease.end() {
-                tenant.stay();
+            if is_waiting || entry.bound.has_other_holders() || !member.lease.end() {
+                entry.stay();
                 continue;
             }
             self.is_full.store(false, Ordering::Relaxed);
-            if tenant.owned || tenant.forgotten {
+            if entry.owned || entry.forgotten {
                 self.count_removal(member.hash);
             }
-            // Dropping the tenant's and the series' hold on the slots retires them.
-            let tenant = tenants.take(position, &self.table);
-            let (life, labels) = tenant.bound.series();
-            state.remove(life, labels);
-            state.scopes.forget(life);
+            // Dropping the entry's and the series' hold on the slots retires them.
+            let entry = entries.take(position, &self.table);
+            let (registration, labels) = entry.bound.series();
+            state.remove(registration, labels);
+            state.scopes.forget(registration);
         }
     }
 }
