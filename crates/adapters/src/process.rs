@@ -37,24 +37,24 @@ use std::borrow::Cow;
 use std::fs::{self, File};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 use tachometer_catalogue::process::ProcessMetrics;
 use tachometer_engine::adapter::{attached, declare_bundle};
 use tachometer_engine::runtime::is_tick;
 use tachometer_engine::{Counter, Error, Gauge, Kind, Registry, Unit};
+use tachometer_support::sync::Mutex;
 
 const OWN: &str = "/proc/self";
 /// The initial buffer size for a file. `net/netstat` has about 4 KB.
-const PAGE: usize = 8 << 10;
+const INITIAL_BUFFER_BYTES: usize = 8 << 10;
 /// The maximum number of bytes that are read from a file.
-const LARGEST: u64 = 1 << 20;
+const MAX_FILE_BYTES: u64 = 1 << 20;
 /// How often the files are read for periodic snapshots.
-const FILES_EVERY: Duration = Duration::from_secs(15);
+const FILES_INTERVAL: Duration = Duration::from_secs(15);
 /// The minimum interval between reads of `net/netstat`, for all snapshots.
-const NETWORK_EVERY: Duration = Duration::from_secs(5);
+const NETWORK_INTERVAL: Duration = Duration::from_secs(5);
 /// The difference between the wall clock and the monotonic clock that indicates a clock step.
-const CLOCK_SET: Duration = Duration::from_millis(500);
+const CLOCK_STEP: Duration = Duration::from_millis(500);
 
 /// Registers the metrics of this process. Registering them again in the same scope does nothing.
 ///
@@ -77,7 +77,7 @@ pub fn register(registry: &Registry) -> Result<(), Error> {
 /// See [`register`].
 pub fn register_at(registry: &Registry, directory: &Path) -> Result<(), Error> {
     let registered = attached(registry, "", Registered::default);
-    let mut registered = registered.0.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut registered = registered.0.lock();
     let process = Procfs::new(directory).identity();
     let is_same = |known: &PathBuf| {
         known == directory || process.is_some() && Procfs::new(known).identity() == process
@@ -96,11 +96,11 @@ struct Registered(Mutex<Vec<PathBuf>>);
 fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
     let mut source = Procfs::new(directory);
     let declared = ProcessMetrics::declaration();
-    let mut shown = Vec::new();
+    let mut handles = Vec::new();
     for (name, label, value) in source.read() {
         let series = declared.series().iter().find(|series| series.name() == name);
         let Some(series) = series.filter(|_| value.is_some()) else {
-            shown.push(Shown::Absent);
+            handles.push(Handle::Absent);
             continue;
         };
         let builder = registry.metric(series.full_name(), series.help());
@@ -108,20 +108,20 @@ fn add_collector(registry: &Registry, directory: &Path) -> Result<(), Error> {
         let builder = labels.fold(builder.unit(series.recorded_unit()), |builder, (key, value)| {
             builder.label(&key.name, value)
         });
-        shown.push(match series.kind() {
-            Kind::Counter => Shown::Counter(builder.counter()?, 0),
-            _ => Shown::Gauge(builder.gauge()?),
+        handles.push(match series.kind() {
+            Kind::Counter => Handle::Counter(builder.counter()?, 0),
+            _ => Handle::Gauge(builder.gauge()?),
         });
     }
     declare_bundle(registry, &declared);
-    let state = Mutex::new(ProcessSeries { source, process: std::process::id(), shown });
+    let state = Mutex::new(ProcessSeries { source, process: std::process::id(), handles });
     registry.before_snapshots(move || {
-        state.lock().unwrap_or_else(PoisonError::into_inner).show();
+        state.lock().update();
     });
     Ok(())
 }
 
-enum Shown {
+enum Handle {
     Absent,
     Gauge(Gauge),
     /// A counter and its current value.
@@ -131,7 +131,7 @@ enum Shown {
 struct ProcessSeries {
     source: Procfs,
     process: u32,
-    shown: Vec<Shown>,
+    handles: Vec<Handle>,
 }
 
 /// All series of [`ProcessMetrics`] in a fixed order: the name, the label value if there is one, and the value that
@@ -139,7 +139,7 @@ struct ProcessSeries {
 type Reading = [(&'static str, Option<&'static str>, Option<f64>); 16];
 
 impl ProcessSeries {
-    fn show(&mut self) {
+    fn update(&mut self) {
         // A forked child counts from zero, as its counters do.
         let process = std::process::id();
         let forked = std::mem::replace(&mut self.process, process) != process;
@@ -147,11 +147,11 @@ impl ProcessSeries {
             self.source.last = None;
         }
         let reading = self.source.read();
-        for (shown, (.., value)) in self.shown.iter_mut().zip(reading) {
-            match shown {
-                Shown::Absent => {}
-                Shown::Gauge(gauge) => gauge.set(value.unwrap_or(f64::NAN)),
-                Shown::Counter(counter, last) => {
+        for (handle, (.., value)) in self.handles.iter_mut().zip(reading) {
+            match handle {
+                Handle::Absent => {}
+                Handle::Gauge(gauge) => gauge.set(value.unwrap_or(f64::NAN)),
+                Handle::Counter(counter, last) => {
                     *last = if forked { 0 } else { *last };
                     let Some(now) = value else { continue };
                     counter.add((now as u64).saturating_sub(*last));
@@ -172,24 +172,24 @@ struct Procfs {
     /// The bytes received and sent over the network, and when they were read.
     network: Option<([Option<f64>; 2], Instant)>,
     /// A reusable buffer with the contents of the last file.
-    page: Vec<u8>,
+    buffer: Vec<u8>,
 }
 
 impl Procfs {
     fn new(directory: &Path) -> Procfs {
         let own = directory == Path::new(OWN);
-        let (directory, page) = (directory.to_owned(), Vec::with_capacity(PAGE));
-        Procfs { directory, own, boot: None, last: None, network: None, page }
+        let (directory, buffer) = (directory.to_owned(), Vec::with_capacity(INITIAL_BUFFER_BYTES));
+        Procfs { directory, own, boot: None, last: None, network: None, buffer }
     }
 
     /// Returns the contents of a file, or an empty string if it cannot be read.
     fn text(&mut self, file: &str) -> Cow<'_, str> {
-        self.page.clear();
+        self.buffer.clear();
         // Files in procfs report no length. A large enough buffer lets one call read them.
         let file = File::open(self.directory.join(file));
-        let read = file.and_then(|file| file.take(LARGEST).read_to_end(&mut self.page));
+        let read = file.and_then(|file| file.take(MAX_FILE_BYTES).read_to_end(&mut self.buffer));
         // The name of a process need not be valid UTF-8.
-        read.map_or(Cow::Borrowed(""), |_| String::from_utf8_lossy(&self.page))
+        read.map_or(Cow::Borrowed(""), |_| String::from_utf8_lossy(&self.buffer))
     }
 
     /// The process's id and start time, which together identify it.
@@ -205,7 +205,7 @@ impl Procfs {
         if let Some((mut reading, at)) = self.last
             && let Some(used) = used
             && is_tick()
-            && at.elapsed() < FILES_EVERY
+            && at.elapsed() < FILES_INTERVAL
         {
             let counted = [used.cpu_ns, used.voluntary_switches, used.involuntary_switches];
             reading.iter_mut().zip(counted).for_each(|(one, now)| one.2 = Some(now));
@@ -255,7 +255,7 @@ impl Procfs {
     }
 
     fn network(&mut self) -> [Option<f64>; 2] {
-        let recent = self.network.filter(|(_, read)| read.elapsed() < NETWORK_EVERY);
+        let recent = self.network.filter(|(_, read)| read.elapsed() < NETWORK_INTERVAL);
         if let Some((octets, _)) = recent {
             return octets;
         }
@@ -271,7 +271,7 @@ impl Procfs {
         let is_set = |(_, wall, steady): &(f64, SystemTime, Instant)| {
             let passed = now.1.duration_since(*steady);
             let differs = |by: Duration| now.0.duration_since(*wall + by).is_ok();
-            differs(passed + CLOCK_SET) || !differs(passed.saturating_sub(CLOCK_SET))
+            differs(passed + CLOCK_STEP) || !differs(passed.saturating_sub(CLOCK_STEP))
         };
         if self.boot.as_ref().is_none_or(is_set) {
             let machine = |text: &str| after(text, "btime ");

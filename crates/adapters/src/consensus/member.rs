@@ -1,13 +1,12 @@
 //! The series of one member of a Raft group.
 
-use super::locked;
 use super::marks::Marks;
 use super::silence::Silence;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tachometer_catalogue::raft::{NodeState, PeerMetrics, RaftMetrics};
 use tachometer_engine::{Gauge, Stamp};
+use tachometer_support::sync::Mutex;
 
 pub(crate) struct Member {
     state: Gauge,
@@ -67,12 +66,12 @@ impl Peer {
     pub fn lead(&self) {
         self.silence.restart();
         // Another leader may have replaced the entry.
-        locked(&self.progress).missing = None;
+        self.progress.lock().missing = None;
     }
 
     /// Sets the gauges of a follower that has confirmed `matched`, and is missing `lag` entries from `first_missing` on.
     pub fn show_progress(&self, matched: Option<u64>, first_missing: u64, lag: u64, marks: &Marks) {
-        let mut progress = locked(&self.progress);
+        let mut progress = self.progress.lock();
         if let (Some(before), Some(now)) = (progress.matched, matched) {
             self.metrics.entries_replicated.add(now.saturating_sub(before));
         }
@@ -85,7 +84,7 @@ impl Peer {
 
     /// Sets the same gauges if this node does not lead it.
     pub fn show_no_progress(&self) {
-        *locked(&self.progress) = Progress::default();
+        *self.progress.lock() = Progress::default();
         self.show(false, 0, 0, Duration::ZERO);
     }
 

@@ -2,9 +2,10 @@
 
 use super::member::Member;
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use tachometer_catalogue::raft::{ConfigChange, RaftMetrics};
 use tachometer_engine::adapter::wall_time;
+use tachometer_support::sync::RwLock;
 
 /// A list, because a group has few members and every request looks one up.
 pub(crate) struct Members<Id>(RwLock<Vec<(Id, Arc<Member>)>>);
@@ -24,12 +25,12 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
         look: impl FnOnce(&Arc<Member>) -> T,
     ) -> T {
         let is_it = |(known, _): &(Id, _)| known == id;
-        let members = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let members = self.0.read();
         if let Some((_, member)) = members.iter().find(|one| is_it(one)) {
             return look(member);
         }
         drop(members);
-        let mut members = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut members = self.0.write();
         let at = members.iter().position(is_it).unwrap_or_else(|| {
             members.push((id.clone(), Arc::new(Member::new(metrics, &id.to_string()))));
             members.len() - 1
@@ -39,12 +40,12 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
 
     /// All of them.
     pub fn all(&self) -> Vec<(Id, Arc<Member>)> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.read().clone()
     }
 
     /// Sets the time of each follower's last response. Called before each snapshot, because it also advances while the node is idle.
     pub fn show_last_responses(&self) {
-        let (now, members) = (wall_time(), self.0.read().unwrap_or_else(PoisonError::into_inner));
+        let (now, members) = (wall_time(), self.0.read());
         let peers = members.iter().filter_map(|(_, member)| member.peer.get());
         peers.for_each(|peer| peer.show_last_response(now));
     }
@@ -53,10 +54,10 @@ impl<Id: Clone + PartialEq + ToString> Members<Id> {
     pub fn retain(&self, stays: impl Fn(&Id) -> bool) {
         let is_gone = |(id, member): &(_, _)| !stays(id) && Arc::strong_count(member) == 1;
         // Every call reads the map, so it is only locked for writing if needed.
-        let members = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let members = self.0.read();
         if members.iter().any(is_gone) {
             drop(members);
-            let mut members = self.0.write().unwrap_or_else(PoisonError::into_inner);
+            let mut members = self.0.write();
             members.retain(|one| !is_gone(one));
         }
     }

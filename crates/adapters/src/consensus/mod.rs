@@ -13,12 +13,5 @@ pub(crate) mod operations;
 pub(crate) mod silence;
 pub(crate) mod writes;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
-
 /// The value of `current_leader` on a node without a leader.
 pub(crate) const NO_LEADER: f64 = -1.0;
-
-/// Locks `mutex` even if it is poisoned, because it only guards statistics.
-pub(crate) fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}

@@ -17,10 +17,11 @@ use openraft_0_10::raft::{
 use openraft_0_10::type_config::alias::SnapshotOf;
 use openraft_0_10::{OptionalSend, RaftTypeConfig};
 use std::io;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::{Rpc, RpcError};
 use tachometer_engine::Sampler;
+use tachometer_support::sync::Mutex;
 
 /// A network wrapper that records RPCs. Created by [`Probe::network`](super::Probe::network).
 pub struct ProbedNetwork<C: RaftTypeConfig, N, K> {

@@ -4,14 +4,14 @@
 //! completes the oldest pending request, and any later requests up to the entry that it
 //! acknowledges.
 
-use crate::consensus::locked;
 use crate::openraft_common::{Connection, Request};
 use std::collections::VecDeque;
 use std::num::NonZeroU32;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tachometer_catalogue::raft::{Rpc, RpcError};
 use tachometer_engine::Sampler;
+use tachometer_support::sync::Mutex;
 
 /// The state that the streams of one connection share.
 pub(super) struct Link<Id, K> {
@@ -47,23 +47,23 @@ impl<Id, K> AppendStream<Id, K> {
     }
 
     pub fn opened(&self) {
-        locked(&self.open).opening = None;
+        self.open.lock().opening = None;
     }
 
     /// Called when the transport reads a request that ends with the entry `last`, and has `bytes` of entries.
     pub fn sent(&self, last: Option<u64>, bytes: u64) {
-        let weight = locked(&self.link.sampler).draw().map_or(0, NonZeroU32::get);
+        let weight = self.link.sampler.lock().draw().map_or(0, NonZeroU32::get);
         let request = Request::start(Rpc::AppendEntries, self.timeout, weight);
         self.connection().append_sent(bytes);
         self.connection().peer().silence.requested(request.started);
-        let mut open = locked(&self.open);
+        let mut open = self.open.lock();
         open.opening = None;
         open.requests.push_back((last, Some(request)));
     }
 
     /// Called with the last entry that a response acknowledges.
     pub fn acknowledged(&self, index: Option<u64>) {
-        let mut open = locked(&self.open);
+        let mut open = self.open.lock();
         while let Some((last, request)) = open.requests.front_mut() {
             let last = *last;
             if let Some(request) = request.take() {
@@ -85,19 +85,19 @@ impl<Id, K> AppendStream<Id, K> {
     /// Called when a rejection (`Ok`) or a transport error (`Err`) ends the stream. A rejection
     /// counts as a successful RPC.
     pub fn ended(&self, result: Result<(), RpcError>) {
-        let oldest = locked(&self.open).requests.iter_mut().find_map(|(_, it)| it.take());
+        let oldest = self.open.lock().requests.iter_mut().find_map(|(_, it)| it.take());
         let failure =
             || result.is_err().then(|| Request::start(Rpc::AppendEntries, self.timeout, 0));
         if let Some(request) = oldest.or_else(failure) {
             self.connection().finish(request, result);
         }
-        *locked(&self.open) = Open::default();
+        *self.open.lock() = Open::default();
     }
 }
 
 impl<Id, K> Drop for AppendStream<Id, K> {
     fn drop(&mut self) {
-        let Open { opening, requests } = std::mem::take(&mut *locked(&self.open));
+        let Open { opening, requests } = std::mem::take(&mut *self.open.lock());
         for request in requests.into_iter().filter_map(|(_, request)| request).chain(opening) {
             self.connection().abandon(request);
             self.connection().peer().silence.close_request();

@@ -6,13 +6,12 @@
 
 use super::NodeId;
 use super::state::{ProbeState, number};
-use crate::consensus::locked;
 use crate::consensus::member::Peer;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_catalogue::raft::ElectionResult;
 use tachometer_engine::Stamp;
+use tachometer_support::sync::Mutex;
 
 const NO_PRE_VOTE: u64 = u64::MAX;
 
@@ -92,7 +91,7 @@ impl<Id> Elections<Id> {
         // Relaxed: see `is_leader`.
         self.is_leader.store(false, Ordering::Relaxed);
         self.end_pre_vote();
-        locked(&self.progress).campaign = None;
+        self.progress.lock().campaign = None;
     }
 }
 
@@ -100,7 +99,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// Called at startup with the last saved vote, because a former leader can resume leading
     /// without a new vote.
     pub fn vote_restored(&self, vote: Vote<Id>) {
-        let mut progress = locked(&self.elections.progress);
+        let mut progress = self.elections.progress.lock();
         progress.campaign = None;
         if vote.is_committed {
             self.leader_known(&mut progress, vote);
@@ -110,7 +109,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// Called when a vote is durable.
     pub fn vote_saved(&self, vote: Vote<Id>) {
         self.elections.end_pre_vote();
-        let mut progress = locked(&self.elections.progress);
+        let mut progress = self.elections.progress.lock();
         let (is_mine, term) = (self.is_mine(&vote), vote.term);
         if let Some(campaign) = progress.campaign.take() {
             let is_won = is_mine && vote.is_committed && campaign.term == term;
@@ -136,7 +135,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
 
     /// Called when a peer votes for this node in `term`.
     pub fn vote_granted(&self, term: u64) {
-        let mut progress = locked(&self.elections.progress);
+        let mut progress = self.elections.progress.lock();
         if let Some(campaign) = progress.campaign.as_mut().filter(|campaign| campaign.term == term)
         {
             campaign.votes += 1;

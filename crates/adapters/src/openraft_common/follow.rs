@@ -3,10 +3,10 @@
 
 use super::NodeId;
 use super::state::{ProbeState, number};
+use crate::consensus::NO_LEADER;
 use crate::consensus::leader::{Follower, Leader, show_no_followers};
 use crate::consensus::member::Peer;
 use crate::consensus::members::Roles;
-use crate::consensus::{NO_LEADER, locked};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -99,7 +99,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     fn show(&self, status: &Status<Id>, silence: Duration, counted: &AtomicU64) {
-        let (log_entries, log_bytes) = locked(&self.marks).weight();
+        let (log_entries, log_bytes) = self.marks.lock().weight();
         let metrics = &self.metrics;
         metrics.current_term.set(status.term as f64);
         metrics.current_leader.set(status.leader.as_ref().map_or(NO_LEADER, number));
@@ -161,7 +161,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         former.into_iter().for_each(|(_, peer)| peer.show_no_progress());
         let leadership = self.leadership(status.term, last_index);
         let leader = Leader {
-            marks: &locked(&self.marks),
+            marks: &self.marks.lock(),
             last_index,
             inherited: leadership.from,
             is_new: Duration::from_nanos(leadership.began.elapsed_ns()) < silence,

@@ -5,7 +5,6 @@ use super::elections::Vote;
 use super::state::{ProbeState, recording};
 use super::writes::Writes;
 use super::{NodeId, SAMPLE_EVERY};
-use crate::consensus::locked;
 use crate::consensus::members::Roles;
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -33,7 +32,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
         let Some(shared) = self.shared.as_ref().filter(|_| is_first) else { return };
         shared.found(last.unwrap_or(0));
         let [start, end] = [purged, last].map(|index| index.map_or(0, |index| index + 1));
-        locked(&shared.marks).open(start..end, entry_bytes as u64, Stamp::now());
+        shared.marks.lock().open(start..end, entry_bytes as u64, Stamp::now());
     }
 
     /// Returns `true` until the state of the log has been read, unless the probe is off.
@@ -66,7 +65,7 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
             return;
         }
         // Entries without a proposal timestamp are timed from their append.
-        let mut marks = locked(&shared.marks);
+        let mut marks = shared.marks.lock();
         if shared.elections.is_leader() {
             let latency = &shared.metrics.commit_latency;
             marks.committed(index, Stamp::now(), |took, weight| latency.record_n(took, weight));
@@ -102,12 +101,12 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     }
 
     pub fn truncated(&self, from: u64) {
-        self.shared.iter().for_each(|shared| locked(&shared.marks).truncate(from));
+        self.shared.iter().for_each(|shared| shared.marks.lock().truncate(from));
     }
 
     pub fn purged(&self, upto: u64) {
         if let Some(shared) = &self.shared {
-            locked(&shared.marks).purge(upto);
+            shared.marks.lock().purge(upto);
             shared.metrics.log_compactions.inc();
         }
     }
@@ -145,7 +144,7 @@ impl<Id: NodeId, K> Append<'_, Id, K> {
             shared.metrics.log_append_duration.record_n(started.elapsed_ns(), weight.get().into());
         }
         if let Some(first) = first {
-            locked(&shared.marks).append(first, count, bytes, started);
+            shared.marks.lock().append(first, count, bytes, started);
             if let Some(number) = number {
                 shared.writes.appended(number, first..first + count, started, is_durable);
             }
@@ -222,7 +221,7 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
     pub fn state_read(&self, applied: u64, roles: Roles<Id>) {
         if let Some(shared) = &self.shared {
             shared.membership_found(roles);
-            locked(&shared.marks).skip(applied);
+            shared.marks.lock().skip(applied);
         }
     }
 
@@ -272,7 +271,7 @@ impl<Id: NodeId, K> MachineHooks<Id, K> {
             group.record(&shared.metrics.snapshot_apply_duration, install.stop().as_nanos() as u64);
             drop(group);
             shared.membership_applied(membership.0, membership.1);
-            locked(&shared.marks).skip(last);
+            shared.marks.lock().skip(last);
         }
     }
 }

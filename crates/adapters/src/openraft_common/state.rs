@@ -4,18 +4,19 @@ use super::NodeId;
 use super::elections::Elections;
 use super::watch::Followed;
 use super::writes::Writes;
+use crate::consensus::NO_LEADER;
 use crate::consensus::marks::Marks;
 use crate::consensus::members::{Members, Roles, count_changes};
 use crate::consensus::operations::{APPLY, LOG_WRITE, NodeOperations, SNAPSHOT_INSTALL};
-use crate::consensus::{NO_LEADER, locked};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use tachometer_catalogue::raft::{RaftMetrics, SnapshotTrigger};
 use tachometer_engine::adapter::{add_collector_of, attached};
 use tachometer_engine::{
     Collector, Error, LabelEnum as _, Operations, Registry, Stamp, Unregister as _,
 };
+use tachometer_support::sync::Mutex;
 
 pub(crate) struct ProbeState<Id, K> {
     pub metrics: RaftMetrics,
@@ -106,7 +107,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         for (_, member) in self.members.all() {
             member.peer.get().into_iter().for_each(|peer| peer.silence.answered());
         }
-        locked(&self.marks).skip(self.commit_index());
+        self.marks.lock().skip(self.commit_index());
         // Relaxed: see `is_paused`.
         self.is_paused.store(is_paused, Ordering::Relaxed);
     }
@@ -143,7 +144,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// Returns the index of the last entry counted as committed, shared by all probes that follow
     /// the node `identity`.
     pub fn counted_by_all(&self, identity: usize) -> Arc<AtomicU64> {
-        let mut nodes = locked(&self.followed_nodes.0);
+        let mut nodes = self.followed_nodes.0.lock();
         nodes.retain(|_, counted| counted.strong_count() > 0);
         let counted = nodes.get(&identity).and_then(Weak::upgrade).unwrap_or_default();
         nodes.insert(identity, Arc::downgrade(&counted));
@@ -164,7 +165,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     /// Returns the node's leadership of `term`. The first call in a term records the current time
     /// and `last`, the last index of the log.
     pub fn leadership(&self, term: u64, last: u64) -> Leadership {
-        let mut leadership = locked(&self.leadership);
+        let mut leadership = self.leadership.lock();
         let known = leadership.filter(|leadership| leadership.term == term);
         *leadership.insert(known.unwrap_or_else(|| Leadership {
             term,
@@ -187,13 +188,13 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
 
     /// Sets the membership with which the state machine started.
     pub fn membership_found(&self, roles: Roles<Id>) {
-        locked(&self.applied_members).0 = roles;
+        self.applied_members.lock().0 = roles;
     }
 
     /// Counts the changes in the membership applied at `index`, unless they were counted before a
     /// restart.
     pub fn membership_applied(&self, index: Option<u64>, roles: Roles<Id>) {
-        let (before, counted) = &mut *locked(&self.applied_members);
+        let (before, counted) = &mut *self.applied_members.lock();
         if index > *counted {
             count_changes(&self.metrics, before, &roles);
             *counted = index;

@@ -8,11 +8,11 @@
 //! A dependency's features are not visible to `cfg`, but they are to the type system. Each adapter passes its updater as a trait object
 //! with openraft's `OptionalSend + OptionalSync`, which is `Send + Sync` exactly when openraft requires that of IDs.
 
-use crate::consensus::locked;
 use std::cell::RefCell;
 use std::rc::Rc;
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
+use tachometer_support::sync::Mutex;
 
 /// How often a single-threaded node updates its gauges.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -27,7 +27,7 @@ pub(crate) struct Followed(Mutex<Option<Update>>);
 impl Followed {
     /// Called before each snapshot.
     pub fn update(&self) {
-        let mut update = locked(&self.0);
+        let mut update = self.0.lock();
         if update.as_ref().is_some_and(|update| !update()) {
             *update = None;
         }
@@ -35,12 +35,12 @@ impl Followed {
 
     /// Starts following a node, replacing the previous one.
     pub fn start(&self, update: Update) {
-        *locked(&self.0) = Some(update);
+        *self.0.lock() = Some(update);
     }
 
     /// Stops following, and calls `last` while no update can run.
     pub fn stop(&self, last: impl FnOnce()) {
-        let mut update = locked(&self.0);
+        let mut update = self.0.lock();
         *update = None;
         last();
     }
@@ -117,15 +117,15 @@ mod tests {
         let (followed, threads) = (Arc::new(Followed::default()), Arc::new(Mutex::new(Vec::new())));
         let seen = threads.clone();
         let updater = Arc::new(move || {
-            locked(&seen).push(thread::current().id());
+            seen.lock().push(thread::current().id());
             true
         });
         tokio::spawn(followed.start_on_this_thread(updater, tokio::time::sleep));
         thread::scope(|scope| drop(scope.spawn(|| followed.update())));
         followed.update();
-        assert_eq!(*locked(&threads), [thread::current().id()]);
+        assert_eq!(*threads.lock(), [thread::current().id()]);
         // The task updates it too.
-        while locked(&threads).len() < 2 {
+        while threads.lock().len() < 2 {
             tokio::task::yield_now().await;
         }
         followed.stop(|| ());

@@ -1,13 +1,12 @@
 //! Times each client write by stage. The log and the state machine note when they handle an entry,
 //! and the write looks those times up by its log index when it returns.
 
-use crate::consensus::locked;
 use crate::consensus::writes::Batches;
 use std::ops::Range;
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer_catalogue::raft::WriteStage;
 use tachometer_engine::{Stages, Stamp};
+use tachometer_support::sync::Mutex;
 
 /// The client writes of one node. While there are none, as on a follower, each hook is one load.
 #[derive(Debug)]
@@ -49,7 +48,7 @@ impl Writes {
 
     /// Ends a write, and records it if it succeeded as the entry `index`.
     pub fn end(&self, proposed: Proposed, index: Option<u64>) {
-        let mut batches = locked(&self.batches);
+        let mut batches = self.batches.lock();
         let claimed = index.and_then(|index| Some((index, batches.claim(index)?)));
         // Under the lock, so that this does not remove the batch of a write that begins now.
         if self.open.fetch_sub(1, Ordering::Relaxed) == 1 {
@@ -77,7 +76,7 @@ impl Writes {
 
     /// Called when the log's `append` has returned.
     pub fn appended(&self, number: u64, indexes: Range<u64>, started: Stamp, is_durable: bool) {
-        let mut batches = locked(&self.batches);
+        let mut batches = self.batches.lock();
         batches.append(number, indexes, started, started);
         if is_durable {
             batches.durable(number, Stamp::now());
@@ -86,7 +85,7 @@ impl Writes {
     }
 
     pub fn durable(&self, number: u64) {
-        let mut batches = locked(&self.batches);
+        let mut batches = self.batches.lock();
         batches.durable(number, Stamp::now());
         self.log_ticks.store(batches.log_ticks(), Ordering::Relaxed);
     }
@@ -94,14 +93,14 @@ impl Writes {
     #[inline]
     pub fn committed(&self, index: u64) {
         if self.is_watched() {
-            locked(&self.batches).committed(index, Stamp::now());
+            self.batches.lock().committed(index, Stamp::now());
         }
     }
 
     #[inline]
     pub fn applied(&self, index: u64) {
         if self.is_watched() {
-            locked(&self.batches).applied(index, Stamp::now());
+            self.batches.lock().applied(index, Stamp::now());
         }
     }
 }

@@ -70,11 +70,12 @@ use crate::consensus::members::Members;
 use crate::consensus::operations::{APPLY, LOG_WRITE, NodeOperations, READY, SNAPSHOT_INSTALL};
 use observer::{Kept, Observer};
 use raft::{RawNode, Storage};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use tachometer_catalogue::raft::{RaftMetrics, WriteStage};
 use tachometer_engine::Unregister as _;
 use tachometer_engine::adapter::add_collector_of;
 use tachometer_engine::{Collector, Error, Operations, Registry, Stages};
+use tachometer_support::sync::Mutex;
 
 /// The metrics of one node. See the [module documentation](self).
 ///

@@ -5,7 +5,6 @@ mod gauges;
 use super::Probe;
 use super::proposals::Proposals;
 use super::requests::Requests;
-use crate::consensus::locked;
 use crate::consensus::marks::Marks;
 use crate::consensus::member::{Member, Peer};
 use crate::consensus::members::{Roles, count_changes};
@@ -132,7 +131,7 @@ impl Observer {
     pub(super) fn new<T: Storage>(probe: Probe, raft: &mut Raft<T>) -> Observer {
         let (first, last) = (raft.raft_log.first_index(), raft.raft_log.last_index());
         let start = {
-            let mut kept = locked(&probe.shared.kept);
+            let mut kept = probe.shared.kept.lock();
             if kept.starts == 0 {
                 // What happened before the process started is not counted.
                 (kept.counted, kept.led_term) = (last, raft.term);
@@ -232,7 +231,7 @@ impl Observer {
             self.end_campaign(term, role);
         }
         if leader != INVALID_ID
-            && std::mem::replace(&mut locked(&self.probe.shared.kept).led_term, term) != term
+            && std::mem::replace(&mut self.probe.shared.kept.lock().led_term, term) != term
         {
             self.metrics().leader_changes.inc();
         }
@@ -315,7 +314,7 @@ impl Observer {
         let has_snapshot = !ready.snapshot().is_empty();
         if has_snapshot {
             let index = ready.snapshot().get_metadata().index;
-            locked(&self.probe.shared.kept).marks.open(0..0, 0, now);
+            self.probe.shared.kept.lock().marks.open(0..0, 0, now);
             self.purged = index;
             self.metrics().snapshot_index.set(index as f64);
             self.reconfigured(raft);
@@ -323,7 +322,7 @@ impl Observer {
         let has_proposals = self.proposed_at.is_some();
         let proposed_at = self.proposed_at.take().unwrap_or(now);
         if let Some(first) = entries.first() {
-            let marks = &mut locked(&self.probe.shared.kept).marks;
+            let marks = &mut self.probe.shared.kept.lock().marks;
             marks.truncate(first.index);
             marks.append(first.index, entries.len() as u64, bytes_of(entries), proposed_at);
             if raft.state == StateRole::Leader {
@@ -391,7 +390,7 @@ impl Observer {
     fn count_commits<T: Storage>(&mut self, raft: &Raft<T>) {
         let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
         if std::mem::replace(&mut self.committed, log.committed) < log.committed {
-            let counted = &mut locked(&self.probe.shared.kept).counted;
+            let counted = &mut self.probe.shared.kept.lock().counted;
             metrics.entries_committed.add(log.committed.saturating_sub(*counted));
             *counted = log.committed.max(*counted);
             if !self.batches.is_empty() {
@@ -466,7 +465,7 @@ impl Observer {
 impl Drop for Observer {
     fn drop(&mut self) {
         self.proposals.expire(&self.probe.metrics, u64::MAX);
-        if locked(&self.probe.shared.kept).starts == self.start {
+        if self.probe.shared.kept.lock().starts == self.start {
             self.show_stopped();
         }
     }

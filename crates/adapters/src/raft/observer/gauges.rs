@@ -1,8 +1,8 @@
 //! Sets the gauges from the state of a node.
 
 use super::{Observer, contact};
+use crate::consensus::NO_LEADER;
 use crate::consensus::leader::{Follower, Leader, show_no_followers};
-use crate::consensus::{NO_LEADER, locked};
 use raft::{INVALID_ID, Raft, StateRole, Storage};
 use tachometer_catalogue::raft::NodeState;
 
@@ -18,7 +18,7 @@ impl Observer {
     pub(super) fn show<T: Storage>(&mut self, raft: &mut Raft<T>) {
         let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
         let (purged, last) = (log.first_index() - 1, log.last_index());
-        let mut kept = locked(&self.probe.shared.kept);
+        let mut kept = self.probe.shared.kept.lock();
         if purged > self.purged {
             kept.marks.purge(purged);
             metrics.log_compactions.inc();
@@ -77,7 +77,7 @@ impl Observer {
         let (acked, raft) = (raft.mut_prs().maximal_committed_index().0, &*raft);
         let (last_index, voters) = (raft.raft_log.last_index(), raft.prs().conf().voters());
         let leader = Leader {
-            marks: &locked(&self.probe.shared.kept).marks,
+            marks: &self.probe.shared.kept.lock().marks,
             last_index,
             inherited,
             is_new: self.is_recent(raft, Some(began)),
