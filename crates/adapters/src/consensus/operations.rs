@@ -54,10 +54,9 @@ impl<const N: usize> NodeOperations<N> {
         Stages::new(&self.metrics.write_duration, &self.metrics.write_stages)
     }
 
-    /// Returns the gauge that shows whether an error has stopped the node.
-    #[cfg(any(feature = "openraft-base", feature = "openraft-0-10"))]
-    pub fn failed(&self) -> Gauge {
-        self.metrics.failed.clone()
+    /// Sets the gauge that shows whether an error has stopped the node.
+    pub fn set_failed(&self, has_failed: bool) {
+        self.metrics.failed.set(u8::from(has_failed).into());
     }
 
     pub fn unregister(&self) {
@@ -67,7 +66,7 @@ impl<const N: usize> NodeOperations<N> {
             kind.in_progress.set(0.0);
             kind.oldest_age.set(0.0);
         }
-        self.metrics.failed.set(0.0);
+        self.set_failed(false);
         self.metrics.unregister();
     }
 }

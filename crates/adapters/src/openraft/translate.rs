@@ -5,7 +5,7 @@ use crate::consensus::members::Roles;
 #[allow(unused_imports, reason = "only used with openraft's `singlethreaded` feature")]
 use crate::openraft_common::ThreadBound as _;
 use crate::openraft_common::{
-    Append, Apply, Candidate, LogHooks, MachineHooks, ProbeState, Status, Vote,
+    Append, Apply, Candidate, LogHooks, MachineHooks, ProbeState, Report, Status, Vote,
 };
 use openraft::entry::RaftPayload;
 use openraft::error::Fatal;
@@ -127,13 +127,12 @@ pub(super) fn follow<C: RaftTypeConfig, K: Contents<C>>(
     // Holding only the receiver lets the node end when the application drops it.
     let metrics = raft.metrics();
     let identity = std::ptr::from_ref(&*metrics.borrow()).addr();
-    let failed = state.operations.failed();
     let read = move || {
         // A node publishes its error before it closes the channel.
-        let is_gone = metrics.has_changed().is_err();
+        let is_closed = metrics.has_changed().is_err();
         let metrics = metrics.borrow();
-        failed.set(u8::from(!matches!(metrics.running_state, Ok(()) | Err(Fatal::Stopped))).into());
-        if is_gone { None } else { status(&metrics) }
+        let has_failed = !matches!(metrics.running_state, Ok(()) | Err(Fatal::Stopped));
+        Report { has_failed, status: if is_closed { None } else { status(&metrics) } }
     };
     let config = raft.config();
     let [heartbeat, election] =

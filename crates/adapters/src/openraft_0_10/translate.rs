@@ -4,7 +4,7 @@ use super::contents::Contents;
 use crate::consensus::members::Roles;
 #[allow(unused_imports, reason = "only used with openraft's `single-threaded` feature")]
 use crate::openraft_common::ThreadBound as _;
-use crate::openraft_common::{Candidate, ProbeState, Status, Vote};
+use crate::openraft_common::{Candidate, ProbeState, Report, Status, Vote};
 use futures_util::FutureExt as _;
 use openraft_0_10::async_runtime::WatchReceiver as _;
 use openraft_0_10::errors::Fatal;
@@ -108,15 +108,14 @@ pub(super) fn follow<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>>(
     // Holding only the receiver lets the node end when the application drops it.
     let metrics = raft.metrics();
     let identity = std::ptr::from_ref(&*metrics.borrow_watched()).addr();
-    let failed = state.operations.failed();
     let read = move || {
         // A receiver reports a closed channel only after it has seen the last value.
         let mut metrics = metrics.clone();
         let _ = metrics.changed().now_or_never();
-        let is_gone = matches!(metrics.changed().now_or_never(), Some(Err(_)));
+        let is_closed = matches!(metrics.changed().now_or_never(), Some(Err(_)));
         let metrics = metrics.borrow_watched();
-        failed.set(u8::from(!matches!(metrics.running_state, Ok(()) | Err(Fatal::Stopped))).into());
-        if is_gone { None } else { status::<C>(&metrics) }
+        let has_failed = !matches!(metrics.running_state, Ok(()) | Err(Fatal::Stopped));
+        Report { has_failed, status: if is_closed { None } else { status::<C>(&metrics) } }
     };
     let config = raft.config();
     let [heartbeat, election] =

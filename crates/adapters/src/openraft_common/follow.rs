@@ -21,6 +21,14 @@ const SILENT_HEARTBEATS: u32 = 5;
 /// A node without a leader repeats its pre-vote within this many election timeouts.
 const PRE_VOTE_TIMEOUTS: u32 = 3;
 
+/// One reading of a node's metrics channel.
+pub(crate) struct Report<Id> {
+    /// Whether an error has stopped the node.
+    pub has_failed: bool,
+    /// `None` if the node has stopped.
+    pub status: Option<Status<Id>>,
+}
+
 /// The state that a running node reports on its metrics channel. An index is 0 if there is no such entry.
 pub(crate) struct Status<Id> {
     pub state: NodeState,
@@ -44,7 +52,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     ///
     /// `identity` uniquely identifies the running node, so that probes that follow the same node
     /// can share state.
-    pub fn updater<R: Fn() -> Option<Status<Id>>>(
+    pub fn updater<R: Fn() -> Report<Id>>(
         self: &Arc<Self>,
         heartbeat: Duration,
         election_timeout: Duration,
@@ -56,7 +64,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let pre_vote_limit = election_timeout.saturating_mul(PRE_VOTE_TIMEOUTS);
         move || {
             let Some(state) = state.upgrade() else { return false };
-            let status = read().map(|status| {
+            let report = read();
+            state.operations.set_failed(report.has_failed);
+            let status = report.status.map(|status| {
                 if status.state == NodeState::Follower
                     && state.elections.is_pre_voting(pre_vote_limit)
                 {

@@ -20,7 +20,7 @@ pub use hooks::{AppendTimer, Appending};
 
 pub(crate) use calls::{Call, Connection, Request, Write};
 pub(crate) use elections::Vote;
-pub(crate) use follow::Status;
+pub(crate) use follow::{Report, Status};
 pub(crate) use hooks::{Append, Apply, LogHooks, MachineHooks, SnapshotBuild};
 pub(crate) use state::{ProbeState, recording};
 pub(crate) use watch::{Candidate, ThreadBound};
