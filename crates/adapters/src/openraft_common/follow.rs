@@ -3,10 +3,10 @@
 
 use super::NodeId;
 use super::state::{ProbeState, number};
+use crate::consensus::NO_LEADER;
 use crate::consensus::leader::{Follower, Leader, show_no_followers};
 use crate::consensus::member::Peer;
 use crate::consensus::members::Roles;
-use crate::consensus::{NO_LEADER, locked};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -20,6 +20,14 @@ const SILENT_HEARTBEATS: u32 = 5;
 
 /// A node without a leader repeats its pre-vote within this many election timeouts.
 const PRE_VOTE_TIMEOUTS: u32 = 3;
+
+/// One reading of a node's metrics channel.
+pub(crate) struct Report<Id> {
+    /// Whether an error has stopped the node.
+    pub has_failed: bool,
+    /// `None` if the node has stopped.
+    pub status: Option<Status<Id>>,
+}
 
 /// The state that a running node reports on its metrics channel. An index is 0 if there is no such entry.
 pub(crate) struct Status<Id> {
@@ -44,7 +52,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     ///
     /// `identity` uniquely identifies the running node, so that probes that follow the same node
     /// can share state.
-    pub fn updater<R: Fn() -> Option<Status<Id>>>(
+    pub fn updater<R: Fn() -> Report<Id>>(
         self: &Arc<Self>,
         heartbeat: Duration,
         election_timeout: Duration,
@@ -56,7 +64,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let pre_vote_limit = election_timeout.saturating_mul(PRE_VOTE_TIMEOUTS);
         move || {
             let Some(state) = state.upgrade() else { return false };
-            let status = read().map(|status| {
+            let report = read();
+            state.operations.set_failed(report.has_failed);
+            let status = report.status.map(|status| {
                 if status.state == NodeState::Follower
                     && state.elections.is_pre_voting(pre_vote_limit)
                 {
@@ -99,7 +109,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     fn show(&self, status: &Status<Id>, silence: Duration, counted: &AtomicU64) {
-        let (log_entries, log_bytes) = locked(&self.marks).weight();
+        let (log_entries, log_bytes) = self.marks.lock().weight();
         let metrics = &self.metrics;
         metrics.current_term.set(status.term as f64);
         metrics.current_leader.set(status.leader.as_ref().map_or(NO_LEADER, number));
@@ -161,7 +171,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         former.into_iter().for_each(|(_, peer)| peer.show_no_progress());
         let leadership = self.leadership(status.term, last_index);
         let leader = Leader {
-            marks: &locked(&self.marks),
+            marks: &self.marks.lock(),
             last_index,
             inherited: leadership.from,
             is_new: Duration::from_nanos(leadership.began.elapsed_ns()) < silence,
