@@ -91,6 +91,48 @@ impl Selected {
         self.entries.iter().filter_map(move |entry| Some((store.get(entry.id)?, entry.index)))
     }
 
+    /// See [`Selection::increases`].
+    fn increases(
+        &mut self,
+        history: &History,
+        from_ms: i64,
+        to_ms: i64,
+        each: &mut dyn FnMut(u32, Gained<'_>),
+    ) -> Option<Found> {
+        let store = history.store();
+        self.update(history, &store)?;
+        let rows = store.even_rows(from_ms.saturating_sub(1), to_ms);
+        let mut window = Window::of(&store, &rows);
+        // The windows of coarser tiers are left to the general evaluator, which reads them without the lock.
+        let extent = window.extent.clone()?;
+        let (mut previous, mut has_data) = (None, false);
+        self.windows.resize_with(self.entries.len(), Sliding::default);
+        for (entry, sliding) in self.entries.iter().zip(&mut self.windows) {
+            let series = store.get(entry.id)?;
+            if !series.key.is_histogram() || store.may_be_scraped(series) {
+                return None;
+            }
+            window.find(series);
+            let is_current =
+                window.stretches.last().is_some_and(|one| one.last.time == extent.last_ms);
+            has_data |= is_current;
+            if is_current && sliding.advance(&store, (series, &rows), &window) {
+                sliding.read(series, |counts| each(entry.index, Gained::Counts(counts)));
+            } else {
+                sliding.clear();
+                let Some(reading) = store.read(series, &rows) else { continue };
+                let labels = self.shape[entry.index as usize].clone();
+                let queried = Queried::new((series, labels), (reading, None), &self.cache);
+                each(entry.index, Gained::Series(&queried));
+            }
+            // Fall back if the window contains a series under both its old and its new definition.
+            if previous.replace(entry.index) == Some(entry.index) {
+                return None;
+            }
+        }
+        self.found(history, &store, has_data)
+    }
+
     /// Completes a read. Returns `None` if the selector also matches a histogram's classic series,
     /// such as `_bucket`.
     fn found(&self, history: &History, store: &Store, has_data: bool) -> Option<Found> {
@@ -132,40 +174,11 @@ impl Selection for Bound {
         to_ms: i64,
         each: &mut dyn FnMut(u32, Gained<'_>),
     ) -> Option<Found> {
-        let Bound { history, series: selected } = self;
-        let store = history.store();
-        selected.update(history, &store)?;
-        let rows = store.even_rows(from_ms.saturating_sub(1), to_ms);
-        let mut window = Window::of(&store, &rows);
-        // The windows of coarser tiers are left to the general evaluator, which reads them without the lock.
-        let extent = window.extent.clone()?;
-        let (mut previous, mut has_data) = (None, false);
-        selected.windows.resize_with(selected.entries.len(), Sliding::default);
-        for (entry, sliding) in selected.entries.iter().zip(&mut selected.windows) {
-            let series = store.get(entry.id)?;
-            if !series.key.is_histogram() || store.may_be_scraped(series) {
-                return None;
-            }
-            window.find(series);
-            let is_current =
-                window.stretches.last().is_some_and(|one| one.last.time == extent.last_ms);
-            has_data |= is_current;
-            if is_current && sliding.advance(&store, (series, &rows), &window) {
-                sliding.read(series, |counts| each(entry.index, Gained::Counts(counts)));
-            } else {
-                sliding.clear();
-                let Some(reading) = store.read(series, &rows) else { continue };
-                let labels = selected.shape[entry.index as usize].clone();
-                let queried = Queried::new((series, labels), (reading, None), &selected.cache);
-                each(entry.index, Gained::Series(&queried));
-            }
-            // Fall back if the window contains a series under both its old and its new definition.
-            if previous.replace(entry.index) == Some(entry.index) {
-                return None;
-            }
-        }
-        selected.window_bytes = selected.windows.iter().map(Sliding::bytes).sum();
-        selected.found(history, &store, has_data)
+        let Bound { history, series } = self;
+        let found = series.increases(history, from_ms, to_ms, each);
+        // A read that fails may still have filled some windows.
+        series.window_bytes = series.windows.iter().map(Sliding::bytes).sum();
+        found
     }
 
     fn bytes(&self) -> usize {

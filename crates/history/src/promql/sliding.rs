@@ -38,8 +38,9 @@ pub(super) struct Sliding {
     buckets: Buckets,
     /// The block and position of the next row to leave the window, and of the next row to enter it.
     cursors: [(u32, Cursor); 2],
-    /// Whether the counts have ever exceeded the capacity of [`Buckets`].
-    is_too_large: bool,
+    /// The end of the last window whose counts exceeded the capacity of [`Buckets`]. The counts are
+    /// not computed again until all of its rows have left the window.
+    overflow_end: u64,
 }
 
 impl Sliding {
@@ -55,10 +56,10 @@ impl Sliding {
         let ([stretch], Some(extent)) = (&window.stretches[..], &window.extent) else {
             return false;
         };
-        if self.is_too_large || series.key.definition.kind != Kind::Histogram {
+        let numbers = extent.rows.end - stretch.rows as u64..extent.rows.end;
+        if numbers.start < self.overflow_end || series.key.definition.kind != Kind::Histogram {
             return false;
         }
-        let numbers = extent.rows.end - stretch.rows as u64..extent.rows.end;
         let zeros = window.zeros.filter(|_| series.has_zeros());
         let zero = zeros.and_then(|rows| rows.zero_before(stretch));
         self.times = (stretch.first.time, stretch.last.time);
@@ -106,7 +107,9 @@ impl Sliding {
         self.initial = if self.starts_at_zero { 0 } else { first_count };
         (self.buckets, self.cursors) = Default::default();
         let added = self.buckets.add(&reading.gained(self.first_ms(), self.times.1).to_gain());
-        self.is_too_large = added.is_none();
+        if added.is_none() {
+            self.overflow_end = self.rows.end;
+        }
         added
     }
 
@@ -133,7 +136,7 @@ impl Sliding {
 
     /// Discards the counts, so that the next read recomputes them.
     pub(super) fn clear(&mut self) {
-        *self = Sliding { is_too_large: self.is_too_large, ..Sliding::default() };
+        *self = Sliding { overflow_end: self.overflow_end, ..Sliding::default() };
     }
 
     pub(super) fn bytes(&self) -> usize {
