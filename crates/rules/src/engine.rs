@@ -9,7 +9,7 @@ use super::missing::Metrics;
 use super::named::{Named, ended};
 use super::recorded::{Layers, Overlay, Recorded};
 use super::replace::Removed;
-use super::seen::reads_any;
+use super::resolution::reads_any;
 use super::silence::{Silence, Silences};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
@@ -299,7 +299,7 @@ impl Rules {
                     missing.remove(&rule.makes());
                 }
                 let reads_missing = reads_any(&rule.query, &missing);
-                let is_blind = !is_fresh || reads_missing;
+                let lacks_input = !is_fresh || reads_missing;
                 let restored_ms = state.restored_ms;
                 let inputs = Inputs::new(&overlay);
                 let source: &dyn Source = if rule.is_alert() { &inputs } else { &overlay };
@@ -318,7 +318,7 @@ impl Rules {
                     now_ms,
                     at_ms,
                     limit,
-                    is_blind,
+                    lacks_input,
                     restored_ms,
                 };
                 let began = elapsed();
@@ -354,7 +354,7 @@ impl Rules {
                 state.status.last_error = None;
                 state.left_out = left_out;
                 if left_out > 0 {
-                    let most = context.most_alerts();
+                    let most = context.max_alerts();
                     let all =
                         state.alerts.values().filter(|one| one.is_active()).count() + left_out;
                     state.status.failures += 1;
@@ -381,7 +381,7 @@ impl Rules {
             out.record(recorded, labels, now_ms, Sample::Float(STALE));
         }
         recorded.write().expire(now_ms, millis(settings.recorded_retention));
-        self.look_for_metrics(now_ms, source);
+        self.check_metrics(now_ms, source);
         out
     }
 

@@ -5,7 +5,7 @@ use super::binding::Binding;
 use super::engine::RuleSettings;
 use super::file::Rule;
 use super::named::Named;
-use super::seen::{InReach, patience_ms};
+use super::resolution::{PresentSeries, restart_hold_ms};
 use super::template::{Data, Template};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -35,7 +35,7 @@ pub(crate) struct Context<'a> {
     /// The group's limit; 0 for none.
     pub(crate) limit: u64,
     /// Whether input data is missing, in which case no alert may resolve.
-    pub(crate) is_blind: bool,
+    pub(crate) lacks_input: bool,
     /// The time at which the rule's alerts were restored from an earlier process.
     pub(crate) restored_ms: Option<i64>,
 }
@@ -88,21 +88,21 @@ impl Context<'_> {
         }
         let delays = (millis(rule.wait), millis(rule.keep_firing));
         let lookback_ms = millis(self.settings.query.lookback);
-        let is_gone = |alert: &Alert| alert.is_active() && !now.contains_key(&alert.labels);
+        let is_cleared = |alert: &Alert| alert.is_active() && !now.contains_key(&alert.labels);
         // A remote server that evaluates the query itself still has the data from before this
         // process started.
         let is_new = !self.source.evaluates()
             && self.restored_ms.is_some_and(|at| {
-                (0..patience_ms(&rule.query, lookback_ms))
+                (0..restart_hold_ms(&rule.query, lookback_ms))
                     .contains(&self.at_ms.saturating_sub(at).max(0))
             });
-        let data = (is_new && active.values().any(is_gone)).then(|| {
-            InReach::of(active.values(), &rule.query, self.source, (self.at_ms, lookback_ms))
+        let data = (is_new && active.values().any(is_cleared)).then(|| {
+            PresentSeries::of(active.values(), &rule.query, self.source, (self.at_ms, lookback_ms))
         });
         let is_seen = |alert: &Alert| {
-            !self.is_blind && data.as_ref().is_none_or(|data| data.has(&alert.labels))
+            !self.lacks_input && data.as_ref().is_none_or(|data| data.has(&alert.labels))
         };
-        let most = self.most_alerts();
+        let most = self.max_alerts();
         let (changes, left_out) = alert::advance(active, now, self.now_ms, delays, most, is_seen);
         let mut out = Vec::new();
         for alert in active.values() {
@@ -124,7 +124,7 @@ impl Context<'_> {
     }
 
     /// Returns the maximum number of alerts for one rule.
-    pub(crate) fn most_alerts(&self) -> usize {
+    pub(crate) fn max_alerts(&self) -> usize {
         let own = usize::try_from(self.limit).ok().filter(|limit| *limit > 0);
         own.map_or(MAX_RULE_ALERTS, |limit| limit.min(MAX_RULE_ALERTS))
     }

@@ -1,7 +1,7 @@
 //! Tracks whether a rule's selectors found any data. A rule without data has no alerts, but that
 //! does not mean that the system is healthy.
 
-use super::seen::is_there;
+use super::resolution::is_present;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use tachometer_query::{
@@ -43,7 +43,7 @@ impl Source for Inputs<'_> {
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
         let all = self.source.select(matchers, from_ms, to_ms)?;
-        self.note(|| all.iter().any(|series| is_there(&**series, from_ms, to_ms)));
+        self.note(|| all.iter().any(|series| is_present(&**series, from_ms, to_ms)));
         Ok(all)
     }
 

@@ -43,9 +43,9 @@ mod recorded;
 #[cfg(feature = "rules")]
 mod replace;
 #[cfg(feature = "rules")]
-mod sampling;
+mod resolution;
 #[cfg(feature = "rules")]
-mod seen;
+mod sampling;
 #[cfg(feature = "rules")]
 mod silence;
 #[cfg(feature = "rules")]

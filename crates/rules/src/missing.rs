@@ -115,7 +115,7 @@ impl Rules {
     }
 
     /// Checks the metrics of rules that have had no result yet.
-    pub(crate) fn look_for_metrics(&mut self, now_ms: i64, source: &dyn Source) {
+    pub(crate) fn check_metrics(&mut self, now_ms: i64, source: &dyn Source) {
         let Rules { groups, registry, settings, .. } = self;
         let mut is_any_due = false;
         for state in groups.iter_mut().flat_map(|group| &mut group.rules) {

@@ -67,10 +67,10 @@ impl Series for RecordedSeries {
 /// The recorded series, by labels. Clones share the data, so that queries can read it while rules
 /// are evaluated.
 #[derive(Clone, Debug, Default)]
-pub struct Recorded(Arc<RwLock<Kept>>);
+pub struct Recorded(Arc<RwLock<RecordedTable>>);
 
 #[derive(Debug, Default)]
-pub(crate) struct Kept {
+pub(crate) struct RecordedTable {
     /// Indexed by metric name, because nearly all queries select one name, and usually one that no
     /// rule records.
     series: Map<Box<str>, Map<Labels, Arc<RecordedSeries>>>,
@@ -81,23 +81,23 @@ pub(crate) struct Kept {
     /// Whether a history stores the float samples too.
     pub(crate) is_in_history: bool,
     /// Whether the float samples are retained only as far back as rules read them.
-    is_lean: bool,
+    trims_floats: bool,
     allowance: Allowance,
     /// Whether the series exceed the memory limit even without older samples.
     is_full: bool,
 }
 
 impl Recorded {
-    pub(crate) fn read(&self) -> RwLockReadGuard<'_, Kept> {
+    pub(crate) fn read(&self) -> RwLockReadGuard<'_, RecordedTable> {
         self.0.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn write(&self) -> RwLockWriteGuard<'_, Kept> {
+    pub(crate) fn write(&self) -> RwLockWriteGuard<'_, RecordedTable> {
         self.0.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Kept {
+impl RecordedTable {
     /// Returns the series that satisfy all `matchers`.
     fn select(
         &self,

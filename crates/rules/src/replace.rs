@@ -30,9 +30,9 @@ fn identity(rule: &Rule) -> Identity {
 
 impl Removed {
     fn take(&mut self, group: &str, rule: &str, state: RuleState) {
-        let is_there =
+        let is_active =
             |alert: &Alert| matches!(alert.state, AlertState::Pending | AlertState::Firing);
-        let alerts = state.alerts.into_values().filter(is_there);
+        let alerts = state.alerts.into_values().filter(is_active);
         self.alerts.extend(alerts.map(|alert| (group.to_owned(), rule.to_owned(), alert)));
         self.series.extend(state.previous.iter().cloned());
     }

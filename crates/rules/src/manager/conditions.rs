@@ -31,7 +31,7 @@ pub(super) struct Conditions {
 struct Last {
     /// The time of the oldest snapshot that has arrived since an evaluation began.
     waiting_ms: i64,
-    /// See [`Kept::losses`](crate::recorded::Kept::losses).
+    /// See [`RecordedTable::losses`](crate::recorded::RecordedTable::losses).
     losses: u64,
 }
 

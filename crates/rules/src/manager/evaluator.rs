@@ -2,7 +2,7 @@
 //! readers.
 
 use super::conditions::Conditions;
-use super::mailbox::{Mailbox, Word};
+use super::mailbox::{Mailbox, Message};
 use super::own::Manager;
 use super::state_file::StateFile;
 use super::times::Times;
@@ -184,14 +184,14 @@ impl Evaluator {
         let mut times = Times::default();
         loop {
             match self.mailbox.take() {
-                Word::Generation(generation, now_ms) => {
+                Message::Generation(generation, now_ms) => {
                     self.evaluate(Some(generation), times.of_snapshot(now_ms));
                 }
-                Word::Overdue => {
+                Message::Overdue => {
                     self.count(|own| &own.overdue);
                     self.evaluate(None, times.without_snapshot(self.clock_ms()));
                 }
-                Word::Stop => return self.save(),
+                Message::Stop => return self.save(),
             }
         }
     }
@@ -228,12 +228,12 @@ impl Evaluator {
         }
         self.conditions.evaluated(&rules);
         for observer in &self.observers {
-            let tell = || observer.evaluated(now_ms, &evaluation, &rules);
-            if catch_unwind(AssertUnwindSafe(tell)).is_err() {
+            let notify = || observer.evaluated(now_ms, &evaluation, &rules);
+            if catch_unwind(AssertUnwindSafe(notify)).is_err() {
                 self.panicked();
             }
         }
-        self.tell(&Round { generation, now_ms, evaluation: &evaluation });
+        self.notify_followers(&Round { generation, now_ms, evaluation: &evaluation });
         if let Some(own) = &self.own {
             own.evaluated(&evaluation, &rules, rules.evaluations - before, began.elapsed());
         }
@@ -250,7 +250,7 @@ impl Evaluator {
         self.write(file, rules, now_ms);
     }
 
-    fn tell(&self, round: &Round<'_>) {
+    fn notify_followers(&self, round: &Round<'_>) {
         let mut alive = Vec::new();
         self.followers.lock().unwrap_or_else(PoisonError::into_inner).retain(|follower| {
             let follower = follower.upgrade();

@@ -30,7 +30,7 @@ struct Inner {
 
 /// The next task of the rule thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Word {
+pub(super) enum Message {
     /// The number and time of a snapshot to evaluate.
     Generation(u64, i64),
     /// No snapshot has arrived for too long.
@@ -94,7 +94,7 @@ impl Mailbox {
     }
 
     /// Waits until a snapshot arrives or is overdue, or the thread must stop.
-    pub(super) fn take(&self) -> Word {
+    pub(super) fn take(&self) -> Message {
         const LONG: Duration = Duration::from_secs(86_400);
         let mut inner = self.lock();
         inner.is_busy = false;
@@ -105,10 +105,10 @@ impl Mailbox {
             let wait = if is_urgent { Duration::ZERO } else { self.pace.wait() };
             if let Some((generation, time_ms)) = inner.due.take_if(|_| wait.is_zero()) {
                 inner.is_busy = true;
-                return Word::Generation(generation, time_ms);
+                return Message::Generation(generation, time_ms);
             }
             if inner.stopping {
-                return Word::Stop;
+                return Message::Stop;
             }
             let now = Instant::now();
             let left = match inner.due {
@@ -118,7 +118,7 @@ impl Mailbox {
             if left.is_zero() {
                 inner.overdue_at = now.checked_add(self.interval);
                 inner.is_busy = true;
-                return Word::Overdue;
+                return Message::Overdue;
             }
             inner =
                 self.changed.wait_timeout(inner, left).unwrap_or_else(PoisonError::into_inner).0;
@@ -138,13 +138,13 @@ mod tests {
     fn the_latest_snapshot_wins_and_a_missing_one_becomes_overdue() {
         let mailbox = Mailbox::new(Duration::MAX);
         assert!(!mailbox.leave(1, 10) && mailbox.leave(2, 20));
-        assert_eq!(mailbox.take(), Word::Generation(2, 20));
+        assert_eq!(mailbox.take(), Message::Generation(2, 20));
         assert!(!mailbox.leave(3, 30), "the last one was taken");
         assert!(mailbox.stop() && !mailbox.stop() && mailbox.is_stopping());
-        assert_eq!([mailbox.take(), mailbox.take()], [Word::Generation(3, 30), Word::Stop]);
+        assert_eq!([mailbox.take(), mailbox.take()], [Message::Generation(3, 30), Message::Stop]);
         let mailbox = Mailbox::new(Duration::from_millis(1));
         let began = Instant::now();
-        assert_eq!([mailbox.take(), mailbox.take()], [Word::Overdue; 2]);
+        assert_eq!([mailbox.take(), mailbox.take()], [Message::Overdue; 2]);
         assert!(began.elapsed() >= Duration::from_millis(4), "three intervals, and one");
     }
 }

@@ -1,6 +1,6 @@
 //! Limits the age and the memory of recorded samples.
 
-use super::{Kept, RecordedSeries};
+use super::{RecordedSeries, RecordedTable};
 use crate::limits::MAX_RECORDED_BYTES;
 use std::collections::HashMap;
 use std::sync::PoisonError;
@@ -57,13 +57,13 @@ pub(crate) fn selectors(groups: &[GroupState], mut each: impl FnMut(&[Matcher], 
     }
 }
 
-impl Kept {
+impl RecordedTable {
     /// Drops samples older than `retention_ms`, and younger ones if they take too much memory.
     pub(crate) fn expire(&mut self, now_ms: i64, retention_ms: i64) {
         let oldest_ms = now_ms.saturating_sub(retention_ms);
         let (mut bytes, mut first_ms) = self.trim(now_ms, oldest_ms, oldest_ms);
-        if self.is_in_history && !self.is_lean && bytes > DUPLICATED_BYTES {
-            self.is_lean = true;
+        if self.is_in_history && !self.trims_floats && bytes > DUPLICATED_BYTES {
+            self.trims_floats = true;
             (bytes, first_ms) = self.trim(now_ms, oldest_ms, oldest_ms);
         }
         let limit = self.allowance.ask(bytes, within_cgroup(MAX_RECORDED_BYTES));
@@ -83,7 +83,7 @@ impl Kept {
         let (mut bytes, mut first_ms) = (0, now_ms);
         self.series.retain(|name, named| {
             let read_ms = now_ms.saturating_sub(self.reach.of_name(name));
-            let floats_ms = if self.is_lean { read_ms.max(from_ms) } else { from_ms };
+            let floats_ms = if self.trims_floats { read_ms.max(from_ms) } else { from_ms };
             named.retain(|_, series| {
                 let Some((size, first)) = series.trim(oldest_ms, from_ms, floats_ms) else {
                     return false;

@@ -20,7 +20,7 @@ pub(crate) fn reads_any(query: &Query, all: &HashSet<Labels>) -> bool {
 
 /// How long a rule's alerts are held after a restart: until its windows are full, but at most as
 /// long as a saved state is valid.
-pub(crate) fn patience_ms(query: &Query, lookback_ms: i64) -> i64 {
+pub(crate) fn restart_hold_ms(query: &Query, lookback_ms: i64) -> i64 {
     let mut longest = 0;
     query.any_selector(|_, back_ms| {
         longest = longest.max(back_ms);
@@ -31,29 +31,29 @@ pub(crate) fn patience_ms(query: &Query, lookback_ms: i64) -> i64 {
 
 /// The series of one selector, reduced to the labels that alerts also have, and grouped by those
 /// labels' names.
-type Known = HashMap<Vec<String>, HashSet<Labels>>;
+type ByLabelNames = HashMap<Vec<String>, HashSet<Labels>>;
 
 /// For each selector of a query, the series that exist now and existed for most of its lookback.
-pub(crate) struct InReach(Vec<Known>);
+pub(crate) struct PresentSeries(Vec<ByLabelNames>);
 
-impl InReach {
+impl PresentSeries {
     pub(crate) fn of<'a>(
         alerts: impl Iterator<Item = &'a Alert>,
         query: &Query,
         source: &dyn Source,
         (now_ms, lookback_ms): (i64, i64),
-    ) -> InReach {
+    ) -> PresentSeries {
         let names: BTreeSet<&str> =
             alerts.flat_map(|alert| alert.labels.iter().map(|(name, _)| name)).collect();
         let mut all = Vec::new();
         query.any_selector(|matchers, back_ms| {
-            let mut known = Known::new();
+            let mut known = ByLabelNames::new();
             let from_ms = now_ms.saturating_sub(back_ms).saturating_sub(lookback_ms);
             let half_ms = now_ms.saturating_sub(back_ms / 2);
             // If the source cannot be read, no series counts as present.
             for series in source.select(matchers, from_ms, now_ms).unwrap_or_default() {
-                if is_there(&*series, now_ms.saturating_sub(lookback_ms), now_ms)
-                    && is_there(&*series, from_ms, half_ms)
+                if is_present(&*series, now_ms.saturating_sub(lookback_ms), now_ms)
+                    && is_present(&*series, from_ms, half_ms)
                 {
                     let of_alerts = series.labels().iter().filter(|(name, _)| names.contains(name));
                     let of_alerts = Labels::new(of_alerts);
@@ -64,7 +64,7 @@ impl InReach {
             all.push(known);
             false
         });
-        InReach(all)
+        PresentSeries(all)
     }
 
     /// Whether each selector has a series that could produce an alert with these labels.
@@ -78,10 +78,10 @@ impl InReach {
 }
 
 /// Whether the time range has a sample, and the last one is not a staleness marker.
-pub(crate) fn is_there(series: &dyn Series, from_ms: i64, to_ms: i64) -> bool {
+pub(crate) fn is_present(series: &dyn Series, from_ms: i64, to_ms: i64) -> bool {
     let mut floats = Vec::new();
     series.floats(from_ms, to_ms, &mut floats);
     let last = floats.last().map(|(time, value)| (*time, !is_stale(*value)));
     let histogram = series.latest_histogram(from_ms, to_ms).map(|(time, _)| (time, true));
-    last.max(histogram).is_some_and(|(_, is_there)| is_there)
+    last.max(histogram).is_some_and(|(_, is_present)| is_present)
 }
