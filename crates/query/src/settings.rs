@@ -1,13 +1,14 @@
 //! The settings and limits of queries.
 
 use super::language::Language;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::Clock;
 use tachometer_engine::runtime::SystemClock;
 use tachometer_support::limits::{
     DEFAULT_QUERY_BYTES, DEFAULT_QUERY_POINTS, DEFAULT_QUERY_SAMPLES, DEFAULT_QUERY_TIME_LIMIT,
 };
+use tachometer_support::sync::Mutex;
 
 /// The default of [`Settings::lookback`], as in Prometheus.
 pub const DEFAULT_LOOKBACK: Duration = Duration::from_secs(300);
@@ -82,12 +83,12 @@ impl Bounds {
     /// Makes these the process-wide limits. They apply to listeners and [`Settings`] that are
     /// created afterwards.
     pub fn apply(self) {
-        *BOUNDS.lock().unwrap_or_else(PoisonError::into_inner) = self;
+        *BOUNDS.lock() = self;
     }
 
     /// Returns the current process-wide limits.
     pub fn now() -> Bounds {
-        *BOUNDS.lock().unwrap_or_else(PoisonError::into_inner)
+        *BOUNDS.lock()
     }
 }
 

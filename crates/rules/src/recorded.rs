@@ -8,7 +8,7 @@ use retention::Reach;
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::ops::Deref;
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::Arc;
 use tachometer_engine::SlowOperation;
 use tachometer_engine::resources::Allowance;
 use tachometer_query::syntax::Inspect;
@@ -17,6 +17,7 @@ use tachometer_query::{
     Settings, Source, Times,
 };
 use tachometer_support::limits::MAX_RECORDED_SERIES;
+use tachometer_support::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 type Map<K, V> = HashMap<K, V, foldhash::fast::RandomState>;
 
@@ -29,7 +30,7 @@ struct RecordedSeries {
 
 impl RecordedSeries {
     fn each(&self, from_ms: i64, to_ms: i64, mut take: impl FnMut(i64, &Sample)) {
-        let samples = self.samples.read().unwrap_or_else(PoisonError::into_inner);
+        let samples = self.samples.read();
         let first = samples.partition_point(|(time, _)| *time < from_ms);
         for (time, sample) in samples.range(first..).take_while(|(time, _)| *time <= to_ms) {
             take(*time, sample);
@@ -38,7 +39,7 @@ impl RecordedSeries {
 
     /// Its last sample at or before `to_ms`, which may be a staleness marker.
     fn last_until(&self, to_ms: i64) -> Option<(i64, Sample)> {
-        let samples = self.samples.read().unwrap_or_else(PoisonError::into_inner);
+        let samples = self.samples.read();
         let last = samples.back().filter(|(time, _)| *time <= to_ms).or_else(|| {
             samples.get(samples.partition_point(|(time, _)| *time <= to_ms).checked_sub(1)?)
         });
@@ -89,11 +90,11 @@ pub(crate) struct RecordedTable {
 
 impl Recorded {
     pub(crate) fn read(&self) -> RwLockReadGuard<'_, RecordedTable> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
+        self.0.read()
     }
 
     pub(crate) fn write(&self) -> RwLockWriteGuard<'_, RecordedTable> {
-        self.0.write().unwrap_or_else(PoisonError::into_inner)
+        self.0.write()
     }
 }
 
@@ -134,7 +135,7 @@ impl RecordedTable {
                 })
             }
         };
-        let mut samples = series.samples.write().unwrap_or_else(PoisonError::into_inner);
+        let mut samples = series.samples.write();
         match samples.back() {
             Some((last, _)) if *last >= time_ms => self.dropped += 1,
             _ => {
@@ -155,8 +156,10 @@ impl RecordedTable {
     )]
     pub(crate) fn shift(&mut self, by_ms: i64) {
         for series in self.series.values().flat_map(HashMap::values) {
-            let mut samples = series.samples.write().unwrap_or_else(PoisonError::into_inner);
-            samples.iter_mut().for_each(|(time, _)| *time += by_ms);
+            let mut samples = series.samples.write();
+            for (time, _) in samples.iter_mut() {
+                *time += by_ms;
+            }
         }
     }
 }
@@ -318,7 +321,7 @@ struct Joined {
 impl Joined {
     /// Reads the source's samples up to the first recorded sample, and then the recorded samples.
     fn read(&self, from_ms: i64, to_ms: i64, mut read: impl FnMut(&dyn Series, i64, i64)) {
-        let samples = self.later.samples.read().unwrap_or_else(PoisonError::into_inner);
+        let samples = self.later.samples.read();
         let seam = samples.front().map_or(to_ms, |(first, _)| to_ms.min(first.saturating_sub(1)));
         drop(samples);
         if from_ms <= seam {

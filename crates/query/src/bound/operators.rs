@@ -137,13 +137,17 @@ impl Run<'_> {
         let signature = |side: usize, index: u32| signatures.ids[side][index as usize] as usize;
         let mut is_present = vec![false; signatures.count];
         if op != Op::Or {
-            rhs.samples.iter().for_each(|(index, _)| is_present[signature(1, *index)] = true);
+            for (index, _) in &rhs.samples {
+                is_present[signature(1, *index)] = true;
+            }
             lhs.samples.retain(|(index, _)| is_present[signature(0, *index)] == (op == Op::And));
             return Ok(Some(lhs));
         }
         // The series of the left side keep their indices in the union.
         results.update_with_shape(&self.general.request, &[&lhs.shape, &rhs.shape], |_| true)?;
-        lhs.samples.iter().for_each(|(index, _)| is_present[signature(0, *index)] = true);
+        for (index, _) in &lhs.samples {
+            is_present[signature(0, *index)] = true;
+        }
         let added = rhs.samples.iter().filter(|(index, _)| !is_present[signature(1, *index)]);
         lhs.samples.extend(added.map(|&(index, value)| (results.ids[1][index as usize], value)));
         Ok(Some(Vector { shape: results.shape.clone(), samples: lhs.samples }))

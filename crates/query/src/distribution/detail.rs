@@ -132,7 +132,9 @@ mod tests {
         for _ in 0..terms.len() {
             terms.rotate_left(1);
             let mut added = Distribution::default();
-            terms.iter().for_each(|term| added.add(term));
+            for term in &terms {
+                added.add(term);
+            }
             assert_eq!(added, expected);
             for is_mean in [false, true] {
                 let mut sum = HistogramSum::new(&terms[0], is_mean);

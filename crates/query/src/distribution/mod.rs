@@ -270,7 +270,9 @@ impl Distribution {
     /// Drops buckets that have become empty.
     pub fn compact(&mut self) {
         self.buckets.retain(|bucket| bucket.count != 0.0);
-        self.hidden.iter_mut().for_each(|hidden| hidden.compact());
+        if let Some(hidden) = &mut self.hidden {
+            hidden.compact();
+        }
     }
 
     /// Adds `other` multiplied by `sign`. Does nothing if the layouts are incompatible.

@@ -80,7 +80,9 @@ impl HistogramSum {
             let fit = total.merge(other, 1.0);
             if fit != Fit::Incompatible {
                 total.is_gauge |= other.is_gauge;
-                self.mean.iter_mut().for_each(|mean| mean.histograms += 1.0);
+                if let Some(mean) = &mut self.mean {
+                    mean.histograms += 1.0;
+                }
             }
             return fit;
         }
@@ -150,7 +152,9 @@ impl HistogramSum {
             let divisor = self.mean.as_ref().map_or(1.0, |mean| mean.histograms * mean.factor);
             return self.divided(divisor);
         };
-        self.mean.iter().for_each(|mean| total.divide(mean.histograms));
+        if let Some(mean) = &self.mean {
+            total.divide(mean.histograms);
+        }
         total.compact();
         *total
     }

@@ -11,12 +11,13 @@ use crate::{RuleFile, RuleObserver, RuleSettings, Rules};
 use arc_swap::ArcSwap;
 use std::fmt;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{OwnThread, register_own_metrics};
 use tachometer_engine::{Engine, Error};
 use tachometer_history::History;
 use tachometer_query::Source;
+use tachometer_support::sync::Mutex;
 
 /// A builder for a [`RuleManager`].
 #[derive(Default)]

@@ -4,10 +4,10 @@
 use crate::Rules;
 use crate::engine::RuleState;
 use crate::evaluate::millis;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::EngineHandle;
+use tachometer_support::sync::{Mutex, MutexGuard};
 
 /// Snapshots may be skipped for two intervals, and at least this long, before rules count as late.
 /// A burst of scrapes alone skips some.
@@ -51,7 +51,7 @@ impl Conditions {
     }
 
     fn last(&self) -> MutexGuard<'_, Last> {
-        self.last.lock().unwrap_or_else(PoisonError::into_inner)
+        self.last.lock()
     }
 
     /// Records that a snapshot is waiting for evaluation. `skips` is set if it replaces another

@@ -15,8 +15,8 @@ use crate::{AlertState, Evaluation, RuleObserver, Rules};
 use arc_swap::ArcSwap;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::Arc;
 use std::sync::Weak;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 use std::time::{Duration, Instant};
 use tachometer_engine::runtime::{
     ActiveAlerts, EngineHandle, OwnThread, Subscriber, Urgency, Vital,
@@ -26,6 +26,7 @@ use tachometer_history::History;
 use tachometer_history::rules::{Interest, Priority, now_ms, prioritize, record, retention_ms};
 use tachometer_query::Source;
 use tachometer_query::bound::Bind;
+use tachometer_support::sync::{Mutex, MutexGuard};
 
 /// One evaluation, as followers receive it.
 #[derive(Debug)]
@@ -89,7 +90,7 @@ impl Subscriber for Evaluator {
             self.mailbox.close_soon();
         }
         let elapsed = snapshot.elapsed();
-        *self.last.lock().unwrap_or_else(PoisonError::into_inner) = Some((now_ms, elapsed));
+        *self.last.lock() = Some((now_ms, elapsed));
         if self.engine.is_by_hand() {
             self.evaluate(Some(snapshot.generation()), now_ms);
             return;
@@ -141,7 +142,9 @@ impl Evaluator {
     }
 
     fn count(&self, counter: fn(&Manager) -> &Counter) {
-        self.own.iter().for_each(|own| counter(own).inc());
+        if let Some(own) = &self.own {
+            counter(own).inc();
+        }
     }
 
     fn panicked(&self) {
@@ -174,7 +177,7 @@ impl Evaluator {
         let mut interest = Interest::default();
         selectors(&rules.groups, |matchers, back_ms| interest.add(matchers, back_ms));
         let priority = prioritize(history, interest);
-        *self.priority.lock().unwrap_or_else(PoisonError::into_inner) = Some(priority);
+        *self.priority.lock() = Some(priority);
         let mut recorded = self.recorded.write();
         (recorded.reach, recorded.is_in_history) = (Reach::of(&rules.groups), true);
     }
@@ -200,7 +203,7 @@ impl Evaluator {
     /// since.
     pub(super) fn clock_ms(&self) -> i64 {
         let now = self.engine.now();
-        let last = *self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = *self.last.lock();
         let passed = |(time, at): (i64, Duration)| {
             time.saturating_add(millis(now.elapsed.saturating_sub(at)))
         };
@@ -252,18 +255,20 @@ impl Evaluator {
 
     fn notify_followers(&self, round: &Round<'_>) {
         let mut alive = Vec::new();
-        self.followers.lock().unwrap_or_else(PoisonError::into_inner).retain(|follower| {
+        self.followers.lock().retain(|follower| {
             let follower = follower.upgrade();
             let kept = follower.is_some();
             alive.extend(follower);
             kept
         });
-        alive.iter().for_each(|follower| follower.followed(round));
+        for follower in &alive {
+            follower.followed(round);
+        }
     }
 
     /// Adds a follower, from the next evaluation on.
     pub fn follow(&self, follower: Weak<dyn Follower>) {
-        self.followers.lock().unwrap_or_else(PoisonError::into_inner).push(follower);
+        self.followers.lock().push(follower);
     }
 
     /// Returns the state of the rules after the last evaluation, without blocking.
@@ -272,7 +277,7 @@ impl Evaluator {
     }
 
     pub(super) fn rules(&self) -> MutexGuard<'_, Rules> {
-        self.rules.lock().unwrap_or_else(PoisonError::into_inner)
+        self.rules.lock()
     }
 
     /// Sets the base URL for links to the rules, unless the settings already have an external URL.
@@ -285,7 +290,9 @@ impl Evaluator {
 
     /// Marks the state as changed, so that it will be written.
     pub(super) fn changed(&self) {
-        self.state.iter().for_each(StateFile::changed);
+        if let Some(file) = &self.state {
+            file.changed();
+        }
     }
 
     fn write(&self, file: &StateFile, mut rules: MutexGuard<'_, Rules>, now_ms: i64) {
@@ -309,10 +316,9 @@ impl Evaluator {
     pub(super) fn save(&self) {
         let Some(file) = &self.state else { return };
         let rules = match self.rules.try_lock() {
-            Ok(rules) => rules,
-            Err(TryLockError::Poisoned(rules)) => rules.into_inner(),
-            Err(TryLockError::WouldBlock) if self.engine.is_by_hand() => return,
-            Err(TryLockError::WouldBlock) => self.rules(),
+            Some(rules) => rules,
+            None if self.engine.is_by_hand() => return,
+            None => self.rules(),
         };
         self.write(file, rules, self.clock_ms());
     }

@@ -1,10 +1,10 @@
 //! A single-slot mailbox that passes the newest snapshot from the aggregator to the rule thread.
 //! Posting never waits for an evaluation.
 
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tachometer_engine::resources::{Pace, Work};
 use tachometer_support::limits::RULE_OVERDUE_INTERVALS;
+use tachometer_support::sync::{Condvar, Mutex, MutexGuard};
 
 #[derive(Debug)]
 pub(super) struct Mailbox {
@@ -47,7 +47,7 @@ impl Mailbox {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.lock()
     }
 
     /// Posts a snapshot. Returns `true` if it replaced one that had not been taken.
@@ -120,8 +120,7 @@ impl Mailbox {
                 inner.is_busy = true;
                 return Message::Overdue;
             }
-            inner =
-                self.changed.wait_timeout(inner, left).unwrap_or_else(PoisonError::into_inner).0;
+            inner = self.changed.wait_timeout(inner, left);
         }
     }
 }

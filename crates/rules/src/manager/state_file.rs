@@ -14,13 +14,14 @@ use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tachometer_engine::Error;
 use tachometer_engine::diagnostics::Part;
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_records::{Keeping, Owner, StagedFile, beside};
 use tachometer_support::input::text::utf8;
 use tachometer_support::limits::{MAX_RULE_STATE_BYTES, RULE_STATE_PERIOD, RULE_STATE_REFRESH};
+use tachometer_support::sync::{Mutex, MutexGuard};
 
 /// The prefix of every state file.
 const HEAD: &[u8] = br#"{"format":"tachometer-rules","version":"#;
@@ -126,7 +127,7 @@ impl StateFile {
     /// Fails only if it is not a supported state file. Other problems are reported through
     /// [`StateFile::keeping`].
     pub(super) fn take(&self) -> Result<Found, Error> {
-        let mut ownership = self.ownership.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut ownership = self.ownership.lock();
         if ownership.owner.is_some() {
             return Ok((None, None));
         }
@@ -160,7 +161,7 @@ impl StateFile {
 
     /// Unlocks the file for the next process.
     pub(super) fn release(&self) {
-        self.ownership.lock().unwrap_or_else(PoisonError::into_inner).owner = None;
+        self.ownership.lock().owner = None;
     }
 
     /// Reads the state. A damaged file is renamed, and the result describes the damage and the new
@@ -198,7 +199,7 @@ impl StateFile {
     }
 
     fn pace(&self) -> MutexGuard<'_, Pace> {
-        self.pace.lock().unwrap_or_else(PoisonError::into_inner)
+        self.pace.lock()
     }
 
     /// Marks the file as out of date.
@@ -220,7 +221,7 @@ impl StateFile {
     /// Writes the state, and returns `true` on success. A failure leaves the previous file intact.
     pub(super) fn write(&self, state: &RulesState, now_ms: i64) -> bool {
         *self.pace() = Pace { changed: false, written_ms: Some(now_ms) };
-        let ownership = self.ownership.lock().unwrap_or_else(PoisonError::into_inner);
+        let ownership = self.ownership.lock();
         let is_written = ownership.owner.is_some() && {
             let written = self.replace(state);
             self.keeping.set(written.as_ref().err().map(with_advice));

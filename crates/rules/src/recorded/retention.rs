@@ -3,7 +3,6 @@
 use super::{RecordedSeries, RecordedTable};
 use crate::limits::MAX_RECORDED_BYTES;
 use std::collections::HashMap;
-use std::sync::PoisonError;
 use tachometer_engine::resources::within_cgroup;
 #[cfg(feature = "history")]
 use tachometer_query::syntax::Inspect;
@@ -105,7 +104,7 @@ impl RecordedSeries {
     /// need; for a float series, from `floats_ms` on. Returns the remaining bytes and the time of
     /// the first sample, or `None` if nothing remains.
     fn trim(&self, oldest_ms: i64, from_ms: i64, floats_ms: i64) -> Option<(usize, i64)> {
-        let mut samples = self.samples.write().unwrap_or_else(PoisonError::into_inner);
+        let mut samples = self.samples.write();
         let histogram = [samples.back()?, samples.front()?].map(|one| one.1.as_histogram());
         let histogram_bytes = histogram.into_iter().flatten().map(|one| one.bytes()).max();
         let from_ms = if histogram_bytes.is_some() { from_ms } else { floats_ms };
