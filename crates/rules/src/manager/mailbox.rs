@@ -1,10 +1,10 @@
 //! A single-slot mailbox that passes the newest snapshot from the aggregator to the rule thread.
 //! Posting never waits for an evaluation.
 
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tachometer_engine::resources::{Pace, Work};
 use tachometer_support::limits::RULE_OVERDUE_INTERVALS;
+use tachometer_support::sync::{Condvar, Mutex, MutexGuard};
 
 #[derive(Debug)]
 pub(super) struct Mailbox {
@@ -30,7 +30,7 @@ struct Inner {
 
 /// The next task of the rule thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Word {
+pub(super) enum Message {
     /// The number and time of a snapshot to evaluate.
     Generation(u64, i64),
     /// No snapshot has arrived for too long.
@@ -47,7 +47,7 @@ impl Mailbox {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.lock()
     }
 
     /// Posts a snapshot. Returns `true` if it replaced one that had not been taken.
@@ -94,7 +94,7 @@ impl Mailbox {
     }
 
     /// Waits until a snapshot arrives or is overdue, or the thread must stop.
-    pub(super) fn take(&self) -> Word {
+    pub(super) fn take(&self) -> Message {
         const LONG: Duration = Duration::from_secs(86_400);
         let mut inner = self.lock();
         inner.is_busy = false;
@@ -105,10 +105,10 @@ impl Mailbox {
             let wait = if is_urgent { Duration::ZERO } else { self.pace.wait() };
             if let Some((generation, time_ms)) = inner.due.take_if(|_| wait.is_zero()) {
                 inner.is_busy = true;
-                return Word::Generation(generation, time_ms);
+                return Message::Generation(generation, time_ms);
             }
             if inner.stopping {
-                return Word::Stop;
+                return Message::Stop;
             }
             let now = Instant::now();
             let left = match inner.due {
@@ -118,10 +118,9 @@ impl Mailbox {
             if left.is_zero() {
                 inner.overdue_at = now.checked_add(self.interval);
                 inner.is_busy = true;
-                return Word::Overdue;
+                return Message::Overdue;
             }
-            inner =
-                self.changed.wait_timeout(inner, left).unwrap_or_else(PoisonError::into_inner).0;
+            inner = self.changed.wait_timeout(inner, left);
         }
     }
 }
@@ -138,13 +137,13 @@ mod tests {
     fn the_latest_snapshot_wins_and_a_missing_one_becomes_overdue() {
         let mailbox = Mailbox::new(Duration::MAX);
         assert!(!mailbox.leave(1, 10) && mailbox.leave(2, 20));
-        assert_eq!(mailbox.take(), Word::Generation(2, 20));
+        assert_eq!(mailbox.take(), Message::Generation(2, 20));
         assert!(!mailbox.leave(3, 30), "the last one was taken");
         assert!(mailbox.stop() && !mailbox.stop() && mailbox.is_stopping());
-        assert_eq!([mailbox.take(), mailbox.take()], [Word::Generation(3, 30), Word::Stop]);
+        assert_eq!([mailbox.take(), mailbox.take()], [Message::Generation(3, 30), Message::Stop]);
         let mailbox = Mailbox::new(Duration::from_millis(1));
         let began = Instant::now();
-        assert_eq!([mailbox.take(), mailbox.take()], [Word::Overdue; 2]);
+        assert_eq!([mailbox.take(), mailbox.take()], [Message::Overdue; 2]);
         assert!(began.elapsed() >= Duration::from_millis(4), "three intervals, and one");
     }
 }
