@@ -3,12 +3,12 @@
 use crate::log;
 use crate::store::axis::millis;
 use crate::store::{SHORTEST_RETENTION, Store};
-use std::sync::{Mutex, PoisonError};
 use tachometer_engine::diagnostics::{Condition, Level, Part, tell};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_support::limits::{
     DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_TIERS, HISTORY_BLOCK_ROWS,
 };
+use tachometer_support::sync::Mutex;
 
 #[derive(Debug)]
 pub(crate) struct Conditions {
@@ -102,7 +102,7 @@ impl Conditions {
 
     pub(crate) fn report(&self, status: Status, log: Option<&log::Counts>) {
         let Status { refused, max_bytes, now, quiet, .. } = status;
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         let advice = "raise the history's max_bytes or the memory budget";
         set(&self.refused, refused > 0, || {
             let effect = if status.refuses_rule_inputs {
@@ -181,7 +181,7 @@ mod tests {
             store.counts.displaced = 1;
             conditions.report(Status::of(&store), None);
             assert_eq!(engine.handle().degradations().is_empty(), is_healthy);
-            assert_eq!(conditions.last.lock().unwrap().has_logged_limit, is_healthy);
+            assert_eq!(conditions.last.lock().has_logged_limit, is_healthy);
         }
     }
 }

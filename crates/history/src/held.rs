@@ -7,12 +7,13 @@
 use crate::column::Origin;
 use crate::log::{LoadReport, Log};
 use crate::store::{Store, Zero};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_engine::{Moment, Snapshot};
 use tachometer_support::limits::{HISTORY_PATIENCE, MAX_HISTORY_QUEUE_ROWS, MAX_HISTORY_TIERS};
+use tachometer_support::sync::{Condvar, Mutex, MutexGuard};
 
 /// The backlog takes at most the history's memory limit divided by this number.
 const BACKLOG_DIVISOR: usize = 8;
@@ -77,19 +78,18 @@ impl Held {
 
     /// Locks the store without waiting for loading to finish.
     pub(crate) fn lock(&self) -> MutexGuard<'_, Store> {
-        self.store.lock().unwrap_or_else(PoisonError::into_inner)
+        self.store.lock()
     }
 
     #[cfg(feature = "promql")]
     pub(crate) fn known(&self) -> MutexGuard<'_, crate::promql::known::Known> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        self.known.lock()
     }
 
     /// Locks the store once loading has finished, or after `limit` if that is sooner.
     pub(crate) fn whole(&self, limit: Duration) -> MutexGuard<'_, Store> {
         let is_loading = |store: &mut Store| store.waiting.is_some();
-        let waited = self.read.wait_timeout_while(self.lock(), limit, is_loading);
-        waited.unwrap_or_else(PoisonError::into_inner).0
+        self.read.wait_timeout_while(self.lock(), limit, is_loading)
     }
 
     /// Locks the store to append a newly published snapshot, and adds that snapshot to the backlog

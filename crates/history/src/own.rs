@@ -2,11 +2,11 @@
 
 use super::log;
 use super::store::{Counts, Store};
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::runtime::register_own_metrics;
 use tachometer_engine::{Counter, EnumFamily, Error, Gauge, Histogram, Registry, Unit};
+use tachometer_support::sync::Mutex;
 
 tachometer_engine::labels! {
     /// Why data was deleted: it expired, or the size limit was reached.
@@ -109,7 +109,7 @@ impl OwnMetrics {
         own.steps_back.add(store.axis.steps_back - steps);
         own.append.record_duration(took);
         if let (Some((own, last)), Some(counts)) = (log, counts) {
-            let mut last = last.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut last = last.lock();
             own.update(&counts, &last);
             if let Some(opened) = opened {
                 own.damaged_segments.set(opened.damaged as f64);

@@ -9,10 +9,11 @@
 use crate::SharedStore;
 use std::panic;
 use std::sync::mpsc;
-use std::sync::{Arc, Mutex, Once, PoisonError, TryLockError, Weak};
+use std::sync::{Arc, Once, Weak};
 use std::time::{Duration, Instant};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_engine::runtime::spawn_thread;
+use tachometer_support::sync::Mutex;
 
 /// The longest that a panicking thread waits.
 const WRITE_TIMEOUT: Duration = Duration::from_millis(250);
@@ -33,20 +34,16 @@ pub(crate) fn watch(engine: EngineHandle, history: &Arc<SharedStore>) {
             previous_hook(info);
         }));
     });
-    let mut watched = WATCHED.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut watched = WATCHED.lock();
     watched.retain(|(_, history)| history.strong_count() > 0);
     watched.push((engine, Arc::downgrade(history)));
 }
 
 fn write() {
     static LAST: Mutex<Option<Instant>> = Mutex::new(None);
-    let watched = match WATCHED.try_lock() {
-        Ok(watched) => watched.clone(),
-        Err(TryLockError::Poisoned(watched)) => watched.into_inner().clone(),
-        Err(TryLockError::WouldBlock) => return,
-    };
+    let Some(watched) = WATCHED.try_lock().map(|watched| watched.clone()) else { return };
     // If another thread holds the lock, that thread writes the snapshot.
-    let Ok(mut last) = LAST.try_lock() else { return };
+    let Some(mut last) = LAST.try_lock() else { return };
     if last.is_some_and(|last| last.elapsed() < MIN_INTERVAL) {
         return;
     }

@@ -1,12 +1,12 @@
 //! The bounded queue between the aggregator's thread and the writer, and the writer's status.
 
 use std::collections::VecDeque;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tachometer_engine::resources::{Claim, Kept};
 use tachometer_support::limits::{
     HISTORY_LOG_RETRY, MAX_HISTORY_QUEUE_BYTES, MAX_HISTORY_QUEUE_ROWS,
 };
+use tachometer_support::sync::{Condvar, Mutex, MutexGuard};
 
 /// A queued row.
 #[derive(Debug)]
@@ -90,7 +90,7 @@ impl Queue {
     }
 
     pub(super) fn lock(&self) -> MutexGuard<'_, QueueState> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.state.lock()
     }
 
     /// Returns `None` if the next row of `tier` must be dropped. Otherwise returns whether it must
@@ -129,9 +129,9 @@ impl Queue {
                 || state.waiting > self.claim.limit() / 2;
             is_half_full && !state.has_stalled
         };
-        let waited = self.progress.wait_timeout_while(self.lock(), limit, is_crowded);
-        let (mut state, result) = waited.unwrap_or_else(PoisonError::into_inner);
-        state.has_stalled = result.timed_out() || state.has_stalled && !state.jobs.is_empty();
+        let mut state = self.progress.wait_timeout_while(self.lock(), limit, is_crowded);
+        let timed_out = is_crowded(&mut state);
+        state.has_stalled = timed_out || state.has_stalled && !state.jobs.is_empty();
     }
 
     pub(super) fn buffer(&self) -> Vec<u8> {
@@ -181,8 +181,7 @@ impl Queue {
         self.progress.notify_all();
         let is_idle =
             |state: &mut QueueState| !state.stop && state.syncs_requested == state.syncs_completed;
-        let waited = self.work.wait_timeout_while(state, HISTORY_LOG_RETRY, is_idle);
-        !waited.unwrap_or_else(PoisonError::into_inner).0.stop
+        !self.work.wait_timeout_while(state, HISTORY_LOG_RETRY, is_idle).stop
     }
 
     /// Counts rows that never reached the log, because the startup backlog was full or the log was
@@ -209,8 +208,8 @@ impl Queue {
         let is_busy = |state: &mut QueueState| {
             !state.jobs.is_empty() || state.busy || sync && state.syncs_completed < ticket
         };
-        let waited = self.progress.wait_timeout_while(state, limit, is_busy);
-        !waited.unwrap_or_else(PoisonError::into_inner).1.timed_out()
+        let mut state = self.progress.wait_timeout_while(state, limit, is_busy);
+        !is_busy(&mut state)
     }
 }
 

@@ -6,7 +6,7 @@ use super::queue::{Job, Queue};
 use std::collections::VecDeque;
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 use tachometer_records::{Checksum, Locked, LogFile, seal};
 use tachometer_support::limits::{HISTORY_LOG_SYNC, HISTORY_SPAN_SEGMENTS};
@@ -101,10 +101,9 @@ impl Writer {
             if idle {
                 let left = HISTORY_LOG_SYNC.saturating_sub(synced.elapsed());
                 state = if self.is_synced() {
-                    queue.work.wait(state).unwrap_or_else(PoisonError::into_inner)
+                    queue.work.wait(state)
                 } else {
-                    let waited = queue.work.wait_timeout(state, left);
-                    waited.unwrap_or_else(PoisonError::into_inner).0
+                    queue.work.wait_timeout(state, left)
                 };
             }
         }

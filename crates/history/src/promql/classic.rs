@@ -5,7 +5,7 @@
 use super::Queried;
 use crate::explicit;
 use crate::store::series::Series as Stored;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tachometer_engine::columns::{Gain, ends, recorded_bounds};
 use tachometer_engine::naming::canonical_bound;
 use tachometer_engine::{Buckets, Definition, Kind};
@@ -13,6 +13,7 @@ use tachometer_query::current::{selects, take};
 use tachometer_query::{
     Content, Distribution, Labels, METRIC_NAME, MatchOp, Matcher, QueryError, STALE, Series,
 };
+use tachometer_support::sync::Mutex;
 
 const BOUND: &str = "le";
 
@@ -164,7 +165,7 @@ impl Histogram {
     }
 
     fn rows(&self, from_ms: i64, to_ms: i64) -> Arc<[Row]> {
-        let mut read = self.read.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut read = self.read.lock();
         if let Some((_, rows)) = read.as_ref().filter(|(of, _)| *of == (from_ms, to_ms)) {
             return rows.clone();
         }

@@ -13,10 +13,10 @@ use crate::store::tier::Part;
 use crate::total::distribution;
 use std::collections::HashMap;
 use std::ops::Range;
-use std::sync::{Mutex, PoisonError};
 use tachometer_engine::Kind;
 use tachometer_engine::columns::Gain;
 use tachometer_query::Distribution;
+use tachometer_support::sync::Mutex;
 
 /// The cache. It is valid for a single store.
 #[derive(Debug, Default)]
@@ -96,7 +96,7 @@ impl Windows {
     }
 
     fn with<T>(&self, act: impl FnOnce(&mut Cache) -> T) -> T {
-        act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        act(&mut self.0.lock())
     }
 }
 
