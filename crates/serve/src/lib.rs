@@ -80,6 +80,7 @@ use std::net::{Ipv4Addr, SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use tachometer_engine::diagnostics::Condition;
 use tachometer_engine::runtime::OwnThread;
 use tachometer_engine::{Engine, Error};
 
@@ -165,6 +166,8 @@ pub struct Listener {
     waker: Arc<Waker>,
     stopping: Arc<AtomicBool>,
     thread: OwnThread,
+    /// Keeps a failure of the worker in health reports until the listener is dropped.
+    _failure: Arc<Condition>,
 }
 
 impl Listener {

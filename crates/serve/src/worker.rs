@@ -104,22 +104,22 @@ impl Worker {
         Ok((worker, waker, stopping))
     }
 
-    /// Runs the event loop until the listener is stopped, and then closes all connections.
-    pub(super) fn run(mut self) {
+    /// Runs the event loop until the listener is stopped or polling fails, then closes all connections.
+    pub(super) fn run(mut self) -> io::Result<()> {
         let mut events = Events::with_capacity(1024);
         loop {
             match self.poll.poll(&mut events, self.poll_timeout()) {
                 Ok(()) => {}
                 Err(error) if error.kind() == ErrorKind::Interrupted => continue,
                 // Other code in the process closed the poll descriptor, so serving is impossible.
-                Err(_) => return,
+                Err(error) => return Err(error),
             }
             let (now, _working) = (Instant::now(), Working::begin(Work::Pages));
             let mut ready = std::mem::take(&mut self.again);
             for event in &events {
                 match event.token() {
                     // Acquire pairs with the release in `Listener::stop`.
-                    WAKE if self.stopping.load(Ordering::Acquire) => return,
+                    WAKE if self.stopping.load(Ordering::Acquire) => return Ok(()),
                     WAKE => {
                         let streams = self
                             .connections

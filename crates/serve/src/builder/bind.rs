@@ -11,7 +11,9 @@ use std::io;
 use std::net::SocketAddr;
 use std::net::{TcpListener, ToSocketAddrs};
 use std::path::Path;
-use tachometer_engine::runtime::OwnThread;
+use std::sync::Arc;
+use tachometer_engine::diagnostics::{Level, Part};
+use tachometer_engine::runtime::{EngineExt as _, OwnThread};
 use tachometer_engine::{Engine, Error};
 
 impl ListenerBuilder {
@@ -121,8 +123,18 @@ impl ListenerBuilder {
         let (worker, waker, stopping) = Worker::new(acceptor, service)
             .map_err(|error| start_error(&address.to_string(), error))?;
         let attempt = format!("start the listener on {address}");
-        let thread = OwnThread::spawn("tachometer-http", attempt, move || worker.run())?;
-        Ok(Listener { address, waker, stopping, thread })
+        let name = format!("the listener on {address}");
+        let failure =
+            Arc::new(engine.handle().condition(Part::Http, format!("{name} works again")));
+        let condition = failure.clone();
+        let run = move || {
+            if let Err(error) = worker.run() {
+                let advice = "other code may have closed its file descriptors; bind a new listener";
+                condition.raise(Level::Warn, format_args!("{name} has stopped: {error}; {advice}"));
+            }
+        };
+        let thread = OwnThread::spawn("tachometer-http", attempt, run)?;
+        Ok(Listener { address, waker, stopping, thread, _failure: failure })
     }
 }
 
