@@ -1,7 +1,7 @@
 //! Comma-separated values (RFC 4180): one row for each statistic of each series.
 
 use super::quantiles::{Quantiles, Statistic, with_quantiles};
-use super::rows::{Named, Rows, bound_texts, rejected};
+use super::rows::{Rows, SeriesName, bound_texts, rejected};
 use super::{Encoder, KINDS, Sink, name_of, number};
 use std::io;
 use tachometer_engine::columns::SnapshotExt as _;
@@ -141,7 +141,7 @@ impl Encoder for CsvEncoder {
 }
 
 /// `name,type,unit,labels,`
-fn identity(out: &mut Vec<u8>, named: Named<'_>) {
+fn identity(out: &mut Vec<u8>, named: SeriesName<'_>) {
     let unit = Unit::suffix(named.unit).unwrap_or("");
     // Values are decimal numbers here, however they were recorded.
     let kind = name_of(&KINDS, named.kind).trim_start_matches("float_");

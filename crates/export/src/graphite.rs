@@ -1,7 +1,7 @@
 //! Graphite's plaintext protocol with tags (<https://graphite.readthedocs.io/en/latest/tags.html#carbon>).
 
 use super::quantiles::{Previous, Quantiles, Statistic, with_quantiles};
-use super::rows::{Named, Rows, bound_texts, rejected};
+use super::rows::{Rows, SeriesName, bound_texts, rejected};
 use super::{Encoder, Sink, number};
 use crate::limits::MAX_GRAPHITE_PATH_BYTES;
 use std::io::{self, Write as _};
@@ -143,7 +143,7 @@ impl Encoder for GraphiteEncoder {
 }
 
 /// `name;label=value`
-fn identity(out: &mut Vec<u8>, named: Named<'_>) {
+fn identity(out: &mut Vec<u8>, named: SeriesName<'_>) {
     out.extend_from_slice(named.name.as_bytes());
     for (name, value) in named.filled() {
         out.push(b';');

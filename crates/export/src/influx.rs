@@ -2,7 +2,7 @@
 //! InfluxDB 1.x takes it at `/write`, 2.x at `/api/v2/write`, and VictoriaMetrics at both.
 
 use super::quantiles::{Previous, Quantiles, with_quantiles};
-use super::rows::{Named, Row, Rows, bound_texts, rejected};
+use super::rows::{Row, Rows, SeriesName, bound_texts, rejected};
 use super::{Encoder, Sink, number};
 use crate::limits::MAX_INFLUX_KEY_BYTES;
 use std::io;
@@ -172,7 +172,7 @@ impl Encoder for InfluxEncoder {
 }
 
 /// `measurement,tag=value `
-fn identity(out: &mut Vec<u8>, named: Named<'_>) {
+fn identity(out: &mut Vec<u8>, named: SeriesName<'_>) {
     out.extend_from_slice(named.name.as_bytes());
     for (name, value) in named.filled() {
         out.push(b',');

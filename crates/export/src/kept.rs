@@ -10,7 +10,7 @@ use crate::limits::MAX_KEPT_BYTES;
 
 /// One encoder's cache of encoded histograms, limited to [`MAX_KEPT_BYTES`].
 #[derive(Debug, Default)]
-pub(crate) struct Kept {
+pub(crate) struct HistogramCache {
     /// One entry per histogram in the layout.
     histograms: Vec<Encoded>,
     /// The total capacity of the entries' buffers, in bytes.
@@ -37,7 +37,7 @@ impl Encoded {
     }
 }
 
-impl Kept {
+impl HistogramCache {
     /// Clears the cache and sizes it for a layout with `histograms` histograms.
     pub(crate) fn begin(&mut self, histograms: usize) {
         self.histograms.clear();

@@ -9,7 +9,7 @@
 
 mod histogram;
 
-use super::kept::Kept;
+use super::kept::HistogramCache;
 use super::summaries::{Role, Summaries, SummaryPoint};
 use super::template::Template;
 use super::wire::Wire;
@@ -65,7 +65,7 @@ pub struct ProtobufEncoder {
     summaries: Summaries,
     /// The length of each histogram or summary family in the previous output.
     families: Vec<usize>,
-    kept: Kept,
+    kept: HistogramCache,
     writer: Writer,
 }
 

@@ -29,7 +29,7 @@ pub(super) struct Row {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Named<'a> {
+pub(super) struct SeriesName<'a> {
     pub(super) kind: Kind,
     pub(super) unit: Unit,
     pub(super) name: &'a str,
@@ -37,10 +37,10 @@ pub(super) struct Named<'a> {
     collision: Option<&'a str>,
 }
 
-impl<'a> Named<'a> {
+impl<'a> SeriesName<'a> {
     fn of(definition: &'a Definition, labels: &'a Labels) -> Self {
         let Definition { kind, unit, name, .. } = definition;
-        Named { kind: *kind, unit: *unit, name, labels, collision: None }
+        SeriesName { kind: *kind, unit: *unit, name, labels, collision: None }
     }
 
     /// Returns the FNV-1a hash of the name and labels, in hexadecimal.
@@ -56,7 +56,7 @@ impl<'a> Named<'a> {
         labels.chain(self.collision.map(|hash| (COLLISION, hash)))
     }
 
-    /// Like [`Named::labels`], but skips empty values, which some formats forbid.
+    /// Like [`SeriesName::labels`], but skips empty values, which some formats forbid.
     pub(super) fn filled(self) -> impl Iterator<Item = (&'a str, &'a str)> {
         self.labels().filter(|(_, value)| !value.is_empty())
     }
@@ -82,7 +82,7 @@ impl Rows {
         &mut self,
         layout: &Layout,
         max_bytes: usize,
-        render: impl Fn(&mut Vec<u8>, Named<'_>),
+        render: impl Fn(&mut Vec<u8>, SeriesName<'_>),
     ) -> bool {
         if !self.begin(layout) {
             return false;
@@ -94,7 +94,7 @@ impl Rows {
             let definition = &*family.definition;
             for series in &family.series {
                 let from = self.fixed.len();
-                let mut named = Named::of(definition, &series.labels);
+                let mut named = SeriesName::of(definition, &series.labels);
                 render(&mut self.fixed, named);
                 let too_long = self.fixed.len() - from > max_bytes;
                 // Compared by hash: a false match only adds a label.
@@ -130,12 +130,13 @@ pub(super) fn bound_texts(
 }
 
 /// Calls `write` with the name, index and count of each rejected `static` handle.
-pub(super) fn rejected(all: &[(String, u64)], mut write: impl FnMut(Named<'_>, usize, u64)) {
+pub(super) fn rejected(all: &[(String, u64)], mut write: impl FnMut(SeriesName<'_>, usize, u64)) {
     for (index, (metric, count)) in all.iter().enumerate() {
         let labels = [("index", index.to_string()), ("metric", metric.clone())];
         let labels = Labels::from(labels.map(|(name, value)| (name.to_owned(), value)));
         let (kind, unit) = (Kind::Counter, Unit::None);
-        let named = Named { kind, unit, name: super::REJECTED, labels: &labels, collision: None };
+        let named =
+            SeriesName { kind, unit, name: super::REJECTED, labels: &labels, collision: None };
         write(named, index, *count);
     }
 }

@@ -10,7 +10,7 @@ fn an_unchanged_histogram_is_encoded_twice_and_then_cached() {
     let clock = ManualClock::at(Duration::from_secs(9));
     let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
     let engine = engine.start().unwrap();
-    let (mut kept, mut encoded) = (Kept::default(), Vec::new());
+    let (mut kept, mut encoded) = (HistogramCache::default(), Vec::new());
     kept.begin(2);
     // Histograms are sorted by name: `still`, then `wait`.
     let mut scrape = |record: bool, trace: u8| {
@@ -48,7 +48,7 @@ fn a_histogram_that_exceeds_the_cache_is_encoded_every_time() {
     let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
     let now = engine.start().unwrap().refresh();
     for (len, encoded) in [(MAX_KEPT_BYTES / 2, 2), (MAX_KEPT_BYTES / 2 + 1, 5)] {
-        let mut kept = Kept::default();
+        let mut kept = HistogramCache::default();
         kept.begin(1);
         let mut times = 0;
         for _ in 0..5 {

@@ -18,7 +18,7 @@ use super::messages::{
 use super::plan::{Format, Metric, Point, SummaryMetric, nanoseconds, number};
 use super::walk::{Explicit, HistogramPoint, Number, NumberPoint, PointBuckets};
 use super::{SCOPE_NAME, Settings, Temporality};
-use crate::kept::Kept;
+use crate::kept::HistogramCache;
 use crate::summaries::{Scalar, SummaryPoint};
 use crate::wire::{Wire, varint_len, varints, zigzag};
 use std::ops::Range;
@@ -36,7 +36,7 @@ pub(super) struct Protobuf {
     metrics: Vec<u8>,
     /// The bucket counts of the current point.
     packed: Vec<u8>,
-    kept: Kept,
+    kept: HistogramCache,
 }
 
 /// Returns the one-byte tag of a 64-bit field.

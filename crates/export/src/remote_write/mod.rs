@@ -106,17 +106,17 @@ struct Messages {
     ended: Vec<Ended>,
     /// That of the last snapshot.
     layout: Arc<Layout>,
-    last: Option<Sent>,
+    last: Option<LastRequest>,
     /// When families were last described.
     described: Option<Duration>,
     /// Series whose ends have to be sent again.
-    owed: Vec<Ended>,
+    pending_markers: Vec<Ended>,
     request: Request,
 }
 
 /// The last requests: layout and generation of their snapshot, its time, and whether they had metadata.
 #[derive(Clone, Copy, Debug)]
-struct Sent {
+struct LastRequest {
     snapshot: (u64, u64),
     time: u64,
     described: bool,
@@ -156,7 +156,7 @@ impl RemoteWriteEncoder {
                 layout: Arc::default(),
                 last: None,
                 described: None,
-                owed: Vec::new(),
+                pending_markers: Vec::new(),
                 request: Request::default(),
             },
             snappy: snap::raw::Encoder::new(),
@@ -271,7 +271,7 @@ impl Messages {
             if described {
                 self.described = Some(now);
             }
-            self.last = Some(Sent { snapshot: this, time: self.time(now), described });
+            self.last = Some(LastRequest { snapshot: this, time: self.time(now), described });
             self.layout.clone_from(&snapshot.columns().layout);
         }
         if !self.plan.fits(&snapshot.columns().layout, self.form) {
@@ -283,7 +283,7 @@ impl Messages {
     fn advance(&mut self, snapshot: &Snapshot) {
         let (diff, sent) = (self.cursor.diff(snapshot), self.plan.form.unwrap_or(self.form));
         self.ended = ends::ended(diff, &snapshot.columns().layout, sent, self.form);
-        self.ended.append(&mut self.owed);
+        self.ended.append(&mut self.pending_markers);
         self.ledger.proceed(snapshot, diff);
         self.cursor.advance(snapshot);
         self.plan.proceed();
@@ -301,7 +301,7 @@ impl Messages {
         self.described = None;
         // No snapshot of an engine is of this layout.
         let time = self.time(none.unix_time());
-        self.last = Some(Sent { snapshot: (0, 0), time, described: false });
+        self.last = Some(LastRequest { snapshot: (0, 0), time, described: false });
     }
 
     /// The time in ms, moved after that of the last request if needed: a receiver takes one value for each time.
@@ -314,7 +314,7 @@ impl Messages {
     }
 
     fn write(&mut self, snapshot: &Snapshot, send: &mut dyn FnMut(&[u8])) {
-        let Some(Sent { time, described, .. }) = self.last else { return };
+        let Some(LastRequest { time, described, .. }) = self.last else { return };
         let Messages { form, limits, plan, ledger, request, .. } = self;
         let frame = Frame { plan, ledger, form: *form, time, snapshot, limits: *limits };
         request.begin(plan);

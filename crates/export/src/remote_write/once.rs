@@ -31,9 +31,9 @@ impl SentOnce {
         if self.described {
             encoder.messages.described = None;
         }
-        let owed = &mut encoder.messages.owed;
-        owed.extend(self.ended);
-        owed.drain(..owed.len().saturating_sub(MAX_REMOTE_WRITE_MARKERS));
+        let pending_markers = &mut encoder.messages.pending_markers;
+        pending_markers.extend(self.ended);
+        pending_markers.drain(..pending_markers.len().saturating_sub(MAX_REMOTE_WRITE_MARKERS));
     }
 }
 
@@ -46,7 +46,7 @@ mod tests {
     use tachometer_engine::columns::SnapshotExt as _;
 
     #[test]
-    fn ends_that_are_to_be_said_again_are_bounded_and_said_once() {
+    fn pending_markers_are_bounded_and_sent_once() {
         let ended = |at: usize| Ended {
             labels: vec![
                 ("__name__".to_owned(), "n".to_owned()),
@@ -58,9 +58,12 @@ mod tests {
         let all: Vec<Ended> = (0..MAX_REMOTE_WRITE_MARKERS + 5).map(ended).collect();
         SentOnce { ended: all[..100].to_vec(), described: false }.send_again(&mut encoder);
         SentOnce { ended: all[100..].to_vec(), described: false }.send_again(&mut encoder);
-        assert!(encoder.messages.owed == all[5..], "those that ended first are forgotten");
+        assert!(
+            encoder.messages.pending_markers == all[5..],
+            "those that ended first are forgotten"
+        );
         // What is there twice is said once.
-        encoder.messages.owed.push(all[7].clone());
+        encoder.messages.pending_markers.push(all[7].clone());
         let snapshot = Snapshot::none(tachometer_engine::Moment {
             unix: Duration::from_secs(9),
             elapsed: Duration::ZERO,

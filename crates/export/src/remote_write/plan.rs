@@ -20,7 +20,7 @@ pub(super) struct SeriesPlan {
     /// The other input of the plan.
     pub(super) form: Option<Form>,
     /// Every string, once. The first is empty.
-    pub(super) symbols: Texts,
+    pub(super) symbols: SymbolTable,
     pub(super) families: Vec<Family>,
     pub(super) items: Vec<Item>,
     /// Index of the first item that ends a series: those are the last.
@@ -38,13 +38,13 @@ pub(super) struct SeriesPlan {
 
 /// Strings, rendered as fields of a request of 2.0.
 #[derive(Debug, Default)]
-pub(super) struct Texts {
+pub(super) struct SymbolTable {
     /// For each string where its field begins, and where the string itself does.
     at: Vec<(usize, usize)>,
     fields: Vec<u8>,
 }
 
-impl Texts {
+impl SymbolTable {
     pub(super) fn len(&self) -> usize {
         self.at.len()
     }
@@ -92,7 +92,7 @@ pub(super) struct Family {
 pub(super) struct Item {
     /// Index of its first series.
     pub(super) series: usize,
-    pub(super) what: What,
+    pub(super) item_kind: ItemKind,
     /// Index among the snapshot's scalars, or among its histograms.
     pub(super) at: usize,
     /// Index of its family. Gone series have none.
@@ -102,7 +102,7 @@ pub(super) struct Item {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) enum What {
+pub(super) enum ItemKind {
     Scalar(Kind, Unit),
     /// `reset` if it replaces another series with the same labels.
     Native {
@@ -113,7 +113,7 @@ pub(super) enum What {
         bounds: usize,
     },
     /// The end of a series of samples, or of native histograms.
-    Gone {
+    Stale {
         native: bool,
     },
 }
@@ -166,8 +166,8 @@ struct Series {
 
 impl Item {
     pub(super) fn len(&self) -> usize {
-        match self.what {
-            What::Classic { bounds } => bounds + 3,
+        match self.item_kind {
+            ItemKind::Classic { bounds } => bounds + 3,
             _ => 1,
         }
     }
@@ -182,19 +182,19 @@ impl SeriesPlan {
     /// The plan for `layout`. It has a marker for each `ended` series whose labels no live one has.
     pub(super) fn of(layout: &Layout, form: Form, ended: &[Ended]) -> SeriesPlan {
         let plan = SeriesPlan { layout: layout.id, form: Some(form), ..SeriesPlan::default() };
-        let mut building = Building::new(plan, ended);
+        let mut builder = PlanBuilder::new(plan, ended);
         let summaries = Summaries::of(layout);
         for (at, family) in layout.families.iter().enumerate() {
-            building.family(family, summaries.role(at), form);
+            builder.family(family, summaries.role(at), form);
         }
-        building.plan.live = building.plan.items.len();
-        let left = std::mem::take(&mut building.ended);
+        builder.plan.live = builder.plan.items.len();
+        let left = std::mem::take(&mut builder.ended);
         let mut left: Vec<usize> = left.into_iter().flat_map(HashMap::into_values).collect();
         left.sort_unstable();
         // A receiver that takes only classic histograms has no native ones to end.
         let markers = left.into_iter().map(|at| &ended[at]);
-        markers.filter(|it| !(form.classic && it.native)).for_each(|it| building.marker(it));
-        building.plan
+        markers.filter(|it| !(form.classic && it.native)).for_each(|it| builder.marker(it));
+        builder.plan
     }
 
     /// Whether the plan has the families of `layout`, by name.
@@ -206,13 +206,13 @@ impl SeriesPlan {
     /// Drops what is sent only once, ends and resets: another snapshot follows.
     pub(super) fn proceed(&mut self) {
         self.items.truncate(self.live);
-        let first_gone = self.items.last().map_or(0, |item| item.series + item.len());
-        self.series.truncate(first_gone);
+        let first_stale = self.items.last().map_or(0, |item| item.series + item.len());
+        self.series.truncate(first_stale);
         let (refs, rendered) = self.series.last().map_or((0, 0), |last| (last.refs, last.rendered));
         self.refs.truncate(refs);
         self.rendered.truncate(rendered);
         for item in &mut self.items {
-            if let What::Native { reset } = &mut item.what {
+            if let ItemKind::Native { reset } = &mut item.item_kind {
                 *reset = false;
             }
         }
@@ -259,7 +259,7 @@ impl SeriesPlan {
     }
 }
 
-struct Building {
+struct PlanBuilder {
     plan: SeriesPlan,
     symbols: HashMap<String, u32>,
     /// The labels of all series so far.
@@ -269,7 +269,7 @@ struct Building {
     ended: [HashMap<Vec<u8>, usize>; 2],
 }
 
-impl Building {
+impl PlanBuilder {
     fn new(plan: SeriesPlan, all: &[Ended]) -> Self {
         let mut ended = [HashMap::new(), HashMap::new()];
         for (at, Ended { labels, native }) in all.iter().enumerate() {
@@ -281,10 +281,10 @@ impl Building {
             ended[usize::from(*native)].entry(rendered).or_insert(at);
         }
         let (symbols, taken) = (HashMap::new(), HashSet::new());
-        let mut building = Building { plan, symbols, taken, ended };
-        building.symbol("");
-        building.plan.ids = [TRACE_ID, SPAN_ID].map(|name| building.symbol(name));
-        building
+        let mut builder = PlanBuilder { plan, symbols, taken, ended };
+        builder.symbol("");
+        builder.plan.ids = [TRACE_ID, SPAN_ID].map(|name| builder.symbol(name));
+        builder
     }
 
     fn symbol(&mut self, text: &str) -> u32 {
@@ -322,10 +322,10 @@ impl Building {
         self.plan.families.push(Family { name, help, unit, kind, is_summary_total });
         for series in &family.series {
             let first = self.plan.series.len();
-            let mut what = match form.classic_bounds(definition) {
-                Some(bounds) => What::Classic { bounds: bounds.len() },
-                None if is_histogram(definition.kind) => What::Native { reset: false },
-                None => What::Scalar(definition.kind, definition.unit),
+            let mut item_kind = match form.classic_bounds(definition) {
+                Some(bounds) => ItemKind::Classic { bounds: bounds.len() },
+                None if is_histogram(definition.kind) => ItemKind::Native { reset: false },
+                None => ItemKind::Scalar(definition.kind, definition.unit),
             };
             for part in &parts {
                 self.push_series(part.labels(series).into_iter(), part.native);
@@ -341,12 +341,13 @@ impl Building {
             for at in first..self.plan.series.len() {
                 let native = self.plan.series[at].native;
                 let replaced = self.ended[usize::from(native)].remove(self.plan.rendered(at));
-                if let What::Native { reset } = &mut what {
+                if let ItemKind::Native { reset } = &mut item_kind {
                     *reset = replaced.is_some();
                 }
             }
             let created = if begins { series.created().as_millis() as u64 } else { 0 };
-            let item = Item { series: first, what, at: series.value, family: Some(index), created };
+            let item =
+                Item { series: first, item_kind, at: series.value, family: Some(index), created };
             self.plan.items.push(item);
         }
     }
@@ -363,8 +364,8 @@ impl Building {
 
     /// Adds a staleness marker.
     fn marker(&mut self, Ended { labels, native }: &Ended) {
-        let (series, what) = (self.plan.series.len(), What::Gone { native: *native });
+        let (series, item_kind) = (self.plan.series.len(), ItemKind::Stale { native: *native });
         self.push_series(labels.iter().map(|(k, v)| (k.as_str(), v.as_str())), *native);
-        self.plan.items.push(Item { series, what, at: 0, family: None, created: 0 });
+        self.plan.items.push(Item { series, item_kind, at: 0, family: None, created: 0 });
     }
 }

@@ -1,11 +1,11 @@
 //! Writes one request: its series, and with 2.0 the strings that they use.
 
 use super::ledger::{Ledger, SentExemplar};
-use super::plan::{Family, Form, Item, SeriesPlan, What};
+use super::plan::{Family, Form, Item, ItemKind, SeriesPlan};
 use super::symbols::Symbols;
 use super::{Limits, RemoteWriteVersion};
 use crate::exemplars::{SPAN_ID, TRACE_ID, ids};
-use crate::kept::Kept;
+use crate::kept::HistogramCache;
 use crate::native::{Native, Numbers};
 use crate::number::{exported, normal};
 use crate::wire::{Scratch, Wire, varint_len};
@@ -53,7 +53,7 @@ pub(super) struct Request {
     native: Native,
     histogram: Vec<u8>,
     /// Encoded histograms, without their times.
-    kept: Kept,
+    kept: HistogramCache,
     template: Template,
     /// The labels of the current series.
     labels: Scratch,
@@ -163,17 +163,17 @@ impl Request {
     }
 
     fn write(&mut self, frame: &Frame<'_>, item: &Item) {
-        match item.what {
-            What::Scalar(kind, unit) => {
+        match item.item_kind {
+            ItemKind::Scalar(kind, unit) => {
                 let value = exported(frame.snapshot.columns().scalars[item.at], kind, unit);
                 self.sample(frame, item, item.series, value, iter::empty());
             }
-            What::Classic { bounds } => self.classic(frame, item, bounds),
-            What::Native { reset } => self.native(frame, item, reset),
-            What::Gone { native: false } => {
+            ItemKind::Classic { bounds } => self.classic(frame, item, bounds),
+            ItemKind::Native { reset } => self.native(frame, item, reset),
+            ItemKind::Stale { native: false } => {
                 self.sample(frame, item, item.series, STALE, iter::empty());
             }
-            What::Gone { native: true } => {
+            ItemKind::Stale { native: true } => {
                 self.histogram.clear();
                 self.histogram.uint_always(1, 0);
                 self.histogram.double(3, STALE);
@@ -309,7 +309,7 @@ impl Request {
                 body.message_like(v1::TIMESERIES, likely, |out| {
                     out.extend_from_slice(labels);
                     write(out, histogram);
-                    if !matches!(item.what, What::Native { .. }) {
+                    if !matches!(item.item_kind, ItemKind::Native { .. }) {
                         exemplars.by_ref().for_each(|(entry, unit)| exemplar(out, entry, unit));
                     }
                 });

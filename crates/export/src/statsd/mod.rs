@@ -11,7 +11,7 @@ mod explicit;
 
 pub use datagrams::{Datagrams, end_of_lines};
 
-use super::rows::{Named, Row, Rows, rejected};
+use super::rows::{Row, Rows, SeriesName, rejected};
 use super::{Encoder, Sink, number};
 use crate::limits::{MAX_STATSD_LINES, MIN_STATSD_DATAGRAM_BYTES, STATSD_DATAGRAM_BYTES};
 use std::io;
@@ -202,7 +202,7 @@ impl StatsdEncoder {
 
 impl Dialect {
     /// Returns the function that renders a series' name and labels.
-    fn identity(self) -> fn(&mut Vec<u8>, Named<'_>) {
+    fn identity(self) -> fn(&mut Vec<u8>, SeriesName<'_>) {
         if self.plain { dotted } else { tagged }
     }
 
@@ -381,7 +381,7 @@ impl Line<'_> {
 }
 
 /// Writes `name|#label:value,label:value`.
-fn tagged(out: &mut Vec<u8>, named: Named<'_>) {
+fn tagged(out: &mut Vec<u8>, named: SeriesName<'_>) {
     out.extend(named.name.bytes().map(|byte| if byte == b':' { b'.' } else { byte }));
     let mut separator = &b"|#"[..];
     for (name, value) in named.filled() {
@@ -400,7 +400,7 @@ fn tagged(out: &mut Vec<u8>, named: Named<'_>) {
 }
 
 /// Writes `name.label.value.label.value`.
-fn dotted(out: &mut Vec<u8>, named: Named<'_>) {
+fn dotted(out: &mut Vec<u8>, named: SeriesName<'_>) {
     let plain = |byte: u8| match byte {
         b'-' | b'_' => byte,
         byte if byte.is_ascii_alphanumeric() => byte,

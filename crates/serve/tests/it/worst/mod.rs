@@ -14,21 +14,21 @@ use test_support::loopback::PATIENCE;
 const REMAINDER: &str = r#"{group="(other)",remainder="true"}"#;
 
 /// The samples of a scrape, by name and labels.
-type Page = BTreeMap<String, f64>;
+type Scrape = BTreeMap<String, f64>;
 
-fn parse(text: &str) -> Page {
+fn parse(text: &str) -> Scrape {
     let samples = text.lines().filter(|line| !line.starts_with('#'));
     let samples = samples.map(|line| line.rsplit_once(' ').unwrap());
     samples.map(|(series, value)| (series.to_owned(), value.parse().unwrap())).collect()
 }
 
-fn named<'a>(page: &'a Page, name: &'a str) -> impl Iterator<Item = (&'a String, f64)> {
+fn named<'a>(page: &'a Scrape, name: &'a str) -> impl Iterator<Item = (&'a String, f64)> {
     let all = page.iter().filter(move |(series, _)| series.split('{').next() == Some(name));
     all.map(|(series, value)| (series, *value))
 }
 
 /// Returns the groups that have their own series of the metric `name`.
-fn groups(page: &Page, name: &str) -> BTreeSet<String> {
+fn groups(page: &Scrape, name: &str) -> BTreeSet<String> {
     let all = named(page, name).filter_map(|(series, _)| series.split("group=\"").nth(1));
     let all = all.map(|rest| rest.split('"').next().unwrap().to_owned());
     all.filter(|group| group != "(other)").collect()
@@ -58,7 +58,7 @@ impl Process {
         self.registry.scope([("group", name.to_string())]).unwrap()
     }
 
-    fn scrape_after(&self, seconds: u64) -> Page {
+    fn scrape_after(&self, seconds: u64) -> Scrape {
         self.clock.advance(Duration::from_secs(seconds));
         parse(std::str::from_utf8(self.responder.respond("GET", "/metrics", []).body()).unwrap())
     }

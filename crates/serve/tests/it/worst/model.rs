@@ -1,6 +1,6 @@
 //! Compares scrapes of a random workload with a model that has plain totals and gauge values.
 
-use super::{Page, Process, REMAINDER, groups, named};
+use super::{Process, REMAINDER, Scrape, groups, named};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tachometer::{Counter, FloatCounter, FloatHistogram, Gauge, Histogram, Registry, Worst};
@@ -62,10 +62,10 @@ fn assert_near(found: f64, expected: f64, what: &str) {
 
 /// What one scraper last saw, and the true totals at that time.
 #[derive(Default)]
-struct Scraper(Option<(Page, [f64; 7])>);
+struct Scraper(Option<(Scrape, [f64; 7])>);
 
 impl Scraper {
-    fn check(&mut self, page: &Page, totals: [f64; 7], when: &str) {
+    fn check(&mut self, page: &Scrape, totals: [f64; 7], when: &str) {
         for (at, (name, text)) in TOTALS.into_iter().enumerate() {
             let parts = || named(page, name).filter(|(series, _)| series.contains(text));
             assert_near(parts().map(|it| it.1).sum(), totals[at], &format!("{name} {when}"));
@@ -91,13 +91,13 @@ struct Selection {
 }
 
 impl Selection {
-    fn check(&mut self, page: &Page, live: &BTreeMap<String, Group>, now: u64, when: &str) {
+    fn check(&mut self, page: &Scrape, live: &BTreeMap<String, Group>, now: u64, when: &str) {
         let selected = groups(page, "lag");
         assert_eq!(selected.len(), COUNT.min(live.len()), "{when}");
         self.lags.retain(|group, _| live.contains_key(group));
-        let newcomers: BTreeSet<_> =
+        let added: BTreeSet<_> =
             selected.iter().filter(|it| !self.lags.contains_key(*it)).collect();
-        for &group in &newcomers {
+        for &group in &added {
             self.lags.insert(group.clone(), Vec::new());
         }
         for (group, lags) in &mut self.lags {
@@ -107,7 +107,7 @@ impl Selection {
             lags.iter().filter(|it| it.0 + span >= now).map(|it| it.1).fold(0.0, f64::max)
         };
         self.lags.retain(|group, lags| {
-            let is_beaten = newcomers.iter().any(|it| live[*it].lag > 1.25 * peak(lags, HOLD));
+            let is_beaten = added.iter().any(|it| live[*it].lag > 1.25 * peak(lags, HOLD));
             assert!(selected.contains(group) || is_beaten, "{group} left for no reason {when}");
             self.replacements += usize::from(!selected.contains(group));
             selected.contains(group)

@@ -1,6 +1,6 @@
 //! The defaults of the Raft bundle, and its alerts on the worst groups and the remainder.
 
-use super::{Page, Process, REMAINDER, groups};
+use super::{Process, REMAINDER, Scrape, groups};
 use std::collections::BTreeSet;
 use std::process::Command;
 use std::time::Duration;
@@ -27,7 +27,7 @@ fn shipped_rules() -> RuleFile {
 
 /// Returns a scrape for every interval from time zero. The node leads the even groups, and each
 /// group changes its leader once.
-fn scrapes(worst: Worst) -> Vec<Page> {
+fn scrapes(worst: Worst) -> Vec<Scrape> {
     let process = Process::start_at(worst, Duration::ZERO);
     let history = History::builder().start(&process.engine).unwrap();
     let rules = RuleManager::builder().file(shipped_rules());
@@ -71,7 +71,7 @@ fn scrapes(worst: Worst) -> Vec<Page> {
     pages
 }
 
-fn selected(page: &Page) -> Vec<u64> {
+fn selected(page: &Scrape) -> Vec<u64> {
     groups(page, "raft_running").iter().map(|group| group.parse().unwrap()).collect()
 }
 
@@ -96,7 +96,7 @@ fn resolved_alerts_do_not_hide_a_group_that_is_failing() {
     let _rules = rules.start(&process.engine, &history).unwrap();
     let register = |group: u64| RaftMetrics::register(&process.group(group)).unwrap();
     let all: Vec<_> = (0..4).map(register).collect();
-    let mut page = Page::new();
+    let mut page = Scrape::new();
     for second in 0..45 {
         for (group, raft) in all.iter().enumerate() {
             // All groups lose their leader and recover. Then the last one loses it for good.
@@ -120,8 +120,8 @@ fn prometheus_fires_the_shipped_alerts_for_the_failing_groups_only() {
         "rule_files: [raft.yml]\nevaluation_interval: {INTERVAL}s\n\
          tests:\n- interval: {INTERVAL}s\n  input_series:\n"
     );
-    for series in pages.iter().flat_map(Page::keys).collect::<BTreeSet<_>>() {
-        let value = |page: &Page| page.get(series).map_or("stale".to_owned(), f64::to_string);
+    for series in pages.iter().flat_map(Scrape::keys).collect::<BTreeSet<_>>() {
+        let value = |page: &Scrape| page.get(series).map_or("stale".to_owned(), f64::to_string);
         let values = pages.iter().map(value).collect::<Vec<_>>().join(" ");
         test += &format!("  - {{series: '{series}', values: '{values}'}}\n");
     }
