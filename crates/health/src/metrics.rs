@@ -4,13 +4,13 @@
 use super::check::CheckSpec;
 use super::rollup::PreparedReport;
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::runtime::in_scope;
 use tachometer_engine::runtime::register_own_metrics;
 use tachometer_engine::{Counter, EnumFamily, Error, Family, Gauge, Histogram, Registry, Unit};
 use tachometer_support::limits::{HEALTH_SERIES_IDLE, MAX_HEALTH_COMPONENTS};
+use tachometer_support::sync::Mutex;
 
 tachometer_engine::labels! {
     enum LeftOut("what") { Issues = "issues", Components = "components" }
@@ -79,7 +79,7 @@ impl HealthMetrics {
     /// Updates the gauges from a report. Called before each snapshot.
     pub(super) fn publish(&self, prepared: &PreparedReport) {
         let Some((metrics, _)) = &self.metrics else { return };
-        let mut states = self.states.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut states = self.states.lock();
         let mut previous = std::mem::take(&mut *states);
         for component in &prepared.components {
             let existing = previous.remove(&component.name);

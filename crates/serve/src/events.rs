@@ -10,11 +10,12 @@
 //! is closed, and it receives that event when it reconnects with `Last-Event-ID`.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use tachometer_engine::runtime::unix_now;
 use tachometer_support::limits::{
     HTTP_EVENT_BATCH_BYTES, MAX_HTTP_EVENT_STREAMS, MAX_RULE_EVENT_BYTES, MAX_RULE_EVENTS,
 };
+use tachometer_support::sync::{Mutex, MutexGuard};
 
 /// Starts each stream, and makes browsers reconnect after one second.
 pub(super) const PREAMBLE: &[u8] = b"retry: 1000\n\n";
@@ -95,7 +96,7 @@ impl Events {
     }
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.lock()
     }
 
     /// Wakes `subscriber` after each evaluation, until it is dropped.

@@ -7,10 +7,11 @@ use super::request::{Request, Route, route_request};
 use super::scrape::{Scrape, ScrapeRenderer};
 use super::service::{Body, Reply, Service};
 use std::fmt;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::{Engine, Error};
+use tachometer_support::sync::Mutex;
 
 /// Handles requests like a [`Listener`](crate::Listener), for use in an existing HTTP server.
 /// Requires the `http` feature.
@@ -189,7 +190,7 @@ impl Responder {
         let Route::Scrape(key) = &request.route else { return None };
         // Take the snapshot before locking, so that concurrent scrapes can share it.
         let snapshot = self.0.service.snapshot(key.query.latest)?;
-        let mut renderer = self.0.renderer.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut renderer = self.0.renderer.lock();
         Some(renderer.render(&snapshot, key))
     }
 }

@@ -4,12 +4,13 @@ use super::coding::Coding;
 use super::formats::Formats;
 use super::query::Query;
 use super::service::Service;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{Gone, LabelSums, Outgoing};
 use tachometer_engine::resources::{Cache, Room, register_cache};
 use tachometer_export::Encoder;
+use tachometer_support::sync::{Mutex, MutexGuard};
 
 /// A snapshot, and the time at which it was taken.
 pub(super) type TimedSnapshot = (Arc<Snapshot>, Instant);
@@ -68,7 +69,7 @@ struct ScrapeCache(Mutex<Vec<(usize, Scrape)>>);
 
 impl ScrapeCache {
     fn lock(&self) -> MutexGuard<'_, Vec<(usize, Scrape)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock()
     }
 
     fn get(&self, format: usize, coding: Coding) -> Option<Scrape> {

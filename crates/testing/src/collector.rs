@@ -3,10 +3,11 @@
 use super::Recorded;
 use super::waiting::Waited;
 use std::fmt::Debug;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tachometer_engine::{Engine, ManualClock, Registry, Snapshot};
 use tachometer_support::limits::TEST_CUT_TIMEOUT;
+use tachometer_support::sync::Mutex;
 
 /// How long [`Collector::wait_until`] sleeps between snapshots.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
@@ -123,7 +124,7 @@ impl Collector {
     /// The result includes every update that happened before this call.
     pub fn cut(&self) -> Recorded {
         // Lock before taking the snapshot, so that concurrent cuts stay in order.
-        let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut last = self.last.lock();
         let now = self.engine.refresh();
         let earlier = std::mem::replace(&mut *last, now.clone());
         Recorded::between(earlier, now)

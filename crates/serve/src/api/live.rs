@@ -26,7 +26,7 @@ use super::{ActiveAlerts, Api, ApiError, Data, Form, Listing, answer, write};
 use crate::json::{Json, list, object, raw};
 use crate::service::NodeHealth;
 use std::collections::{BTreeSet, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::runtime::{EngineHandle, Vital};
 use tachometer_query::{Context, Request};
@@ -34,6 +34,7 @@ use tachometer_query::{Query, QueryError, Settings};
 use tachometer_support::limits::{
     HTTP_LIVE_BACKEND_GAP, MAX_HTTP_LIVE_QUERIES, MAX_HTTP_LIVE_SHARED,
 };
+use tachometer_support::sync::Mutex;
 
 /// The state and caches from which ticks are built.
 pub(super) struct Dashboard {
@@ -104,12 +105,12 @@ impl Dashboard {
     }
 
     fn cached(&self, time_ms: i64, key: &CacheKey) -> Option<Arc<str>> {
-        let results = self.results.lock().unwrap_or_else(PoisonError::into_inner);
+        let results = self.results.lock();
         (results.time_ms == time_ms).then(|| results.texts.get(key).cloned())?
     }
 
     fn cache(&self, time_ms: i64, key: CacheKey, text: Arc<str>) {
-        let mut results = self.results.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut results = self.results.lock();
         if results.time_ms != time_ms {
             *results = ResultCache { time_ms, texts: HashMap::new() };
         }
@@ -120,7 +121,7 @@ impl Dashboard {
     }
 
     fn query(&self, text: &str) -> Result<Arc<Query>, QueryError> {
-        let lock = || self.queries.lock().unwrap_or_else(PoisonError::into_inner);
+        let lock = || self.queries.lock();
         if let Some(cached) = lock().get(text) {
             return Ok(cached.clone());
         }

@@ -77,7 +77,7 @@ use super::metrics::Code;
 use super::query::excerpt;
 use super::service::{Body, NodeHealth, Reply};
 use std::fmt;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::runtime::EngineExt as _;
@@ -86,6 +86,7 @@ use tachometer_engine::{Engine, Error};
 use tachometer_query::current::{self, warn};
 use tachometer_query::{Answer, Bounds, Notes, QueryError, Settings, Source};
 use tachometer_query::{Context, Request};
+use tachometer_support::sync::Mutex;
 
 /// The Prometheus version whose API is implemented.
 pub(super) const PROMETHEUS_VERSION: &str = "3.14.0";

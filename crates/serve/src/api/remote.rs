@@ -5,12 +5,12 @@
 
 use super::{Call, Form, Remote, RemoteResult, forward};
 use crate::backend::Backend;
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tachometer_engine::columns::{SnapshotExt as _, is_histogram};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_query::Settings;
 use tachometer_support::limits::HTTP_LIVE_TIME_LIMIT;
+use tachometer_support::sync::Mutex;
 
 /// The number of local metrics that a probe looks for.
 const PROBED_METRICS: usize = 10;
@@ -36,7 +36,7 @@ impl Remote for RemoteBackend {
     }
 
     fn spacing(&self, engine: &EngineHandle, now_ms: i64) -> Option<Duration> {
-        let spacing = || self.spacing.lock().unwrap_or_else(PoisonError::into_inner);
+        let spacing = || self.spacing.lock();
         {
             let (probed_at, found) = &mut *spacing();
             let interval = if found.is_some() { PROBE_INTERVAL } else { PROBE_RETRY_INTERVAL };

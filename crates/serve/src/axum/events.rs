@@ -9,8 +9,9 @@ use axum::response::Response;
 use futures_core::Stream;
 use std::convert::Infallible;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, Waker};
+use tachometer_support::sync::Mutex;
 
 /// The waker of the task that is waiting for events, if any.
 #[derive(Default)]
@@ -18,13 +19,13 @@ struct Task(Mutex<Option<Waker>>);
 
 impl Task {
     fn register(&self, waker: &Waker) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(waker.clone());
+        *self.0.lock() = Some(waker.clone());
     }
 }
 
 impl Subscriber for Task {
     fn wake(&self) {
-        let waker = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let waker = self.0.lock().take();
         if let Some(waker) = waker {
             waker.wake();
         }

@@ -1,9 +1,9 @@
 //! Validates a listener's settings without starting it, and applies process-wide settings.
 
 use super::ListenerBuilder;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use tachometer_engine::Error;
 use tachometer_engine::columns::SumOver;
+use tachometer_support::sync::{Mutex, MutexGuard};
 
 /// Returns the first invalid setting of `builder`, without reading any file.
 pub fn check_settings(builder: &ListenerBuilder) -> Result<(), Error> {
@@ -29,5 +29,5 @@ pub fn sum_in_all_listeners(builder: ListenerBuilder) -> Result<(), Error> {
 /// The sums that apply to every listener created from now on, in addition to its own.
 pub(crate) fn process_sums() -> MutexGuard<'static, SumOver> {
     static SUMS: Mutex<SumOver> = Mutex::new(SumOver::new());
-    SUMS.lock().unwrap_or_else(PoisonError::into_inner)
+    SUMS.lock()
 }
