@@ -15,10 +15,10 @@
 //!
 //! let engine = Engine::builder().registry(&Registry::new()).start()?;
 //! let history = History::builder().start(&engine)?;
-//! let (said, heard) = std::sync::mpsc::channel();
+//! let (sender, receiver) = std::sync::mpsc::channel();
 //! let notifier = Notifier::builder(&engine)
 //!     .handler("log", Log::new())
-//!     .handler("mine", Callback::new(move |notice| said.send(notice.clone()).unwrap_or_default()))
+//!     .handler("mine", Callback::new(move |notice| sender.send(notice.clone()).unwrap_or_default()))
 //!     .start()?;
 //!
 //! let file = "groups: [{name: raft, rules: [{alert: NoLeader, expr: absent(raft_has_leader)}]}]";
@@ -29,7 +29,7 @@
 //! notifier.evaluated(now_ms, &evaluation, &rules);
 //!
 //! assert!(notifier.shutdown(Duration::from_secs(60)).is_complete());
-//! assert_eq!(heard.recv().map(|notice| (notice.rule, notice.time_ms)), Ok(("NoLeader".to_owned(), now_ms)));
+//! assert_eq!(receiver.recv().map(|notice| (notice.rule, notice.time_ms)), Ok(("NoLeader".to_owned(), now_ms)));
 //! # Ok::<(), tachometer::Error>(())
 //! ```
 //!

@@ -36,18 +36,18 @@
 //!     annotations: {summary: '{{ $labels.group }} has had no leader for 10 s'}
 //! ")?;
 //! let mut rules = Rules::new([file], RuleSettings::default());
-//! let mut said = Vec::new();
+//! let mut transitions = Vec::new();
 //! // The leader is lost at second 5.
 //! for second in 0..=20 {
 //!     # leader.set(f64::from(second < 5));
 //!     # engine.refresh();
 //!     let evaluation = rules.evaluate(1_700_000_000_000 + second * 1_000, &history);
 //!     # clock.advance(Duration::from_secs(1));
-//!     said.extend(evaluation.transitions.into_iter().map(|change| (second, change.to, change.alert)));
+//!     transitions.extend(evaluation.transitions.into_iter().map(|change| (second, change.to, change.alert)));
 //! }
-//! assert!(matches!(said[0], (5, AlertState::Pending, _)));
-//! assert!(matches!(said[1], (15, AlertState::Firing, _)));
-//! assert_eq!(said[1].2.annotations.get("summary"), Some("orders has had no leader for 10 s"));
+//! assert!(matches!(transitions[0], (5, AlertState::Pending, _)));
+//! assert!(matches!(transitions[1], (15, AlertState::Firing, _)));
+//! assert_eq!(transitions[1].2.annotations.get("summary"), Some("orders has had no leader for 10 s"));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!

@@ -38,7 +38,8 @@ macro_rules! models {
     )*};
 }
 
-/// Declares a test for each canary: the site, a part of the expected failure, the bound on preemptions, and the model.
+/// Declares a test for each canary: the site, a part of the expected failure, the bound on
+/// preemptions, and the model.
 #[macro_export]
 macro_rules! canaries {
     ($($name:ident: $site:ident, $failure:expr, $bound:literal, $model:expr;)*) => {$(
@@ -54,14 +55,16 @@ pub fn exhaustively(model: impl Fn() + Send + Sync + 'static) {
     explore(None, model);
 }
 
-/// Explores the executions with at most `preemptions`, plus the number in `TACHOMETER_EXTRA_PREEMPTIONS`.
+/// Explores the executions with at most `preemptions`, plus the number in
+/// `TACHOMETER_EXTRA_PREEMPTIONS`.
 pub fn bounded(preemptions: usize, model: impl Fn() + Send + Sync + 'static) {
     let extra = std::env::var("TACHOMETER_EXTRA_PREEMPTIONS")
         .map_or(0, |extra| extra.parse().expect("TACHOMETER_EXTRA_PREEMPTIONS must be a number"));
     explore(Some(preemptions + extra), model);
 }
 
-/// Fails the model unless `condition` holds in at least one execution. This shows that its bound lets it reach a case.
+/// Fails the model unless `condition` holds in at least one execution. This shows that its bound
+/// lets it reach a case.
 pub fn sometimes(case: &'static str, condition: bool) {
     REACHED.with_borrow_mut(|reached| *reached.entry(case).or_default() |= condition);
 }

@@ -44,7 +44,8 @@ pub struct Series {
 impl Series {
     /// Allocates a slot.
     pub fn register(slots: &mut Slots, kind: Kind) -> Series {
-        // The kernel expects one registration at a time, and the set of float cells is common to all tests.
+        // The kernel expects one registration at a time, and the set of float cells is common to
+        // all tests.
         static FLOATS: Mutex<()> = Mutex::new(());
         let range = if kind == Kind::Float {
             let _one_at_a_time = FLOATS.lock();
@@ -174,7 +175,8 @@ impl Process {
         counts.map_or((0, 0), |counts| (counts.count(), counts.sum() as u64))
     }
 
-    /// Checks the final values, when all threads have ended. Gauges are saved by the parity of the epoch, so they get two cuts.
+    /// Checks the final values, when all threads have ended. Gauges are saved by the parity of the
+    /// epoch, so they get two cuts.
     pub fn assert_totals(&mut self, expected: &[(Series, u64)]) {
         loom::skip_branch();
         let has_gauge =

@@ -20,7 +20,8 @@ pub enum Start {
     Guest,
 }
 
-/// A thread that has not been spawned. Until the first thread is, loom has only one order to explore.
+/// A thread that has not been spawned. Until the first thread is, loom has only one order to
+/// explore.
 #[derive(Debug)]
 pub struct Thread(ThreadState);
 
@@ -37,7 +38,8 @@ impl Thread {
         thread
     }
 
-    /// Prepares a thread that has a group open and has staged an increment of each of `series`. It must be the first thread.
+    /// Prepares a thread that has a group open and has staged an increment of each of `series`. It
+    /// must be the first thread.
     pub fn with_staged_group(series: &[Series]) -> (Thread, Group) {
         let mut thread = Thread(ThreadState::new());
         let group = during_empty_cut(|| {
@@ -65,7 +67,8 @@ impl Thread {
     }
 }
 
-/// Waits for a thread after the last cut that races with it. Loom explores one order of what follows.
+/// Waits for a thread after the last cut that races with it. Loom explores one order of what
+/// follows.
 pub fn finish<T>(thread: JoinHandle<T>) -> T {
     loom::skip_branch();
     thread.join().unwrap()

@@ -1,7 +1,7 @@
 //! Models of float cells.
 //!
-//! Which slots are float cells is static, also under loom. So these models have a process of their own, in which the first slot is
-//! always a float cell and is never reused.
+//! The set of float cells is a static, even under loom. These models therefore run in their own
+//! process, in which the first slot is always a float cell and is never reused.
 #![cfg(tachometer_loom)]
 
 use loom_tests::Kind::{Counter, Float};
@@ -12,7 +12,8 @@ use loom_tests::{
 use tachometer_kernel::cut::Cut;
 use tachometer_kernel::record::{Access, try_observe};
 
-/// A thread makes two additions during a cut. A cut that gives up may leave them out, but a handle reads them.
+/// A thread makes two additions during a cut. A cut that gives up may leave them out, but a handle
+/// reads them.
 fn counted_once(start: Start, cut: fn(&mut Process) -> Cut) {
     let (mut process, [float]) = Process::new(SCALARS, [Float]);
     let (progress, finished) = Message::pair();

@@ -11,7 +11,7 @@
 //! [`HistogramCells`] and [`Gain`] give access to histogram buckets. An *octave* is a power-of-two
 //! range of buckets, and an *ordinal* is a bucket's index across all octaves.
 
-pub use crate::sums::{Follower, LabelSums, Seen, SumOver};
+pub use crate::sums::{LabelSums, SumOver, SumState, SumTracker};
 pub use tachometer_kernel::histogram::{Cells, Extremes};
 pub use tachometer_kernel::prefetch;
 pub use tachometer_model::definition::{
@@ -35,5 +35,5 @@ pub use tachometer_model::snapshot::histogram::parts::{
     HistogramCells, Parts, Sums, ends, most_ordinals,
 };
 pub use tachometer_model::snapshot::histogram::{HistogramExt, bucket_bounds, recorded_bounds};
-pub use tachometer_model::snapshot::outgoing::{Gone, Outgoing};
+pub use tachometer_model::snapshot::outgoing::{Outgoing, RemovedSeries};
 pub use tachometer_model::snapshot::slow::{SlowOperationParts, StagedMetric};

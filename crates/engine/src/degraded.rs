@@ -17,9 +17,10 @@ use crate::limits::{DEFAULT_INTERVAL, DEGRADATION_QUIET, DEGRADATION_RELAPSE};
 use crate::tell::{Level, tell};
 use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tachometer_kernel::locks;
+use tachometer_support::sync::Mutex;
 
 crate::labels! {
     /// The part of tachometer that is degraded.
@@ -166,7 +167,7 @@ impl Conditions {
             return T::default();
         }
         let mut lines = Lines::new();
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         let result = change(&mut state, &mut lines);
         // Unlock before logging, because standard error can block and health reports must not.
         drop(state);

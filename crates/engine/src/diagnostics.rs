@@ -1,7 +1,8 @@
 //! Logs messages and reports degraded monitoring.
 //!
-//! [`tell`] writes one line to the application's log. A problem that lasts, such as dropped data, is a [`Condition`]: it is logged when
-//! it starts and when it ends, and health lists it as a [`Degradation`] in between.
+//! [`tell`] writes one line to the application's log. A problem that lasts, such as dropped data,
+//! is a [`Condition`]: it is logged when it starts and when it ends, and health lists it as a
+//! [`Degradation`] in between.
 
 pub use crate::degraded::{Condition, Degradation, Part, registry_condition};
 pub use crate::registry::REJECTED_RECORDS;

@@ -1,6 +1,8 @@
-//! tachometer's engine: metric handles, registries, the aggregator that takes consistent snapshots, and bundle declarations.
+//! tachometer's engine: metric handles, registries, the aggregator that takes consistent snapshots,
+//! and bundle declarations.
 //!
-//! Applications use the crate `tachometer`, which re-exports the items at the root of this crate, [`declare`] and [`limits`].
+//! Applications use the crate `tachometer`, which re-exports the items at the root of this crate,
+//! [`declare`] and [`limits`].
 //!
 //! The other modules are the interface to tachometer's other crates, and can change in any release:
 //!

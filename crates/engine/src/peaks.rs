@@ -12,8 +12,8 @@ pub(crate) use histograms::HistogramPeaks;
 use crate::Error;
 use crate::registry::settings::check_pattern;
 use crate::sums::worst::in_setting;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
+use tachometer_support::sync::Mutex;
 
 /// The default for [`Peaks::window`].
 pub const DEFAULT_PEAK_WINDOW: Duration = Duration::from_secs(60);
@@ -53,8 +53,8 @@ impl Peaks {
     }
 
     crate::setters! {
-        /// Sets how long a peak is exported. It can last up to 1/16 of the window longer. Use at least the
-        /// longest scrape or push interval.
+        /// Sets how long a peak is exported. It can last up to 1/16 of the window longer. Use at
+        /// least the longest scrape or push interval.
         ///
         /// A history extends the window to two steps of its coarsest tier, so that every tier has
         /// every peak.
@@ -93,12 +93,12 @@ static CONFIGURED: Mutex<Option<Peaks>> = Mutex::new(None);
 /// Applies `peaks` to all engines that this process starts afterwards. Its histograms are added to
 /// an engine's own, and its window replaces the engine's unless it is the default.
 pub fn configure_peaks(peaks: Peaks) {
-    *CONFIGURED.lock().unwrap_or_else(PoisonError::into_inner) = Some(peaks);
+    *CONFIGURED.lock() = Some(peaks);
 }
 
 /// Returns `own` with the settings of [`configure_peaks`].
 pub(crate) fn with_configured(mut own: Peaks) -> Peaks {
-    if let Some(configured) = &*CONFIGURED.lock().unwrap_or_else(PoisonError::into_inner) {
+    if let Some(configured) = &*CONFIGURED.lock() {
         own.histograms.extend_from_slice(&configured.histograms);
         if configured.window != DEFAULT_PEAK_WINDOW {
             own.window = configured.window;

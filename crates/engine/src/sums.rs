@@ -1,7 +1,9 @@
-//! Combines series over a label, so that an export has a few series where the process has thousands.
+//! Combines series over a label, so that an export has a few series where the process has
+//! thousands.
 //!
-//! Two settings do this. [`SumOver`] sums counters and histograms. [`Worst`] does the same, and then
-//! splits the worst groups out of each sum. A *group* is one value of the label that `Worst` names.
+//! Two settings do this. [`SumOver`] sums counters and histograms. [`Worst`] does the same, and
+//! then splits the worst groups out of each sum. A *group* is one value of the label that `Worst`
+//! names.
 //!
 //! | Module | Step |
 //! |---|---|
@@ -21,7 +23,7 @@ mod rules;
 mod split;
 pub(crate) mod worst;
 
-pub use follow::{Follower, Seen};
+pub use follow::{SumState, SumTracker};
 pub use ranking::{ActiveAlerts, Urgency};
 pub use rules::SumOver;
 pub(crate) use rules::matches_pattern;
@@ -44,7 +46,7 @@ pub(crate) fn family<'a>(layout: &'a Layout, name: &str) -> Option<&'a FamilyLay
 /// Derives snapshots in which metrics are combined over labels, for one reader.
 #[derive(Debug)]
 pub struct LabelSums {
-    follower: Arc<Follower>,
+    tracker: Arc<SumTracker>,
     plan: Plan,
     split: Option<Split>,
     last: Option<Arc<Snapshot>>,
@@ -54,33 +56,33 @@ impl LabelSums {
     /// Starts following `engine`, with the sums `over` and the engine's [`Worst`] setting. Returns
     /// `None` if nothing is to be combined.
     pub fn new(engine: &EngineHandle, over: &SumOver) -> Option<LabelSums> {
-        let follower = Follower::new(engine, engine.latest(), over, Part::Http)?;
-        let subscriber = Arc::downgrade(&follower);
+        let tracker = SumTracker::new(engine, engine.latest(), over, Part::Http)?;
+        let subscriber = Arc::downgrade(&tracker);
         engine.finish_with(subscriber);
-        Some(LabelSums::with_follower(follower))
+        Some(LabelSums::with_tracker(tracker))
     }
 
-    /// Creates a reader that shares `follower`. The caller must pass every snapshot to `follower`.
-    pub fn with_follower(follower: Arc<Follower>) -> LabelSums {
-        let split = follower.rules.worst().map(|worst| Split::new(&follower.engine, worst));
-        LabelSums { follower, plan: Plan::default(), split, last: None }
+    /// Creates a reader that shares `tracker`. The caller must pass every snapshot to `tracker`.
+    pub fn with_tracker(tracker: Arc<SumTracker>) -> LabelSums {
+        let split = tracker.rules.worst().map(|worst| Split::new(&tracker.engine, worst));
+        LabelSums { tracker, plan: Plan::default(), split, last: None }
     }
 
     /// Returns `now`, or a later snapshot, with the chosen metrics combined.
     pub fn of(&mut self, now: &Arc<Snapshot>) -> Arc<Snapshot> {
-        self.cached(now).unwrap_or_else(|| self.of_seen(&self.follower.see(now.clone())))
+        self.cached(now).unwrap_or_else(|| self.of_state(&self.tracker.advance(now.clone())))
     }
 
-    /// Like [`LabelSums::of`], for a snapshot that may be older than the follower's latest.
-    pub fn of_seen(&mut self, seen: &Seen) -> Arc<Snapshot> {
-        let (now, rules) = (&seen.latest, &self.follower.rules);
+    /// Like [`LabelSums::of`], for a snapshot that may be older than the tracker's latest.
+    pub fn of_state(&mut self, state: &SumState) -> Arc<Snapshot> {
+        let (now, rules) = (&state.latest, &self.tracker.rules);
         if let Some(last) = self.cached(now) {
             return last;
         }
         if self.plan.source != now.columns().layout.id {
-            self.plan = Plan::new(rules, seen);
+            self.plan = Plan::new(rules, state);
         }
-        let mut columns = self.plan.columns(seen);
+        let mut columns = self.plan.columns(state);
         if let Some(split) = &mut self.split {
             split.apply(rules, &self.plan, now, &mut columns);
         }

@@ -5,7 +5,8 @@ use crate::limits::MAX_RECEIVED_BUCKET_LISTS;
 use crate::tell::{Level, tell};
 use std::collections::BTreeMap;
 use std::num::NonZeroU16;
-use std::sync::{Mutex, Once, PoisonError};
+use std::sync::Once;
+use tachometer_support::sync::Mutex;
 
 /// The lists of bounds that other processes have sent.
 static RECEIVED: Mutex<Vec<&'static [f64]>> = Mutex::new(Vec::new());
@@ -19,7 +20,7 @@ impl Received {
     /// stored.
     pub(crate) fn new(bounds: &[f64]) -> Option<Received> {
         Buckets::check_bounds(bounds, "").ok()?;
-        let mut lists = RECEIVED.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lists = RECEIVED.lock();
         let at = lists.iter().position(|known| *known == bounds).unwrap_or(lists.len());
         if at == MAX_RECEIVED_BUCKET_LISTS {
             drop(lists);
@@ -40,13 +41,14 @@ impl Received {
     }
 
     pub(crate) fn buckets(self) -> Buckets {
-        let lists = RECEIVED.lock().unwrap_or_else(PoisonError::into_inner);
+        let lists = RECEIVED.lock();
         Buckets::Fixed(lists[usize::from(self.0.get()) - 1])
     }
 }
 
 impl Buckets {
-    /// Returns [`Buckets::Fixed`] with a copy of `bounds`, for bounds that are computed at run time.
+    /// Returns [`Buckets::Fixed`] with a copy of `bounds`, for bounds that are computed at run
+    /// time.
     ///
     /// Each distinct list is stored once and never freed.
     pub fn computed(bounds: &[f64]) -> Buckets {
@@ -54,7 +56,7 @@ impl Buckets {
         let bits = bounds.iter().map(|bound| bound.to_bits()).collect();
         // `fork` holds this lock, so a child never inherits `LISTS` locked.
         let _setup = tachometer_kernel::locks::setup();
-        let mut lists = LISTS.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut lists = LISTS.lock();
         Buckets::Fixed(lists.entry(bits).or_insert_with(|| bounds.to_vec().leak()))
     }
 }

@@ -2,7 +2,8 @@
 //! bounds.
 //!
 //! Names follow the data models of Prometheus and OpenMetrics
-//! (<https://prometheus.io/docs/concepts/data_model/>, <https://prometheus.io/docs/specs/om/open_metrics_spec/>).
+//! (<https://prometheus.io/docs/concepts/data_model/>,
+//! <https://prometheus.io/docs/specs/om/open_metrics_spec/>).
 
 use super::durations::DurationScale;
 use crate::error::Error;
@@ -23,14 +24,16 @@ pub enum Kind {
     Gauge,
     /// A distribution of values.
     Histogram,
-    /// Labels about the program itself, with the value 1. Exported as a gauge where a format has no such type.
+    /// Labels about the program itself, with the value 1. Exported as a gauge where a format has no
+    /// such type.
     Info,
     /// The current state out of a fixed set, with one series per state. Exported as a gauge where
     /// a format has no such type.
     StateSet,
     /// A total of `f64` values that only increases.
     FloatCounter,
-    /// A distribution of `f64` values with [exact counts](crate::HistogramSnapshot::explicit) at explicit bounds.
+    /// A distribution of `f64` values with [exact counts](crate::HistogramSnapshot::explicit) at
+    /// explicit bounds.
     FloatHistogram,
     /// The quantiles of a summary, with one series for each. Its count and sum are separate
     /// metrics: the counter `NAME_count` and the gauge `NAME_sum`.
@@ -102,7 +105,8 @@ pub fn detail_unit(name: &str, bounds: &[f64]) -> Unit {
     }
 }
 
-/// Returns the definition of a float histogram with the default precision. Its unit is that of its HDR buckets.
+/// Returns the definition of a float histogram with the default precision. Its unit is that of its
+/// HDR buckets.
 pub fn explicit_definition(name: &str, help: &str, bounds: &[f64]) -> Definition {
     let (unit, buckets) = (detail_unit(name, bounds), Buckets::computed(bounds));
     Definition { buckets, ..Definition::new(name, help, Kind::FloatHistogram, unit) }
@@ -121,7 +125,8 @@ pub enum Unit {
     /// No unit, or one given only by the name; exported as recorded.
     /// Durations are converted to the unit of time that the name ends in.
     None,
-    /// Recorded in nanoseconds, exported in seconds; the name ends in `_seconds`. A histogram's name may also omit the unit.
+    /// Recorded in nanoseconds, exported in seconds; the name ends in `_seconds`. A histogram's
+    /// name may also omit the unit.
     Nanoseconds,
     /// Recorded and exported in seconds; the name ends in `_seconds`. Durations keep their
     /// fractions.

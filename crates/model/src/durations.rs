@@ -5,8 +5,9 @@
 //! the first for integers, and the second for durations, in billionths of the unit. The two kinds
 //! of update are independent.
 //!
-//! Snapshots show the first slot alone, in the declared unit, until a cut finds a duration in any series of the metric. From then
-//! on they show the sum of both slots in billionths, for as long as the metric is registered.
+//! Snapshots show the first slot alone, in the declared unit, until a cut finds a duration in any
+//! series of the metric. From then on they show the sum of both slots in billionths, for as long as
+//! the metric is registered.
 
 use crate::tell::{Level, tell};
 use crate::{Definition, Kind, Unit};

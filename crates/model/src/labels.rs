@@ -16,8 +16,9 @@ type Pair = (String, String);
 
 /// The labels of a series, sorted by name. Cloning shares them.
 ///
-/// Sets compare and hash by their contents. Code that visits every series should use [`Labels::iter`] and [`Labels::get`]:
-/// dereferencing a set to a slice can allocate a list, which then stays in memory for as long as the set does.
+/// Sets compare and hash by their contents. Code that visits every series should use
+/// [`Labels::iter`] and [`Labels::get`]: dereferencing a set to a slice can allocate a list, which
+/// then stays in memory for as long as the set does.
 #[derive(Clone)]
 pub struct Labels(Arc<Node>);
 
@@ -159,12 +160,13 @@ impl Deref for Labels {
             Node::List(all) => return all,
             Node::Union { list, .. } => list,
         };
-        // SAFETY: a reference is valid for reads, and a `MaybeUninit` neither drops its contents nor claims to own them.
+        // SAFETY: a reference is valid for reads, and a `MaybeUninit` neither drops its contents
+        // nor claims to own them.
         let alias =
             |label| unsafe { std::ptr::from_ref::<Pair>(label).cast::<MaybeUninit<Pair>>().read() };
         let Aliases(all) = list.get_or_init(|| Box::new(Aliases(self.iter().map(alias).collect())));
-        // SAFETY: each element is a copy of a label in a list that this node keeps alive and that never changes. The result
-        // borrows from the node, and allows only reads.
+        // SAFETY: each element is a copy of a label in a list that this node keeps alive and that
+        // never changes. The result borrows from the node, and allows only reads.
         unsafe { std::slice::from_raw_parts(all.as_ptr().cast(), all.len()) }
     }
 }

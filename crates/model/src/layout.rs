@@ -14,7 +14,7 @@ use super::{Definition, Kind};
 use crate::HistogramSnapshot;
 use crate::definition::DefinitionExt as _;
 use crate::page::Baseline;
-use crate::page::{Foreign, Role};
+use crate::page::{ExternalSeries, Role};
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -55,8 +55,9 @@ pub enum ValueSource {
     /// which keeps this type at two words.
     Callback(Arc<Arc<dyn Fn() -> f64 + Send + Sync>>),
     /// An external series, whose value is stored in a [`Page`](crate::page::Page).
-    Outside(Arc<Foreign>),
-    /// A series that continues an earlier registration. Its value is in its [storage](ValueSource::storage).
+    External(Arc<ExternalSeries>),
+    /// A series that continues an earlier registration. Its value is in its
+    /// [storage](ValueSource::storage).
     Resumed(Arc<(ValueSource, Predecessor)>),
 }
 
@@ -82,13 +83,14 @@ impl fmt::Debug for ValueSource {
             ValueSource::One => write!(f, "One"),
             ValueSource::Process(statistic) => write!(f, "Process({statistic:?})"),
             ValueSource::Callback(_) => write!(f, "Callback"),
-            ValueSource::Outside(foreign) => write!(f, "Outside({:?})", foreign.place),
+            ValueSource::External(external) => write!(f, "External({:?})", external.place),
             ValueSource::Resumed(resumed) => write!(f, "Resumed({:?})", resumed.0),
         }
     }
 }
 
-// Only the aggregator calls callbacks and reads pages. Encoders hold layouts, and programs may use encoders across `catch_unwind`.
+// Only the aggregator calls callbacks and reads pages. Encoders hold layouts, and programs may use
+// encoders across `catch_unwind`.
 impl std::panic::RefUnwindSafe for ValueSource {}
 impl std::panic::UnwindSafe for ValueSource {}
 
@@ -145,7 +147,7 @@ impl ValueSource {
             ValueSource::Process(_)
             | ValueSource::One
             | ValueSource::Callback(_)
-            | ValueSource::Outside(..) => None,
+            | ValueSource::External(..) => None,
         }
     }
 }
@@ -168,7 +170,8 @@ pub struct Layout {
     pub changes: Option<Changes>,
     /// Whether the constant labels were omitted from a series to keep it distinct from another.
     pub has_collisions: bool,
-    /// The index of each histogram's family. [`Layout::histogram_bounds`] builds it when it is first needed.
+    /// The index of each histogram's family. [`Layout::histogram_bounds`] builds it when it is
+    /// first needed.
     pub histogram_families: OnceLock<Vec<u32>>,
 }
 
@@ -215,7 +218,7 @@ pub struct SeriesLayout {
     /// Where its value is.
     pub source: ValueSource,
     /// The ID of its registration, which distinguishes it from earlier series with the same labels.
-    pub life: u64,
+    pub registration_id: u64,
     /// [`SeriesLayout::created`] in nanoseconds. All engine clocks count 64-bit nanoseconds.
     pub created_ns: u64,
     /// Index among the snapshot's scalars, or among its histograms.
@@ -226,22 +229,27 @@ pub struct SeriesLayout {
 /// expires and is recreated has the same labels, and engines add labels of their own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Identity {
-    life: u64,
+    registration_id: u64,
     slot: Option<usize>,
 }
 
 impl Identity {
     /// An identity that matches no series of this process.
-    pub const NOBODY: Identity = Identity { life: 0, slot: None };
+    pub const NOBODY: Identity = Identity { registration_id: 0, slot: None };
 }
 
 impl SeriesLayout {
     /// A series that has no index yet.
-    pub fn new(labels: Labels, source: ValueSource, life: u64, created: Duration) -> SeriesLayout {
+    pub fn new(
+        labels: Labels,
+        source: ValueSource,
+        registration_id: u64,
+        created: Duration,
+    ) -> SeriesLayout {
         let created_ns = u64::try_from(created.as_nanos()).unwrap_or(u64::MAX);
         let created_ns =
             source.predecessor().map_or(created_ns, |it| it.created_ns.min(created_ns));
-        SeriesLayout { labels, source, life, created_ns, value: 0 }
+        SeriesLayout { labels, source, registration_id, created_ns, value: 0 }
     }
 
     /// The start time of the series: the time of the last snapshot that lacked it, or of the
@@ -255,7 +263,7 @@ impl SeriesLayout {
     pub fn identity(&self) -> Identity {
         match self.source.predecessor() {
             Some(predecessor) => predecessor.identity,
-            None => Identity { life: self.life, slot: self.source.slot() },
+            None => Identity { registration_id: self.registration_id, slot: self.source.slot() },
         }
     }
 
@@ -269,8 +277,8 @@ impl SeriesLayout {
     /// Returns a number that identifies the source of a scraped series within this layout, or
     /// `None` if the series is not scraped.
     pub fn scraped_page(&self) -> Option<usize> {
-        let ValueSource::Outside(foreign) = &self.source else { return None };
-        let page = crate::page::Page::of(foreign);
+        let ValueSource::External(external) = &self.source else { return None };
+        let page = crate::page::Page::of(external);
         page.is_scraped().then(|| std::ptr::from_ref(page).addr())
     }
 
@@ -279,13 +287,14 @@ impl SeriesLayout {
         self.has_role(Role::ScrapeTime)
     }
 
-    /// Whether this is the `_sum` of a summary. It is a gauge, but accumulates like a counter and is reset with its `_count`.
+    /// Whether this is the `_sum` of a summary. It is a gauge, but accumulates like a counter and
+    /// is reset with its `_count`.
     pub fn is_summary_sum(&self) -> bool {
         self.has_role(Role::SummarySum)
     }
 
     fn has_role(&self, role: Role) -> bool {
-        matches!(&self.source, ValueSource::Outside(foreign) if foreign.role == role)
+        matches!(&self.source, ValueSource::External(external) if external.role == role)
     }
 
     /// For a counter or summary sum that resumes an interrupted series, returns that series' last
@@ -310,15 +319,16 @@ impl SeriesLayout {
     /// Returns the last value of the interrupted series that this one resumes.
     pub fn baseline(&self) -> Option<&Baseline> {
         match &self.source {
-            ValueSource::Outside(external) => external.baseline.as_ref(),
+            ValueSource::External(external) => external.baseline.as_ref(),
             source => source.predecessor()?.baseline.as_ref(),
         }
     }
 
-    /// Whether the series was zero when it was registered. A scraped series may have been counting long before.
+    /// Whether the series was zero when it was registered. A scraped series may have been counting
+    /// long before.
     pub fn starts_at_zero(&self) -> bool {
         match &self.source {
-            ValueSource::Outside(foreign) => foreign.starts_at_zero,
+            ValueSource::External(external) => external.starts_at_zero,
             _ => self.baseline().is_none(),
         }
     }

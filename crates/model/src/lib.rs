@@ -1,8 +1,8 @@
 //! tachometer's data model: metric definitions, the series of a snapshot, and their values. It does
 //! not depend on registries or handles.
 //!
-//! Applications use the crate `tachometer`, which re-exports the items at the root of this crate. The modules are the interface to
-//! tachometer's other crates, and can change in any release.
+//! Applications use the crate `tachometer`, which re-exports the items at the root of this crate.
+//! The modules are the interface to tachometer's other crates, and can change in any release.
 
 #![deny(unsafe_code)]
 #![warn(missing_docs)]

@@ -7,14 +7,15 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use tachometer_kernel::sync::ArcSwap;
 
-/// The gauge with the time of a source's last scrape, in seconds since the Unix epoch. The history reads it to give
-/// that source's samples their timestamps.
+/// The gauge with the time of a source's last scrape, in seconds since the Unix epoch. The history
+/// reads it to give that source's samples their timestamps.
 pub const SCRAPE_TIME: &str = "scrape_timestamp_seconds";
-/// The label of [`SCRAPE_TIME`] that names the source. Its other labels are those that the source adds to its series.
+/// The label of [`SCRAPE_TIME`] that names the source. Its other labels are those that the source
+/// adds to its series.
 pub const SCRAPE_TIME_SOURCE: &str = "scrape_source";
 
-/// The value of [`Foreign::read`] until a snapshot has read the series. No histogram has this
-/// version, and as an `f64` it is an unusual NaN.
+/// The value of [`ExternalSeries::read`] until a snapshot has read the series. No histogram has
+/// this version, and as an `f64` it is an unusual NaN.
 pub const UNREAD: u64 = u64::MAX;
 
 /// The position of a value in a page.
@@ -39,7 +40,7 @@ pub enum Role {
 
 /// The location and state of an external series' value.
 #[derive(Debug)]
-pub struct Foreign {
+pub struct ExternalSeries {
     /// The page that holds the value.
     pub page: Arc<Page>,
     /// Replaces `page` if the series has ended while that page is still being updated.
@@ -56,11 +57,11 @@ pub struct Foreign {
     pub baseline: Option<Baseline>,
 }
 
-impl Foreign {
+impl ExternalSeries {
     /// Creates a series that no snapshot has read yet.
-    pub fn new(page: Arc<Page>, place: Place, role: Role) -> Foreign {
+    pub fn new(page: Arc<Page>, place: Place, role: Role) -> ExternalSeries {
         let (last_page, read) = (OnceBox::new(), AtomicU64::new(UNREAD));
-        Foreign { page, last_page, read, place, role, starts_at_zero: false, baseline: None }
+        ExternalSeries { page, last_page, read, place, role, starts_at_zero: false, baseline: None }
     }
 }
 
@@ -79,9 +80,11 @@ pub struct Values {
     pub histograms: Vec<Versioned>,
 }
 
-/// The last value of a counter or histogram before its series was interrupted, for example by a failed scrape.
+/// The last value of a counter or histogram before its series was interrupted, for example by a
+/// failed scrape.
 ///
-/// The series that resumes it includes this value, so a reader that has already counted the value must subtract it.
+/// The series that resumes it includes this value, so a reader that has already counted the value
+/// must subtract it.
 #[derive(Clone, Debug)]
 pub enum Baseline {
     /// The value of a counter or the sum of a summary, in the exported unit.
@@ -129,8 +132,8 @@ impl Page {
     }
 
     /// Returns the page that holds the value of a series.
-    pub fn of(foreign: &Foreign) -> &Page {
-        foreign.last_page.get().unwrap_or(&foreign.page)
+    pub fn of(external: &ExternalSeries) -> &Page {
+        external.last_page.get().unwrap_or(&external.page)
     }
 
     /// Returns the current values.
@@ -144,8 +147,9 @@ impl Page {
     }
 }
 
-// Relaxed: a stale `read` only keeps a series for one more snapshot, and is exact under the cutter's lock.
-impl Foreign {
+// Relaxed: a stale `read` only keeps a series for one more snapshot, and is exact under the
+// cutter's lock.
+impl ExternalSeries {
     /// Returns a number that changes whenever the series' value does.
     fn state_in(&self, values: &Values) -> u64 {
         match self.place {
@@ -186,8 +190,9 @@ impl Foreign {
         page.set(values);
     }
 
-    /// Adds the value of `other` to that of this series. Both have ended, so nothing else sets their pages.
-    pub fn add(&self, other: &Foreign) {
+    /// Adds the value of `other` to that of this series. Both have ended, so nothing else sets
+    /// their pages.
+    pub fn add(&self, other: &ExternalSeries) {
         let (page, more) = (Page::of(self), Page::of(other).values());
         let mut values = Values::clone(&page.values());
         match (self.place, other.place) {
@@ -210,10 +215,10 @@ pub struct PageReader(HashMap<*const Page, Arc<Values>>);
 
 impl PageReader {
     /// Returns the values of the series' page, and marks the series as read.
-    pub fn values(&mut self, foreign: &Foreign) -> &Values {
-        let page = Page::of(foreign);
+    pub fn values(&mut self, external: &ExternalSeries) -> &Values {
+        let page = Page::of(external);
         let values = self.0.entry(std::ptr::from_ref(page)).or_insert_with(|| page.values());
-        foreign.read.store(foreign.state_in(values), Ordering::Relaxed);
+        external.read.store(external.state_in(values), Ordering::Relaxed);
         values
     }
 }

@@ -20,7 +20,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
-use tachometer_engine::columns::{Cursor, Follower, Gone, LabelSums, Outgoing, Seen, Tracked};
+use tachometer_engine::columns::{
+    Cursor, LabelSums, Outgoing, RemovedSeries, SumState, SumTracker, Tracked,
+};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::runtime::{EngineHandle, unix_now};
 use tachometer_net::retry::{Backoff, retry_after};
@@ -43,13 +45,13 @@ pub(super) struct Lane {
     sums: Option<LabelSums>,
     outgoing: Outgoing,
     /// Ended series to include in the next payloads.
-    gone: Gone,
+    gone: RemovedSeries,
     /// The limit of `gone`, which grows with the snapshots.
     gone_limit: usize,
     /// The position of the last prepared snapshot. It is reset when a payload is lost.
     sent: Cursor,
     /// Ended series in payloads that await a response, with one entry per prepared snapshot.
-    gone_in_flight: VecDeque<Gone>,
+    gone_in_flight: VecDeque<RemovedSeries>,
     /// Whether the last prepared snapshot deferred a series to the next one.
     has_deferred_series: bool,
     /// The generation of the last prepared snapshot, or initially of the engine's latest.
@@ -74,7 +76,7 @@ pub(super) struct Offer {
     pub(super) snapshot: Arc<Snapshot>,
     /// The same snapshot with the series that ended before it, if only the worst groups are
     /// exported.
-    pub(super) seen: Option<Seen>,
+    pub(super) seen: Option<SumState>,
 }
 
 /// The state of the engine when the pusher starts.
@@ -85,7 +87,7 @@ pub(super) struct Start<'a> {
     pub(super) labels: &'a Labels,
     /// The generation of the latest snapshot. Only later ones are pushed.
     pub(super) generation: u64,
-    pub(super) follower: Option<&'a Arc<Follower>>,
+    pub(super) follower: Option<&'a Arc<SumTracker>>,
     pub(super) now: Instant,
 }
 
@@ -112,9 +114,9 @@ impl Lane {
             due,
             deferred: None,
             last: None,
-            sums: follower.cloned().map(LabelSums::with_follower),
+            sums: follower.cloned().map(LabelSums::with_tracker),
             outgoing,
-            gone: Gone::default(),
+            gone: RemovedSeries::default(),
             gone_limit: MAX_PUSH_GONE_SERIES,
             sent: Cursor::new(Tracked::Scalars),
             gone_in_flight: VecDeque::new(),
@@ -153,7 +155,7 @@ impl Lane {
 
     /// If a push is due, prepares the `latest` snapshot and the series that ended since the
     /// previous one.
-    pub(super) fn tick(&mut self, now: Instant, latest: impl FnOnce() -> (Offer, Gone)) {
+    pub(super) fn tick(&mut self, now: Instant, latest: impl FnOnce() -> (Offer, RemovedSeries)) {
         let Some(due) = self.due.filter(|due| *due <= now) else { return };
         // Missed ticks are skipped.
         let missed = now.saturating_duration_since(due).as_nanos()
@@ -166,7 +168,7 @@ impl Lane {
     }
 
     /// Queues the final snapshot. Cancels the current backoff, unless the server requested it.
-    pub(super) fn finish(&mut self, last: Offer, gone: Gone) {
+    pub(super) fn finish(&mut self, last: Offer, gone: RemovedSeries) {
         self.due = None;
         self.backoff.reset();
         if !self.has_retry_after {
@@ -196,12 +198,12 @@ impl Lane {
     /// the target receives the first and last value of each group's series.
     fn exported(&mut self, offer: &Offer) -> Arc<Snapshot> {
         match (&mut self.sums, &offer.seen) {
-            (Some(sums), Some(seen)) => sums.of_seen(seen),
+            (Some(sums), Some(seen)) => sums.of_state(seen),
             _ => offer.snapshot.clone(),
         }
     }
 
-    fn offer(&mut self, offer: Offer, gone: Gone) {
+    fn offer(&mut self, offer: Offer, gone: RemovedSeries) {
         let snapshot = &offer.snapshot;
         self.gone_limit = self.gone_limit.max(snapshot.len()).max(gone.required_limit());
         self.gone.join(gone, self.gone_limit);
@@ -350,7 +352,7 @@ impl Lane {
     }
 
     /// Queues `gone` for the next payloads, ahead of the series that have ended since.
-    fn requeue_gone(&mut self, gone: Gone) {
+    fn requeue_gone(&mut self, gone: RemovedSeries) {
         let since = std::mem::replace(&mut self.gone, gone);
         self.gone.join(since, self.gone_limit);
     }

@@ -50,7 +50,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, mpsc};
 use std::time::{Duration, Instant};
-use tachometer_engine::columns::{Follower, SumOver};
+use tachometer_engine::columns::{SumOver, SumTracker};
 use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{EngineHandle, Subscriber, register_own_metrics};
@@ -295,7 +295,7 @@ impl PusherBuilder {
         let now = Instant::now();
         let (latest, labels) = (self.engine.latest(), self.engine.labels());
         let part = tachometer_engine::diagnostics::Part::Push;
-        let follower = Follower::new(&self.engine, latest.clone(), &SumOver::new(), part);
+        let follower = SumTracker::new(&self.engine, latest.clone(), &SumOver::new(), part);
         let start = Start {
             engine: &self.engine,
             labels: &labels,

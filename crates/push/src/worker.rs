@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 use tachometer_engine::Snapshot;
-use tachometer_engine::columns::{Follower, Gone};
+use tachometer_engine::columns::{RemovedSeries, SumTracker};
 use tachometer_engine::resources::{Work, Working};
 use tachometer_support::limits::MAX_PUSH_GONE_SERIES;
 use tachometer_support::sync::Mutex;
@@ -24,20 +24,20 @@ pub(super) struct Shared {
 #[derive(Debug)]
 pub(super) struct Pending {
     latest: Arc<Snapshot>,
-    gone: Vec<Gone>,
-    /// The limit of each [`Gone`]. It grows with the snapshots, so that all series can end at once.
+    gone: Vec<RemovedSeries>,
+    /// The limit of each [`RemovedSeries`]. It grows with the snapshots, so that all series can end at once.
     limit: usize,
     /// Set if only the worst groups are exported.
-    follower: Option<Arc<Follower>>,
+    follower: Option<Arc<SumTracker>>,
 }
 
 impl Pending {
     pub(super) fn new(
         targets: usize,
         latest: Arc<Snapshot>,
-        follower: Option<Arc<Follower>>,
+        follower: Option<Arc<SumTracker>>,
     ) -> Pending {
-        let gone = vec![Gone::default(); targets];
+        let gone = vec![RemovedSeries::default(); targets];
         Pending { latest, gone, limit: MAX_PUSH_GONE_SERIES, follower }
     }
 }
@@ -54,16 +54,16 @@ impl Shared {
                 });
             }
             if let Some(follower) = follower {
-                follower.see(snapshot.clone());
+                follower.advance(snapshot.clone());
             }
             *latest = snapshot;
         }
     }
 
     /// Returns the latest snapshot, and the series that ended since the last call for this target.
-    fn take(&self, target: usize) -> (Offer, Gone) {
+    fn take(&self, target: usize) -> (Offer, RemovedSeries) {
         let Pending { latest, gone, follower, .. } = &mut *self.pending.lock();
-        let seen = follower.as_ref().map(|follower| follower.see(latest.clone()));
+        let seen = follower.as_ref().map(|follower| follower.advance(latest.clone()));
         (Offer { snapshot: latest.clone(), seen }, std::mem::take(&mut gone[target]))
     }
 }

@@ -7,7 +7,7 @@ use super::service::Service;
 use std::sync::Arc;
 use std::time::Instant;
 use tachometer_engine::Snapshot;
-use tachometer_engine::columns::{Gone, LabelSums, Outgoing};
+use tachometer_engine::columns::{LabelSums, Outgoing, RemovedSeries};
 use tachometer_engine::resources::{Cache, Room, register_cache};
 use tachometer_export::Encoder;
 use tachometer_support::sync::{Mutex, MutexGuard};
@@ -167,7 +167,7 @@ impl ScrapeRenderer {
         };
         bytes.clear();
         let encoder = self.encoders[format].get_or_insert_with(|| self.formats.encoder(format));
-        let (outgoing, _) = self.outgoing.of(&snapshot.0, &Gone::default(), false);
+        let (outgoing, _) = self.outgoing.of(&snapshot.0, &RemovedSeries::default(), false);
         encoder.encode(&outgoing, &mut bytes);
         let content_type = encoder.content_type().into();
         self.new_scrape(bytes, content_type, snapshot)

@@ -5,7 +5,7 @@ use loom_tests::Kind::{self, Counter, Gauge, Histogram, SetGauge};
 use loom_tests::Start::{self, Cold, Guest, Idle, Warm};
 use loom_tests::{Message, Process, SCALARS, Thread, finish, sometimes};
 
-/// One thread commits something and says so, and another then applies it.
+/// One thread commits something and signals the commit, and another thread then applies it.
 fn commit_and_apply(kinds: [Kind; 2], starts: [Start; 2]) {
     let (mut process, [committed, applied]) = Process::new(SCALARS, kinds);
     let [leader, follower] = starts.map(|start| Thread::new(&mut process, start));
@@ -29,7 +29,8 @@ fn commit_and_apply(kinds: [Kind; 2], starts: [Start; 2]) {
     process.assert_totals(&[(committed, 1), (applied, received)]);
 }
 
-/// A gauge is changed in the old epoch while another thread saves it for the new one. An update follows the first change.
+/// A gauge is changed in the old epoch while another thread saves it for the new one. An update
+/// follows the first change.
 fn late_gauge(start: Start) {
     let (mut process, [gauge, applied]) = Process::new(SCALARS, [Gauge, Counter]);
     let [late, other] = [start, Guest].map(|start| Thread::new(&mut process, start));

@@ -1,4 +1,5 @@
-//! Series are added to a table and removed from it while a thread looks them up. Their memory and slots are reused.
+//! Series are added to a table and removed from it while a thread looks them up. Their memory and
+//! slots are reused.
 
 use crate::{RACE, canaries, models};
 use loom::cell::UnsafeCell;
@@ -72,7 +73,8 @@ fn growing() {
     process.assert_totals(&[(old, 1), (new, has_new.into())]);
 }
 
-/// A series is removed and its slot is retired. The next series in that slot has none of its updates.
+/// A series is removed and its slot is retired. The next series in that slot does not inherit its
+/// updates.
 fn reused(kind: Kind, start: Start, is_grouped: bool, cut: fn(&mut Process) -> Cut) {
     let (mut process, [old]) = Process::new(SCALARS, [kind]);
     let (table, entry) = (Arc::new(Table::new()), Labelled::new(0, old));

@@ -57,7 +57,8 @@ fn overflowing([first, second, third]: [Series; 3]) {
     });
 }
 
-/// A thread is nearly always inside a group, so the cut flips again and the later groups are staged or deferred.
+/// A thread is nearly always inside a group, so the cut flips again and the later groups are staged
+/// or deferred.
 fn back_to_back(kinds: [Kind; 2]) {
     let (mut process, [first, second]) = Process::new(SCALARS, kinds);
     let thread = Thread::new(&mut process, Warm).spawn(move || {
@@ -79,7 +80,8 @@ fn back_to_back(kinds: [Kind; 2]) {
     process.assert_totals(&[(first, 3), (second, 3)]);
 }
 
-/// The same with groups that outgrow the small log, so that the cut must lend the large one while they run.
+/// The same with groups that outgrow the small log, so that the cut must lend the large one while
+/// they run.
 fn large_back_to_back() {
     let (mut process, series) = Process::new(SCALARS, [Counter; 3]);
     let increment = move |group: &Group| series.into_iter().for_each(|one| one.increment_in(group));
@@ -107,7 +109,8 @@ fn large_back_to_back() {
     process.assert_totals(&series.map(|one| (one, 3)));
 }
 
-/// Groups make the cut flip three times. A plain update after them races with the last flip, which may have no barrier.
+/// Groups make the cut flip three times. A plain update after them races with the last flip, which
+/// may have no barrier.
 fn flips_without_a_barrier() {
     let (mut process, [grouped, plain]) = Process::new(SCALARS, [Counter; 2]);
     let mut thread = Thread::new(&mut process, Warm);
@@ -130,7 +133,8 @@ fn flips_without_a_barrier() {
     process.assert_totals(&[(grouped, 2), (plain, 1)]);
 }
 
-/// A group adds to a gauge that another thread saves and changes. That thread's changes are even, so the lowest bit is the group's.
+/// A group adds to a gauge that another thread saves and changes. That thread's changes are even,
+/// so the lowest bit is the group's.
 fn contended_gauge(is_staged: bool) {
     let (mut process, [counter, gauge]) = Process::new(SCALARS, [Counter, Gauge]);
     let staged = is_staged.then(|| Thread::with_staged_group(&[counter, gauge]));
@@ -147,7 +151,8 @@ fn contended_gauge(is_staged: bool) {
     process.assert_totals(&[(counter, 1), (gauge, 3)]);
 }
 
-/// A group that was staged during an earlier cut closes during this one. It is committed to either epoch, or across the flip.
+/// A group that was staged during an earlier cut closes during this one. It is committed to either
+/// epoch, or across the flip.
 fn committed(kinds: [Kind; 2]) {
     let (mut process, series) = Process::new(SCALARS, kinds);
     let (thread, group) = Thread::with_staged_group(&series);

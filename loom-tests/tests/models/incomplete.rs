@@ -1,4 +1,5 @@
-//! A cut that gives up on a thread still has every finished update, and the next complete cut is exact again.
+//! A cut that gives up on a thread still has every finished update, and the next complete cut is
+//! exact again.
 
 use crate::{canaries, models};
 use loom_tests::Kind::{self, Counter, Gauge, Histogram};
@@ -30,7 +31,8 @@ fn stuck_update(settings: Settings, kind: Kind, start: Start, second_waits: bool
     process.assert_totals(&[(series, 2)]);
 }
 
-/// A cut gives up on a group. Any complete cut has it whole, and every cut has the update that a guest made earlier.
+/// A cut gives up on a group. Any complete cut has it whole, and every cut has the update that a
+/// guest made earlier.
 fn stuck_group(start: Start, second_waits: bool) {
     let (mut process, [counter, gauge, earlier]) = Process::new(SCALARS, [Counter, Gauge, Counter]);
     earlier.increment();
@@ -48,7 +50,8 @@ fn stuck_group(start: Start, second_waits: bool) {
     process.assert_totals(&[(counter, 1), (gauge, 1), (earlier, 1)]);
 }
 
-/// A thread is stuck in a gauge update across two cuts, while the main thread changes the gauge between them.
+/// A thread is stuck in a gauge update across two cuts, while the main thread changes the gauge
+/// between them.
 fn stuck_gauge(start: Start) {
     let (mut process, [gauge]) = Process::new(SCALARS, [Gauge]);
     let thread = Thread::new(&mut process, start).spawn(move || gauge.increment());

@@ -1,4 +1,5 @@
-//! An idle series expires while a thread uses its lease. The update prevents the expiry or learns of it, and is never lost.
+//! An idle series expires while a thread uses its lease. The update prevents the expiry or learns
+//! of it, and is never lost.
 
 use crate::{canaries, models};
 use loom_tests::Kind::{self, Counter, Gauge, Histogram};

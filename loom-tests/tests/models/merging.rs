@@ -7,7 +7,8 @@ use loom_tests::{BUCKETS, JOURNAL, ONE_BLOCK, Process, SCALARS, Thread, close, f
 use tachometer_kernel::model::Settings;
 use tachometer_kernel::record::Group;
 
-/// A counter's total is moved after a cut that may give up, while a thread adds to both counters. No update is lost or doubled.
+/// A counter's total is moved after a cut that may give up, while a thread adds to both counters.
+/// No update is lost or doubled.
 fn transferred(start: Start) {
     let (mut process, [from, to]) = Process::new(SCALARS, [Counter; 2]);
     let mut thread = Thread::new(&mut process, start);
@@ -23,7 +24,8 @@ fn transferred(start: Start) {
     process.assert_totals(&[(from, 2 - moved), (to, 1 + moved)]);
 }
 
-/// A histogram that has ended is merged into one that a group records in. As in the engine, the cut is settled but may be incomplete.
+/// A histogram that has ended is merged into one that a group records in. As in the engine, the cut
+/// is settled but may be incomplete.
 fn merged(settings: Settings) {
     let settings = Settings { pool: 2 * settings.pool, shared_pool: 2 * ONE_BLOCK, ..settings };
     let (mut process, [from, to]) = Process::new(settings, [Histogram; 2]);

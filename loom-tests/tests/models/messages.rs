@@ -53,7 +53,8 @@ fn received_inside(opened: Opened) {
     process.assert_totals(&[(started, 1), (finished, received)]);
 }
 
-/// A client sends a request inside the group that counts it. A cut that has the response has the group.
+/// A client sends a request inside the group that counts it. A cut that has the response has the
+/// group.
 fn sent_inside(opened: Opened) {
     let (mut process, [started, finished]) = Process::new(SCALARS, [Counter; 2]);
     let (client, staged) = prepare(&mut process, opened, &[started]);

@@ -1,4 +1,5 @@
-//! Operations begin and end on several threads while the table is read. None that is open is missed, and none that has ended stays.
+//! Operations begin and end on several threads while the table is read. None that is open is
+//! missed, and none that has ended stays.
 
 use crate::{canaries, models};
 use loom::thread;

@@ -1,4 +1,4 @@
-//! A snapshot is published: readers see all of it, and whoever waits for it wakes.
+//! Models of publishing a snapshot: readers see all of it, and waiting threads wake.
 
 use loom::sync::atomic::{AtomicUsize, Ordering};
 use loom::thread;

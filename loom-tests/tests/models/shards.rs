@@ -23,7 +23,8 @@ fn hand_over(kind: Kind) {
     process.assert_totals(&[(series, 2)]);
 }
 
-/// Destructors of thread-locals can close a group and record after the kernel has seen the thread end.
+/// Destructors of thread-locals can close a group and record after the kernel has seen the thread
+/// end.
 fn ends_inside_a_group() {
     let (mut process, [first, second, later]) = Process::new(SCALARS, [Counter; 3]);
     let [ending, next] = [Warm, Cold].map(|start| Thread::new(&mut process, start));

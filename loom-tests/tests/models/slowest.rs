@@ -1,4 +1,5 @@
-//! Threads offer operations while the table is taken. The slowest are kept, none is torn or duplicated, and no floor outlives its interval.
+//! Threads offer operations while the table is taken. The slowest are kept, none is torn or
+//! duplicated, and no floor outlives its interval.
 
 use crate::{canaries, models};
 use loom::thread::{self, JoinHandle};

@@ -2,9 +2,10 @@
 //! they could fill up.
 
 use crate::budget::processor::{Work, Working};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_kernel::locks;
+use tachometer_support::sync::{Condvar, Mutex};
 
 const SHORTEST_POLL: Duration = Duration::from_millis(5);
 const LONGEST_POLL: Duration = Duration::from_millis(100);
@@ -33,12 +34,8 @@ impl Alarm {
     }
 
     fn change(&self, change: impl FnOnce(&mut State)) {
-        change(&mut self.lock());
+        change(&mut self.state.lock());
         self.changed.notify_all();
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -47,24 +44,26 @@ pub(super) struct Sleeper {
     alarm: Arc<Alarm>,
     /// The time between two reads of the journals.
     period: Duration,
-    /// [`Cutter::journals_read`](tachometer_kernel::cut::Cutter::journals_read) when the previous sleep began.
+    /// [`Cutter::journals_read`](tachometer_kernel::cut::Cutter::journals_read) when the previous
+    /// sleep began.
     journals_read: f64,
     _watcher: Arc<dyn Fn() + Send + Sync>,
 }
 
 impl Sleeper {
     pub(super) fn new(alarm: Arc<Alarm>) -> Sleeper {
-        let (watched, born) = (alarm.clone(), locks::forks());
+        let (watched, fork_generation) = (alarm.clone(), locks::forks());
         let watcher: Arc<dyn Fn() + Send + Sync> = Arc::new(move || {
             // In a forked child the thread does not exist, and may have left the mutex locked.
-            if locks::forks() == born {
+            if locks::forks() == fork_generation {
                 watched.change(|state| state.polls = true);
             }
         });
         let mut slots = locks::setup();
-        match slots.needs_polls() {
-            true => watcher(),
-            false => slots.watch_histograms(Arc::downgrade(&watcher)),
+        if slots.needs_polls() {
+            watcher();
+        } else {
+            slots.watch_histograms(Arc::downgrade(&watcher));
         }
         Sleeper { alarm, period: SHORTEST_POLL, journals_read: 0.0, _watcher: watcher }
     }
@@ -76,7 +75,7 @@ impl Sleeper {
         let is_busy = self.journals_read - before >= BUSY_FILL;
         loop {
             let left = due.map_or(LONG, |due| due.saturating_duration_since(Instant::now()));
-            let state = self.alarm.lock();
+            let state = self.alarm.state.lock();
             if state.is_stopping || left.is_zero() {
                 return state.is_stopping;
             }

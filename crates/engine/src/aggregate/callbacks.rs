@@ -1,9 +1,10 @@
-//! Calls the application's callbacks, those of gauges and those that run before a snapshot, so that one that blocks cannot stop
-//! snapshots.
+//! Calls the application's callbacks, those of gauges and those that run before a snapshot, so that
+//! one that blocks cannot stop snapshots.
 //!
-//! A helper thread calls them in order while the thread that takes the snapshot waits. If a call times out, its helper is left
-//! behind and a new one continues with the next callback. The blocked callback is skipped until it returns. An engine with a manual
-//! clock has no threads and calls them directly.
+//! A helper thread calls them in order while the thread that takes the snapshot waits. If a call
+//! times out, its helper is left behind and a new one continues with the next callback. The blocked
+//! callback is skipped until it returns. An engine with a manual clock has no threads and calls
+//! them directly.
 
 use super::core::{IS_AGGREGATOR, is_tick};
 use super::losses::listed;
@@ -21,23 +22,25 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// A timeout is this many waits without progress, so that a pause of the whole process counts as only one of them.
+/// A timeout is this many waits without progress, so that a pause of the whole process counts as
+/// only one of them.
 const WAITS: u32 = 20;
 /// The same after one call of a snapshot has timed out. Callbacks often block on the same lock.
 const FURTHER_WAITS: u32 = 4;
 /// After this many calls of a snapshot have timed out, the timeout is a single wait.
 const MANY_TIMEOUTS: usize = 16;
-/// The number of blocked callbacks of one metric at which its other callbacks are skipped, which leaves threads for other metrics.
+/// The number of blocked callbacks of one metric at which its other callbacks are skipped, which
+/// leaves threads for other metrics.
 const BLOCKED_PER_METRIC: usize = 4;
 
 thread_local! {
     /// On a helper thread, the address of its engine's pulse.
-    static HELPS: Cell<usize> = const { Cell::new(0) };
+    static HELPER_OF: Cell<usize> = const { Cell::new(0) };
 }
 
 /// Returns `true` if the calling thread runs callbacks for the engine that has `pulse`.
 pub(super) fn is_helper_of(pulse: &Arc<Pulse>) -> bool {
-    HELPS.get() == Arc::as_ptr(pulse).addr()
+    HELPER_OF.get() == Arc::as_ptr(pulse).addr()
 }
 
 /// A callback of the application.
@@ -121,7 +124,7 @@ impl Callbacks {
     pub(super) fn collect(&mut self, collectors: Vec<Hook>) -> u64 {
         self.late.clear();
         self.blocked.retain(|(callback, helper)| {
-            let value = helper.desk.lock().results.values.pop();
+            let value = helper.mailbox.lock().results.values.pop();
             self.late.extend(value.map(|value| (callback.clone(), value)));
             value.is_none()
         });
@@ -143,7 +146,7 @@ impl Callbacks {
     pub(super) fn stop(&mut self) {
         self.blocked.clear();
         if let Some(helper) = self.helper.take() {
-            helper.thread.stop(|| helper.desk.dismiss());
+            helper.thread.stop(|| helper.mailbox.close());
         }
     }
 
@@ -151,20 +154,21 @@ impl Callbacks {
         let (callbacks, mut results) = (Arc::<[Callback]>::from(callbacks), Results::default());
         let (mut waits, blocked_before) = (WAITS, self.blocked.len());
         while let Some(next) = callbacks.get(results.values.len()) {
-            if self.skips(next) {
+            if self.should_skip(next) {
                 results.values.push(f64::NAN);
                 continue;
             }
             let helper = self.helper.take().or_else(|| Helper::start(self.pulse.as_ref()?));
             let (Some(helper), Some(pulse)) = (helper, &self.pulse) else {
-                // If no thread can be started while callbacks are blocked, this one could stop the snapshot too.
+                // If no thread can be started while callbacks are blocked, this one could stop the
+                // snapshot too.
                 results.push(if self.blocked.is_empty() { next.call() } else { Some(f64::NAN) });
                 continue;
             };
             let from = results.values.len();
-            let count = callbacks[from..].iter().take_while(|one| !self.skips(one)).count();
+            let count = callbacks[from..].iter().take_while(|one| !self.should_skip(one)).count();
             let batch = Batch { callbacks: callbacks.clone(), from, count, is_tick: is_tick() };
-            let done = helper.desk.run(batch, waits, pulse);
+            let done = helper.mailbox.run(batch, waits, pulse);
             results.panics += done.panics;
             results.values.extend(&done.values);
             if done.values.len() == count {
@@ -182,7 +186,7 @@ impl Callbacks {
         results
     }
 
-    fn skips(&self, callback: &Callback) -> bool {
+    fn should_skip(&self, callback: &Callback) -> bool {
         let blocked = || self.blocked.iter().map(|(blocked, _)| blocked);
         let is_sibling =
             |other: &&Callback| other.metric().is_some_and(|_| other.metric() == callback.metric());
@@ -198,61 +202,64 @@ impl Callbacks {
         let names = self.blocked.iter().map(|(callback, _)| callback.metric());
         let names: BTreeSet<_> =
             names.map(|name| name.unwrap_or("a `before_snapshots` callback")).collect();
-        let others = match self.blocked.len() >= MAX_BLOCKED_CALLBACKS {
-            true => "; too many are blocked to call any other callback",
-            false => "",
+        let others = if self.blocked.len() >= MAX_BLOCKED_CALLBACKS {
+            "; too many are blocked to call any other callback"
+        } else {
+            ""
         };
         let names = listed(names.into_iter());
-        let what = format!(
+        let message = format!(
             "metrics are not updated because their callback is blocked or takes longer than \
              {CALLBACK_TIMEOUT:?}: {names}{others}"
         );
-        self.condition.raise(Level::Warn, what);
+        self.condition.raise(Level::Warn, message);
     }
 }
 
 /// A thread that calls callbacks. It ends once it is dropped and its current call returns.
 #[derive(Debug)]
 struct Helper {
-    desk: Arc<Desk>,
+    mailbox: Arc<Mailbox>,
     thread: OwnThread,
 }
 
 impl Helper {
     fn start(pulse: &Arc<Pulse>) -> Option<Helper> {
-        let desk = Arc::<Desk>::default();
-        let (own, pulse) = (desk.clone(), pulse.clone());
+        let mailbox = Arc::<Mailbox>::default();
+        let (own, pulse) = (mailbox.clone(), pulse.clone());
         let serve = move || {
-            HELPS.set(Arc::as_ptr(&pulse).addr());
+            HELPER_OF.set(Arc::as_ptr(&pulse).addr());
             own.serve();
         };
         let thread =
             OwnThread::spawn("tachometer-call", "start a thread for metric callbacks", serve);
-        Some(Helper { desk, thread: thread.ok()? })
+        Some(Helper { mailbox, thread: thread.ok()? })
     }
 }
 
 impl Drop for Helper {
     fn drop(&mut self) {
         if !self.thread.is_foreign() {
-            self.desk.dismiss();
+            self.mailbox.close();
         }
     }
 }
 
 /// Where a helper receives callbacks and leaves their results.
+///
+/// It uses the standard locks because [`Mailbox::run`] must know whether a wait timed out.
 #[derive(Debug, Default)]
-struct Desk {
-    state: Mutex<DeskState>,
+struct Mailbox {
+    state: Mutex<MailboxState>,
     changed: Condvar,
 }
 
 #[derive(Debug, Default)]
-struct DeskState {
+struct MailboxState {
     batch: Option<Batch>,
     results: Results,
     is_calling: bool,
-    is_dismissed: bool,
+    is_closed: bool,
 }
 
 /// `count` consecutive callbacks, starting at index `from`.
@@ -264,17 +271,18 @@ struct Batch {
     is_tick: bool,
 }
 
-impl Desk {
-    fn lock(&self) -> MutexGuard<'_, DeskState> {
+impl Mailbox {
+    fn lock(&self) -> MutexGuard<'_, MailboxState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn dismiss(&self) {
-        self.lock().is_dismissed = true;
+    fn close(&self) {
+        self.lock().is_closed = true;
         self.changed.notify_all();
     }
 
-    /// Has the helper call `batch`, and returns the results up to the first call that lasts for more than `waits` waits.
+    /// Has the helper call `batch`, and returns the results up to the first call that lasts for
+    /// more than `waits` waits.
     fn run(&self, batch: Batch, waits: u32, pulse: &Pulse) -> Results {
         const WAIT: Duration = CALLBACK_TIMEOUT.checked_div(WAITS).expect("WAITS is not zero");
         let count = batch.count;
@@ -299,7 +307,7 @@ impl Desk {
     /// The helper's thread.
     fn serve(&self) {
         let (mut state, mut working) = (self.lock(), None);
-        while !state.is_dismissed {
+        while !state.is_closed {
             let done = state.results.values.len();
             let Some(batch) = state.batch.as_ref().filter(|batch| done < batch.count) else {
                 working = None;

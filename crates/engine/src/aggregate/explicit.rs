@@ -3,10 +3,11 @@
 use crate::{Definition, HistogramSnapshot};
 use tachometer_kernel::histogram::SharedCounts;
 use tachometer_model::definition::DefinitionExt as _;
-use tachometer_model::snapshot::columns::Leftovers;
+use tachometer_model::snapshot::columns::SpareRows;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 
-/// The sum and the number of values in `cells`, which are those of one histogram. Cells that are missing at the end are zero.
+/// The sum and the number of values in `cells`, which are those of one histogram. Cells that are
+/// missing at the end are zero.
 fn totals(cells: &[u64]) -> (f64, u64) {
     let (sum, buckets) = cells.split_first().unwrap_or((&0, &[]));
     (f64::from_bits(*sum), buckets.iter().fold(0, |count, more| count.wrapping_add(*more)))
@@ -23,11 +24,11 @@ pub(super) fn histogram(
     definition: &Definition,
     cells: &[u64],
     detail: Option<&SharedCounts>,
-    leftovers: &mut Leftovers,
+    spare_rows: &mut SpareRows,
 ) -> HistogramSnapshot {
     let (sum, count) = totals(cells);
     let mut below = 0_u64;
-    let cumulative = leftovers.explicit_counts((0..definition.bounds().len()).map(|bucket| {
+    let cumulative = spare_rows.explicit_counts((0..definition.bounds().len()).map(|bucket| {
         below = below.wrapping_add(cells.get(1 + bucket).copied().unwrap_or(0));
         below
     }));

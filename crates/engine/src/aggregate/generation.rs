@@ -1,7 +1,8 @@
 //! Making a generation: from what all threads recorded to a snapshot.
 //!
-//! Call what the host wants called before a cut; lock the process's cutter; cut; read the registry's layout; take the totals;
-//! release the cutter; call the gauges' callbacks. The engine decides when, and publishes what comes of it.
+//! Call what the host wants called before a cut; lock the process's cutter; cut; read the
+//! registry's layout; take the totals; release the cutter; call the gauges' callbacks. The engine
+//! decides when, and publishes what comes of it.
 
 use super::callbacks::{Callback, Callbacks};
 use super::core::is_tick;
@@ -9,7 +10,7 @@ use super::histograms;
 use super::sources::{Source, Sources};
 use super::time::{Clock, Moment};
 use crate::peaks::HistogramPeaks;
-use crate::registry::slowest::Taken;
+use crate::registry::slowest::DrainedOperations;
 use crate::registry::{Kind, Registry, Rejected, expiry};
 use crate::{Error, Snapshot};
 use std::cell::RefCell;
@@ -40,7 +41,8 @@ pub(super) struct Generations {
     pub(super) sources: Sources,
     /// The last complete snapshot, this engine's or that of the one before it.
     pub(super) base: Option<Arc<Snapshot>>,
-    /// The complete snapshot before that: the next one reuses its columns, if it has no readers by then.
+    /// The complete snapshot before that: the next one reuses its columns, if it has no readers by
+    /// then.
     pub(super) spare: Option<Arc<Snapshot>>,
     /// Whether the columns of `spare` have caught up with those of `base`.
     pub(super) is_spare_current: bool,
@@ -70,12 +72,13 @@ impl Generations {
             columns.catch_up(base.columns());
         }
         let slowest = self.registry.inner.slowest_tables();
-        let (moment, slowest) = (clock.now(), Taken::from_tables(&slowest));
+        let (moment, slowest) = (clock.now(), DrainedOperations::from_tables(&slowest));
         let mut cutter = locks::cutter();
         let registry = self.registry.inner.clone();
         let ended = registry.ended();
         let cut = locks::cut(&mut cutter, self.cut_timeout);
-        // The series that ended before the cut have their final values, unless a thread is stuck in an update.
+        // The series that ended before the cut have their final values, unless a thread is stuck in
+        // an update.
         let ended = if cut.is_settled() { ended } else { 0 };
         registry.settle_borrowed(ended, &cutter, last.columns());
         registry.merge_ended(ended, &mut cutter);
@@ -115,7 +118,7 @@ impl Generations {
             rejected,
             reasons,
         };
-        let panics = self.call_back(&mut columns, callbacks);
+        let panics = self.read_callback_gauges(&mut columns, callbacks);
         self.peaks.update(&mut columns, moment.elapsed);
         columns.demand = self.demand.clone();
         // A requested snapshot is likely to be encoded, and most periodic ones are not.
@@ -131,7 +134,8 @@ impl Generations {
         Generation { snapshot, cut, panics: panics + failed }
     }
 
-    /// Brings the histograms of the spare snapshot up to date, if it has no readers, so that it keeps no old counts in memory.
+    /// Brings the histograms of the spare snapshot up to date, if it has no readers, so that it
+    /// keeps no old counts in memory.
     pub(super) fn release_old_counts(&mut self) {
         if let (Some(spare), Some(base)) = (self.spare.as_mut().and_then(Arc::get_mut), &self.base)
         {
@@ -140,7 +144,8 @@ impl Generations {
         }
     }
 
-    /// Takes this registry's totals out of the cutter's. `base` is the last complete snapshot, and `all` have caught up with it.
+    /// Takes this registry's totals out of the cutter's. `base` is the last complete snapshot, and
+    /// `all` have caught up with it.
     fn take(
         &self,
         cutter: &mut Cutter,
@@ -172,8 +177,8 @@ impl Generations {
                     callbacks.push((*at, Callback::Gauge(definition.clone(), Arc::clone(&**read))));
                     0
                 }
-                ValueSource::Outside(foreign) => match foreign.place {
-                    Place::Scalar(at) => definition.bits_of(pages.values(foreign).scalars[at]),
+                ValueSource::External(external) => match external.place {
+                    Place::Scalar(at) => definition.bits_of(pages.values(external).scalars[at]),
                     Place::Histogram(_) => continue,
                 },
                 ValueSource::Head(_)
@@ -198,7 +203,11 @@ impl Generations {
     }
 
     /// Calls the gauges' callbacks, outside every lock of the process; returns how many panicked.
-    fn call_back(&mut self, columns: &mut Columns, gauges: Vec<(usize, Callback)>) -> u64 {
+    fn read_callback_gauges(
+        &mut self,
+        columns: &mut Columns,
+        gauges: Vec<(usize, Callback)>,
+    ) -> u64 {
         let (places, gauges): (Vec<_>, Vec<_>) = gauges.into_iter().unzip();
         let results = self.callbacks.read(gauges);
         for (at, value) in places.into_iter().zip(results.values) {

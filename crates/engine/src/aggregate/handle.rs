@@ -27,7 +27,7 @@ pub struct EngineHandle {
     interval: Duration,
     is_manual: bool,
     /// The fork generation that the engine belongs to.
-    born: u64,
+    fork_generation: u64,
 }
 
 // Snapshots are published atomically and the clock is only read, so a panic cannot leave partial
@@ -46,7 +46,7 @@ impl Default for EngineHandle {
             clock,
             interval: DEFAULT_INTERVAL,
             is_manual: false,
-            born: locks::forks(),
+            fork_generation: locks::forks(),
         }
     }
 }
@@ -67,7 +67,7 @@ impl EngineExt for Engine {
             conditions: core.conditions.clone(),
             interval: core.interval,
             is_manual: core.pulse.is_none(),
-            born: core.born,
+            fork_generation: core.born,
         }
     }
 }
@@ -86,7 +86,7 @@ impl EngineHandle {
     /// Returns `true` in a forked child of the process that started the engine. The engine's thread
     /// does not exist there, and its locks may still be held.
     pub fn is_foreign(&self) -> bool {
-        self.born != locks::forks()
+        self.fork_generation != locks::forks()
     }
 
     /// Returns the latest snapshot. Until the first one is taken, this is a placeholder with

@@ -1,7 +1,7 @@
 //! Brings the histograms of a snapshot up to date.
 //!
-//! The columns start as those of the last complete snapshot. Most histograms have not changed since, and are passed on without a look
-//! at their memory.
+//! The columns start as those of the last complete snapshot. Most histograms have not changed
+//! since, and are passed on without a look at their memory.
 
 use super::sources::{Column, Source, Sources};
 use super::{explicit, paired};
@@ -16,28 +16,33 @@ use tachometer_model::definition::is_histogram;
 use tachometer_model::layout::{FamilyLayout, Layout, SeriesLayout, ValueSource};
 use tachometer_model::page::Place;
 use tachometer_model::page::{PageReader, Versioned};
-use tachometer_model::snapshot::columns::{Columns, HistogramRow, Leftovers};
+use tachometer_model::snapshot::columns::{Columns, HistogramRow, SpareRows};
 use tachometer_model::snapshot::gain::Gains;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 
 /// The version of a row that has not been read yet.
 const UNREAD: u64 = u64::MAX;
 
-/// Rearranges the histograms of the last complete snapshot for the layout of `sources`. New series get empty rows.
+/// Rearranges the histograms of the last complete snapshot for the layout of `sources`. New series
+/// get empty rows.
 pub(super) fn carry_over(sources: &Sources, columns: &mut Columns) {
     let (layout, mut empty) = (&sources.layout, EmptyRows::new(sources));
     if let Some(reassigned) = &sources.reassigned {
-        (columns.histograms.len()..layout.histograms).for_each(|at| columns.push(empty.row(at)));
+        for at in columns.histograms.len()..layout.histograms {
+            columns.push(empty.row(at));
+        }
         for &column in reassigned {
             if let Column::Histogram(at) = column {
                 columns.set(at as usize, empty.row(at as usize));
             }
         }
     } else {
-        let before = std::mem::replace(columns, Columns::with_room_for(layout.clone()));
+        let before = std::mem::replace(columns, Columns::with_capacity_for(layout.clone()));
         let earlier: HashMap<_, _> =
             histograms(&before.layout).map(|one| (one.identity(), one.value)).collect();
-        (0..layout.histograms).for_each(|at| columns.push(empty.row(at)));
+        for at in 0..layout.histograms {
+            columns.push(empty.row(at));
+        }
         for one in histograms(layout) {
             if let Some(&at) = earlier.get(&one.identity()) {
                 columns.set(one.value, before.histogram(at));
@@ -78,7 +83,8 @@ fn row(histogram: Arc<HistogramSnapshot>, version: u64) -> HistogramRow {
     HistogramRow { histogram, version, extremes: Extremes::default(), exemplars: None }
 }
 
-/// Reads the histograms that have changed since `columns` had them, and notes in `gains` what they gained.
+/// Reads the histograms that have changed since `columns` had them, and notes in `gains` what they
+/// gained.
 pub(super) fn read(
     sources: &Sources,
     (cutter, pages): (&mut Cutter, &mut PageReader),
@@ -111,9 +117,9 @@ pub(super) fn read(
             ValueSource::Pair(slot) if paired::version(cutter, *slot) != known => {
                 columns.set(at, paired::row(cutter, family, *slot, now));
             }
-            ValueSource::Outside(foreign) => {
-                if let Place::Histogram(place) = foreign.place {
-                    read_foreign(family, &pages.values(foreign).histograms[place], at, columns);
+            ValueSource::External(external) => {
+                if let Place::Histogram(place) = external.place {
+                    read_external(family, &pages.values(external).histograms[place], at, columns);
                 }
             }
             _ => {}
@@ -123,7 +129,7 @@ pub(super) fn read(
         }
     }
     read_changed(&mut changed, cutter, now, columns, gains);
-    columns.leftovers = Leftovers::default();
+    columns.spare_rows = SpareRows::default();
 }
 
 /// The sum and the buckets of the float histogram whose cells begin at `slot`.
@@ -154,7 +160,7 @@ fn read_changed(
         prefetch::shared(&columns.histograms[row.at]);
         cutter.counts(row.slot).inspect(|counts| counts.prefetch());
     }
-    columns.leftovers.prefetch(changed.len());
+    columns.spare_rows.prefetch(changed.len());
     if gains.is_some() {
         let earlier = || changed.iter().map(|row| columns.histograms[row.at].counts());
         earlier().for_each(SharedCounts::prefetch);
@@ -165,12 +171,13 @@ fn read_changed(
     for Changed { at, slot, first_cell, family } in changed.drain(..) {
         let (definition, last) = (&*family.definition, &columns.histograms[at]);
         let mut extremes = cutter.take_extremes(slot);
-        let (counts, leftovers) = (cutter.counts(slot), &mut columns.leftovers);
+        let (counts, spare_rows) = (cutter.counts(slot), &mut columns.spare_rows);
         let next = match first_cell {
             Some(first) => {
                 let cells = cells(cutter, family, first);
-                let next = explicit::histogram(definition, cells, counts, leftovers);
-                // The extremes of the HDR buckets are valid only if those buckets hold all new values.
+                let next = explicit::histogram(definition, cells, counts, spare_rows);
+                // The extremes of the HDR buckets are valid only if those buckets hold all new
+                // values.
                 let omitted = |of: &HistogramSnapshot| of.count().wrapping_sub(of.counts().count());
                 if omitted(&next) != omitted(last) {
                     extremes = Extremes::default();
@@ -184,7 +191,7 @@ fn read_changed(
         if let (Some(gains), Some(next)) = (&mut gains, &next) {
             gains.push(at, next, last);
         }
-        let histogram = next.map_or_else(|| last.clone(), |next| leftovers.histogram(next));
+        let histogram = next.map_or_else(|| last.clone(), |next| spare_rows.histogram(next));
         let (version, exemplars) = match first_cell {
             Some(_) => (cutter.cuts(), None),
             None => (cutter.version(slot), cutter.exemplars(slot, now)),
@@ -193,8 +200,9 @@ fn read_changed(
     }
 }
 
-fn read_foreign(family: &FamilyLayout, read: &Versioned, at: usize, columns: &mut Columns) {
-    // The program's own series of this metric may have durations, and another source may have added bounds to it.
+fn read_external(family: &FamilyLayout, read: &Versioned, at: usize, columns: &mut Columns) {
+    // The program's own series of this metric may have durations, and another source may have added
+    // bounds to it.
     let is_same = columns.versions[at] == read.version
         && columns.histograms[at].unit() == family.definition.unit
         && columns.cumulative[at].get().is_none_or(|counts| counts.len() == family.bounds.len());

@@ -28,18 +28,18 @@ pub(super) struct Losses {
     throttled: Condition,
     panics: Condition,
     adapters: Condition,
-    records: (Watched, Condition),
-    exemplars: (Watched, Condition),
+    records: (StatisticWatch, Condition),
+    exemplars: (StatisticWatch, Condition),
     families: FullFamilies,
 }
 
 /// A process-wide counter, and its value when it was last read.
 #[derive(Debug)]
-struct Watched(Statistic, u64);
+struct StatisticWatch(Statistic, u64);
 
-impl Watched {
-    fn new(which: Statistic) -> Watched {
-        Watched(which, statistic(which))
+impl StatisticWatch {
+    fn new(which: Statistic) -> StatisticWatch {
+        StatisticWatch(which, statistic(which))
     }
 
     fn has_increased(&mut self) -> bool {
@@ -58,15 +58,15 @@ impl Losses {
             panics: condition("metric callbacks no longer panic"),
             adapters: condition("adapters record all updates again"),
             records: (
-                Watched::new(Statistic::LostRecords),
+                StatisticWatch::new(Statistic::LostRecords),
                 condition("histogram observations are no longer lost"),
             ),
             exemplars: (
-                Watched::new(Statistic::DroppedExemplars),
+                StatisticWatch::new(Statistic::DroppedExemplars),
                 condition("exemplars are no longer dropped"),
             ),
             families: FullFamilies {
-                overflows: Watched::new(Statistic::OverflowSeries),
+                overflows: StatisticWatch::new(Statistic::OverflowSeries),
                 // Families may have filled up before the engine started.
                 pending_searches: 1,
                 last_search: None,
@@ -146,7 +146,7 @@ fn adapter_refusal(snapshot: &Snapshot, last: &Snapshot) -> Option<String> {
 /// The counter of such updates is process-wide, so it only indicates when a search is worthwhile.
 #[derive(Debug)]
 struct FullFamilies {
-    overflows: Watched,
+    overflows: StatisticWatch,
     /// How many searches are due.
     pending_searches: u8,
     last_search: Option<Duration>,

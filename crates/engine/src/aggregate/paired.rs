@@ -1,4 +1,5 @@
-//! Reads a histogram series that keeps integers and durations in a [pair of slots](tachometer_model::durations).
+//! Reads a histogram series that keeps integers and durations in a [pair of
+//! slots](tachometer_model::durations).
 
 use crate::{Exemplar, HistogramSnapshot, Unit};
 use std::sync::Arc;
@@ -10,7 +11,8 @@ use tachometer_model::layout::FamilyLayout;
 use tachometer_model::snapshot::columns::HistogramRow;
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 
-/// A number that changes whenever either slot does. It is above every version that the first slot had alone.
+/// A number that changes whenever either slot does. It is above every version that the first slot
+/// had alone.
 pub(super) fn version(cutter: &Cutter, slot: usize) -> u64 {
     cutter.version(slot) + cutter.version(second_of_pair(slot)) + 1
 }

@@ -1,4 +1,5 @@
-//! Where each value in a snapshot's columns comes from. These tables follow the engine's layout, and change only where it does.
+//! Where each value in a snapshot's columns comes from. These tables follow the engine's layout,
+//! and change only where it does.
 
 use crate::Kind;
 use std::sync::Arc;
@@ -28,15 +29,18 @@ pub(super) enum Column {
 #[derive(Debug, Default)]
 pub(super) struct Sources {
     pub(super) layout: Arc<Layout>,
-    /// By scalar: its slot, or [`NONE`]. Most series are nothing else, and a snapshot reads them all at once.
+    /// By scalar: its slot, or [`NONE`]. Most series are nothing else, and a snapshot reads them
+    /// all at once.
     cells: Vec<u32>,
-    /// By slot: the scalar that shows it, or [`NONE`]. With this a snapshot updates only the values that have changed.
+    /// By slot: the scalar that shows it, or [`NONE`]. With this a snapshot updates only the values
+    /// that have changed.
     places: Vec<u32>,
     /// The scalars that are not the value of a slot, with their indices.
     pub(super) others: Vec<(usize, Source)>,
     /// By histogram; `None` at an unused index.
     pub(super) histograms: Vec<Option<Source>>,
-    /// The indices that have gained or lost a series since the last complete snapshot. `None` if that could be any.
+    /// The indices that have gained or lost a series since the last complete snapshot. `None` if
+    /// that could be any.
     pub(super) reassigned: Option<Vec<Column>>,
 }
 
@@ -69,7 +73,9 @@ impl Sources {
         (self.cells, self.histograms) = (vec![NONE; layout.scalars], vec![None; layout.histograms]);
         (self.places, self.others) = Default::default();
         for (index, family) in layout.families.iter().enumerate() {
-            family.series.iter().for_each(|one| self.add(index, family.definition.kind, one));
+            for one in &family.series {
+                self.add(index, family.definition.kind, one);
+            }
         }
         self.places.shrink_to_fit();
         self.others.shrink_to_fit();
@@ -113,8 +119,8 @@ impl Sources {
         }
     }
 
-    /// Brings the scalars that have a slot up to date. `values` are as of the cut number `since`, and have the layout of the last
-    /// complete snapshot.
+    /// Brings the scalars that have a slot up to date. `values` are as of the cut number `since`,
+    /// and have the layout of the last complete snapshot.
     pub(super) fn read_slots(&self, cutter: &Cutter, since: u64, values: &mut Vec<u64>) {
         let changed = cutter.changed_scalars(since).filter(|_| since > 0);
         let Some((changed, reassigned)) = changed.zip(self.reassigned.as_ref()) else {

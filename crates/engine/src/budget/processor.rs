@@ -7,12 +7,12 @@ use crate::LabelEnum as _;
 use std::array::from_fn;
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 use tachometer_kernel::sync::Ordering;
 use tachometer_kernel::sync::fork_lock::ForkLock;
 use tachometer_kernel::sync::held::Held;
 use tachometer_kernel::thread_time;
+use tachometer_support::sync::Mutex;
 
 crate::labels! {
     /// A kind of work that the engine's own threads do.
@@ -126,7 +126,7 @@ impl Pace {
     pub fn wait(&self) -> Duration {
         let plan = planner().plan;
         let step = if self.work == Work::Rules { plan.rules } else { plan.rows };
-        let last = *self.last.lock().unwrap_or_else(PoisonError::into_inner);
+        let last = *self.last.lock();
         match last {
             // Snapshots arrive with some jitter. The margin stops an early one from being deferred
             // by a whole interval.
@@ -137,7 +137,7 @@ impl Pace {
 
     /// Starts a run.
     pub fn begin(&self) -> Working {
-        *self.last.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+        *self.last.lock() = Some(Instant::now());
         Working::begin(self.work)
     }
 }
@@ -159,7 +159,7 @@ pub(super) struct Planner {
     /// Whether a query has waited since the last plan.
     waited: bool,
     last_plan: Option<Instant>,
-    seen: [[u64; KINDS]; 3],
+    last_counters: [[u64; KINDS]; 3],
     /// Moving averages of the CPU fraction, the seconds per run, and the runs requested per second.
     load: [f64; KINDS],
     cost: [f64; KINDS],
@@ -218,7 +218,7 @@ impl Planner {
             last_refill: None,
             waited: false,
             last_plan: None,
-            seen: [[0; KINDS]; 3],
+            last_counters: [[0; KINDS]; 3],
             load: [0.0; KINDS],
             cost: [0.0; KINDS],
             rate: [0.0; KINDS],
@@ -242,7 +242,7 @@ impl Planner {
         self.last_plan = Some(now);
         let counted = [&SPENT, &RUNS_STARTED, &RUNS_REQUESTED]
             .map(|all| from_fn(|at| all[at].load(Ordering::Relaxed)));
-        let before = std::mem::replace(&mut self.seen, counted);
+        let before = std::mem::replace(&mut self.last_counters, counted);
         let Some(seconds) = since.map(|since| since.as_secs_f64()) else { return };
         let weight = 1.0 - (-seconds / AVERAGING_SECONDS).exp();
         for work in 0..KINDS {

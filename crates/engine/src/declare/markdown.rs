@@ -1,8 +1,9 @@
 //! Generates a bundle's Markdown documentation.
 
 use super::alert::{Alert, Condition};
+use super::bundle::Bundle;
 use super::panel::{Panel, PanelKind, PanelUnit};
-use super::{Bundle, Label, Series};
+use super::series::{Label, Series};
 use crate::{Kind, Unit};
 use std::fmt::Write as _;
 use std::time::Duration;

@@ -1,8 +1,7 @@
 //! Panel declarations, shared by the built-in dashboard, Grafana and the documentation.
 
-use super::alert::{Bound, Severity};
 use super::prefix::Rename;
-use super::series::Series;
+use super::threshold::{Bound, Severity};
 use crate::{Kind, Unit};
 
 /// The placeholder for the rate window in a panel's expressions. The program that draws the panel
@@ -91,7 +90,8 @@ pub struct Threshold {
 
 /// A dashboard panel, whose expressions all have the same unit.
 ///
-/// [`Series::panels`] returns the panels of a series, and [`Panel::new`] creates a custom one.
+/// [`Series::panels`](super::Series::panels) returns the panels of a series, and [`Panel::new`]
+/// creates a custom one.
 ///
 /// ```
 /// use tachometer::declare::{Panel, PanelKind, PanelUnit};
@@ -194,9 +194,8 @@ const QUANTILES: [(&str, &str); 3] = [("0.5", "p50"), ("0.99", "p99"), ("0.999",
 
 /// Returns the default panel for a series' type: rates for counters, values for gauges, and a heat
 /// map with quantiles for histograms.
-pub(super) fn defaults(series: &Series) -> Defaults {
-    let name = series.full_name();
-    let (kind, targets) = match series.kind() {
+pub(super) fn defaults(name: &str, metric_kind: Kind, recorded_unit: Unit) -> Defaults {
+    let (kind, targets) = match metric_kind {
         Kind::Counter | Kind::FloatCounter => {
             (PanelKind::Lines, vec![Target::new(format!("rate({name}[{WINDOW}])"), "")])
         }
@@ -215,7 +214,7 @@ pub(super) fn defaults(series: &Series) -> Defaults {
         Kind::StateSet => (PanelKind::Timeline, vec![Target::new(name, "")]),
         _ => (PanelKind::Lines, vec![Target::new(name, "")]),
     };
-    let unit = match (series.recorded_unit(), series.kind()) {
+    let unit = match (recorded_unit, metric_kind) {
         (Unit::Bytes, Kind::Counter | Kind::FloatCounter) => PanelUnit::BytesPerSecond,
         // Seconds per second, which is the mean number of concurrent operations.
         (Unit::Nanoseconds | Unit::Seconds, Kind::Counter | Kind::FloatCounter) => {

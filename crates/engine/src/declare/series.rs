@@ -355,7 +355,7 @@ impl Series {
     /// thresholds. On each panel, the targets that belong to thresholds come first, in the order of
     /// the thresholds.
     pub fn panels(&self) -> Vec<Panel> {
-        let by_type = defaults(self);
+        let by_type = defaults(self.full_name(), self.kind(), self.recorded_unit());
         let mut panels = vec![Panel {
             title: match self.0.title {
                 "" => default_title(self.0.name),

@@ -1,4 +1,5 @@
-//! Publishes metrics that are recorded elsewhere in this process, such as in another library's registry, with their types and buckets.
+//! Publishes metrics that are recorded elsewhere in this process, such as in another library's
+//! registry, with their types and buckets.
 
 use super::{ExternalValue, LabelPairs, Origin, Refusal, SeriesKey, Table, Update};
 use crate::limits::MAX_HELP_BYTES;
@@ -46,7 +47,8 @@ pub enum CollectedValue {
     },
 }
 
-/// A [`Table`] that is filled from whole metric families. Its series are removed when it is dropped.
+/// A [`Table`] that is filled from whole metric families. Its series are removed when it is
+/// dropped.
 #[derive(Debug)]
 pub struct Collected {
     pub(crate) table: Table,
@@ -61,14 +63,18 @@ impl Collected {
         Collected { table: Table::new(registry, Origin::Collected), omits_repeated_suffixes: false }
     }
 
-    /// Replaces all series by those of `families`, and returns those that were left out. A series that is removed or reset stays
-    /// until a snapshot has its last value.
+    /// Replaces all series by those of `families`, and returns those that were left out. A series
+    /// that is removed or reset stays until a snapshot has its last value.
     ///
-    /// If it is called from [`Registry::before_snapshots`], the values are in that snapshot. A [`Sweep`](crate::adapter::Sweep) must
-    /// not call it.
+    /// If it is called from [`Registry::before_snapshots`], the values are in that snapshot. A
+    /// [`Sweep`](crate::adapter::Sweep) must not call it.
     pub fn update(&mut self, families: &[CollectedFamily]) -> Vec<Refusal> {
         let omits = self.omits_repeated_suffixes;
-        self.table.update(|update| families.iter().for_each(|family| family.set(update, omits)))
+        self.table.update(|update| {
+            for family in families {
+                family.set(update, omits);
+            }
+        })
     }
 
     /// Removes all series at once.
@@ -137,7 +143,8 @@ impl CollectedFamily {
         }
     }
 
-    /// The definition of a float histogram that holds all series, if they have the same valid bounds and consistent counts.
+    /// The definition of a float histogram that holds all series, if they have the same valid
+    /// bounds and consistent counts.
     fn histogram(&self) -> Option<Definition> {
         let (_, CollectedValue::Histogram { buckets, .. }) = self.series.first()? else {
             return None;

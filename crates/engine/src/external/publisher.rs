@@ -4,8 +4,9 @@ use super::{Cause, Collected, CollectedFamily, Refusal};
 use crate::Registry;
 use crate::degraded::{Condition, Part, registry_condition};
 use crate::tell::Level;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tachometer_kernel::locks;
+use tachometer_support::sync::Mutex;
 
 /// A [`Collected`] that threads can share, and that a forked child can go on using. It reports
 /// monitoring as degraded while the registry refuses any of its series.
@@ -43,7 +44,7 @@ impl Publisher {
         // destructors.
         let registry = self.registry.upgrade()?;
         let _no_fork = locks::external();
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         (!state.is_closed).then(|| change(&registry, &mut state))
     }
 

@@ -14,7 +14,8 @@ type ByKey<T> = HashMap<Box<[u8]>, T, foldhash::fast::RandomState>;
 /// Where the values of a [`Table`] come from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// This process has counted them from zero. A series that ends stays until a snapshot has its last value.
+    /// This process has counted them from zero. A series that ends stays until a snapshot has its
+    /// last value.
     Collected,
     /// A callback of this process reports totals that may be older than the series.
     Observed,
@@ -22,10 +23,11 @@ pub enum Origin {
     Scraped,
 }
 
-/// A set of external series whose values are replaced as a whole. They are removed when it is dropped.
+/// A set of external series whose values are replaced as a whole. They are removed when it is
+/// dropped.
 ///
-/// A change to the set of series waits for a snapshot that is in progress, so a [`Sweep`](crate::adapter::Sweep) must not
-/// update or drop a table.
+/// A change to the set of series waits for a snapshot that is in progress, so a
+/// [`Sweep`](crate::adapter::Sweep) must not update or drop a table.
 #[derive(Debug)]
 pub struct Table {
     registry: WeakRegistry,
@@ -37,8 +39,8 @@ pub struct Table {
     /// The float histograms that are published as `_bucket`, `_sum` and `_count` series, each with
     /// the number of the last update that set it.
     pub(super) split: HashMap<String, u64>,
-    /// The histograms that are [converted](super::reshape) for an existing metric, each with its definition and the number of
-    /// the last update that set it.
+    /// The histograms that are [converted](super::reshape) for an existing metric, each with its
+    /// definition and the number of the last update that set it.
     pub(super) reshaped: HashMap<String, (Arc<Definition>, u64)>,
     pub(super) free_scalars: Vec<usize>,
     pub(super) free_histograms: Vec<usize>,
@@ -67,7 +69,8 @@ pub(super) struct Interrupted {
 }
 
 impl Entry {
-    /// Returns the state from which a later series can resume, or `None` if this one does not accumulate.
+    /// Returns the state from which a later series can resume, or `None` if this one does not
+    /// accumulate.
     pub(super) fn interrupted(&self, values: &Values) -> Option<Interrupted> {
         let baseline = match self.place {
             Place::Scalar(at) => Baseline::Count(self.total.map(|_| values.scalars[at])?),
@@ -94,12 +97,13 @@ impl Table {
         }
     }
 
-    /// Replaces all series by those that `fill` [sets](Update::set), and returns those that were left out. A snapshot has all of
-    /// the new values or none.
+    /// Replaces all series by those that `fill` [sets](Update::set), and returns those that were
+    /// left out. A snapshot has all of the new values or none.
     ///
-    /// All series of a float histogram have the same bounds. If those of one metric differ, in this table or between tables, it
-    /// is published as `_bucket`, `_sum` and `_count` series instead. A histogram that joins one of another kind, or
-    /// one of the application, is converted to that shape. `fill` is called again when either is first noticed.
+    /// All series of a float histogram have the same bounds. If those of one metric differ, in this
+    /// table or between tables, it is published as `_bucket`, `_sum` and `_count` series instead. A
+    /// histogram that joins one of another kind, or one of the application, is converted to that
+    /// shape. `fill` is called again when either is first noticed.
     pub fn update(&mut self, fill: impl Fn(&mut Update<'_>)) -> Vec<Refusal> {
         let mut refusals = self.apply(&fill);
         if refusals.iter().any(|refusal| matches!(refusal.cause, Cause::Bounds | Cause::Shape)) {
@@ -111,8 +115,9 @@ impl Table {
         refusals
     }
 
-    /// Removes all series except those that `fill` sets, because their values cannot be read. The counters and histograms of the
-    /// next update resume them, so that their earlier values are not counted again.
+    /// Removes all series except those that `fill` sets, because their values cannot be read. The
+    /// counters and histograms of the next update resume them, so that their earlier values are not
+    /// counted again.
     pub fn interrupt(&mut self, fill: impl Fn(&mut Update<'_>)) {
         let values = self.page.values();
         let all = self.series.iter();
@@ -159,7 +164,8 @@ impl Table {
         self.registry.upgrade()
     }
 
-    /// Ends all series. The next snapshot is the last to show them, and the table must not be updated again.
+    /// Ends all series. The next snapshot is the last to show them, and the table must not be
+    /// updated again.
     pub(super) fn end(&mut self) {
         let all: Vec<_> = self.series.drain().filter_map(|(_, entry)| entry.placed).collect();
         if let Some(registry) = self.registry() {

@@ -8,7 +8,7 @@ use crate::{Definition, Error, ExplicitBuckets, HistogramSnapshot, Kind, Unit};
 use std::sync::Arc;
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::definition::{canonical_bound, is_counter, is_histogram};
-use tachometer_model::page::{Baseline, Foreign, Place, Role, Values, Versioned};
+use tachometer_model::page::{Baseline, ExternalSeries, Place, Role, Values, Versioned};
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 
 /// Identifies a series within its table, from one update to the next.
@@ -140,8 +140,9 @@ impl<'a> Update<'a> {
 
     /// Sets the value of a series. A counter or histogram that decreases restarts as a new series.
     ///
-    /// `describe` is only called for a new series. It returns a definition of this `kind`, and the series' labels without
-    /// those of the registry's scope. A metric that exists keeps its definition.
+    /// `describe` is only called for a new series. It returns a definition of this `kind`, and the
+    /// series' labels without those of the registry's scope. A metric that exists keeps its
+    /// definition.
     pub fn set(
         &mut self,
         key: SeriesKey<'_>,
@@ -191,7 +192,8 @@ impl<'a> Update<'a> {
         self.table.split.contains_key(name)
     }
 
-    /// Sets a histogram as `_bucket`, `_sum` and `_count` series. Its metric stays in that form for as long as it has series.
+    /// Sets a histogram as `_bucket`, `_sum` and `_count` series. Its metric stays in that form for
+    /// as long as it has series.
     pub(super) fn set_parts(
         &mut self,
         whole: SeriesKey<'_>,
@@ -245,13 +247,14 @@ impl<'a> Update<'a> {
         }
         let last = interrupted.remove(&self.key[..]).filter(|last| value.resumes(kind, last));
         let (total, turn) = (value.total(kind), *turn);
-        // A new place, because a snapshot may still read the last value of the series that this one replaces.
+        // A new place, because a snapshot may still read the last value of the series that this one
+        // replaces.
         let place = self.store(value);
         let entry = Entry { kind, place, placed: None, turn, total };
         self.removed.extend(self.table.series.insert(self.key[..].into(), entry));
 
         let accumulates = total.is_some() || is_histogram(kind);
-        let mut external = Foreign::new(self.table.page.clone(), place, value.role());
+        let mut external = ExternalSeries::new(self.table.page.clone(), place, value.role());
         external.starts_at_zero = is_counted_here && accumulates && last.is_none();
         external.baseline = last.map(|last| last.baseline);
         let (definition, labels) = describe();
@@ -296,7 +299,9 @@ impl<'a> Update<'a> {
         let has_changed = !(removed.is_empty() && added.is_empty());
         let Some(registry) = has_changed.then(|| table.registry()).flatten() else {
             table.page.set(values);
-            removed.iter().for_each(|entry| table.free(entry.place));
+            for entry in &removed {
+                table.free(entry.place);
+            }
             return refusals;
         };
 
@@ -340,7 +345,9 @@ impl<'a> Update<'a> {
                 }
             }
         }
-        removed.iter().for_each(|entry| table.free(entry.place));
+        for entry in &removed {
+            table.free(entry.place);
+        }
         refusals
     }
 }

@@ -7,9 +7,10 @@
 use crate::adapter::{Generation, Sweep, add_sweeper, register_slot};
 use crate::recent::RecentMax;
 use crate::{Error, Histogram, Kind, MetricBuilder, Precision, Registry, Unit};
+use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::{Arc, Mutex, PoisonError};
+use tachometer_support::sync::Mutex;
 
 /// A gauge that also exports its smallest and largest recent value, as `NAME_min` and `NAME_max`.
 ///
@@ -45,8 +46,8 @@ struct Inner {
     _registry: Registry,
 }
 
-/// The state that snapshots use. It holds no metric handle, because a sweep may be its last owner, and
-/// dropping a handle can wait for the cut.
+/// The state that snapshots use. It holds no metric handle, because a sweep may be its last owner,
+/// and dropping a handle can wait for the cut.
 #[derive(Debug)]
 struct Tracker {
     /// The bits of the current value.
@@ -113,8 +114,7 @@ impl PeakGauge {
 
 impl Sweep for Tracker {
     fn sweep(&self, generation: &Generation<'_>) {
-        let Window { last, negated_min, max } =
-            &mut *self.window.lock().unwrap_or_else(PoisonError::into_inner);
+        let Window { last, negated_min, max } = &mut *self.window.lock();
         let value = f64::from_bits(self.value.load(Relaxed));
         let extremes = Some((generation.take_extremes)(self.slot)).filter(|it| !it.is_empty());
         let recorded = extremes.into_iter().flat_map(|it| [!it.not_min, it.max]).map(from_ordered);

@@ -1,7 +1,8 @@
 //! Adds the recent maximum of selected histograms to each snapshot.
 //!
-//! The gauges are registered as external series when the set of histograms changes. Their values are
-//! written straight into the snapshot that is being built, so they cover the same cut as the buckets.
+//! The gauges are registered as external series when the set of histograms changes. Their values
+//! are written straight into the snapshot that is being built, so they cover the same cut as the
+//! buckets.
 
 use super::{DEFAULT_PEAK_WINDOW, Peaks};
 use crate::degraded::{Condition, Part, registry_condition};
@@ -21,7 +22,8 @@ use tachometer_model::snapshot::Columns;
 #[derive(Debug, Default)]
 pub(crate) struct HistogramPeaks {
     settings: Peaks,
-    /// `None` if no histograms are selected. The condition reports name conflicts with other metrics.
+    /// `None` if no histograms are selected. The condition reports name conflicts with other
+    /// metrics.
     publisher: Option<(Publisher, Condition)>,
     /// The ID of the layout that the indices in `tracked` belong to.
     layout: u64,
@@ -36,7 +38,8 @@ struct Tracked {
     max: RecentMax<f64>,
     /// The histogram in the last snapshot.
     last: Option<Arc<HistogramSnapshot>>,
-    /// The indices of the histogram and of its gauge. The gauge is added and removed after the histogram.
+    /// The indices of the histogram and of its gauge. The gauge is added and removed after the
+    /// histogram.
     histogram: Option<usize>,
     gauge: Option<usize>,
     is_published: bool,

@@ -136,7 +136,8 @@ impl MetricBuilder<'_> {
         self
     }
 
-    /// Names the labels of a family whose values are only known at run time, for [`MetricBuilder::keyed_family`].
+    /// Names the labels of a family whose values are only known at run time, for
+    /// [`MetricBuilder::keyed_family`].
     pub fn keys<const N: usize>(mut self, keys: [&str; N]) -> Self {
         self.keys = keys.map(str::to_owned).into();
         self
@@ -299,7 +300,8 @@ impl MetricBuilder<'_> {
     /// Registers a family whose labels have the types `L`.
     ///
     /// # Errors
-    /// Returns the errors of [`MetricBuilder::counter`], or an error if the family is already registered with labels of other types.
+    /// Returns the errors of [`MetricBuilder::counter`], or an error if the family is already
+    /// registered with labels of other types.
     pub fn typed_family<M: Metric, L: TypedLabels>(
         mut self,
         keys: L::Names<'_>,

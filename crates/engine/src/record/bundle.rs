@@ -1,6 +1,7 @@
-//! Bundles: [`bundle!`](crate::bundle) declares a struct of handles together with the names, units, help texts and labels of
-//! its metrics. The macro writes the struct, a function that returns the declaration as data, and a table of the fields.
-//! One loop, which all bundles share, registers the fields of that table.
+//! Bundles: [`bundle!`](crate::bundle) declares a struct of handles together with the names, units,
+//! help texts and labels of its metrics. The macro writes the struct, a function that returns the
+//! declaration as data, and a table of the fields. One loop, which all bundles share, registers the
+//! fields of that table.
 
 use super::builder::MetricBuilder;
 use super::family::enums::{EnumLabels, LabelEnum};
@@ -147,7 +148,8 @@ pub struct Field {
     pub register: fn(MetricBuilder<'_>) -> Result<Box<dyn Any>, Error>,
 }
 
-/// The fields of a bundle's struct, registered by one loop for all bundles, to be taken out in their order.
+/// The fields of a bundle's struct, registered by one loop for all bundles, to be taken out in
+/// their order.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct Fields(std::vec::IntoIter<Box<dyn Any>>);
@@ -155,7 +157,8 @@ pub struct Fields(std::vec::IntoIter<Box<dyn Any>>);
 impl Fields {
     /// Registers the `fields` of the bundle `name` under `prefix`.
     ///
-    /// The declaration, with its panels and alerts, costs about as much as the registration. It is built only if the registry lacks it.
+    /// The declaration, with its panels and alerts, costs about as much as the registration. It is
+    /// built only if the registry lacks it.
     ///
     /// # Errors
     /// As [`MetricBuilder::counter`].
@@ -169,9 +172,10 @@ impl Fields {
         let declared = LazyCell::new(|| declaration(prefix));
         let mut made = Vec::with_capacity(fields.len());
         for (at, field) in fields.iter().enumerate() {
-            let full_name = match field.name.contains(':') {
-                true => declared.series()[at].full_name().to_owned(),
-                false => [prefix, field.name].concat(),
+            let full_name = if field.name.contains(':') {
+                declared.series()[at].full_name().to_owned()
+            } else {
+                [prefix, field.name].concat()
             };
             let metric = (field.configure)(registry.metric(full_name, field.comment.trim()));
             made.push((field.register)(adjust(metric))?);
@@ -182,9 +186,11 @@ impl Fields {
         Ok(Fields(made.into_iter()))
     }
 
-    /// The next field. The macro asks for the types that it gave to [`Fields::register`], in the same order.
+    /// The next field. The macro asks for the types that it gave to [`Fields::register`], in the
+    /// same order.
     ///
-    /// `extern "C"`: does not unwind, so that the caller has no code to drop the fields that it has already.
+    /// `extern "C"`: does not unwind, so that the caller has no code to drop the fields that it has
+    /// already.
     #[allow(improper_ctypes_definitions, reason = "called by Rust only")]
     #[inline(never)]
     pub extern "C" fn take<F: 'static>(&mut self) -> F {

@@ -7,15 +7,18 @@ use tachometer_kernel::record::Access;
 
 /// Prepares the calling thread to record.
 ///
-/// After this call, updating a registered series on this thread takes no lock, does not allocate and makes no system call. That
-/// includes timers, groups, and lookups of label values that a [`Family`](crate::Family) already has. The one exception is a
-/// warning about misuse, which is logged once.
+/// After this call, updating a registered series on this thread takes no lock, does not allocate
+/// and makes no system call. That includes timers, groups, and lookups of label values that a
+/// [`Family`](crate::Family) already has. The one exception is a warning about misuse, which is
+/// logged once.
 ///
-/// It also makes the thread's storage resident, up to 3.5 MiB for histograms, and the thread keeps that memory
-/// until it exits. Without the call, a thread's first update reserves its shard with a few system calls.
+/// It also makes the thread's storage resident, up to 3.5 MiB for histograms, and the thread keeps
+/// that memory until it exits. Without the call, a thread's first update reserves its shard with a
+/// few system calls.
 ///
-/// Register `static` handles first, with their `register` method: the first use of an unregistered handle registers it, which locks
-/// and allocates. Calling this again is harmless, and makes the memory of newer series resident.
+/// Register `static` handles first, with their `register` method: the first use of an unregistered
+/// handle registers it, which locks and allocates. Calling this again is harmless, and makes the
+/// memory of newer series resident.
 ///
 /// ```
 /// use tachometer::Counter;
@@ -27,8 +30,9 @@ use tachometer_kernel::record::Access;
 /// ```
 ///
 /// # Errors
-/// Returns an error if the process has no address space left, or [`MAX_SHARDS`](crate::limits::MAX_SHARDS) threads already record.
-/// The thread can still record, through storage that all threads share.
+/// Returns an error if the process has no address space left, or
+/// [`MAX_SHARDS`](crate::limits::MAX_SHARDS) threads already record. The thread can still record,
+/// through storage that all threads share.
 pub fn prepare_thread() -> Result<(), Error> {
     clock::calibrate();
     locks::setup().prepare_thread()?;

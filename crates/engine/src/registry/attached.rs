@@ -1,4 +1,5 @@
-//! State that collectors and adapters keep in a registry, so that registering one again finds what it registered before.
+//! State that collectors and adapters keep in a registry, so that registering one again finds what
+//! it registered before.
 
 use super::Registry;
 use std::any::{Any, TypeId};
@@ -18,8 +19,9 @@ impl Registry {
 /// Returns the value of type `T` that is stored under `key` in this scope of the registry. If there
 /// is none, stores and returns the result of `make`.
 ///
-/// The value lives until everything in the scope is unregistered, so it must hold the registry [weakly](Registry::downgrade) or not at all. `make` runs
-/// without a lock; if two threads race, both get the same value and the other is dropped.
+/// The value lives until everything in the scope is unregistered, so it must hold the registry
+/// [weakly](Registry::downgrade) or not at all. `make` runs without a lock; if two threads race,
+/// both get the same value and the other is dropped.
 pub fn attached<T: Any + Send + Sync>(
     registry: &Registry,
     key: &str,

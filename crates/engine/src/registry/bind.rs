@@ -1,6 +1,6 @@
-//! How a metric gets its series and their slots: found, made, or refused.
+//! Binds a metric to its series and their slots, by finding or creating them.
 
-use super::held::{Allotted, Flag, class_of};
+use super::held::{Allocation, Flag, class_of};
 use super::interner::borrowed;
 use super::{Definition, HeldSlot, Kind, REJECTED_RECORDS, Registration, Registry, Rejected, Unit};
 use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_LABELS, MAX_REJECTED};
@@ -15,7 +15,8 @@ use tachometer_model::layout::{Labels, ValueSource};
 use tachometer_model::names::{check_label_name, check_label_value};
 
 impl Registry {
-    /// Registers one series per element of `combinations`, in neighbouring slots, or finds them registered alike.
+    /// Registers one series per element of `combinations`, in neighbouring slots, or finds them if
+    /// they are already registered.
     pub(crate) fn bind(
         &self,
         definition: &Definition,
@@ -48,22 +49,25 @@ impl Registry {
         let labels: Vec<_> =
             own.iter().map(|own| state.labels.intern_in(&self.scope, own)).collect();
         state.make_room(definition);
-        labels.iter().for_each(|labels| state.evict(&definition.name, labels));
+        for labels in &labels {
+            state.evict(&definition.name, labels);
+        }
         state.check(definition)?;
         if let Some(found) = state.find(definition, &labels)? {
             return Ok(found);
         }
-        let allotted = Allotted::new(&mut slots, definition, labels.len())?;
-        // Only now, so that a metric for which there was no room leaves no claim to its name behind.
+        let allocation = Allocation::new(&mut slots, definition, labels.len())?;
+        // Create the family only now, so that a failed allocation does not claim the name.
         let registered = state.checked_family(definition).definition.clone();
         let contents = state.scopes.enter(self);
-        let held = HeldSlot::owning(registered, allotted, &contents.scope, &labels);
+        let held = HeldSlot::owning(registered, allocation, &contents.scope, &labels);
         contents.add(held.registration());
         state.insert(held.registration());
         Ok(held)
     }
 
-    /// Validates the labels that a series has in addition to those of this scope, and returns them as [`checked_labels`] does.
+    /// Validates the labels that a series has in addition to those of this scope, and returns them
+    /// as [`checked_labels`] does.
     ///
     /// The state label of a state set stays even if it is empty, because OpenMetrics requires it.
     pub(super) fn own_labels<'a>(
@@ -93,14 +97,14 @@ impl Registry {
         })
     }
 
-    /// Registers a series that is not recorded, or finds it registered alike.
+    /// Registers a series that is not recorded, or finds it if it is already registered.
     pub(crate) fn bind_without_slot(
         &self,
         definition: &Definition,
         own: Vec<(String, String)>,
         source: ValueSource,
     ) -> Result<(), Error> {
-        self.bind_one(definition, own, source, |there, _| match there {
+        self.bind_one(definition, own, source, |found, _| match found {
             ValueSource::Process(_) | ValueSource::One => Ok(()),
             _ => {
                 let existing = format!("{definition}, registered by the application");
@@ -138,8 +142,8 @@ impl Registry {
         Ok(())
     }
 
-    /// Binds a `static` handle, which cannot report an error: one that is refused gets slots of its own, whose records
-    /// are shown under another name, beside the reason.
+    /// Binds a `static` handle, which cannot report an error. A refused handle gets its own slots,
+    /// whose update count is exported under another name, with the reason.
     #[cold]
     pub(crate) fn bind_static(
         &self,
@@ -151,19 +155,22 @@ impl Registry {
                 if !self.pin(&bound) {
                     return self.bind_static(definition, combinations);
                 }
-                // A `static` has no place for what keeps its slots: one hold more than anybody can give back, or a family
-                // or facade that shares the series would find it idle one day, and let it go.
+                // A `static` cannot store a `HeldSlot`, so leak one. Otherwise a family or an
+                // adapter that shares the series could find it idle and remove it.
                 std::mem::ManuallyDrop::new(bound).route()
             }
             Err(error) => self.reject(definition, combinations.len().max(1), error).route(),
         }
     }
 
-    /// Keeps the series of `bound` from being unregistered. Returns `false` if that has just happened.
+    /// Keeps the series of `bound` from being unregistered. Returns `false` if that has just
+    /// happened.
     fn pin(&self, bound: &HeldSlot) -> bool {
         let _setup = locks::setup();
         let _tables = self.inner.lock();
-        bound.owners().for_each(|registration| registration.set(Flag::Pinned));
+        for registration in bound.owners() {
+            registration.set(Flag::Pinned);
+        }
         bound.owners().all(|registration| !registration.is(Flag::Ended))
     }
 
@@ -181,7 +188,7 @@ impl Registry {
         bound
     }
 
-    /// Its slots, and whether it is the first time.
+    /// Returns the slots of a refused handle, and whether this is its first refusal.
     fn bind_refused(&self, definition: &Definition, len: usize, error: Error) -> (HeldSlot, bool) {
         let mut table = locks::setup();
         let mut state = self.inner.lock();
@@ -195,13 +202,13 @@ impl Registry {
         }
         let room = state.rejected.len() < MAX_REJECTED;
         let range = room.then(|| table.allot(class, len).ok()).flatten();
-        // Only the number of records is shown, so durations need no slots of their own.
+        // Only the number of records is exported, so durations need no slots of their own.
         let counted = Arc::new(Definition { unit: Unit::Nanoseconds, ..definition.clone() });
         let bound = match range {
             Some(range) => HeldSlot::unlabelled(counted, range),
             None => HeldSlot::sink(counted),
         };
-        // All that share a sink are shown together, under the name of the first.
+        // Handles that share a sink are exported together, under the name of the first.
         let shares = |r: &Rejected| {
             r.bound.range().is_none() && (r.kind == Kind::Histogram) == (class != Class::Scalar)
         };
@@ -215,7 +222,8 @@ impl Registry {
     }
 }
 
-/// Checks that no two combinations of labels read the same: they would be one line of the page for two series.
+/// Checks that no two combinations of labels are equal, because two series would then be exported
+/// under the same labels.
 fn check_different(definition: &Definition, labels: &[Vec<(&str, &str)>]) -> Result<(), Error> {
     let mut sorted: Vec<_> = labels.iter().collect();
     sorted.sort();
@@ -231,9 +239,11 @@ fn check_different(definition: &Definition, labels: &[Vec<(&str, &str)>]) -> Res
     }
 }
 
-/// Validates labels and returns their canonical form: sorted by name, without those whose value is empty.
+/// Validates labels and returns their canonical form: sorted by name, without those whose value is
+/// empty.
 ///
-/// In the Prometheus data model an empty label is a missing label, so both forms must identify the same series.
+/// In the Prometheus data model an empty label is a missing label, so both forms must identify the
+/// same series.
 pub fn checked_labels(mut labels: Vec<(String, String)>, kind: Kind) -> Result<Labels, Error> {
     check_and_sort(&[], &mut labels, kind)?;
     labels.retain(|(_, value)| !value.is_empty());

@@ -3,7 +3,7 @@
 use super::held::Flag;
 use super::resume::note_discontinuity;
 use super::{Definition, Family, Kind, Registration, Registry};
-use crate::standalone::Borrowed;
+use crate::standalone::BorrowedSlots;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use tachometer_kernel::locks;
@@ -22,8 +22,8 @@ pub(crate) enum Ending {
 }
 
 impl Registry {
-    /// Registers a series in the slots that `lend` returns, which begin at `slot`. `definition` must be valid. Returns
-    /// `false` if the series is invalid or conflicts with another.
+    /// Registers a series in the slots that `lend` returns, which begin at `slot`. `definition`
+    /// must be valid. Returns `false` if the series is invalid or conflicts with another.
     ///
     /// An existing family keeps its help text.
     pub(crate) fn add_borrowed<'a>(
@@ -31,7 +31,7 @@ impl Registry {
         definition: &Definition,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
         slot: usize,
-        lend: impl FnOnce(&mut Slots) -> Borrowed,
+        lend: impl FnOnce(&mut Slots) -> BorrowedSlots,
     ) -> bool {
         let Ok(own) = self.own_labels(labels, definition) else { return false };
         let mut slots = locks::setup();
@@ -66,8 +66,8 @@ impl Registry {
         true
     }
 
-    /// Turns the integer counter `name` into a float counter, so that standalone float series can join it. Returns `false`
-    /// unless all of its series are standalone.
+    /// Turns the integer counter `name` into a float counter, so that standalone float series can
+    /// join it. Returns `false` unless all of its series are standalone.
     pub(crate) fn widen_counter(&self, name: &str) -> bool {
         let can_widen = |family: &Family| {
             family.is_external
@@ -85,10 +85,9 @@ impl Registry {
         if let Some(family) = tables.families.get_mut(name).filter(|it| can_widen(it)) {
             let widened = Definition { kind: Kind::FloatCounter, ..(*family.definition).clone() };
             family.definition = Arc::new(widened);
-            family
-                .all()
-                .filter_map(|series| series.registration.borrowed())
-                .for_each(Borrowed::widen);
+            for borrowed in family.all().filter_map(|series| series.registration.borrowed()) {
+                borrowed.widen();
+            }
             tables.edits.stop();
             note_discontinuity(&cutter);
         }

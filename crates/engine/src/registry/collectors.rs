@@ -19,7 +19,8 @@ pub(crate) struct Hook {
 
 crate::debug! { Hook {} }
 
-/// A callback that was registered with [`Registry::add_collector`]. Dropping this value leaves the callback registered.
+/// A callback that was registered with [`Registry::add_collector`]. Dropping this value leaves the
+/// callback registered.
 #[derive(Clone, Debug)]
 pub struct Collector {
     registry: Weak<Inner>,
@@ -43,11 +44,12 @@ impl Registry {
     /// such as a file in `/proc` or a library's statistics, and to record the values through
     /// handles. That snapshot includes its updates and any series that it registers.
     ///
-    /// A snapshot waits for the callback, up to [`CALLBACK_TIMEOUT`](crate::limits::CALLBACK_TIMEOUT),
-    /// so it should take only microseconds. A panic is caught and counted in
-    /// `tachometer_callback_panics_total`. The callback must not request a snapshot. If it registers
-    /// series, it should hold a [weak reference](Registry::downgrade) to the registry, or neither is
-    /// ever freed. Holding handles is harmless.
+    /// A snapshot waits for the callback, up to
+    /// [`CALLBACK_TIMEOUT`](crate::limits::CALLBACK_TIMEOUT), so it should take only microseconds.
+    /// A panic is caught and counted in `tachometer_callback_panics_total`. The callback must not
+    /// request a snapshot. If it registers series, it should hold a [weak
+    /// reference](Registry::downgrade) to the registry, or neither is ever freed. Holding handles
+    /// is harmless.
     ///
     /// To remove a single callback later, register it with [`Registry::add_collector`].
     ///
@@ -69,7 +71,8 @@ impl Registry {
         self.add_collector(collect);
     }
 
-    /// Like [`Registry::before_snapshots`], but returns a handle with which the callback can be unregistered.
+    /// Like [`Registry::before_snapshots`], but returns a handle with which the callback can be
+    /// unregistered.
     pub fn add_collector(&self, collect: impl Fn() + Send + Sync + 'static) -> Collector {
         self.add_hook(Arc::new(collect), None, None)
     }
@@ -97,7 +100,11 @@ where
 {
     let weak = Arc::downgrade(owner);
     let owner: Weak<dyn Any + Send + Sync> = weak.clone();
-    let call = Arc::new(move || weak.upgrade().iter().for_each(|owner| collect(owner)));
+    let call = Arc::new(move || {
+        if let Some(owner) = weak.upgrade() {
+            collect(&owner);
+        }
+    });
     registry.add_hook(call, None, Some(owner))
 }
 
@@ -116,7 +123,8 @@ pub(crate) struct Deferred(pub(crate) Box<dyn FnOnce() + Send>);
 
 crate::debug! { Deferred {} }
 
-/// Calls `start` now if `registry` has an engine, and otherwise when one starts, before its first snapshot.
+/// Calls `start` now if `registry` has an engine, and otherwise when one starts, before its first
+/// snapshot.
 pub fn when_running(registry: &Registry, start: impl FnOnce() + Send + 'static) {
     let setup = locks::setup();
     let mut tables = registry.inner.lock();
@@ -145,13 +153,18 @@ impl Inner {
         self.for_each(
             |tables| &mut tables.collectors,
             |id, hook| Some((id, hook.clone())),
-            |(id, hook)| match hook.owner.as_ref().is_none_or(|owner| owner.strong_count() > 0) {
-                true => all.push(hook),
-                false => dead.push(id),
+            |(id, hook)| {
+                if hook.owner.as_ref().is_none_or(|owner| owner.strong_count() > 0) {
+                    all.push(hook)
+                } else {
+                    dead.push(id)
+                }
             },
         );
         drop(no_fork);
-        dead.into_iter().for_each(|id| self.remove_collector(id));
+        for id in dead {
+            self.remove_collector(id);
+        }
         all
     }
 

@@ -1,4 +1,5 @@
-//! Finds the first duration of each histogram that has a [pair of slots](tachometer_model::durations).
+//! Finds the first duration of each histogram that has a [pair of
+//! slots](tachometer_model::durations).
 
 use super::scan::{CHUNK, Cursor, Progress, after};
 use super::{Definition, Inner, Unit};
@@ -16,14 +17,16 @@ impl Inner {
             let tables = self.lock();
             let chunk = after(&tables.paired, last.as_deref()).take(CHUNK);
             let (mut waiting, mut end) = (Vec::new(), None);
-            for (index, (name, shown)) in chunk.enumerate() {
-                if shown.is_none() {
+            for (index, (name, paired_definition)) in chunk.enumerate() {
+                if paired_definition.is_none() {
                     waiting.push(tables.families[name].definition.clone());
                 }
                 end = (index + 1 == CHUNK).then(|| name.clone());
             }
             drop(tables);
-            waiting.iter().for_each(|definition| self.find_first_duration(definition, &has_values));
+            for definition in waiting.iter() {
+                self.find_first_duration(definition, &has_values);
+            }
             if end.is_none() {
                 return;
             }
@@ -42,12 +45,12 @@ impl Inner {
         let name = &definition.name;
         let is_seconds = name.strip_suffix("_total").unwrap_or(name).ends_with("_seconds");
         let unit = if is_seconds { Unit::Nanoseconds } else { Unit::Billionths };
-        let shown = Arc::new(Definition { unit, ..(**definition).clone() });
+        let paired_definition = Arc::new(Definition { unit, ..(**definition).clone() });
         let mut tables = self.lock();
         if !tables.families.get(name).is_some_and(|now| Arc::ptr_eq(&now.definition, definition)) {
             return;
         }
-        tables.paired.insert(name.clone(), Some(shown));
+        tables.paired.insert(name.clone(), Some(paired_definition));
         tables.edits.stop();
         drop(tables);
         if self.any_head(definition, has_values) {

@@ -1,17 +1,19 @@
 //! Unregistering series.
 //!
-//! *live* → unregistered: its [`Registration`] is marked and queued → *ended*: snapshots still show it, but no registration finds it → a settled
-//! cut that began since was shown: *removed*.
+//! Unregistering a *live* series marks and queues its [`Registration`]. The series has then
+//! *ended*: snapshots still include it, but a new registration does not find it. It is *removed*
+//! once a settled cut that began after its end has been published.
 //!
-//! Handles keep the registration, and with it the slots, so they cannot reach a series that is registered later. The slots are reused once the
-//! series is removed and the last handle is dropped.
+//! Handles keep the registration, and with it the slots, so they cannot reach a series that is
+//! registered later. The slots are reused once the series is removed and the last handle is
+//! dropped.
 
 use super::held::{Flag, NO_DETAIL, width_of};
 use super::interner::Key;
 use super::scan::CHUNK;
 use super::scope::Contents;
 use super::{HeldSlot, Hook, Inner, Kind, Registration, Registry, Tables, checked_labels};
-use crate::standalone::{Borrowed, Type};
+use crate::standalone::{BorrowedSlots, Type};
 use crate::tell::{Level, tell};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -30,22 +32,25 @@ pub(crate) struct Removed {
 }
 
 impl Registry {
-    /// Unregisters everything that was registered through this [scope](Registry::scope), or through any other view of the registry
-    /// that has all of its labels: series, families, gauge callbacks and [collectors](Registry::before_snapshots).
+    /// Unregisters everything that was registered through this [scope](Registry::scope), or through
+    /// any other view of the registry that has all of its labels: series, families, gauge callbacks
+    /// and [collectors](Registry::before_snapshots).
     ///
     /// The series appear with their final values in one more snapshot, and are then removed. For
     /// that snapshot, gauge callbacks are called once more, and collectors are not. Summaries
     /// are read for the last time during this call. If no engine is running, the
     /// series are removed at once.
     ///
-    /// Handles that still exist remain safe to use, but their updates are no longer shown after that snapshot. Their memory is freed
-    /// when they are dropped.
+    /// Handles that still exist remain safe to use, but their updates are no longer exported after
+    /// that snapshot. Their memory is freed when they are dropped.
     ///
-    /// The scope can be used again, and its series then start from zero. A new gauge or up-down counter replaces the old one at once.
-    /// A new counter or histogram appears after the snapshot with the old one's final value, and loses no updates by waiting. Until
-    /// that snapshot, a metric's name cannot be registered with a different definition.
+    /// The scope can be used again, and its series then start from zero. A new gauge or up-down
+    /// counter replaces the old one at once. A new counter or histogram appears after the snapshot
+    /// with the old one's final value, and loses no updates by waiting. Until that snapshot, a
+    /// metric's name cannot be registered with a different definition.
     ///
-    /// A view without labels cannot be unregistered. Calling this method on one only logs a warning.
+    /// A view without labels cannot be unregistered. Calling this method on one only logs a
+    /// warning.
     ///
     /// ```
     /// use std::time::Duration;
@@ -67,7 +72,9 @@ impl Registry {
         }
         self.inner.unregister(|tables, removed| {
             for contents in tables.scopes.remove_within(&self.scope) {
-                contents.families.iter().for_each(|members| members.end(tables, removed));
+                for members in &contents.families {
+                    members.end(tables, removed);
+                }
                 for registration in contents
                     .registrations
                     .values()
@@ -83,11 +90,13 @@ impl Registry {
         });
     }
 
-    /// Unregisters the series `name` that has exactly `labels` and the labels of this scope. This removes series that have no
-    /// handle, such as a [callback gauge](crate::MetricBuilder::gauge_from) or an info metric.
+    /// Unregisters the series `name` that has exactly `labels` and the labels of this scope. This
+    /// removes series that have no handle, such as a [callback
+    /// gauge](crate::MetricBuilder::gauge_from) or an info metric.
     ///
-    /// The series ends as described for [`Registry::unregister`], and so do the other series of its enum family or state set.
-    /// Returns `false` if there is no such series, or if it belongs to a `static` handle or was read from another program.
+    /// The series ends as described for [`Registry::unregister`], and so do the other series of its
+    /// enum family or state set. Returns `false` if there is no such series, or if it belongs to a
+    /// `static` handle or was read from another program.
     ///
     /// ```
     /// use tachometer::Registry;
@@ -126,7 +135,8 @@ impl HeldSlot {
 }
 
 impl Inner {
-    /// Calls `end` under the locks. Without an engine, no snapshot would ever remove what has ended, so that is done at once.
+    /// Calls `end` under the locks. Without an engine, no snapshot would ever remove what has
+    /// ended, so that is done at once.
     pub(super) fn unregister<T>(&self, end: impl FnOnce(&mut Tables, &mut Removed) -> T) -> T {
         let mut removed = Removed::default();
         let setup = locks::setup();
@@ -144,14 +154,17 @@ impl Inner {
         result
     }
 
-    /// The number of registrations that have ended and are still shown. The caller holds the cutter's lock.
+    /// The number of registrations that have ended and are still exported. The caller holds the
+    /// cutter's lock.
     pub(crate) fn ended(&self) -> usize {
         self.lock().ended.len()
     }
 
-    /// Of the first `due` registrations that have ended, adds those that are waiting to the series that is shown in their place.
+    /// Of the first `due` registrations that have ended, adds those that are waiting to the series
+    /// that is exported in their place.
     ///
-    /// A counter or histogram can be registered and unregistered many times between two snapshots. One snapshot then shows the sum.
+    /// A counter or histogram can be registered and unregistered many times between two snapshots.
+    /// One snapshot then shows the sum.
     pub(crate) fn merge_ended(&self, due: usize, cutter: &mut Cutter) {
         for start in (0..due).step_by(CHUNK) {
             let mut merges = Vec::new();
@@ -165,26 +178,28 @@ impl Inner {
                 }
                 let width = width_of(&registration.definition);
                 for (index, labels) in registration.labels().enumerate() {
-                    let shown = family
+                    let exported = family
                         .series
                         .get(&Key::of(labels))
                         .filter(|it| !Arc::ptr_eq(&it.registration, registration));
-                    let Some(shown) = shown else { continue };
-                    if registration.must_follow(&shown.registration) {
+                    let Some(exported) = exported else { continue };
+                    if registration.must_follow(&exported.registration) {
                         if let Some(own) = registration.borrowed() {
                             own.is_deferred.store(true, Relaxed);
                         }
                     } else if registration.definition.kind == Kind::Summary
                         && labels.get("quantile").is_some()
                     {
-                        quantiles.push((registration.clone(), shown.registration.clone()));
+                        quantiles.push((registration.clone(), exported.registration.clone()));
                     } else {
-                        let (from, to) = (registration.source(index), shown.source());
+                        let (from, to) = (registration.source(index), exported.source());
                         merges.push((from.storage().clone(), to.storage().clone(), width));
                     }
                 }
             }
-            quantiles.iter().for_each(|(from, to)| tables.merge_quantile(from, to));
+            for (from, to) in &quantiles {
+                tables.merge_quantile(from, to);
+            }
             drop(tables);
             for merge in merges {
                 match merge {
@@ -209,16 +224,19 @@ impl Inner {
                         }
                     }
                     (ValueSource::Head(from), ValueSource::Head(to), width) => {
-                        (0..width).for_each(|offset| cutter.merge(from + offset, to + offset));
+                        for offset in 0..width {
+                            cutter.merge(from + offset, to + offset);
+                        }
                     }
-                    (ValueSource::Outside(from), ValueSource::Outside(to), _) => to.add(&from),
+                    (ValueSource::External(from), ValueSource::External(to), _) => to.add(&from),
                     _ => {}
                 }
             }
         }
     }
 
-    /// Removes the first `due` registrations that have ended, whose final values are in a snapshot. The caller holds the cutter's lock.
+    /// Removes the first `due` registrations that have ended, whose final values are in a snapshot.
+    /// The caller holds the cutter's lock.
     pub(crate) fn remove_ended(&self, due: usize) -> Removed {
         let mut removed = Removed::default();
         for start in (0..due).step_by(CHUNK) {
@@ -236,7 +254,9 @@ impl Tables {
         if registration.is(Flag::Member) && registration.can_end() {
             let family = self.families.get(&registration.definition.name);
             let families = family.into_iter().flat_map(|family| family.dynamic.values());
-            families.for_each(|members| members.dismiss(registration));
+            for members in families {
+                members.dismiss(registration);
+            }
         }
         self.end_alone(registration, removed)
     }
@@ -263,7 +283,7 @@ impl Tables {
     /// the later series `from`. If the values are unknown, as for another library's summary, the
     /// later quantile is used.
     fn merge_quantile(&mut self, from: &Registration, to: &Registration) {
-        let (ValueSource::Outside(later), ValueSource::Outside(shown)) =
+        let (ValueSource::External(later), ValueSource::External(exported)) =
             (from.source(0), to.source(0))
         else {
             return;
@@ -271,9 +291,15 @@ impl Tables {
         let more = self.final_quantiles.remove(&from.id());
         match self.final_quantiles.get_mut(&to.id()).zip(more) {
             Some((all, more)) => {
-                all.merge(&more).into_iter().for_each(|value| shown.set_number(value))
+                if let Some(value) = all.merge(&more) {
+                    exported.set_number(value);
+                }
             }
-            None => later.number().into_iter().for_each(|value| shown.set_number(value)),
+            None => {
+                if let Some(value) = later.number() {
+                    exported.set_number(value);
+                }
+            }
         }
     }
 
@@ -295,7 +321,9 @@ impl Tables {
                 continue;
             }
             self.final_quantiles.remove(&registration.id());
-            registration.labels().for_each(|labels| self.remove(registration, labels));
+            for labels in registration.labels() {
+                self.remove(registration, labels);
+            }
             self.remove_family_if_unused(&registration.definition.name);
         }
         Removed { registrations, ..Removed::default() }
@@ -303,14 +331,15 @@ impl Tables {
 }
 
 impl Registration {
-    /// Whether the final value of this registration cannot be added to that of `shown`, and needs a snapshot of its own.
-    fn must_follow(&self, shown: &Registration) -> bool {
+    /// Whether the final value of this registration cannot be added to that of `exported`, and
+    /// needs a snapshot of its own.
+    fn must_follow(&self, exported: &Registration) -> bool {
         // The handles of a standalone series read the same totals, so they must not be modified.
-        let is_float = |it: &Borrowed| *it.series().of() == Type::FloatCounter;
+        let is_float = |it: &BorrowedSlots| *it.series().of() == Type::FloatCounter;
         self.can_return()
-            || shown.borrowed().is_some_and(|shown| {
-                shown.is_shared()
-                    || self.borrowed().is_some_and(|own| is_float(own) != is_float(shown))
+            || exported.borrowed().is_some_and(|exported| {
+                exported.is_shared()
+                    || self.borrowed().is_some_and(|own| is_float(own) != is_float(exported))
             })
     }
 

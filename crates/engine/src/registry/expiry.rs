@@ -1,9 +1,11 @@
-//! Expiry of idle series: members of families, and those that a facade holds.
+//! Expiry of idle series: members of families, and those that an adapter holds.
 //!
-//! After each cut, each series that may go takes one [step](Idle::step):
+//! After each cut, each series that can expire takes one [step](Idle::step):
 //!
-//! *in use* → idle for its time: its lease is revoked → *leaving* → a settled cut that began since shows nothing new, and the lease
-//! ends: *gone*. An update or a lookup meanwhile keeps the series. [`tachometer_kernel::lease`] explains why nothing is lost.
+//! When a series has been idle for its expiry time, its lease is revoked and it is *leaving*. If a
+//! settled cut that began after that has no new update, the lease ends and the series is removed.
+//! An update or a lookup in between keeps the series. [`tachometer_kernel::lease`] explains why
+//! nothing is lost.
 
 use super::held::{Flag, width_of};
 use super::interner::Key;
@@ -135,7 +137,7 @@ impl Idle {
 }
 
 impl Inner {
-    /// Lets idle series go, after a cut.
+    /// Removes idle series. Called after a cut.
     pub(crate) fn expire(&self, generation: &Generation<'_>) {
         self.for_each_due_family(|members| members.sweep(generation));
         self.for_each(
@@ -143,7 +145,8 @@ impl Inner {
             |_, sweeper| sweeper.upgrade(),
             |sweeper| sweeper.sweep(generation),
         );
-        // Continue while it pays: the work is then proportional to the number of label sets that are freed.
+        // Continue while it pays: the work is then proportional to the number of label sets that
+        // are freed.
         while self.lock().labels.prune() {}
     }
 }
@@ -187,7 +190,8 @@ pub fn unbind(
 }
 
 impl Tables {
-    /// Frees the name of a family without series, unless some may still join: names that come and go must not pile up.
+    /// Frees the name of a family without series, unless some may still join, so that short-lived
+    /// names do not accumulate.
     pub(super) fn remove_family_if_unused(&mut self, name: &str) {
         let is_unused = |family: &Family| family.series.is_empty() && family.dynamic.is_empty();
         if !self.families.get(name).is_some_and(is_unused) {
@@ -195,7 +199,9 @@ impl Tables {
         }
         self.paired.remove(name);
         if let Some(family) = self.families.remove(name) {
-            family.definition.claims().for_each(|claim| drop(self.claims.remove(&claim)));
+            for claim in family.definition.claims() {
+                self.claims.remove(&claim);
+            }
         }
     }
 }

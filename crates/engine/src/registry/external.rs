@@ -1,7 +1,8 @@
-//! The registry's side of [external series](crate::external), whose values are set and not recorded.
+//! The registry's side of [external series](crate::external), whose values are set and not
+//! recorded.
 //!
-//! A page holds the values of many series and is replaced in one piece, so a snapshot has all values of one update or none. Each
-//! series keeps its place on the page for as long as it lives.
+//! A page holds the values of many series and is replaced in one piece, so a snapshot has all
+//! values of one update or none. Each series keeps its place on the page for as long as it lives.
 //!
 //! The application's metrics take precedence. An external series is evicted if the application
 //! registers the same series, or the same name with a different definition. Its table detects this
@@ -18,7 +19,7 @@ use tachometer_kernel::locks;
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::definition::is_counter;
 use tachometer_model::layout::{Labels, ValueSource};
-use tachometer_model::page::Foreign;
+use tachometer_model::page::ExternalSeries;
 
 /// An external series to be added to a registry.
 #[derive(Debug)]
@@ -26,7 +27,7 @@ pub(crate) struct NewSeries {
     pub(crate) definition: Definition,
     /// In any order. They take precedence over those of the scope.
     pub(crate) labels: Vec<(String, String)>,
-    pub(crate) external: Foreign,
+    pub(crate) external: ExternalSeries,
 }
 
 /// An external series that was left out.
@@ -75,9 +76,9 @@ impl Placed {
     }
 
     /// Where the value of the series is.
-    pub(crate) fn value(&self) -> Arc<Foreign> {
+    pub(crate) fn value(&self) -> Arc<ExternalSeries> {
         match self.registration.source(0) {
-            ValueSource::Outside(external) => external,
+            ValueSource::External(external) => external,
             _ => unreachable!("only external series are placed"),
         }
     }
@@ -103,7 +104,9 @@ impl Registry {
         // No layout is built meanwhile, so the registry can be unlocked between series.
         let _cutter = locks::cutter();
         set_values();
-        removed.into_iter().for_each(|placed| self.inner.lock().leave(&placed));
+        for placed in removed {
+            self.inner.lock().leave(&placed);
+        }
         let enter =
             |(definition, labels, external)| self.inner.lock().enter(definition, labels, external);
         checked.into_iter().map(|checked| checked.and_then(enter)).collect()
@@ -124,12 +127,15 @@ impl Registry {
     /// [Ends](super::end) series whose page has their final values, and is not set again.
     pub(crate) fn end_external(&self, all: &[Placed]) {
         self.inner.unregister(|tables, _| {
-            all.iter().for_each(|one| tables.push_ended(&one.registration))
+            for one in all {
+                tables.push_ended(&one.registration);
+            }
         });
     }
 }
 
-/// Notes that a history stores this registry's series, so that sources publish the time of each scrape.
+/// Notes that a history stores this registry's series, so that sources publish the time of each
+/// scrape.
 pub fn request_scrape_times(registry: &Registry) {
     registry.inner.lock().has_history = true;
 }
@@ -140,9 +146,11 @@ pub fn needs_scrape_times(registry: &Registry) -> bool {
 }
 
 impl Family {
-    /// Whether an external series that has `definition` can join this family, which keeps its own definition.
+    /// Whether an external series that has `definition` can join this family, which keeps its own
+    /// definition.
     ///
-    /// This never depends on the series' value. A float counter that joins a counter of integers shows its whole part.
+    /// This never depends on the series' value. A float counter that joins a counter of integers
+    /// shows its whole part.
     fn admits(&self, definition: &Definition) -> bool {
         let known = &*self.definition;
         let has_same_shape =
@@ -174,7 +182,7 @@ impl Tables {
         &mut self,
         definition: Definition,
         labels: Labels,
-        external: Foreign,
+        external: ExternalSeries,
     ) -> Result<Placed, Refusal> {
         let refuse = |cause, existing: String| {
             let error =
@@ -226,7 +234,7 @@ impl Tables {
         if let Some(extended) = extended {
             family.definition = Arc::new(extended);
         }
-        let source = ValueSource::Outside(Arc::new(external));
+        let source = ValueSource::External(Arc::new(external));
         let registration =
             Registration::without_slot(family.definition.clone(), source, None, labels.clone());
         if has_changed {
@@ -258,8 +266,8 @@ impl Tables {
         self.remove_family_if_unused(name);
     }
 
-    /// Makes room for a metric of the application: drops each external metric that has its name, or one of the names of
-    /// its series, and differs from it.
+    /// Makes room for a metric of the application: drops each external metric that has its name, or
+    /// one of the names of its series, and differs from it.
     pub(crate) fn make_room(&mut self, definition: &Definition) {
         // A family of the application has all its names already.
         if !self.had_external

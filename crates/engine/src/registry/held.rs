@@ -2,7 +2,7 @@
 
 use super::scope::Scope;
 use super::{Definition, Kind, Precision};
-use crate::standalone::Borrowed;
+use crate::standalone::BorrowedSlots;
 use std::mem::ManuallyDrop;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
@@ -40,12 +40,12 @@ pub(super) fn is_float(kind: Kind) -> bool {
 
 /// Slots that were just allocated, and that a [`HeldSlot`] is about to own.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Allotted {
+pub(super) struct Allocation {
     range: Range,
     detail: u32,
 }
 
-impl Allotted {
+impl Allocation {
     /// Allocates the slots of `series` series. Float metrics are registered one series at a time.
     pub(super) fn new(slots: &mut Slots, of: &Definition, series: usize) -> Result<Self, Full> {
         let len = if of.kind == Kind::StateSet { 1 } else { series * width_of(of) };
@@ -59,11 +59,12 @@ impl Allotted {
         if detail != NO_DETAIL {
             slots.prepare_for(range);
         }
-        Ok(Allotted { range, detail })
+        Ok(Allocation { range, detail })
     }
 }
 
-/// Allocates the detail of a float histogram. Without it, the histogram still counts exactly at its bounds.
+/// Allocates the detail of a float histogram. Without it, the histogram still counts exactly at its
+/// bounds.
 pub(crate) fn allot_detail(slots: &mut Slots, of: &Definition) -> u32 {
     let range = slots.allot_unprepared(Class::Histogram(of.precision.figures()), 1);
     range.map_or(NO_DETAIL, |range| narrow(range.slot))
@@ -103,7 +104,7 @@ enum Content {
     Other(u32, Box<Other>),
 }
 
-/// A fact about a [`Registration`] that holds from some time on.
+/// A property of a [`Registration`] that stays set once it is set.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Flag {
     /// Its series were unregistered.
@@ -112,7 +113,7 @@ pub(super) enum Flag {
     Pinned = 2,
     /// A family with dynamic labels has one of its series as a member.
     Member = 4,
-    /// So has a family that did not create it.
+    /// That family did not create the series.
     Adopted = 8,
     /// A standalone series has [ended](super::borrowed::Ending) because its map was cleared.
     Cleared = 16,
@@ -130,7 +131,7 @@ enum Other {
     /// The labels and the detail of a float histogram whose slots it owns.
     Buckets(Labels, u32),
     /// The labels of a standalone series, which owns the slots.
-    Borrowed(Labels, Borrowed),
+    Borrowed(Labels, BorrowedSlots),
     /// The labels of several series whose slots it owns, in the order of their slots or states.
     Several(Box<[Labels]>),
     /// The number of slots that it owns, which have no labels.
@@ -185,14 +186,14 @@ impl Registration {
     /// The registration of a standalone series in one registry.
     pub(super) fn borrowing(
         definition: Arc<Definition>,
-        borrowed: Borrowed,
+        borrowed: BorrowedSlots,
         labels: Labels,
     ) -> Arc<Registration> {
         Registration::new(definition, None, Content::other(0, Other::Borrowed(labels, borrowed)))
     }
 
     /// The slots of a standalone series.
-    pub(super) fn borrowed(&self) -> Option<&Borrowed> {
+    pub(super) fn borrowed(&self) -> Option<&BorrowedSlots> {
         match self.other()? {
             Other::Borrowed(_, borrowed) => Some(borrowed),
             _ => None,
@@ -204,7 +205,7 @@ impl Registration {
     pub(super) fn id(&self) -> u64 {
         let mut bytes = [0; 8];
         bytes[..self.id.len()].copy_from_slice(&self.id);
-        self.borrowed().and_then(Borrowed::restarted_id).unwrap_or(u64::from_le_bytes(bytes))
+        self.borrowed().and_then(BorrowedSlots::restarted_id).unwrap_or(u64::from_le_bytes(bytes))
     }
 
     #[inline]
@@ -269,7 +270,8 @@ impl Registration {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        // Each allocated range has one owning `Registration`, and whatever records in the range keeps it.
+        // Each allocated range has one owning `Registration`, and whatever records in the range
+        // keeps it.
         if let Some(range) = self.range() {
             retire(range);
         }
@@ -314,7 +316,7 @@ impl HeldSlot {
     /// Takes ownership of the slots that were just allocated for the series of `labels`.
     pub(super) fn owning(
         definition: Arc<Definition>,
-        Allotted { range, detail }: Allotted,
+        Allocation { range, detail }: Allocation,
         scope: &Arc<Scope>,
         labels: &[Labels],
     ) -> HeldSlot {
@@ -356,7 +358,8 @@ impl HeldSlot {
         }
     }
 
-    /// The registration and the labels of the series in the first slot, which is not that of a rejected metric.
+    /// The registration and the labels of the series in the first slot, which is not that of a
+    /// rejected metric.
     pub(super) fn series(&self) -> (&Arc<Registration>, &Labels) {
         let owner = self.owners().next().expect("there is at least one");
         let index = (self.slot() - owner.slot()) / width_of(&owner.definition);
@@ -393,14 +396,17 @@ impl HeldSlot {
         &self.registration.definition
     }
 
-    /// The slots that were allocated for this; `None` for a sink and for slots of other registrations.
+    /// The slots that were allocated for this; `None` for a sink and for slots of other
+    /// registrations.
     pub(crate) fn range(&self) -> Option<Range> {
         self.registration.range()
     }
 
-    /// Whether anything holds the slot besides this value and its series in the registry: a handle, or another series.
+    /// Whether anything holds the slot besides this value and its series in the registry: a handle,
+    /// or another series.
     ///
-    /// A result of `false` remains valid while the caller holds the registry's lock and does not clone this value.
+    /// A result of `false` remains valid while the caller holds the registry's lock and does not
+    /// clone this value.
     pub(crate) fn has_other_holders(&self) -> bool {
         let is_shared = |owner: &HeldSlot| Arc::strong_count(&owner.registration) > 2;
         match self.registration.other() {
@@ -425,7 +431,8 @@ impl HeldSlot {
     /// The inverse of [`HeldSlot::into_raw`].
     ///
     /// # Safety
-    /// `raw` comes from `into_raw`. At most one of the values made from it is dropped, and none is used after that.
+    /// `raw` comes from `into_raw`. At most one of the values made from it is dropped, and none is
+    /// used after that.
     #[allow(unsafe_code)]
     pub unsafe fn from_raw(raw: *const ()) -> HeldSlot {
         // SAFETY: `into_raw` leaked one strong reference, which the caller passes on.

@@ -11,7 +11,8 @@ const MOST_SETS: usize = 448;
 /// A bucket is not pruned on insertion before it has this many sets.
 const LEAST_SETS: usize = 14;
 
-/// The address of an interned label set, as the key of a map whose value holds the set. Equal sets have the same address.
+/// The address of an interned label set, as the key of a map whose value holds the set. Equal sets
+/// have the same address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Key(usize);
 
@@ -26,7 +27,8 @@ impl Key {
 #[derive(Debug, Default)]
 pub(super) struct Interner {
     sets: Sets,
-    /// The labels that series have in addition to those of their scope. Most are the same in every scope.
+    /// The labels that series have in addition to those of their scope. Most are the same in every
+    /// scope.
     parts: Sets,
     hasher: RandomState,
 }
@@ -38,7 +40,8 @@ impl Interner {
         self.sets.intern(hash, |set| *set == labels, || labels.clone())
     }
 
-    /// Returns the shared copy of the labels of `scope` together with `own`, which are sorted and have other names.
+    /// Returns the shared copy of the labels of `scope` together with `own`, which are sorted and
+    /// have other names.
     pub(super) fn intern_in(&mut self, scope: &Labels, own: &[(&str, &str)]) -> Labels {
         if own.is_empty() {
             return self.intern(scope.clone());
@@ -59,12 +62,14 @@ impl Interner {
         self.sets.intern(hash, is_all, || scope.union(&self.parts.intern(own_hash, is_own, copy)))
     }
 
-    /// The sum of the hashes of the labels, so that the hash of a union follows from those of its parts.
+    /// The sum of the hashes of the labels, so that the hash of a union follows from those of its
+    /// parts.
     fn hash<'a>(&self, labels: impl Iterator<Item = (&'a str, &'a str)>) -> u64 {
         labels.map(|label| self.hasher.hash_one(label)).fold(0, u64::wrapping_add)
     }
 
-    /// Checks a few hundred sets, and drops those that nothing else refers to. Returns `true` if that was at least an eighth of them.
+    /// Checks a few hundred sets, and drops those that nothing else refers to. Returns `true` if
+    /// that was at least an eighth of them.
     pub(super) fn prune(&mut self) -> bool {
         self.sets.prune_next() | self.parts.prune_next()
     }
@@ -77,13 +82,15 @@ pub(super) fn borrowed((name, value): &(String, String)) -> (&str, &str) {
 
 /// Distinct label sets.
 ///
-/// Snapshots keep a set after its series is removed, so unused sets are found incrementally: as new ones arrive, and after
-/// each snapshot. The sets are spread over small hash tables, so that no large one is rebuilt under the registry's lock.
+/// Snapshots keep a set after its series is removed, so unused sets are found incrementally: as new
+/// ones arrive, and after each snapshot. The sets are spread over small hash tables, so that no
+/// large one is rebuilt under the registry's lock.
 #[derive(Debug, Default)]
 struct Sets {
     /// In ascending order of their hashes.
     buckets: Vec<Bucket>,
-    /// The lowest hash of each bucket after the first. They are apart from the buckets, so that a search touches little memory.
+    /// The lowest hash of each bucket after the first. They are apart from the buckets, so that a
+    /// search touches little memory.
     starts: Vec<u64>,
     /// The sets whose hash was taken by another.
     collisions: Vec<Labels>,

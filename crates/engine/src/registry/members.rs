@@ -1,8 +1,10 @@
-//! The series (*members*) of a family with dynamic labels: how they are looked up and how they join.
+//! The series (*members*) of a family with dynamic labels: how they are looked up and how they
+//! join.
 //!
-//! Updates find a [`Member`] in a lock-free table. Everything else about it is in a [`MemberState`], under a mutex. [`register`] creates a
-//! family, [`sweep`] removes its idle members, [`remove`] those that the application names, and [`overflow`] deals with updates that
-//! find no room.
+//! Updates find a [`Member`] in a lock-free table. Everything else about it is in a
+//! [`MemberState`], under a mutex. [`register`] creates a family, [`sweep`] removes its idle
+//! members, [`remove`] those that the application names, and [`overflow`] handles updates that
+//! exceed its limit.
 //!
 //! A flag marks a family as full, so that a flood of label values reaches the overflow series
 //! without taking a lock.
@@ -22,7 +24,7 @@ pub(crate) use key::hash_of;
 pub(crate) use register::Options;
 
 use super::expiry::Idle;
-use super::held::{Allotted, Flag, Registration};
+use super::held::{Allocation, Flag, Registration};
 use super::scope::Scope;
 use super::{Definition, HeldSlot};
 use encoding::Encoding;
@@ -58,29 +60,33 @@ pub(crate) struct Members {
     expire_after: Option<Duration>,
     /// The scope that it was registered through.
     home: Arc<Scope>,
-    /// When a member may have to go though the family has no expiry: [`NONE`], [`SOME`], or, as all that may are held, once
-    /// [`Scope::releases`] is another number than this.
+    /// Whether a member may be due for removal even though the family has no expiry: [`NONE`] or
+    /// [`SOME`]. Any other value means that all such members are held, so a sweep is needed only
+    /// once [`Scope::releases`] differs from it.
     departures: AtomicU64,
     removals: Removals,
-    /// No member can join, and the overflow series is shown. Released after the last member was inserted.
+    /// No member can join, and the overflow series is exported. Released after the last member was
+    /// inserted.
     is_full: AtomicBool,
-    /// It became full below its limit, because the process had no slot. Released after `is_full` was set.
+    /// The family became full below its limit, because the process had no free slot. Released after
+    /// `is_full` was set.
     lacks_slots: AtomicBool,
-    is_overflow_shown: AtomicBool,
-    /// Records went to the overflow series before it was shown.
+    is_overflow_exported: AtomicBool,
+    /// Records went to the overflow series before it was exported.
     unsettled: AtomicBool,
     /// A registration with other options was logged.
     warned: AtomicBool,
     entries: Mutex<MemberList>,
-    /// Where records go that find no room; the whole family's, if it was refused.
+    /// Receives the updates of label values that cannot join, or all updates if the family was
+    /// refused.
     overflow: HeldSlot,
     /// For up-down counters, the label values that were counted in the overflow series.
     overflowed: OnceBox<Filter>,
-    /// It was unregistered, and discards all updates. Set under the registry's lock.
+    /// The family was unregistered, and discards all updates. Set under the registry's lock.
     has_ended: AtomicBool,
     /// A `static` refers to it, so it cannot be unregistered.
     is_pinned: AtomicBool,
-    /// Set for a family that the registry refused: its records are counted apart.
+    /// Set for a family that the registry refused: its updates are counted separately.
     refused: bool,
 }
 
@@ -120,11 +126,11 @@ impl Member {
 #[derive(Debug, Default)]
 struct MemberList {
     all: Vec<MemberState>,
-    /// Counts the calls that gave a member a reason to go.
+    /// Counts the calls that made a member eligible for removal.
     sweep_requests: u64,
 }
 
-/// What registration and expiry need of a series.
+/// The part of a series' state that registration and expiry access.
 #[derive(Debug)]
 struct MemberState {
     member: Arc<Member>,
@@ -134,15 +140,16 @@ struct MemberState {
     had_handle: bool,
     /// Whether the series is removed when its last handle is dropped.
     owned: bool,
-    /// It goes as soon as it has no handle and no new record; asking for it again ends that.
+    /// The series is removed as soon as it has no handle and no new update. A lookup clears this.
     forgotten: bool,
     /// The series was registered outside the family.
     is_adopted: bool,
-    /// It joined after the family had overflowed, so the overflow series may have some of its updates.
+    /// The series joined after the family had overflowed, so the overflow series may have some of
+    /// its updates.
     is_late: bool,
 }
 
-/// Of [`Members::departures`].
+/// The special values of [`Members::departures`].
 const NONE: u64 = u64::MAX;
 const SOME: u64 = 0;
 
@@ -176,32 +183,36 @@ impl Members {
         )
     }
 
-    /// The slot in which `access` can update the series of `values`, or `None` if the series must be created first.
+    /// The slot in which `access` can update the series of `values`, or `None` if the series must
+    /// be created first.
     pub(crate) fn claim(&self, access: &Access, hash: u64, values: &[Packed<'_>]) -> Option<u32> {
-        // Before the lookup, which then finds the member that made the family full.
+        // Load this before the lookup, so that the lookup finds the member that made the family
+        // full.
         let is_full = self.is_full.load(Ordering::Acquire);
         if let Some(member) = self.get(access, hash, values) {
             return member.lease.claim().inspect(|_| member.touch());
         }
-        let is_shown = self.refused || self.is_overflow_shown.load(Ordering::Acquire);
-        let overflows = (is_full || is_shown && !self.may_join(values)) && !self.has_ended();
+        let is_exported = self.refused || self.is_overflow_exported.load(Ordering::Acquire);
+        let overflows = (is_full || is_exported && !self.may_join(values)) && !self.has_ended();
         overflows.then(|| {
             self.count_overflow(hash);
             self.overflow.slot() as u32
         })
     }
 
-    /// The slot of `values` for one update. They join the family if there is room. `None` if the family has ended.
+    /// Returns the slot of `values` for one update, creating the series if the family has capacity.
+    /// Returns `None` if the family has ended.
     pub(crate) fn resolve(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
         self.keep(values, None)
     }
 
-    /// A place in the series of `values` that keeps it from expiring; the overflow series if the family is full.
+    /// Returns a slot that keeps the series of `values` from expiring, or that of the overflow
+    /// series if the family is full.
     pub(crate) fn handle(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
         self.keep(values, Some(false))
     }
 
-    /// As [`Members::handle`]; the series goes with the last such place.
+    /// Like [`Members::handle`], but the series is removed when the last such slot is dropped.
     pub(crate) fn own(&self, values: &[Packed<'_>]) -> Option<HeldSlot> {
         self.keep(values, Some(true))
     }
@@ -221,17 +232,18 @@ impl Members {
         if joined.is_some() || self.has_ended() {
             return joined;
         }
-        self.show_overflow();
+        self.export_overflow();
         self.count_overflow(hash_of(values));
         Some(self.overflow.clone())
     }
 
     fn allot(&self, slots: &mut Slots, labels: Labels) -> Option<HeldSlot> {
-        let allotted = Allotted::new(slots, &self.definition, 1).ok()?;
-        Some(HeldSlot::owning(self.definition.clone(), allotted, &self.home, &[labels]))
+        let allocation = Allocation::new(slots, &self.definition, 1).ok()?;
+        Some(HeldSlot::owning(self.definition.clone(), allocation, &self.home, &[labels]))
     }
 
-    /// The labels of a member apart from the constant ones, in the canonical form: see [`checked_labels`](super::checked_labels).
+    /// The labels of a member apart from the constant ones, in the canonical form: see
+    /// [`checked_labels`](super::checked_labels).
     fn own_labels<'a>(&'a self, texts: &'a [impl AsRef<str>]) -> Vec<(&'a str, &'a str)> {
         let all = self.keys.iter().map(String::as_str).zip(texts.iter().map(AsRef::as_ref));
         let mut own: Vec<_> = all.filter(|(_, value)| !value.is_empty()).collect();
@@ -286,9 +298,9 @@ impl Members {
         let hash = hash_of(values);
         if let Some(member) = self.table.find(hash, |member| is_key(&member.key, values)) {
             let entry = &mut entries.all[member.position.load(Ordering::Relaxed) as usize];
-            entry.stay();
+            entry.cancel_removal();
             if had_handle {
-                // A handle's records are not seen as uses.
+                // Updates through a handle do not mark the member as used.
                 entry.idle.renew();
             } else {
                 member.touch();
@@ -309,19 +321,20 @@ impl Members {
             None => self.allot(&mut slots, labels),
         };
         let Some(bound) = bound else {
-            self.show_overflow_in(&mut state);
+            self.export_overflow_in(&mut state);
             self.is_full.store(true, Ordering::Release);
             self.lacks_slots.store(entries.all.len() < self.limit, Ordering::Release);
             self.home.request_sweep();
             return None;
         };
-        // It may have been full for want of slots alone, which others have given back.
+        // The family may have been full only for lack of slots, which have since been freed.
         self.is_full.store(false, Ordering::Relaxed);
         let (registration, _) = bound.series();
         registration.set(Flag::Member);
-        match is_adopted {
-            true => registration.set(Flag::Adopted),
-            false => state.insert(registration),
+        if is_adopted {
+            registration.set(Flag::Adopted);
+        } else {
+            state.insert(registration);
         }
         let member = Arc::new(Member {
             hash,
@@ -346,14 +359,14 @@ impl Members {
             owned,
             forgotten,
             is_adopted,
-            is_late: self.is_overflow_shown.load(Ordering::Relaxed),
+            is_late: self.is_overflow_exported.load(Ordering::Relaxed),
         });
         Some(bound)
     }
 }
 
 impl MemberList {
-    /// Takes out the entry at `position`, and its member out of `table`.
+    /// Removes the entry at `position`, and removes its member from `table`.
     fn take(&mut self, position: usize, table: &Table<Member>) -> MemberState {
         let entry = self.all.swap_remove(position);
         if let Some(moved) = self.all.get(position) {
@@ -368,8 +381,8 @@ impl MemberList {
 }
 
 impl MemberState {
-    /// The series was asked for, so it is no longer leaving or forgotten.
-    fn stay(&mut self) {
+    /// Cancels any pending removal, because the series was looked up.
+    fn cancel_removal(&mut self) {
         self.idle.keep();
         self.member.lease.renew(self.bound.slot() as u32);
         self.forgotten = false;

@@ -1,8 +1,9 @@
 //! Registries, which map the names and labels of series to their slots.
 //!
-//! A registry is a namespace. All registries of a process share its shards, slots and cuts; tests and tenants get one of
-//! their own, and a program that does not care uses [`Registry::global`], where `static` handles register on first use.
-//! [`Registry::scope`] gives a view whose series all carry further constant labels.
+//! A registry is a namespace. All registries of a process share its shards, slots and cuts; tests
+//! and tenants get one of their own, and a program that does not care uses [`Registry::global`],
+//! where `static` handles register on first use. [`Registry::scope`] gives a view whose series all
+//! carry further constant labels.
 
 pub(crate) mod attached;
 mod bind;
@@ -54,7 +55,7 @@ pub struct Registry {
 
 impl fmt::Debug for Registry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // As for a change: `fork` knows this lock, not the registry's own.
+        // `fork` waits for the setup lock but not for the registry's, so readers take it too.
         let families = {
             let _setup = locks::setup();
             self.inner.lock().families.len()
@@ -156,13 +157,14 @@ impl Registry {
     /// Returns the `static` handles that could not be registered, with their errors. Their updates
     /// are counted in `tachometer_rejected_records_total`.
     pub fn rejected(&self) -> Vec<Rejected> {
-        // As for a change: `fork` knows this lock, not the registry's own.
+        // `fork` waits for the setup lock but not for the registry's, so readers take it too.
         let _setup = locks::setup();
         self.inner.lock().rejected.clone()
     }
 }
 
-/// Returns the view of `registry` in which to register a series whose `own` labels take precedence over those of the scope.
+/// Returns the view of `registry` in which to register a series whose `own` labels take precedence
+/// over those of the scope.
 pub fn overridden_scope(registry: &Registry, own: &[(String, String)]) -> Registry {
     let kept: Vec<_> = inherited(&registry.scope, own).cloned().collect();
     if kept.len() == registry.scope.len() {
@@ -200,7 +202,8 @@ pub fn registry_id(registry: &Registry) -> u64 {
     })
 }
 
-/// Adds `bundle` to [`Registry::bundles`], unless it is there already or is one of tachometer's own.
+/// Adds `bundle` to [`Registry::bundles`], unless it is there already or is one of tachometer's
+/// own.
 pub fn declare_bundle(registry: &Registry, bundle: &Bundle) {
     if bundle.prefix().starts_with("tachometer_")
         || registry.has_bundle(bundle.name(), bundle.prefix())
@@ -215,7 +218,8 @@ pub fn declare_bundle(registry: &Registry, bundle: &Bundle) {
     }
 }
 
-/// Returns the names of all registered metrics and of the parts of histograms, including families that have no series yet.
+/// Returns the names of all registered metrics and of the parts of histograms, including families
+/// that have no series yet.
 pub fn registered_names(registry: &Registry) -> Vec<String> {
     let next = |last: Option<&Arc<Definition>>| {
         let _setup = locks::setup();

@@ -1,4 +1,5 @@
-//! Decides whether a [standalone](crate::standalone) counter or histogram continues an earlier series or starts a new one.
+//! Decides whether a [standalone](crate::standalone) counter or histogram continues an earlier
+//! series or starts a new one.
 //!
 //! Unlike other series, a standalone series can be reset, and it keeps its value while it is
 //! unregistered. The following rules are applied after each cut, so that these series remain part
@@ -17,7 +18,7 @@ use super::interner::Key;
 use super::layout::Edit;
 use super::scan::CHUNK;
 use super::{Inner, Kind, Registration, Tables};
-use crate::standalone::{Borrowed, Series};
+use crate::standalone::{BorrowedSlots, Series};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
@@ -57,7 +58,7 @@ fn labels_of(registration: &Registration) -> &Labels {
     registration.labels().next().expect("a standalone registration has one series")
 }
 
-fn absent_key(registration: &Registration, borrowed: &Borrowed) -> AbsentKey {
+fn absent_key(registration: &Registration, borrowed: &BorrowedSlots) -> AbsentKey {
     let address = Arc::as_ptr(borrowed.series()).addr();
     (address, registration.definition.name.clone(), labels_of(registration).clone())
 }
@@ -103,7 +104,12 @@ impl Resumption {
         }
     }
 
-    fn remember(&mut self, registration: &Registration, borrowed: &Borrowed, last: Predecessor) {
+    fn remember(
+        &mut self,
+        registration: &Registration,
+        borrowed: &BorrowedSlots,
+        last: Predecessor,
+    ) {
         if self.absent.len() >= self.prune_at {
             self.absent.retain(|_, (series, _)| series.strong_count() > 0);
             self.prune_at = 2 * self.absent.len() + 1;
@@ -132,7 +138,9 @@ impl Inner {
         drop(tables);
         if must_compare {
             let counters = last.layout.families.iter().filter(|it| is_counter(it.definition.kind));
-            counters.for_each(|family| self.compare_counters(family, cutter, last));
+            for family in counters {
+                self.compare_counters(family, cutter, last);
+            }
         }
         for start in (0..due).step_by(CHUNK) {
             let mut tables = self.lock();
@@ -164,7 +172,8 @@ impl Inner {
             }
         };
         let changed = family.series.iter().filter(|series| is_widened || fell(series));
-        let changed: BTreeMap<_, _> = changed.map(|series| (series.life, series)).collect();
+        let changed: BTreeMap<_, _> =
+            changed.map(|series| (series.registration_id, series)).collect();
         if changed.is_empty() {
             return;
         }
@@ -197,7 +206,7 @@ impl Inner {
         let families = columns.layout.families.iter();
         for family in families.filter(|it| names.contains(&it.definition.name)) {
             for series in &family.series {
-                let Some(ended) = absent.get(&series.life) else { continue };
+                let Some(ended) = absent.get(&series.registration_id) else { continue };
                 let last = final_state(family.definition.kind, series, columns);
                 self.lock().keep_final_value(ended, last);
             }
@@ -211,7 +220,7 @@ impl Registration {
     pub(super) fn can_return(&self) -> bool {
         self.is(Flag::Excluded)
             && is_cumulative(self.definition.kind)
-            && self.borrowed().is_some_and(Borrowed::is_shared)
+            && self.borrowed().is_some_and(BorrowedSlots::is_shared)
     }
 }
 
@@ -222,7 +231,9 @@ impl Tables {
         // It may have been registered again already.
         let family = self.families.get(&ended.definition.name);
         let waiting = family.into_iter().flat_map(|it| it.queue(labels_of(ended)).skip(1));
-        waiting.for_each(|series| self.resumption.resume(&series.registration));
+        for series in waiting {
+            self.resumption.resume(&series.registration);
+        }
     }
 
     fn restart_if_below_baseline(&mut self, registration: &Arc<Registration>, cutter: &Cutter) {
@@ -240,13 +251,13 @@ impl Tables {
         let Some(borrowed) = registration.borrowed() else { return };
         let Some(family) = self.families.get(&registration.definition.name) else { return };
         let labels = labels_of(registration);
-        let shown = family.series.get(&Key::of(labels));
-        let shown = shown.filter(|it| Arc::ptr_eq(&it.registration, registration));
-        if let Some(series) = shown {
+        let exported = family.series.get(&Key::of(labels));
+        let exported = exported.filter(|it| Arc::ptr_eq(&it.registration, registration));
+        if let Some(series) = exported {
             self.edits.push(|| Edit::remove(labels, series));
         }
         borrowed.restart(next_registration_id());
-        if let Some(series) = shown {
+        if let Some(series) = exported {
             self.edits.push(|| Edit::add(&family.definition, None, labels, series));
         }
     }

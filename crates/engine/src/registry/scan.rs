@@ -1,6 +1,7 @@
 //! Reads a registry's tables in chunks, so that a registration waits for at most one chunk.
 //!
-//! The caller holds [`locks::cutter`](tachometer_kernel::locks::cutter), which keeps `fork` out while the registry is locked.
+//! The caller holds [`locks::cutter`](tachometer_kernel::locks::cutter), which keeps `fork` out
+//! while the registry is locked.
 
 use super::interner::Key;
 use super::{Definition, Inner, Series, Tables};
@@ -91,7 +92,8 @@ impl<T> List<T> {
 }
 
 impl Inner {
-    /// Calls `visit`, outside the lock, with a copy of each entry that `list` has now. Removes those for which `copy` returns `None`.
+    /// Calls `visit`, outside the lock, with a copy of each entry that `list` has now. Removes
+    /// those for which `copy` returns `None`.
     pub(super) fn for_each<T, C>(
         &self,
         list: fn(&mut Tables) -> &mut List<T>,
@@ -111,9 +113,13 @@ impl Inner {
                 }
             }
             start = rest.next().map_or(end, |(key, _)| *key);
-            dead.drain(..).for_each(|key| drop(entries.remove(&key)));
+            for key in dead.drain(..) {
+                entries.remove(&key);
+            }
             drop(tables);
-            copies.drain(..).for_each(&mut visit);
+            for copy in copies.drain(..) {
+                visit(copy);
+            }
         }
     }
 }

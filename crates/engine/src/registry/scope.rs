@@ -62,7 +62,8 @@ impl Scope {
 #[derive(Debug)]
 pub(super) struct Contents {
     pub(super) scope: Arc<Scope>,
-    /// By ID. Members of families are not listed, and neither is anything in the scope without labels, which cannot end.
+    /// By ID. Members of families are not listed, and neither is anything in the scope without
+    /// labels, which cannot end.
     pub(super) registrations: SortedMap<u64, Weak<Registration>>,
     pub(super) families: Vec<Arc<Members>>,
     /// Keys in the registry's list of collectors.
@@ -106,9 +107,11 @@ impl Scopes {
         })
     }
 
-    /// Lets `remove` take something out of a scope. If that empties the scope, removes it and returns it.
+    /// Lets `remove` take something out of a scope. If that empties the scope, removes it and
+    /// returns it.
     ///
-    /// The result must be dropped outside the locks, because attached values have destructors of their own.
+    /// The result must be dropped outside the locks, because attached values have destructors of
+    /// their own.
     #[must_use]
     pub(super) fn leave(
         &mut self,
@@ -172,7 +175,9 @@ impl Inner {
             let Some(last) = last else { return };
             start = Excluded(last.clone());
             drop(tables);
-            due.drain(..).for_each(|members| visit(&members));
+            for members in due.drain(..) {
+                visit(&members);
+            }
         }
     }
 }

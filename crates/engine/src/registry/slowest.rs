@@ -1,4 +1,5 @@
-//! The tables in which a registry keeps the slowest operations of each metric until the next snapshot.
+//! The tables in which a registry keeps the slowest operations of each metric until the next
+//! snapshot.
 
 use super::held::Flag;
 use super::{HeldSlot, Inner};
@@ -13,7 +14,8 @@ use tachometer_kernel::slowest::Table;
 use tachometer_model::layout::Layout;
 use tachometer_model::snapshot::slow::{SlowOperationParts, StagedMetric};
 
-/// The number of records in a table. Those not needed for kept operations serve concurrent insertions.
+/// The number of records in a table. Those not needed for kept operations serve concurrent
+/// insertions.
 const RECORDS: usize = 64;
 
 /// An operation as a table holds it: the slot of its histogram, its ID, its start, and its stages.
@@ -35,13 +37,16 @@ impl Slowest {
         self.table.admits(total)
     }
 
-    /// Offers an operation that took `total` nanoseconds, and was recorded in the histogram at `slot`.
+    /// Offers an operation that took `total` nanoseconds, and was recorded in the histogram at
+    /// `slot`.
     #[cold]
     pub(crate) fn offer(&self, slot: u32, id: u64, start: Stamp, total: u64, nanos: &[u64]) {
         self.table.offer(total, || {
             let mut record: Record = Default::default();
             record[..HEADER].copy_from_slice(&[slot.into(), id, start.to_bits()]);
-            record[HEADER..].iter_mut().zip(nanos).for_each(|(word, nanos)| *word = *nanos);
+            for (word, nanos) in record[HEADER..].iter_mut().zip(nanos) {
+                *word = *nanos;
+            }
             record
         });
     }
@@ -84,7 +89,8 @@ impl Inner {
         Ok(slowest)
     }
 
-    /// Returns all tables. A table that no recorder refers to is removed, and returned one last time. Takes the cutter's lock.
+    /// Returns all tables. A table that no recorder refers to is removed, and returned one last
+    /// time. Takes the cutter's lock.
     pub(crate) fn slowest_tables(&self) -> Vec<Arc<Slowest>> {
         let _no_fork = locks::cutter();
         let mut tables = self.lock();
@@ -97,11 +103,12 @@ impl Inner {
 
 /// The operations that were taken out of the tables. They have no labels yet.
 #[derive(Debug)]
-pub(crate) struct Taken(Vec<(Arc<StagedMetric>, Vec<Record>)>, Option<Stamp>);
+pub(crate) struct DrainedOperations(Vec<(Arc<StagedMetric>, Vec<Record>)>, Option<Stamp>);
 
-impl Taken {
-    /// Empties `tables`. Called before the cut, so that the snapshot's histograms include each of the operations.
-    pub(crate) fn from_tables(tables: &[Arc<Slowest>]) -> Taken {
+impl DrainedOperations {
+    /// Empties `tables`. Called before the cut, so that the snapshot's histograms include each of
+    /// the operations.
+    pub(crate) fn from_tables(tables: &[Arc<Slowest>]) -> DrainedOperations {
         let take = |slowest: &Arc<Slowest>| {
             let mut records = Vec::new();
             let missed = slowest.table.take(|record| records.push(record));
@@ -118,12 +125,13 @@ impl Taken {
         let taken: Vec<_> = tables.iter().filter_map(take).collect();
         // The first reading calibrates the clock, which a program without timers does not need.
         let now = (!taken.is_empty()).then(Stamp::now);
-        Taken(taken, now)
+        DrainedOperations(taken, now)
     }
 
-    /// Returns the operations whose series are in `layout`, slowest first. `unix` is the time at which they were taken.
+    /// Returns the operations whose series are in `layout`, slowest first. `unix` is the time at
+    /// which they were taken.
     pub(crate) fn resolve(self, layout: &Layout, unix: Duration) -> Vec<SlowOperation> {
-        let Taken(taken, Some(now)) = self else { return Vec::new() };
+        let DrainedOperations(taken, Some(now)) = self else { return Vec::new() };
         let mut found = Vec::new();
         for (metric, records) in taken {
             let families = &layout.families;

@@ -1,7 +1,8 @@
 //! An ordered map for the tables that have an entry for each series.
 //!
-//! Their keys mostly arrive in ascending order, which leaves the nodes of a `BTreeMap` half empty. This map keeps its entries in short
-//! sorted lists with little spare capacity, and takes about half the memory.
+//! Their keys mostly arrive in ascending order, which leaves the nodes of a `BTreeMap` half empty.
+//! This map keeps its entries in short sorted lists with little spare capacity, and takes about
+//! half the memory.
 
 use std::ops::Index;
 
@@ -42,9 +43,10 @@ impl<K: Copy + Ord, V> SortedMap<K, V> {
     /// The index of the list that `key` belongs to, and its position there as from a binary search.
     fn search(&self, key: &K) -> (usize, Result<usize, usize>) {
         let Some((last, others)) = self.lists.split_last() else { return (0, Err(0)) };
-        let list = match last.start <= *key {
-            true => others.len(),
-            false => others.get(1..).map_or(0, |it| it.partition_point(|list| list.start <= *key)),
+        let list = if last.start <= *key {
+            others.len()
+        } else {
+            others.get(1..).map_or(0, |it| it.partition_point(|list| list.start <= *key))
         };
         let entries = &self.lists[list].entries;
         match entries.last() {
@@ -75,7 +77,8 @@ impl<K: Copy + Ord, V> SortedMap<K, V> {
             Err(at) => at,
         };
         if entries.len() == MOST_ENTRIES {
-            // A key at the end is probably followed by higher ones, so the list can stay almost full.
+            // A key at the end is probably followed by higher ones, so the list can stay almost
+            // full.
             let upper = entries.split_off(at.clamp(MOST_ENTRIES / 2, MOST_ENTRIES - 1));
             entries.shrink_to_fit();
             self.lists.insert(list + 1, List { start: upper[0].0, entries: upper });

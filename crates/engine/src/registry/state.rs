@@ -25,35 +25,38 @@ use tachometer_model::layout::{Labels, ValueSource};
 #[derive(Debug, Default)]
 pub(crate) struct Inner {
     state: Mutex<Tables>,
-    /// Held while waiting for `state`, so that a thread which reads in chunks cannot overtake a waiting one.
+    /// Held while waiting for `state`, so that a thread which reads in chunks cannot overtake a
+    /// waiting one.
     turnstile: Mutex<()>,
-    pub(super) created: Created,
-    /// A copy of the settings that can be read without the lock, once a histogram has made them final.
+    pub(super) created: CreationTime,
+    /// A copy of the settings that can be read without the lock, once a histogram has made them
+    /// final.
     pub(super) final_settings: OnceBox<settings::RegistrySettings>,
 }
 
 /// When a registry was created.
 #[derive(Debug)]
-pub(super) struct Created(pub(super) std::time::Instant);
+pub(super) struct CreationTime(pub(super) std::time::Instant);
 
-impl Default for Created {
+impl Default for CreationTime {
     fn default() -> Self {
-        Created(std::time::Instant::now())
+        CreationTime(std::time::Instant::now())
     }
 }
 
-/// The tables of a registry. Locked only under [`locks::setup`] or [`locks::cutter`], which `fork` waits for.
+/// The tables of a registry. Locked only under [`locks::setup`] or [`locks::cutter`], which `fork`
+/// waits for.
 #[derive(Debug, Default)]
 pub(crate) struct Tables {
     pub(crate) families: BTreeMap<String, Family>,
-    /// Name on the page, to the family that claims it.
+    /// Maps each exported name to the family that claims it.
     pub(super) claims: BTreeMap<String, String>,
     /// The histograms whose series have a [pair of slots](tachometer_model::durations). The value
     /// is the definition that snapshots use once the histogram has recorded a duration.
     pub(super) paired: BTreeMap<String, Option<Arc<Definition>>>,
     /// The registrations of each scope.
     pub(super) scopes: Scopes,
-    /// The registrations that have [ended](super::end) and are still shown, oldest first.
+    /// The registrations that have [ended](super::end) and are still exported, oldest first.
     pub(super) ended: VecDeque<Arc<Registration>>,
     /// The families of up-down counters that have an overflow series.
     pub(super) overflowed: List<Weak<Members>>,
@@ -65,7 +68,8 @@ pub(crate) struct Tables {
     pub(super) had_external: bool,
     /// What standalone series need in order to continue earlier registrations.
     pub(super) resumption: super::resume::Resumption,
-    /// The values behind the quantiles of summaries that have ended, by the ID of each quantile's registration.
+    /// The values behind the quantiles of summaries that have ended, by the ID of each quantile's
+    /// registration.
     pub(super) final_quantiles: BTreeMap<u64, crate::summary::FinalQuantile>,
     /// See [`request_scrape_times`](super::external::request_scrape_times).
     pub(super) has_history: bool,
@@ -83,8 +87,9 @@ pub(crate) struct Tables {
     pub(super) sweepers: List<Weak<dyn expiry::Sweep>>,
     /// The fork generation in which an engine runs on this registry.
     pub(crate) running: Option<u64>,
-    /// The last complete snapshot of the engine that ran before, with its fork generation. It has the creation times of the series.
-    pub(super) left: Option<(u64, Arc<dyn Any + Send + Sync>)>,
+    /// The last complete snapshot of the engine that ran before, with its fork generation. It has
+    /// the creation times of the series.
+    pub(super) last_snapshot: Option<(u64, Arc<dyn Any + Send + Sync>)>,
     /// The descriptions of the bundles that are registered here.
     pub(super) bundles: Vec<Arc<crate::declare::Bundle>>,
     /// A random ID that distinguishes this registry's counts from those of another registry or
@@ -98,7 +103,8 @@ pub(crate) struct Family {
     /// The series that snapshots include. An ended series stays until its final value has been
     /// published.
     pub(crate) series: SortedMap<Key, Series>,
-    /// The series that were registered, oldest first, while one of the same labels had ended and was still shown.
+    /// The series that were registered, oldest first, while one of the same labels had ended and
+    /// was still exported.
     pub(super) waiting: BTreeMap<Key, Vec<Series>>,
     /// Its families with dynamic labels, by scope.
     pub(super) dynamic: SortedMap<Key, Arc<Members>>,
@@ -108,7 +114,7 @@ pub(crate) struct Family {
 
 #[derive(Debug)]
 pub(crate) struct Series {
-    /// Keeps the slots until the series goes; handles hold it too.
+    /// Keeps the slots until the series is removed; handles hold it too.
     pub(super) registration: Arc<Registration>,
     /// Its index among the series of `registration`.
     index: u32,
@@ -149,7 +155,7 @@ impl Series {
 
     /// Whether it is an [external](super::external) series.
     pub(super) fn is_external(&self) -> bool {
-        matches!(self.source(), ValueSource::Outside(..))
+        matches!(self.source(), ValueSource::External(..))
     }
 
     /// The source in a layout, where a histogram that `has_durations` shows its pair of slots.
@@ -172,7 +178,8 @@ impl Inner {
         lock(&self.state)
     }
 
-    /// Marks the registry as served by an engine of fork generation `generation`. Returns what the one before left.
+    /// Marks the registry as served by an engine of fork generation `generation`. Returns the
+    /// previous engine's last snapshot.
     pub(crate) fn claim_engine<T: Any + Send + Sync>(
         &self,
         generation: u64,
@@ -183,20 +190,21 @@ impl Inner {
             return Err(Error::AlreadyRunning);
         }
         state.running = Some(generation);
-        let left = state.left.take().filter(|left| left.0 == generation);
-        Ok(left.and_then(|left| left.1.downcast().ok()))
+        let last_snapshot =
+            state.last_snapshot.take().filter(|last_snapshot| last_snapshot.0 == generation);
+        Ok(last_snapshot.and_then(|last_snapshot| last_snapshot.1.downcast().ok()))
     }
 
-    /// The engine has stopped, and leaves its last complete snapshot to the next.
+    /// Marks the engine as stopped, and keeps its last complete snapshot for the next engine.
     pub(crate) fn release_engine<T: Any + Send + Sync>(
         &self,
         generation: u64,
-        left: Option<Arc<T>>,
+        last_snapshot: Option<Arc<T>>,
     ) {
         let _setup = locks::setup();
         let mut state = self.lock();
         state.running = None;
-        state.left = left.map(|left| (generation, left as _));
+        state.last_snapshot = last_snapshot.map(|last_snapshot| (generation, last_snapshot as _));
         state.edits.stop();
         let removed = state.remove_ended(usize::MAX);
         // A callback's destructor may use the registry.
@@ -210,7 +218,7 @@ impl Tables {
         self.bundles.iter().any(|known| (known.name(), known.prefix()) == (name, prefix))
     }
 
-    /// Whether a family of `definition` is registered, or may be.
+    /// Checks that `definition` does not conflict with a registered family.
     pub(crate) fn check(&self, definition: &Definition) -> Result<(), Error> {
         let other = match self.families.get(&definition.name) {
             Some(family) => (*family.definition != *definition).then_some(family),
@@ -225,7 +233,7 @@ impl Tables {
         }
     }
 
-    /// The family of `definition`, made now if its name is free.
+    /// Returns the family of `definition`, creating it if its name is free.
     pub(crate) fn family(&mut self, definition: &Definition) -> Result<&mut Family, Error> {
         self.check(definition)?;
         Ok(self.checked_family(definition))
@@ -272,7 +280,7 @@ impl Tables {
             && (definition.kind == Kind::FloatHistogram
                 || sources.all(|(index, source)| source.is_same(&expected(index))));
         if definition.kind == Kind::StateSet {
-            // Not some of the states of another set.
+            // A subset of another set's states is a conflict.
             whole &= found[0].registration.labels().count() == labels.len();
         }
         if !whole {
@@ -293,7 +301,7 @@ impl Tables {
         let definition = &registration.definition;
         let family = self.families.get_mut(&definition.name).expect("made by `family`");
         let paired = DurationScale::of(definition).is_paired().then_some(&self.paired);
-        let shown = paired.and_then(|paired| paired.get(&definition.name)?.as_ref());
+        let paired_definition = paired.and_then(|paired| paired.get(&definition.name)?.as_ref());
         for (index, labels) in registration.labels().enumerate() {
             let series = Series {
                 registration: registration.clone(),
@@ -302,7 +310,8 @@ impl Tables {
             };
             match family.series.get_mut(&Key::of(labels)) {
                 None => {
-                    self.edits.push(|| Edit::add(&family.definition, shown, labels, &series));
+                    self.edits
+                        .push(|| Edit::add(&family.definition, paired_definition, labels, &series));
                     family.series.insert(Key::of(labels), series);
                 }
                 // The final value of the ended series must be published first.
@@ -313,7 +322,8 @@ impl Tables {
                 // A newer value supersedes the final one.
                 Some(ended) => {
                     self.edits.push(|| Edit::remove(labels, ended));
-                    self.edits.push(|| Edit::add(&family.definition, shown, labels, &series));
+                    self.edits
+                        .push(|| Edit::add(&family.definition, paired_definition, labels, &series));
                     // A layout that is being built still needs a series of these labels.
                     *ended = Series { epoch: ended.epoch, ..series };
                 }
@@ -321,25 +331,26 @@ impl Tables {
         }
     }
 
-    /// Removes the series that `registration` has under the interned `labels`, if it still has one. A series that waits takes its place.
+    /// Removes the series that `registration` has under the interned `labels`, if it still has one.
+    /// A series that waits takes its place.
     pub(super) fn remove(&mut self, registration: &Arc<Registration>, labels: &Labels) {
         let name = &registration.definition.name;
         let Some(family) = self.families.get_mut(name) else { return };
         let Some(entry) = family.series.get_mut(&Key::of(labels)) else { return };
-        let is_it = |series: &Series| Arc::ptr_eq(&series.registration, registration);
+        let is_target = |series: &Series| Arc::ptr_eq(&series.registration, registration);
         let mut waiting = family.waiting.remove(&Key::of(labels)).unwrap_or_default();
-        if is_it(entry) {
+        if is_target(entry) {
             self.edits.push(|| Edit::remove(labels, entry));
             if waiting.is_empty() {
                 family.series.remove(&Key::of(labels));
             } else {
-                let (next, shown) = (waiting.remove(0), self.paired.get(name));
-                let shown = shown.and_then(Option::as_ref);
-                self.edits.push(|| Edit::add(&family.definition, shown, labels, &next));
+                let (next, paired_definition) = (waiting.remove(0), self.paired.get(name));
+                let paired_definition = paired_definition.and_then(Option::as_ref);
+                self.edits.push(|| Edit::add(&family.definition, paired_definition, labels, &next));
                 *entry = Series { epoch: entry.epoch, ..next };
             }
         }
-        waiting.retain(|series| !is_it(series));
+        waiting.retain(|series| !is_target(series));
         if !waiting.is_empty() {
             family.waiting.insert(Key::of(labels), waiting);
         }

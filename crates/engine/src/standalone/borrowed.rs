@@ -9,9 +9,10 @@ use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::sync::held::{Held, lock};
 use tachometer_model::layout::{Predecessor, ValueSource};
 
-/// The slots of a standalone series, and its state in one registry. The state is used under the registry's lock.
+/// The slots of a standalone series, and its state in one registry. The state is used under the
+/// registry's lock.
 #[derive(Debug)]
-pub(crate) struct Borrowed {
+pub(crate) struct BorrowedSlots {
     series: Arc<Series>,
     view: Weak<View>,
     /// Whether the series has ended but must be kept until a snapshot has included it.
@@ -24,17 +25,18 @@ pub(crate) struct Borrowed {
     lineage: OnceBox<Mutex<Lineage>>,
 }
 
-/// The outcome of the [rules](crate::registry::resume) for a series that was reset or registered again.
+/// The outcome of the [rules](crate::registry::resume) for a series that was reset or registered
+/// again.
 #[derive(Debug, Default)]
 struct Lineage {
     restarted_id: Option<u64>,
     predecessor: Option<Predecessor>,
 }
 
-impl Borrowed {
-    pub(super) fn new(series: Arc<Series>, view: Weak<View>) -> Borrowed {
+impl BorrowedSlots {
+    pub(super) fn new(series: Arc<Series>, view: Weak<View>) -> BorrowedSlots {
         let (is_deferred, is_widened, further_inclusions, lineage) = Default::default();
-        Borrowed { series, view, is_deferred, is_widened, further_inclusions, lineage }
+        BorrowedSlots { series, view, is_deferred, is_widened, further_inclusions, lineage }
     }
 
     pub(crate) fn series(&self) -> &Arc<Series> {
@@ -76,7 +78,7 @@ impl Borrowed {
         *self.lineage() = Lineage { restarted_id: Some(id), predecessor: None };
     }
 
-    /// The ID of the last [restart](Borrowed::restart).
+    /// The ID of the last [restart](BorrowedSlots::restart).
     pub(crate) fn restarted_id(&self) -> Option<u64> {
         lock(self.lineage.get()?).restarted_id
     }

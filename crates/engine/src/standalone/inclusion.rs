@@ -6,7 +6,7 @@
 //! The publisher exports what it can, such as a histogram whose bounds differ from those of its
 //! family, and reports the rest.
 
-use super::borrowed::Borrowed;
+use super::borrowed::BorrowedSlots;
 use super::cells::{DETAIL_PRECISION, Series};
 use super::metric::{Metric, Type};
 use crate::external::{CollectedFamily, CollectedValue, Publisher};
@@ -36,7 +36,8 @@ pub struct Description {
     pub keys: Vec<String>,
 }
 
-/// Keeps the series of a metric in a registry, including those that are created later. They end when this is dropped.
+/// Keeps the series of a metric in a registry, including those that are created later. They end
+/// when this is dropped.
 #[derive(Debug)]
 pub struct Inclusion {
     metric: Metric,
@@ -137,7 +138,7 @@ impl View {
                 // Release: pairs with the acquire by which an update learns of the slot.
                 series.detail.store(allot_detail(slots, &self.definition), Ordering::Release);
             }
-            Borrowed::new(series.clone(), Arc::downgrade(self))
+            BorrowedSlots::new(series.clone(), Arc::downgrade(self))
         };
         let slot = series.slot as usize;
         let add = || registry.add_borrowed(&self.definition, self.labels(series), slot, lend);

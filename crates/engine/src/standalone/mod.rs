@@ -15,7 +15,7 @@ mod metric;
 mod totals;
 
 pub use crate::record::float::bounds::Bounds;
-pub(crate) use borrowed::Borrowed;
+pub(crate) use borrowed::BorrowedSlots;
 pub use cells::{HistogramValue, Series};
 pub use detail::LocalDetail;
 pub use inclusion::{Description, Inclusion};

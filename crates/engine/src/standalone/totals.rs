@@ -7,7 +7,8 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// Up to this many counters are read one by one, which does not interrupt other threads as a cut does.
+/// Up to this many counters are read one by one, which does not interrupt other threads as a cut
+/// does.
 const MOST_LIVE_COUNTERS: usize = 256;
 
 /// The number of series created so far. Relaxed: a series is counted before its first update, and
@@ -21,7 +22,8 @@ pub(super) fn next_birth() -> u64 {
 
 /// A copy of the totals of one cut.
 ///
-/// To read a consistent set of series, take the totals first and list the series afterwards. A series that is newer reads as zero.
+/// To read a consistent set of series, take the totals first and list the series afterwards. A
+/// series that is newer reads as zero.
 #[derive(Debug)]
 pub struct Totals {
     /// The slot of the first word.
@@ -40,9 +42,11 @@ impl Totals {
         Totals::of_slots(0..usize::MAX)
     }
 
-    /// Prepares to read `series`, which are of one metric, and need not be consistent with each other.
+    /// Prepares to read `series`, which are of one metric, and need not be consistent with each
+    /// other.
     ///
-    /// This makes a cut only for histograms, whose sum must match their buckets, and where that is faster than reading each counter.
+    /// This makes a cut only for histograms, whose sum must match their buckets, and where that is
+    /// faster than reading each counter.
     pub fn of(series: &[Arc<Series>]) -> Totals {
         let needs_cut = series.first().is_some_and(|first| match first.of() {
             Type::Histogram(_) => true,
@@ -61,7 +65,8 @@ impl Totals {
             first: slots.start,
             words: cutter.scalars(slots).to_vec(),
             births: BIRTHS.load(Ordering::Relaxed),
-            // An incomplete cut lacks the float additions of a stuck thread, and is not consistent in any case.
+            // An incomplete cut lacks the float additions of a stuck thread, and is not consistent
+            // in any case.
             is_live: !cut.is_complete(),
         })
     }

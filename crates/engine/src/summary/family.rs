@@ -1,4 +1,5 @@
-//! The series of a summary, which are recorded in shared atomics and published before each snapshot.
+//! The series of a summary, which are recorded in shared atomics and published before each
+//! snapshot.
 
 use super::sketch::{FinalQuantile, Sketch, Window};
 use super::{Summary, SummarySettings};
@@ -13,10 +14,11 @@ use crate::{Definition, Error, Kind, Precision, Registry, Unit};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::{Relaxed, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Arc, Mutex, Once, PoisonError};
+use std::sync::{Arc, Once};
 use std::time::Duration;
 use tachometer_kernel::locks;
 use tachometer_model::definition::DefinitionExt as _;
+use tachometer_support::sync::Mutex;
 
 /// The number of slices in the window of a summary.
 const SLICES: u32 = 3;
@@ -27,8 +29,8 @@ pub struct Summaries {
     name: String,
     help: String,
     settings: SummarySettings,
-    /// Whether to follow `metrics-exporter-prometheus`: the quantiles of an empty window are 0 instead of NaN, and a name that
-    /// ends in `sum` or `count` does not get that suffix again.
+    /// Whether to follow `metrics-exporter-prometheus`: the quantiles of an empty window are 0
+    /// instead of NaN, and a name that ends in `sum` or `count` does not get that suffix again.
     like_exporter: bool,
     precision: Precision,
     expire_after: Option<Duration>,
@@ -41,7 +43,8 @@ pub struct Summaries {
 }
 
 /// The time of the last snapshot on the engine's clock, in nanoseconds, or [`NEVER`].
-// Apart from the family, which a sweep must not be the last to hold: dropping it waits for the snapshot.
+// Apart from the family, which a sweep must not be the last to hold: dropping it waits for the
+// snapshot.
 #[derive(Debug)]
 struct SnapshotTime(AtomicU64);
 
@@ -73,7 +76,8 @@ pub(super) struct Recorded {
     sketch: Sketch,
     /// The bits of the sum of the values that no snapshot has taken yet.
     sum: AtomicU64,
-    /// Set after each update and cleared before the cells are read, all sequentially consistent, so no update stays unread.
+    /// Set after each update and cleared before the cells are read, all sequentially consistent, so
+    /// no update stays unread.
     is_dirty: AtomicBool,
     pub(super) is_expired: AtomicBool,
 }
@@ -148,11 +152,11 @@ impl Summaries {
     /// Calls `change` under the locks. It must not log, because a logger may record metrics.
     fn change<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         let _no_fork = locks::external();
-        change(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
+        change(&mut self.state.lock())
     }
 
-    /// Finds or creates the series with these sorted `labels`, and returns whether it is new. Returns `None` for a new series if
-    /// there are `limit` already.
+    /// Finds or creates the series with these sorted `labels`, and returns whether it is new.
+    /// Returns `None` for a new series if there are `limit` already.
     ///
     /// # Errors
     /// A label is invalid, or another metric has the name.
@@ -228,7 +232,8 @@ impl Summaries {
     /// Brings the value of `series` up to date, and returns whether it has changed.
     fn update(&self, series: &mut Series, now: Option<Duration>) -> bool {
         let recorded = &*series.recorded;
-        // Until the time is known, the series stays dirty, so that its values are dated by the next snapshot.
+        // Until the time is known, the series stays dirty, so that its values are dated by the next
+        // snapshot.
         let is_dirty = recorded.is_dirty.swap(now.is_none(), SeqCst);
         let window = self.settings.window;
         let has_changed = is_dirty | now.is_some_and(|now| series.window.expire(now, window));
@@ -261,7 +266,8 @@ impl Summaries {
         CollectedValue::Summary { quantiles, sum: series.sum, count: series.count }
     }
 
-    /// Returns the first error, if a series was left out. It is tried again before the next snapshot.
+    /// Returns the first error, if a series was left out. It is tried again before the next
+    /// snapshot.
     fn publish(&self, state: &mut State) -> Option<Error> {
         let error = state.collected.update(&[self.read(&state.series)]).into_iter().next();
         let error = error.map(|refusal| refusal.error);
@@ -270,10 +276,10 @@ impl Summaries {
     }
 
     fn read(&self, all: &BTreeMap<LabelPairs, Series>) -> CollectedFamily {
-        let shown = |(labels, series): (&LabelPairs, &Series)| {
+        let to_exported = |(labels, series): (&LabelPairs, &Series)| {
             series.value.clone().map(|value| (labels.clone(), value))
         };
-        let series = all.iter().filter_map(shown).collect();
+        let series = all.iter().filter_map(to_exported).collect();
         CollectedFamily { name: self.name.clone(), help: self.help.clone(), series }
     }
 }
@@ -282,11 +288,13 @@ impl Summaries {
 impl Drop for Summaries {
     fn drop(&mut self) {
         // No other thread can reach the lock any more, so `fork` need not wait for it.
-        let State { series, collected, .. } =
-            &mut *self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        series.values_mut().for_each(|series| _ = self.update(series, self.time.get()));
+        let State { series, collected, .. } = &mut *self.state.lock();
+        for series in series.values_mut() {
+            _ = self.update(series, self.time.get());
+        }
         collected.update(&[self.read(series)]);
-        // The scope can be used and unregistered again before the next snapshot, which then shows the quantiles of both.
+        // The scope can be used and unregistered again before the next snapshot, which then shows
+        // the quantiles of both.
         for (labels, series) in series {
             let window = Arc::new(std::mem::take(&mut series.window));
             for &quantile in &self.settings.quantiles {

@@ -14,8 +14,9 @@ use std::time::Duration;
 /// A distribution that is exported as a Prometheus summary: quantiles of its recent values, and the
 /// sum and count of all values.
 ///
-/// Use it where dashboards select on `quantile`. Otherwise prefer a [`Histogram`](crate::Histogram),
-/// which can be aggregated and is faster: all threads record into the same atomics of a summary.
+/// Use it where dashboards select on `quantile`. Otherwise prefer a
+/// [`Histogram`](crate::Histogram), which can be aggregated and is faster: all threads record into
+/// the same atomics of a summary.
 ///
 /// ```
 /// use std::time::Duration;
@@ -31,8 +32,8 @@ use std::time::Duration;
 /// ```
 ///
 /// In a snapshot, the quantiles and `_sum` are gauges and `_count` is a counter. Quantiles 0 and 1
-/// are exact, and the others have the registry's [precision](crate::RegistrySettings::precision_of).
-/// They are NaN while the window is empty.
+/// are exact, and the others have the registry's
+/// [precision](crate::RegistrySettings::precision_of). They are NaN while the window is empty.
 #[derive(Clone)]
 pub struct Summary(Arc<Recorded>);
 

@@ -1,4 +1,5 @@
-//! Counts floats of any sign and magnitude in buckets of bounded relative width, and finds quantiles over a sliding window.
+//! Counts floats of any sign and magnitude in buckets of bounded relative width, and finds
+//! quantiles over a sliding window.
 
 use crate::Precision;
 use std::collections::{BTreeMap, VecDeque};
@@ -23,7 +24,8 @@ pub(super) struct Sketch {
     /// The [`rank`]s of the smallest and the largest value.
     min: AtomicU64,
     max: AtomicU64,
-    /// The number of values for which there was no bucket. They are counted, but not part of the quantiles.
+    /// The number of values for which there was no bucket. They are counted, but not part of the
+    /// quantiles.
     unplaced: AtomicU64,
 }
 
@@ -75,7 +77,8 @@ impl Sketch {
         cells[(rank >> (MANTISSA_BITS - self.bits)) as usize % cells.len()].fetch_add(n, SeqCst);
     }
 
-    /// The buckets of `octave`. Returns `None` if they do not exist and the thread must not allocate, as in a global allocator.
+    /// The buckets of `octave`. Returns `None` if they do not exist and the thread must not
+    /// allocate, as in a global allocator.
     fn cells(&self, octave: usize) -> Option<&[AtomicU64]> {
         let group = &self.octaves[octave / FAN_OUT];
         if let Some(cells) = group.get().and_then(|group| group[octave % FAN_OUT].get()) {
@@ -146,13 +149,15 @@ impl Window {
     /// Drops the slices that began `length` or more before `now`. Returns whether there were any.
     pub(super) fn expire(&mut self, now: Duration, length: Duration) -> bool {
         let before = self.slices.len();
-        self.slices.iter_mut().for_each(|slice| slice.began = slice.began.or(Some(now)));
+        for slice in &mut self.slices {
+            slice.began = slice.began.or(Some(now));
+        }
         self.slices.retain(|slice| slice.age(now) < length);
         self.slices.len() < before
     }
 
-    /// The value of each of `quantiles`, or `None` if the window is empty. Quantiles 0 and 1 are the exact extremes.
-    /// `bits` are those of the sketch.
+    /// The value of each of `quantiles`, or `None` if the window is empty. Quantiles 0 and 1 are
+    /// the exact extremes. `bits` are those of the sketch.
     pub(super) fn quantiles(&self, bits: u32, quantiles: &[f64]) -> Option<Vec<f64>> {
         let mut buckets: Vec<(u32, u64)> =
             self.slices.iter().flat_map(|slice| &slice.buckets).map(|(at, n)| (*at, *n)).collect();
@@ -165,9 +170,8 @@ impl Window {
         let shift = MANTISSA_BITS - bits;
         let middle = |bucket: u32| u64::from(bucket) << shift | 1 << (shift - 1);
         // An extreme and its count can reach different slices if they are recorded during a drain.
-        let extreme = |rank: u64, bucket: u32| match rank >> shift == u64::from(bucket) {
-            true => rank,
-            false => middle(bucket),
+        let extreme = |rank: u64, bucket: u32| {
+            if rank >> shift == u64::from(bucket) { rank } else { middle(bucket) }
         };
         let min = extreme(self.slices.iter().map(|slice| slice.min).min()?, buckets.first()?.0);
         let max = extreme(self.slices.iter().map(|slice| slice.max).max()?, buckets.last()?.0);
@@ -195,7 +199,8 @@ pub(crate) struct FinalQuantile {
 }
 
 impl FinalQuantile {
-    /// Adds the values of a later summary of the same metric, and returns the quantile of all, if there are any.
+    /// Adds the values of a later summary of the same metric, and returns the quantile of all, if
+    /// there are any.
     pub(crate) fn merge(&mut self, later: &FinalQuantile) -> Option<f64> {
         let window = Arc::make_mut(&mut self.window);
         // The precision depends only on the name, so both have the same buckets.

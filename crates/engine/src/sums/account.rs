@@ -1,8 +1,8 @@
 //! Divides the increases of one sum between the selected groups and the remainder.
 //!
-//! The exported series must never decrease, and must add up to the sum. Their increases must also add
-//! up to the sum's increase, even though a receiver sees no increase before the first sample of a
-//! series or after the last. Three rules achieve this:
+//! The exported series must never decrease, and must add up to the sum. Their increases must also
+//! add up to the sum's increase, even though a receiver sees no increase before the first sample of
+//! a series or after the last. Three rules achieve this:
 //!
 //! - Between two exports, each selected group gains its own increase, and the remainder gains the
 //!   rest. Values never move between series that continue.
@@ -41,11 +41,12 @@ pub(super) struct Share {
 
 /// The final values of the shares that have been removed.
 #[derive(Debug)]
-pub(super) struct Departed {
+pub(super) struct RemovedShares {
     pub(super) amount: Amount,
     /// The Unix time of the last change.
     pub(super) changed: Duration,
-    /// The number in the `until` label: `changed` in seconds, raised if necessary to keep it unique.
+    /// The number in the `until` label: `changed` in seconds, raised if necessary to keep it
+    /// unique.
     pub(super) stamp: u64,
 }
 
@@ -61,7 +62,7 @@ pub(super) struct Account {
     pub(super) shares: BTreeMap<Labels, Share>,
     /// The removal time of each share that was removed within the last handover period.
     removed: BTreeMap<Labels, Duration>,
-    pub(super) departed: Departed,
+    pub(super) departed: RemovedShares,
 }
 
 impl Account {
@@ -74,7 +75,7 @@ impl Account {
             remainder: zero.clone(),
             shares: BTreeMap::new(),
             removed: BTreeMap::new(),
-            departed: Departed { amount: zero, changed: created, stamp: 0 },
+            departed: RemovedShares { amount: zero, changed: created, stamp: 0 },
         }
     }
 
@@ -97,7 +98,8 @@ impl Account {
         Some(self)
     }
 
-    /// Distributes the increase from the previous total to `total`. `readings` are the series of the selected groups.
+    /// Distributes the increase from the previous total to `total`. `readings` are the series of
+    /// the selected groups.
     pub(super) fn update(
         &mut self,
         total: Amount,

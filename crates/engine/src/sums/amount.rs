@@ -16,7 +16,8 @@ pub(super) fn can_add(own: &Definition, other: &Definition) -> bool {
         && (own.kind != Kind::FloatHistogram || own.buckets == other.buckets)
 }
 
-/// Adds `part` to `sum`, in the unit of `definition`. A histogram changes its unit when it records its first duration.
+/// Adds `part` to `sum`, in the unit of `definition`. A histogram changes its unit when it records
+/// its first duration.
 pub(super) fn merge(
     sum: &mut HistogramSnapshot,
     part: &HistogramSnapshot,
@@ -25,7 +26,8 @@ pub(super) fn merge(
     if let Some(converted) = sum.to_billionths(definition.unit) {
         *sum = converted;
     }
-    // This fails only if the name was registered again as another metric, to which the old values do not belong.
+    // This fails only if the name was registered again as another metric, to which the old values
+    // do not belong.
     let _ = sum.merge(part.to_billionths(definition.unit).as_ref().unwrap_or(part));
 }
 

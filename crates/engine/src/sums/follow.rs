@@ -1,6 +1,6 @@
 //! Keeps the final values of ended series, so that a sum does not fall when one of its series ends.
 //!
-//! An ended series is in only one more snapshot, which a reader may never request. A follower
+//! An ended series is in only one more snapshot, which a reader may never request. A tracker
 //! therefore looks at every snapshot.
 
 use super::amount::{can_add, merge};
@@ -13,11 +13,12 @@ use crate::limits::MAX_ENDED_SUMS;
 use crate::tell::Level;
 use crate::{Definition, HistogramSnapshot, Kind};
 use std::collections::{BTreeMap, HashSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tachometer_model::definition::{add_scalars, is_cumulative};
 use tachometer_model::layout::{FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
 use tachometer_model::snapshot::histogram::HistogramExt as _;
 use tachometer_model::snapshot::{Columns, Snapshot, SnapshotExt as _};
+use tachometer_support::sync::Mutex;
 
 /// The final values of the ended series of one metric.
 #[derive(Clone, Debug)]
@@ -69,27 +70,27 @@ impl Ended {
 
 /// A snapshot, and the series that ended before it.
 #[derive(Clone, Debug)]
-pub struct Seen {
+pub struct SumState {
     pub(super) latest: Arc<Snapshot>,
     pub(super) ended: Arc<BTreeMap<String, Ended>>,
     /// If `ended` has more sums than this, those without a live series are dropped.
     limit: usize,
 }
 
-impl Seen {
+impl SumState {
     pub(super) fn ended_of(&self, definition: &Definition) -> Option<&Ended> {
         self.ended.get(&definition.name).filter(|ended| can_add(&ended.definition, definition))
     }
 }
 
 /// Converts the ended sums of integer counters whose metric has become a float counter.
-fn widen_ended(seen: &mut Seen) {
-    let families = &seen.latest.columns().layout.families;
+fn widen_ended(state: &mut SumState) {
+    let families = &state.latest.columns().layout.families;
     for FamilyLayout { definition, .. } in families {
         let was_integer = |ended: &Ended| ended.definition.kind == Kind::Counter;
         if definition.kind == Kind::FloatCounter
-            && seen.ended.get(&definition.name).is_some_and(was_integer)
-            && let Some(ended) = Arc::make_mut(&mut seen.ended).get_mut(&definition.name)
+            && state.ended.get(&definition.name).is_some_and(was_integer)
+            && let Some(ended) = Arc::make_mut(&mut state.ended).get_mut(&definition.name)
         {
             let divisor = ended.definition.unit.divisor() as f64;
             for sum in ended.sums.values_mut() {
@@ -100,35 +101,36 @@ fn widen_ended(seen: &mut Seen) {
     }
 }
 
-/// Follows the snapshots of an engine. It must [see](Follower::see) every one.
+/// Tracks the ended series of an engine. It must [advance](SumTracker::advance) to every snapshot.
 #[derive(Debug)]
-pub struct Follower {
+pub struct SumTracker {
     pub(super) engine: EngineHandle,
     pub(super) rules: Rules,
-    seen: Mutex<Seen>,
-    forgetting: Condition,
+    state: Mutex<SumState>,
+    limit_reached: Condition,
 }
 
-impl Subscriber for Follower {
+impl Subscriber for SumTracker {
     fn published(&self, _: &Snapshot) {
-        self.see(self.engine.latest());
+        self.advance(self.engine.latest());
     }
 }
 
-impl Follower {
-    /// Starts at the snapshot `latest`, with the sums `over` and the engine's [`Worst`](super::Worst)
-    /// setting. Problems are attributed to `part`. Returns `None` if nothing is to be combined.
+impl SumTracker {
+    /// Starts at the snapshot `latest`, with the sums `over` and the engine's
+    /// [`Worst`](super::Worst) setting. Problems are attributed to `part`. Returns `None` if
+    /// nothing is to be combined.
     pub fn new(
         engine: &EngineHandle,
         latest: Arc<Snapshot>,
         over: &SumOver,
         part: Part,
-    ) -> Option<Arc<Follower>> {
-        Some(Arc::new(Follower {
+    ) -> Option<Arc<SumTracker>> {
+        Some(Arc::new(SumTracker {
             rules: Rules::new(over, engine.worst())?,
             engine: engine.clone(),
-            seen: Mutex::new(Seen { latest, ended: Arc::default(), limit: MAX_ENDED_SUMS }),
-            forgetting: engine.condition(part, "all sums of ended series are kept again"),
+            state: Mutex::new(SumState { latest, ended: Arc::default(), limit: MAX_ENDED_SUMS }),
+            limit_reached: engine.condition(part, "all sums of ended series are kept again"),
         }))
     }
 
@@ -138,56 +140,58 @@ impl Follower {
         self.rules.of_family(layout, family).retains(&series.labels)
     }
 
-    /// Advances to `now`, unless that or a later snapshot has been seen.
-    pub fn see(&self, now: Arc<Snapshot>) -> Seen {
-        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
-        if now.generation() > seen.latest.generation() {
-            let before = std::mem::replace(&mut seen.latest, now.clone());
+    /// Advances to `now`, unless that or a later snapshot has already been processed.
+    pub fn advance(&self, now: Arc<Snapshot>) -> SumState {
+        let mut state = self.state.lock();
+        if now.generation() > state.latest.generation() {
+            let before = std::mem::replace(&mut state.latest, now.clone());
             if before.columns().layout.id != now.columns().layout.id {
-                self.keep_ended(&mut seen, before.columns());
-                widen_ended(&mut seen);
-                self.release_resumed(&mut seen, before.columns());
-                self.limit_ended(&mut seen);
+                self.keep_ended(&mut state, before.columns());
+                widen_ended(&mut state);
+                self.release_resumed(&mut state, before.columns());
+                self.limit_ended(&mut state);
             }
         }
-        seen.clone()
+        state.clone()
     }
 
-    fn keep_ended(&self, seen: &mut Seen, before: &Columns) {
+    fn keep_ended(&self, state: &mut SumState, before: &Columns) {
         for old in before.layout.families.iter().filter(|it| is_cumulative(it.definition.kind)) {
             let (definition, rule) = (&old.definition, self.rules.of_family(&before.layout, old));
-            if !seen.ended.contains_key(&definition.name) && !rule.affects(old) {
+            if !state.ended.contains_key(&definition.name) && !rule.affects(old) {
                 continue;
             }
-            let live = family(&seen.latest.columns().layout, &definition.name);
-            let mut gone = missing(&old.series, live.into_iter().flat_map(|live| &live.series));
-            gone.retain(|series| rule.retains(&series.labels));
-            if gone.is_empty() {
+            let live = family(&state.latest.columns().layout, &definition.name);
+            let mut removed = missing(&old.series, live.into_iter().flat_map(|live| &live.series));
+            removed.retain(|series| rule.retains(&series.labels));
+            if removed.is_empty() {
                 continue;
             }
-            let all = Arc::make_mut(&mut seen.ended);
+            let all = Arc::make_mut(&mut state.ended);
             let known =
                 all.remove(&definition.name).filter(|known| can_add(&known.definition, definition));
             let sums = known.map(|known| known.sums).unwrap_or_default();
             let mut ended =
                 Ended { definition: definition.clone(), bounds: old.bounds.clone(), sums };
-            gone.into_iter().for_each(|series| ended.add(series, &rule, before));
+            for series in removed {
+                ended.add(series, &rule, before);
+            }
             all.insert(definition.name.clone(), ended);
         }
     }
 
     /// Subtracts the baseline of each resumed series from its sum, because the series' own value
     /// includes that baseline again.
-    fn release_resumed(&self, seen: &mut Seen, before: &Columns) {
-        for new in &seen.latest.columns().layout.families {
+    fn release_resumed(&self, state: &mut SumState, before: &Columns) {
+        for new in &state.latest.columns().layout.families {
             let definition = &new.definition;
-            if seen.ended_of(definition).is_none() {
+            if state.ended_of(definition).is_none() {
                 continue;
             }
             let old = family(&before.layout, &definition.name).into_iter();
             let started = missing(&new.series, old.flat_map(|old| &old.series));
             for series in started.into_iter().filter(|series| series.baseline().is_some()) {
-                if let Some(ended) = Arc::make_mut(&mut seen.ended).get_mut(&definition.name) {
+                if let Some(ended) = Arc::make_mut(&mut state.ended).get_mut(&definition.name) {
                     ended.subtract_baseline(series, &self.rules.of(definition));
                 }
             }
@@ -195,29 +199,29 @@ impl Follower {
     }
 
     /// Bounds memory use when the labels that are not summed over also churn.
-    fn limit_ended(&self, seen: &mut Seen) {
+    fn limit_ended(&self, state: &mut SumState) {
         let count =
             |all: &BTreeMap<_, Ended>| all.values().map(|one| one.sums.len()).sum::<usize>();
-        let before = count(&seen.ended);
-        if before <= seen.limit {
+        let before = count(&state.ended);
+        if before <= state.limit {
             return;
         }
-        Arc::make_mut(&mut seen.ended).retain(|name, ended| {
+        Arc::make_mut(&mut state.ended).retain(|name, ended| {
             let rule = self.rules.of(&ended.definition);
-            let live = family(&seen.latest.columns().layout, name).into_iter();
+            let live = family(&state.latest.columns().layout, name).into_iter();
             let live = live.flat_map(|family| &family.series);
             let live: HashSet<_> = live.map(|series| rule.sum_labels(&series.labels)).collect();
             ended.sums.retain(|labels, _| live.contains(&labels.iter().collect::<Vec<_>>()));
             !ended.sums.is_empty()
         });
-        let after = count(&seen.ended);
-        seen.limit = after + MAX_ENDED_SUMS;
+        let after = count(&state.ended);
+        state.limit = after + MAX_ENDED_SUMS;
         if after < before {
             let what = format!(
                 "more than {MAX_ENDED_SUMS} sums contain ended series, so those without a live \
                  series are no longer exported; also sum over the labels whose values change"
             );
-            self.forgetting.occurred(Level::Warn, what);
+            self.limit_reached.occurred(Level::Warn, what);
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::amount::merge;
 use super::family;
-use super::follow::{Ended, EndedSum, Seen};
+use super::follow::{Ended, EndedSum, SumState};
 use super::rules::Rules;
 use crate::{Exemplar, HistogramSnapshot};
 use std::collections::BTreeMap;
@@ -27,11 +27,11 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    pub(super) fn new(rules: &Rules, seen: &Seen) -> Plan {
-        let all = &seen.latest.columns().layout;
+    pub(super) fn new(rules: &Rules, state: &SumState) -> Plan {
+        let all = &state.latest.columns().layout;
         let mut plan = Plan { source: all.id, scalars: vec![0; all.scalars], ..Plan::default() };
         let mut layout = Layout::unique();
-        let only_ended = seen.ended.iter().filter(|(name, _)| family(all, name).is_none());
+        let only_ended = state.ended.iter().filter(|(name, _)| family(all, name).is_none());
         let only_ended: Vec<_> = only_ended
             .map(|(_, Ended { definition, bounds, .. })| FamilyLayout {
                 definition: definition.clone(),
@@ -51,13 +51,17 @@ impl Plan {
                 } else {
                     sum.value = layout.scalars;
                     layout.scalars += 1;
-                    parts.iter().for_each(|part| plan.scalars[*part] = sum.value);
+                    for part in parts.iter() {
+                        plan.scalars[*part] = sum.value;
+                    }
                 }
                 series.push(sum);
             };
-            let ended = seen.ended_of(definition);
+            let ended = state.ended_of(definition);
             if ended.is_none() && !rule.affects(family) {
-                family.series.iter().for_each(|one| place(one.clone(), &[one.value]));
+                for one in &family.series {
+                    place(one.clone(), &[one.value]);
+                }
             } else {
                 let mut sums = BTreeMap::new();
                 for (labels, sum) in ended.into_iter().flat_map(|ended| &ended.sums) {
@@ -85,9 +89,9 @@ impl Plan {
 
     /// Returns the sums. Those of gauges are meaningless, and a [`Split`](super::split::Split)
     /// replaces them.
-    pub(super) fn columns(&self, seen: &Seen) -> Columns {
-        let all = &seen.latest.columns();
-        let mut columns = Columns::with_room_for(self.layout.clone());
+    pub(super) fn columns(&self, state: &SumState) -> Columns {
+        let all = &state.latest.columns();
+        let mut columns = Columns::with_capacity_for(self.layout.clone());
         columns.scalars = vec![0; self.layout.scalars];
         // A scalar that is not summed is added to zero, which copies its bits.
         for (of, series) in all.layout.series().filter(|(of, _)| !is_histogram(of.kind)) {
@@ -95,7 +99,7 @@ impl Plan {
             *sum = add_scalars(of.kind, *sum, all.scalars[series.value]);
         }
         for family in &self.layout.families {
-            let ended = seen.ended_of(&family.definition);
+            let ended = state.ended_of(&family.definition);
             for series in &family.series {
                 let ended = ended.and_then(|ended| ended.sums.get(&series.labels));
                 if is_histogram(family.definition.kind) {
@@ -110,7 +114,8 @@ impl Plan {
     }
 }
 
-/// Adds the histograms at `parts` to those that have ended. Exemplars come from the part with the newest exemplar.
+/// Adds the histograms at `parts` to those that have ended. Exemplars come from the part with the
+/// newest exemplar.
 fn sum_of(
     family: &FamilyLayout,
     all: &Columns,

@@ -2,7 +2,8 @@
 //!
 //! A selected group is compared by the worst rank that it had within the hold time, and any other
 //! group by its current rank. A group replaces a selected one only if it is clearly worse (see
-//! `MARGIN`). Within the hold time, each replacement therefore has a clearly worse rank than the last.
+//! `MARGIN`). Within the hold time, each replacement therefore has a clearly worse rank than the
+//! last.
 //!
 //! The exception is a group with a firing alert, which is compared with the alerts that the holders
 //! have now. Otherwise resolved alerts would hide the one group that has not recovered.
@@ -209,7 +210,8 @@ fn groups_of(layout: &Layout, rules: &Rules) -> HashSet<String> {
 #[derive(Debug, Default)]
 struct Scores {
     current: HashMap<String, f64>,
-    /// For a counter or histogram, the start of the next window and each group's value at that time.
+    /// For a counter or histogram, the start of the next window and each group's value at that
+    /// time.
     start: Option<Duration>,
     totals: HashMap<String, Amount>,
 }

@@ -138,7 +138,7 @@ impl<'a> Rule<'a> {
 /// aggregated.
 fn is_part(layout: &Layout, counter: &FamilyLayout) -> bool {
     let is_external = |family: &FamilyLayout| {
-        family.series.iter().any(|series| matches!(series.source, ValueSource::Outside(_)))
+        family.series.iter().any(|series| matches!(series.source, ValueSource::External(_)))
     };
     let name = &counter.definition.name;
     let Some(stem) = name.strip_suffix("_count").or(name.strip_suffix("_bucket")) else {

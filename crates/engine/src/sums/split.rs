@@ -30,8 +30,8 @@ pub(super) struct Split {
     ranking: Ranking,
     /// Keyed by the name of the metric and the labels of its sum.
     accounts: HashMap<(String, Labels), Account>,
-    /// The last layout, reused because encoders cache it. `layout_key` identifies it by the ID of the
-    /// summed layout and the series that replace its sums.
+    /// The last layout, reused because encoders cache it. `layout_key` identifies it by the ID of
+    /// the summed layout and the series that replace its sums.
     layout: Arc<Layout>,
     layout_key: (u64, Vec<(Identity, usize)>),
 }
@@ -188,7 +188,8 @@ impl Split {
         series
     }
 
-    /// Reads the series of the selected groups, keyed by the labels of their sum, then by their own labels.
+    /// Reads the series of the selected groups, keyed by the labels of their sum, then by their own
+    /// labels.
     fn readings(&self, metric: &Metric<'_>) -> HashMap<Labels, BTreeMap<Labels, Reading>> {
         let (of, all) = (metric.definition, metric.snapshot.columns());
         let mut readings: HashMap<Labels, BTreeMap<Labels, Reading>> = HashMap::new();
@@ -239,8 +240,8 @@ fn derived(of: &Definition, labels: Labels, created: Duration) -> SeriesLayout {
     SeriesLayout::new(labels, ValueSource::One, hasher.finish() | (1 << 63), created)
 }
 
-/// Returns the series for the final values of departed groups. Its baseline equals its value, so that
-/// delta exporters do not count that value again.
+/// Returns the series for the final values of departed groups. Its baseline equals its value, so
+/// that delta exporters do not count that value again.
 fn departed(of: &Definition, sum: &Labels, Account { departed, .. }: &Account) -> SeriesLayout {
     let mut labels = sum.to_vec();
     for (_, value) in labels.iter_mut().filter(|label| label.0 == REMAINDER) {

@@ -4,9 +4,10 @@ use super::rules::matches_pattern;
 use crate::declare::{Bundle, Series};
 use crate::registry::settings::check_pattern;
 use crate::{Definition, Error, Kind};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tachometer_model::names::{check_label_name, check_metric_name};
+use tachometer_support::sync::Mutex;
 
 /// The default for [`Worst::hold`].
 pub const DEFAULT_WORST_HOLD: Duration = Duration::from_secs(5 * 60);
@@ -47,10 +48,10 @@ pub(super) const REMAINDER: &str = "remainder";
 /// | `group="(other)", remainder="true"` | what groups have recorded while not selected | the [combined](Combine) values of the other groups |
 /// | `group="(other)", remainder="until 1800000000"` | the final values of groups that have left the selection | |
 ///
-/// Every update is counted in exactly one series, so the series add up to the true totals, and so do
-/// their increases. None of them decreases: an `until` series is constant, and is replaced by one with
-/// a later Unix time when another group leaves. A group that is selected again after its series was
-/// removed starts a new series at zero.
+/// Every update is counted in exactly one series, so the series add up to the true totals, and so
+/// do their increases. None of them decreases: an `until` series is constant, and is replaced by
+/// one with a later Unix time when another group leaves. A group that is selected again after its
+/// series was removed starts a new series at zero.
 ///
 /// Summaries cannot be combined, and keep the label.
 #[derive(Clone, Debug, PartialEq)]
@@ -70,9 +71,9 @@ pub struct Worst {
 /// How the values of a gauge are combined in the remainder of [`Worst`].
 ///
 /// The default is `Sum` for up-down counters and for names that end in `_bytes`, `Min` for names
-/// that end in `_min` and where [lower values are worse](Series::low_is_worse), and `Max` otherwise.
-/// The `_min` and `_max` of a gauge that is summed are summed too, so that they bound it.
-/// NaN values are ignored.
+/// that end in `_min` and where [lower values are worse](Series::low_is_worse), and `Max`
+/// otherwise. The `_min` and `_max` of a gauge that is summed are summed too, so that they bound
+/// it. NaN values are ignored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Combine {
@@ -130,8 +131,8 @@ impl Worst {
         alerts_first(enabled: bool) => alerts_first;
         /// Sets how long a selected group keeps its worst rank. The default is five minutes.
         hold(time: Duration) => hold;
-        /// Sets how long a group's counters and histograms stay at zero after it is selected, and at
-        /// their final values after it leaves. Meanwhile its updates count in the remainder.
+        /// Sets how long a group's counters and histograms stay at zero after it is selected, and
+        /// at their final values after it leaves. Meanwhile its updates count in the remainder.
         ///
         /// `rate` ignores what happens before the first sample of a series and after the last, so
         /// every scraper must see both values. If several scrape one listener, use at least their
@@ -141,8 +142,8 @@ impl Worst {
     }
 
     /// Sets how the gauges that match `pattern` are combined, overriding their
-    /// [declaration](Series::combined). A pattern is a name, or a prefix followed by `*`. The longest
-    /// matching pattern applies.
+    /// [declaration](Series::combined). A pattern is a name, or a prefix followed by `*`. The
+    /// longest matching pattern applies.
     pub fn combine(mut self, pattern: impl Into<String>, how: Combine) -> Self {
         self.combined.push((pattern.into(), how));
         self
@@ -226,12 +227,13 @@ pub fn check_worst(worst: &Worst) -> Result<(), Error> {
 
 static CONFIGURED: Mutex<Option<Worst>> = Mutex::new(None);
 
-/// Applies `worst` to all engines that this process starts afterwards, in place of their own setting.
+/// Applies `worst` to all engines that this process starts afterwards, in place of their own
+/// setting.
 pub fn configure_worst(worst: Option<Worst>) {
-    *CONFIGURED.lock().unwrap_or_else(PoisonError::into_inner) = worst;
+    *CONFIGURED.lock() = worst;
 }
 
 /// Returns the setting of [`configure_worst`].
 pub(crate) fn configured_worst() -> Option<Worst> {
-    CONFIGURED.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    CONFIGURED.lock().clone()
 }

@@ -7,7 +7,7 @@ use tachometer::{
     Snapshot, StatsdEncoder, Temporality, Unit, group,
 };
 use tachometer::{JsonEncoder, JsonSnapshot, JsonValue};
-use tachometer_engine::columns::{Gone, Outgoing};
+use tachometer_engine::columns::{Outgoing, RemovedSeries};
 use test_support::process::stderr_of;
 use test_support::{by_hand, by_hand_with, own_process, page, page_of};
 
@@ -254,7 +254,7 @@ fn a_removed_series_is_sent_in_the_new_unit() {
     let engine = by_hand(&registry);
     let wait = registry.metric("wait_seconds", "Wait.").family::<Histogram, 1>(["side"]).unwrap();
     wait.member(["left"]).record(3);
-    let (mut gone, mut last) = (Gone::default(), engine.refresh());
+    let (mut gone, mut last) = (RemovedSeries::default(), engine.refresh());
     for _ in 0..5 {
         let now = engine.refresh();
         gone.add(&last, &now, 10);

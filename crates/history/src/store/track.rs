@@ -259,8 +259,8 @@ impl Track {
         match (origin, &self.mark) {
             (Origin::Continues, Some(mark)) if Arc::ptr_eq(mark, now) => gain.clear(),
             (Origin::Continues, Some(mark)) => {
-                let is_precomputed =
-                    precomputed.is_some_and(|(precomputed, at)| precomputed.tell(at, mark, gain));
+                let is_precomputed = precomputed
+                    .is_some_and(|(precomputed, at)| precomputed.copy_into(at, mark, gain));
                 let has_risen = is_precomputed || gain.set(now, mark);
                 match now.explicit().zip(mark.explicit()) {
                     None if has_risen => {}

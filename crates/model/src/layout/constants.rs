@@ -40,9 +40,10 @@ impl<'a> Constants<'a> {
             return known.clone();
         }
         let absent = self.constant.iter().filter(|(name, _)| own.get(name).is_none());
-        let all = match self.overlaps(own) {
-            true => own.union(&absent.cloned().collect()),
-            false => own.union(self.constant),
+        let all = if self.overlaps(own) {
+            own.union(&absent.cloned().collect())
+        } else {
+            own.union(self.constant)
         };
         if !own.is_empty() {
             self.extended.insert(own.address(), all.clone());
@@ -59,9 +60,10 @@ impl<'a> Constants<'a> {
         }
         let unchanged = own.clone().zip(&all).filter(|(own, all)| own == all);
         let mut taken: HashSet<Labels> = unchanged.map(|(_, all)| all.clone()).collect();
-        let free = |(own, all): (&Labels, Labels)| match *own == all || taken.insert(all.clone()) {
-            true => all,
-            false => {
+        let free = |(own, all): (&Labels, Labels)| {
+            if *own == all || taken.insert(all.clone()) {
+                all
+            } else {
                 self.has_collisions = true;
                 own.clone()
             }

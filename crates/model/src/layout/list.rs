@@ -11,7 +11,8 @@ const CHUNK: usize = if cfg!(test) { 4 } else { 64 };
 
 /// A list of series, sorted by their labels.
 ///
-/// It is a tree of three levels, and a list that is derived from it shares the parts that have not changed.
+/// It is a tree of three levels, and a list that is derived from it shares the parts that have not
+/// changed.
 #[derive(Clone, Debug, Default)]
 pub struct SeriesList {
     branches: Vec<Branch>,
@@ -222,7 +223,7 @@ mod tests {
 
     fn series(value: usize) -> SeriesLayout {
         let (labels, source) = (Labels::default(), ValueSource::One);
-        SeriesLayout { labels, source, life: 1, created_ns: 0, value }
+        SeriesLayout { labels, source, registration_id: 1, created_ns: 0, value }
     }
 
     #[test]

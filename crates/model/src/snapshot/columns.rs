@@ -12,7 +12,8 @@ use std::sync::{Arc, OnceLock};
 use tachometer_kernel::histogram::Extremes;
 use tachometer_kernel::prefetch;
 
-/// The columns of a snapshot. `SeriesLayout::value` is the index among the scalars, or among the histograms.
+/// The columns of a snapshot. `SeriesLayout::value` is the index among the scalars, or among the
+/// histograms.
 #[derive(Debug, Default)]
 pub struct Columns {
     /// The series, and the index of each in the other columns.
@@ -35,7 +36,7 @@ pub struct Columns {
     /// Empty unless the engine has subscribers.
     pub gains: Gains,
     /// Empty in a published snapshot.
-    pub leftovers: Leftovers,
+    pub spare_rows: SpareRows,
     /// Shared by all snapshots of an engine.
     pub demand: Arc<Demand>,
 }
@@ -51,12 +52,12 @@ pub struct Demand {
 /// The allocations of the rows that [`Columns::catch_up`] replaced. They are kept for reuse,
 /// because the next snapshot is likely to change about as many rows.
 #[derive(Debug, Default)]
-pub struct Leftovers {
+pub struct SpareRows {
     histograms: VecDeque<Arc<HistogramSnapshot>>,
     explicit_counts: VecDeque<Arc<[u64]>>,
 }
 
-impl Leftovers {
+impl SpareRows {
     /// Prefetches the allocations for the next `rows` rows.
     pub fn prefetch(&self, rows: usize) {
         self.histograms.iter().take(rows).for_each(prefetch::shared);
@@ -110,7 +111,7 @@ pub struct HistogramRow {
 
 impl Columns {
     /// Creates empty columns with capacity for all histograms of `layout`.
-    pub fn with_room_for(layout: Arc<Layout>) -> Columns {
+    pub fn with_capacity_for(layout: Arc<Layout>) -> Columns {
         let histograms = layout.histograms;
         Columns {
             scalars: Vec::new(),
@@ -121,7 +122,7 @@ impl Columns {
             extremes: Vec::with_capacity(histograms),
             exemplars: Vec::with_capacity(histograms),
             gains: Gains::default(),
-            leftovers: Leftovers::default(),
+            spare_rows: SpareRows::default(),
             demand: Arc::default(),
             layout,
         }
@@ -179,7 +180,7 @@ impl Columns {
     /// layouts may remain stale.
     pub fn catch_up(&mut self, newer: &Columns) {
         if self.histograms.len() > newer.histograms.len() || self.turn == 0 {
-            *self = Columns::with_room_for(newer.layout.clone());
+            *self = Columns::with_capacity_for(newer.layout.clone());
         }
         self.follow_layout(newer);
         let mut changed = Vec::new();
@@ -188,17 +189,19 @@ impl Columns {
                 && Arc::ptr_eq(&self.histograms[at], &newer.histograms[at]);
             changed.extend((!is_same).then_some(at));
         }
-        self.leftovers = Leftovers::default();
-        self.leftovers.histograms.reserve_exact(changed.len());
+        self.spare_rows = SpareRows::default();
+        self.spare_rows.histograms.reserve_exact(changed.len());
         for batch in changed.chunks(prefetch::BATCH) {
             for &at in batch {
                 prefetch::shared(&self.histograms[at]);
                 prefetch::reference_counts(&newer.histograms[at]);
             }
-            batch.iter().for_each(|&at| self.histograms[at].counts().prefetch());
+            for &at in batch.iter() {
+                self.histograms[at].counts().prefetch();
+            }
             for &at in batch {
                 let replaced = self.set(at, newer.histogram(at));
-                self.leftovers.push(replaced);
+                self.spare_rows.push(replaced);
             }
         }
         for at in self.histograms.len()..newer.histograms.len() {

@@ -1,11 +1,13 @@
 //! Tracks which series started, changed, reset or ended since a reader's last committed snapshot.
 //!
-//! A reader that sends differences works in three steps. It compares a snapshot with the committed one ([`Cursor::diff`]), and
-//! [stages](Cursor::stage) that snapshot once it is encoded. When it learns whether the data arrived, it calls [`Cursor::commit`] or
-//! [`Cursor::rollback`]. After a rollback, the next difference covers the lost interval too.
+//! A reader that sends differences works in three steps. It compares a snapshot with the committed
+//! one ([`Cursor::diff`]), and [stages](Cursor::stage) that snapshot once it is encoded. When it
+//! learns whether the data arrived, it calls [`Cursor::commit`] or [`Cursor::rollback`]. After a
+//! rollback, the next difference covers the lost interval too.
 //!
-//! Series are followed by their identity, not by their labels, so one that is removed and registered again starts from zero. A
-//! series that resumes an interrupted one starts from the value that the interrupted one had reached.
+//! Series are followed by their identity, not by their labels, so one that is removed and
+//! registered again starts from zero. A series that resumes an interrupted one starts from the
+//! value that the interrupted one had reached.
 
 mod increase;
 mod matching;
@@ -22,7 +24,8 @@ use crate::layout::Layout;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A reader's position in the snapshots of an engine. It does not allocate while the set of series stays the same.
+/// A reader's position in the snapshots of an engine. It does not allocate while the set of series
+/// stays the same.
 #[derive(Debug)]
 pub struct Cursor {
     tracked: Tracked,
@@ -76,7 +79,8 @@ pub enum Change {
 }
 
 impl Change {
-    /// Returns `true` if the increase counts from the committed snapshot, and `false` if from the start of the series.
+    /// Returns `true` if the increase counts from the committed snapshot, and `false` if from the
+    /// start of the series.
     pub fn is_continued(self) -> bool {
         matches!(self, Change::Increased | Change::Unchanged)
     }
@@ -165,8 +169,8 @@ impl Cursor {
             && self.staged.generation == snapshot.generation()
     }
 
-    /// Rolls back one series of the staged snapshot, so that its next increase includes the one that was lost. `at` is its
-    /// index in the columns.
+    /// Rolls back one series of the staged snapshot, so that its next increase includes the one
+    /// that was lost. `at` is its index in the columns.
     pub fn rollback_series(&mut self, kind: Kind, at: usize) {
         let Cursor { committed, staged, matching, .. } = self;
         matching.update(&committed.layout, &staged.layout);
@@ -231,7 +235,8 @@ impl State {
     }
 }
 
-/// The difference between a snapshot and the committed one. Series are selected by their index in the snapshot's columns.
+/// The difference between a snapshot and the committed one. Series are selected by their index in
+/// the snapshot's columns.
 #[derive(Clone, Copy, Debug)]
 pub struct Diff<'a> {
     committed: &'a State,
@@ -255,7 +260,8 @@ impl<'a> Diff<'a> {
         self.committed.generation + 1 == self.snapshot.generation()
     }
 
-    /// Returns the series of the [earlier layout](Diff::earlier_layout) that have ended, in its order.
+    /// Returns the series of the [earlier layout](Diff::earlier_layout) that have ended, in its
+    /// order.
     pub fn ended(self) -> &'a [Ended] {
         self.matching.ended()
     }
@@ -267,7 +273,8 @@ impl<'a> Diff<'a> {
         CounterIncrease::new(earlier, now, earlier == Some(now))
     }
 
-    /// Returns the increase of a counter of floats. It is unchanged for as long as its value is NaN.
+    /// Returns the increase of a counter of floats. It is unchanged for as long as its value is
+    /// NaN.
     #[inline]
     pub fn float_counter(self, at: usize) -> CounterIncrease<f64> {
         let (earlier, now) = self.scalars(at);
@@ -286,12 +293,14 @@ impl<'a> Diff<'a> {
         increase.set(&self.snapshot.columns.histograms[at], earlier.map(Arc::as_ref))
     }
 
-    /// Returns the index that a histogram had in the committed snapshot, or `None` if it has started since.
+    /// Returns the index that a histogram had in the committed snapshot, or `None` if it has
+    /// started since.
     pub fn earlier_histogram_index(self, at: usize) -> Option<usize> {
         self.matching.earlier_histogram(at)
     }
 
-    /// Returns the contents that a histogram had in the committed snapshot, or `None` if it has started since.
+    /// Returns the contents that a histogram had in the committed snapshot, or `None` if it has
+    /// started since.
     pub fn earlier_histogram(self, at: usize) -> Option<&'a HistogramSnapshot> {
         self.committed.histograms.get(self.earlier_histogram_index(at)?)?.as_deref()
     }

@@ -9,8 +9,8 @@ use std::time::Duration;
 /// The change between two snapshots of one engine.
 ///
 /// A series that is missing from the earlier snapshot counts from zero. A series whose value
-/// decreased, because it expired and came back, counts as new. A series that returns with its total after an
-/// interruption, such as a failed poll, counts from its last value before that.
+/// decreased, because it expired and came back, counts as new. A series that returns with its total
+/// after an interruption, such as a failed poll, counts from its last value before that.
 #[derive(Clone, Copy, Debug)]
 pub struct Delta<'a> {
     earlier: &'a Snapshot,
@@ -53,7 +53,8 @@ impl<'a> Delta<'a> {
         self.float_counter_with(name, &[])
     }
 
-    /// Returns the increase of a counter of floats or of integers, summed over the series that have all of `labels`.
+    /// Returns the increase of a counter of floats or of integers, summed over the series that have
+    /// all of `labels`.
     ///
     /// # Errors
     /// Returns an error if the later snapshot has no such series.

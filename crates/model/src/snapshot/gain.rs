@@ -107,11 +107,11 @@ fn append_values(shape: Shape, values: impl Iterator<Item = u64>, buckets: &mut 
 #[derive(Debug, Default)]
 pub struct Gains {
     buckets: Vec<(u32, u64)>,
-    each: Vec<Gained>,
+    entries: Vec<GainEntry>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Gained {
+struct GainEntry {
     /// The address of the earlier histogram, or 0 if the gain is unknown. The address is unique
     /// while a reader holds that histogram.
     since: usize,
@@ -125,13 +125,13 @@ impl Gains {
     /// `before` has.
     pub fn with_capacity(histograms: usize, before: &Gains) -> Gains {
         let buckets = Vec::with_capacity(before.buckets.len() + before.buckets.len() / 8);
-        Gains { buckets, each: Vec::with_capacity(histograms) }
+        Gains { buckets, entries: Vec::with_capacity(histograms) }
     }
 
     /// Computes and stores the gain of histogram `at`. `at` must increase from call to call.
     pub fn push(&mut self, at: usize, now: &HistogramSnapshot, before: &Arc<HistogramSnapshot>) {
         let begin = self.buckets.len();
-        self.each.resize(at, Gained { since: 0, end: begin, sum: 0 });
+        self.entries.resize(at, GainEntry { since: 0, end: begin, sum: 0 });
         // Readers detect unchanged and new histograms without a stored gain.
         let known = !std::ptr::eq(now, &**before) && !before.is_empty();
         let sum = if known { gained(now, before, &mut self.buckets) } else { None };
@@ -139,24 +139,28 @@ impl Gains {
             self.buckets.truncate(begin);
         }
         let since = if sum.is_some() { Arc::as_ptr(before).addr() } else { 0 };
-        self.each.push(Gained { since, end: self.buckets.len(), sum: sum.unwrap_or_default() });
+        self.entries.push(GainEntry {
+            since,
+            end: self.buckets.len(),
+            sum: sum.unwrap_or_default(),
+        });
     }
 
     /// Sets `gain` to the gain of histogram `at` since its earlier state `before`. Returns `false`
     /// if that gain was not computed.
-    pub fn tell(&self, at: usize, before: &Arc<HistogramSnapshot>, gain: &mut Gain) -> bool {
-        let told = self.each.get(at).filter(|told| told.since == Arc::as_ptr(before).addr());
-        let Some(told) = told else { return false };
-        let begin = if at == 0 { 0 } else { self.each[at - 1].end };
+    pub fn copy_into(&self, at: usize, before: &Arc<HistogramSnapshot>, gain: &mut Gain) -> bool {
+        let entry = self.entries.get(at).filter(|entry| entry.since == Arc::as_ptr(before).addr());
+        let Some(entry) = entry else { return false };
+        let begin = if at == 0 { 0 } else { self.entries[at - 1].end };
         gain.buckets.clear();
-        gain.buckets.extend_from_slice(&self.buckets[begin..told.end]);
-        gain.sum = told.sum;
+        gain.buckets.extend_from_slice(&self.buckets[begin..entry.end]);
+        gain.sum = entry.sum;
         true
     }
 
     /// Returns `true` if no gains were computed.
     pub fn is_empty(&self) -> bool {
-        self.each.is_empty()
+        self.entries.is_empty()
     }
 }
 

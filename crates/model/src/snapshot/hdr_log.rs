@@ -52,7 +52,8 @@ impl HdrInterval {
     /// spreadsheet: in UTF-16, with blank lines, or with quoted fields and other separators.
     ///
     /// # Errors
-    /// Returns an error if a line is malformed, or [`HistogramSnapshot::from_hdr_v2`] refuses its histogram.
+    /// Returns an error if a line is malformed, or [`HistogramSnapshot::from_hdr_v2`] refuses its
+    /// histogram.
     pub fn read_log(log: &[u8], unit: Unit) -> Result<Vec<HdrInterval>, Error> {
         let unreadable = |at, reason| Error::Unreadable { what: "HdrHistogram log", at, reason };
         let (mut started, mut base, mut intervals) = (Duration::ZERO, None, Vec::new());
@@ -83,7 +84,8 @@ impl HdrInterval {
     /// exact sums or extremes.
     ///
     /// # Errors
-    /// Returns an error if writing fails, a tag is invalid, or a count or time is too large for the format.
+    /// Returns an error if writing fails, a tag is invalid, or a count or time is too large for the
+    /// format.
     pub fn write_log(intervals: &[HdrInterval], mut writer: impl io::Write) -> io::Result<()> {
         let invalid = |reason: String| io::Error::new(io::ErrorKind::InvalidInput, reason);
         let first = intervals.iter().map(|interval| interval.start.as_secs()).min();
@@ -105,7 +107,9 @@ impl HdrInterval {
                 (histogram.max().unwrap_or(0).max(2), histogram.precision().figures());
             let mut hdr = hdrhistogram::Histogram::<u64>::new_with_bounds(1, highest, figures)
                 .map_err(|error| invalid(error.to_string()))?;
-            histogram.buckets().for_each(|(low, _, count)| hdr.saturating_record_n(low, count));
+            for (low, _, count) in histogram.buckets() {
+                hdr.saturating_record_n(low, count);
+            }
             log.write_histogram(&hdr, *start - base, *duration, tag.transpose()?).map_err(
                 |error| match error {
                     IntervalLogWriterError::IoError(error) => error,
@@ -117,8 +121,8 @@ impl HdrInterval {
     }
 }
 
-/// One line of a log. The `hdrhistogram` crate's parser is not used, because it mistakes a start time
-/// in whole seconds for a comment.
+/// One line of a log. The `hdrhistogram` crate's parser is not used, because it mistakes a start
+/// time in whole seconds for a comment.
 enum Line<'a> {
     /// A blank line, a comment or the column headings.
     Ignored,
@@ -138,7 +142,8 @@ impl<'a> Line<'a> {
         if let Some(comment) = line.strip_prefix('#') {
             return Self::comment(comment);
         }
-        // A tag can contain a semicolon, but the final Base64 field cannot, so the last separator is the real one.
+        // A tag can contain a semicolon, but the final Base64 field cannot, so the last separator
+        // is the real one.
         let separator = line.chars().rfind(|c| matches!(c, ',' | ';' | '\t')).unwrap_or(',');
         let mut fields = Vec::from_iter(line.split(separator).map(unquote));
         while fields.pop_if(|field| field.is_empty()).is_some() {}

@@ -119,7 +119,7 @@ fn integer(out: &mut Vec<u8>, value: i64) {
 }
 
 /// The reason why decoding failed.
-type Refused = String;
+type DecodeError = String;
 
 /// A histogram that was read from the compressed V2 form.
 #[derive(Debug)]
@@ -133,7 +133,7 @@ pub struct Decoded {
 }
 
 /// Decodes the compressed V2 form.
-pub fn read(bytes: &[u8]) -> Result<Decoded, Refused> {
+pub fn read(bytes: &[u8]) -> Result<Decoded, DecodeError> {
     let (cookie, rest) = word(bytes)?;
     if cookie != COMPRESSED_COOKIE {
         return Err(format!(
@@ -195,18 +195,18 @@ fn rescale(precision: Precision, ordinal: usize, magnitude: u32) -> Option<usize
 }
 
 /// Decodes a histogram from the compressed V2 format.
-pub(super) fn decode(bytes: &[u8], unit: Unit) -> Result<HistogramSnapshot, Refused> {
+pub(super) fn decode(bytes: &[u8], unit: Unit) -> Result<HistogramSnapshot, DecodeError> {
     let Decoded { precision, buckets, .. } = read(bytes)?;
     let (extremes, sums) = (extremes(precision, &buckets), Sums::Middles);
     Ok(Parts { precision, unit, buckets: &buckets, sums, extremes }.assemble())
 }
 
-fn word(bytes: &[u8]) -> Result<(u32, &[u8]), Refused> {
+fn word(bytes: &[u8]) -> Result<(u32, &[u8]), DecodeError> {
     let (word, rest) = bytes.split_first_chunk().ok_or("the data is truncated")?;
     Ok((u32::from_be_bytes(*word), rest))
 }
 
-fn inflate(packed: &[u8]) -> Result<Vec<u8>, Refused> {
+fn inflate(packed: &[u8]) -> Result<Vec<u8>, DecodeError> {
     let longest = HEADER + LONGEST * most_ordinals(Precision::Three);
     let mut out = Vec::with_capacity((packed.len() * 4).clamp(HEADER, longest + 1));
     let mut decompress = Decompress::new(true);
@@ -233,7 +233,7 @@ fn inflate(packed: &[u8]) -> Result<Vec<u8>, Refused> {
     }
 }
 
-fn buckets(precision: Precision, mut bytes: &[u8]) -> Result<Vec<(usize, u64)>, Refused> {
+fn buckets(precision: Precision, mut bytes: &[u8]) -> Result<Vec<(usize, u64)>, DecodeError> {
     let most = most_ordinals(precision);
     let (mut all, mut ordinal, mut total) = (Vec::new(), 0usize, 0u64);
     while !bytes.is_empty() {
@@ -255,7 +255,7 @@ fn buckets(precision: Precision, mut bytes: &[u8]) -> Result<Vec<(usize, u64)>, 
     Ok(all)
 }
 
-fn take_integer(bytes: &[u8]) -> Result<(i64, &[u8]), Refused> {
+fn take_integer(bytes: &[u8]) -> Result<(i64, &[u8]), DecodeError> {
     let mut value = 0u64;
     for (at, &byte) in bytes.iter().enumerate().take(LONGEST) {
         let last = at == LONGEST - 1;
@@ -268,7 +268,7 @@ fn take_integer(bytes: &[u8]) -> Result<(i64, &[u8]), Refused> {
 }
 
 /// Decodes Base64 text.
-pub fn from_base64(text: &str) -> Result<Vec<u8>, Refused> {
+pub fn from_base64(text: &str) -> Result<Vec<u8>, DecodeError> {
     STANDARD.decode(text).map_err(|error| format!("invalid Base64: {error}"))
 }
 

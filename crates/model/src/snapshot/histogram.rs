@@ -58,7 +58,8 @@ impl HistogramSnapshot {
         Self::new(precision, unit, Counts::new(precision.shape()))
     }
 
-    /// Returns the exact bucket counts and the sum of a float histogram, or `None` for a histogram of integers.
+    /// Returns the exact bucket counts and the sum of a float histogram, or `None` for a histogram
+    /// of integers.
     pub fn explicit(&self) -> Option<&ExplicitBuckets> {
         self.explicit.as_ref()
     }
@@ -93,8 +94,8 @@ impl HistogramSnapshot {
     /// Returns the unit of the metric's definition, which does not depend on the recorded values.
     /// Divide by its [`divisor`](Unit::divisor) to get exported values.
     ///
-    /// There is one exception: a histogram that was declared in whole units of time changes to a finer unit with its first
-    /// duration.
+    /// There is one exception: a histogram that was declared in whole units of time changes to a
+    /// finer unit with its first duration.
     pub fn unit(&self) -> Unit {
         self.unit
     }
@@ -275,7 +276,8 @@ pub trait HistogramExt {
     /// Returns the HDR buckets alone.
     fn detail(&self) -> HistogramSnapshot;
 
-    /// Returns the HDR buckets. They lack values unless the histogram [has detail](HistogramExt::has_detail).
+    /// Returns the HDR buckets. They lack values unless the histogram [has
+    /// detail](HistogramExt::has_detail).
     fn cells(&self) -> HistogramCells<'_>;
 
     /// Attaches the bounds that the sending process exports. Invalid bounds are ignored.

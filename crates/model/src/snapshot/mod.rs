@@ -75,9 +75,10 @@ impl Snapshot {
         self.moment.elapsed
     }
 
-    /// Whether this is a consistent cut. If not, [`Snapshot::moving_shards`] threads were stuck inside an update or a group for longer
-    /// than the cut timeout ([`Snapshot::stragglers`] names them). The snapshot still has every finished update, but it may have part
-    /// of an unfinished one, so values may disagree.
+    /// Whether this is a consistent cut. If not, [`Snapshot::moving_shards`] threads were stuck
+    /// inside an update or a group for longer than the cut timeout ([`Snapshot::stragglers`] names
+    /// them). The snapshot still has every finished update, but it may have part of an unfinished
+    /// one, so values may disagree.
     pub fn is_complete(&self) -> bool {
         self.moving == 0
     }
@@ -195,7 +196,8 @@ impl Snapshot {
         self.float_counter_with(name, &[])
     }
 
-    /// Returns the value of a counter of floats or of integers, summed over the series that have all of `labels`.
+    /// Returns the value of a counter of floats or of integers, summed over the series that have
+    /// all of `labels`.
     ///
     /// # Errors
     /// Returns an error if there is no such series.
@@ -289,8 +291,8 @@ impl Snapshot {
     }
 
     fn missing(&self, name: &str, labels: &[(&str, &str)], kind: Kind) -> Error {
-        let shown: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
-        let asked = format!("{name}{{{}}} of type {}", shown.join(","), kind.name());
+        let pairs: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
+        let asked = format!("{name}{{{}}} of type {}", pairs.join(","), kind.name());
         let refused = self.rejected.iter().zip(&self.reasons).find(|((known, _), _)| known == name);
         let advice = match self.select(name, &[]).next() {
             _ if refused.is_some() => {

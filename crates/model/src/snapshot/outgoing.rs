@@ -24,7 +24,7 @@ use std::sync::Arc;
 /// The final values of removed series, by name and labels. Successive counters and histograms
 /// with the same labels are summed, and of gauges the last is kept.
 #[derive(Clone, Debug, Default)]
-pub struct Gone {
+pub struct RemovedSeries {
     series: BTreeMap<(String, Labels), Last>,
     gauges: BTreeMap<(String, Labels), Last>,
     /// The number of series that were omitted, for example because the limit was reached.
@@ -99,7 +99,7 @@ impl Last {
     }
 }
 
-impl Gone {
+impl RemovedSeries {
     /// Adds the series that are in `before` but not in `now`, keeping at most `limit` counters and
     /// histograms, and as many gauges. Info metrics and external gauges have no final value, unless
     /// they are part of a summary.
@@ -107,7 +107,8 @@ impl Gone {
         self.add_except(before, now, limit, |_, _, _| false);
     }
 
-    /// Like [`Gone::add`], without the series of `before` for which `is_excluded` returns `true`.
+    /// Like [`RemovedSeries::add`], without the series of `before` for which `is_excluded` returns
+    /// `true`.
     pub fn add_except(
         &mut self,
         before: &Snapshot,
@@ -116,7 +117,7 @@ impl Gone {
         is_excluded: impl Fn(&Layout, &FamilyLayout, &SeriesLayout) -> bool,
     ) {
         let (then, now) = (&before.columns, &now.columns.layout);
-        let (mut matching, mut later) = (Matching::default(), Gone::default());
+        let (mut matching, mut later) = (Matching::default(), RemovedSeries::default());
         matching.update(&then.layout, now);
         for ended in matching.ended().iter().filter(|ended| !ended.is_renamed) {
             let Position { family, at } = ended.position;
@@ -127,7 +128,7 @@ impl Gone {
             }
             let series = series[at].clone();
             let accumulates = is_cumulative(definition.kind) || series.is_summary_sum();
-            let is_recorded = !matches!(series.source, ValueSource::One | ValueSource::Outside(_));
+            let is_recorded = !matches!(series.source, ValueSource::One | ValueSource::External(_));
             if accumulates || is_recorded || is_summary(definition) {
                 let value = Recorded::of(then, definition.kind, series.value);
                 let (definition, bounds) = (definition.clone(), bounds.clone());
@@ -158,8 +159,9 @@ impl Gone {
         self.series.is_empty() && self.gauges.is_empty()
     }
 
-    /// Merges in the series that were removed `later`, within the `limit` of [`Gone::add`].
-    pub fn join(&mut self, later: Gone, limit: usize) {
+    /// Merges in the series that were removed `later`, within the `limit` of
+    /// [`RemovedSeries::add`].
+    pub fn join(&mut self, later: RemovedSeries, limit: usize) {
         self.left_out += later.left_out;
         for (key, last) in later.gauges {
             if self.gauges.len() < limit || self.gauges.contains_key(&key) {
@@ -222,12 +224,13 @@ fn is_own(definition: &Definition) -> bool {
 }
 
 /// Removes the series of an internal counter that are still zero, except those that were registered
-/// on their own. Series that were registered together share a `life`.
+/// on their own. Series that were registered together share a registration ID.
 fn leave_out_unused(family: &mut Draft, scalars: &[u64]) {
-    let life = |one: &SeriesLayout| one.life;
     let mut together: BTreeMap<u64, usize> = BTreeMap::new();
-    family.series.iter().for_each(|one| *together.entry(life(one)).or_default() += 1);
-    family.series.retain(|one| scalars[one.value] > 0 || together[&life(one)] == 1);
+    for one in &family.series {
+        *together.entry(one.registration_id).or_default() += 1;
+    }
+    family.series.retain(|one| scalars[one.value] > 0 || together[&one.registration_id] == 1);
 }
 
 impl Outgoing {
@@ -237,10 +240,15 @@ impl Outgoing {
         Outgoing { constant, ..Outgoing::default() }
     }
 
-    /// Returns `now` with the final values in `gone` added, and whether any live series was
-    /// deferred to the next snapshot. If `end` is set, no series is deferred: its value is added to
-    /// that of the removed series with the same labels.
-    pub fn of(&mut self, now: &Arc<Snapshot>, gone: &Gone, end: bool) -> (Arc<Snapshot>, bool) {
+    /// Returns `now` with the final values in `removed_series` added, and whether any live series
+    /// was deferred to the next snapshot. If `end` is set, no series is deferred: its value is
+    /// added to that of the removed series with the same labels.
+    pub fn of(
+        &mut self,
+        now: &Arc<Snapshot>,
+        removed_series: &RemovedSeries,
+        end: bool,
+    ) -> (Arc<Snapshot>, bool) {
         let all = &now.columns;
         let own = all
             .layout
@@ -249,7 +257,7 @@ impl Outgoing {
             .filter(|it| is_own(&it.definition))
             .flat_map(|family| &family.series);
         let unused = own.filter(|series| all.scalars[series.value] == 0).count();
-        if gone.is_empty() && self.constant.is_empty() && unused == 0 {
+        if removed_series.is_empty() && self.constant.is_empty() && unused == 0 {
             return (now.clone(), false);
         }
         let mut columns = Columns {
@@ -261,12 +269,12 @@ impl Outgoing {
             versions: all.versions.clone(),
             extremes: all.extremes.clone(),
             exemplars: all.exemplars.clone(),
-            leftovers: Default::default(),
+            spare_rows: Default::default(),
             demand: all.demand.clone(),
             gains: Gains::default(),
         };
         let mut waits = false;
-        if !gone.is_empty() || (self.last.0, self.last.1) != (all.layout.id, unused) {
+        if !removed_series.is_empty() || (self.last.0, self.last.1) != (all.layout.id, unused) {
             let draft = |FamilyLayout { definition, bounds, series }: &FamilyLayout| Draft {
                 definition: definition.clone(),
                 bounds: bounds.clone(),
@@ -275,16 +283,20 @@ impl Outgoing {
             };
             let mut families: Vec<_> = all.layout.families.iter().map(draft).collect();
             let own = families.iter_mut().filter(|family| is_own(&family.definition));
-            own.for_each(|family| leave_out_unused(family, &all.scalars));
+            for family in own {
+                leave_out_unused(family, &all.scalars);
+            }
             families.retain(|family| !family.series.is_empty());
-            for last in gone.series.values().chain(gone.gauges.values()) {
+            for last in removed_series.series.values().chain(removed_series.gauges.values()) {
                 waits |= last.place(&mut families, &mut columns, end);
             }
             for family in &mut families {
                 family.series.append(&mut family.ended);
                 let labels = family.series.iter().map(|series| &series.labels);
                 let labels = with_constants(labels, &self.constant);
-                family.series.iter_mut().zip(labels).for_each(|(one, labels)| one.labels = labels);
+                for (one, labels) in family.series.iter_mut().zip(labels) {
+                    one.labels = labels;
+                }
                 family.series.sort_by(|a, b| a.labels.cmp(&b.labels));
             }
             let finish = |Draft { definition, bounds, series, .. }| FamilyLayout {
@@ -295,7 +307,7 @@ impl Outgoing {
             let families = families.into_iter().map(finish).collect();
             let (scalars, histograms) = (columns.scalars.len(), columns.histograms.len());
             columns.layout = Arc::new(Layout { families, scalars, histograms, ..Layout::unique() });
-            let source = if gone.is_empty() { all.layout.id } else { 0 };
+            let source = if removed_series.is_empty() { all.layout.id } else { 0 };
             self.last = (source, unused, columns.layout.clone());
         }
         (Arc::new(now.with_columns(columns)), waits)

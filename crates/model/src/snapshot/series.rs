@@ -45,7 +45,8 @@ impl<'a> SeriesView<'a> {
     }
 }
 
-/// Whether a series with `labels` has all of `wanted`. An empty value matches a missing label, as in PromQL.
+/// Whether a series with `labels` has all of `wanted`. An empty value matches a missing label, as
+/// in PromQL.
 pub fn has_labels<'a>(
     labels: impl IntoIterator<Item = &'a (String, String)> + Copy,
     wanted: &[(&str, &str)],

@@ -9,7 +9,7 @@ use tachometer::source::{self, PageFormat, PollSettings, Samples};
 use tachometer::{
     Encoder, History, JsonEncoder, OtlpEncoder, Snapshot, StatsdEncoder, Temporality,
 };
-use tachometer_engine::columns::{Gone, Outgoing};
+use tachometer_engine::columns::{Outgoing, RemovedSeries};
 
 /// A counter and a histogram that have both counted to `count`.
 fn page(count: u64) -> String {
@@ -65,7 +65,8 @@ fn included(fixture: &Fixture, counts: &[Option<u64>]) -> Vec<Arc<Snapshot>> {
 
 /// Returns the snapshots sent to a push target that takes one in `every`, and the last.
 fn pushed(all: &[Arc<Snapshot>], every: usize) -> Vec<Arc<Snapshot>> {
-    let (mut gone, mut outgoing, mut sent) = (Gone::default(), Outgoing::default(), Vec::new());
+    let (mut gone, mut outgoing, mut sent) =
+        (RemovedSeries::default(), Outgoing::default(), Vec::new());
     for (at, now) in all.iter().enumerate() {
         gone.add(&all[at.saturating_sub(1)], now, 10);
         let is_last = at + 1 == all.len();

@@ -14,19 +14,23 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A family with `N` labels whose values are known only at run time, such as peers, topics or tenants.
+/// A family with `N` labels whose values are known only at run time, such as peers, topics or
+/// tenants.
 ///
-/// [`Family::at`] looks the values up in a table that all threads share. It takes a lock and allocates only to create a series.
-/// A handle from [`Family::handle`] avoids the lookup, and a [`LabelSet`] hashes the values once for several families. For labels
-/// that are integers or enums, use a [`TypedFamily`](crate::TypedFamily).
+/// [`Family::at`] looks the values up in a table that all threads share. It takes a lock and
+/// allocates only to create a series. A handle from [`Family::handle`] avoids the lookup, and a
+/// [`LabelSet`] hashes the values once for several families. For labels that are integers or enums,
+/// use a [`TypedFamily`](crate::TypedFamily).
 ///
-/// The number of series is limited, by default to [`DEFAULT_FAMILY_LIMIT`](crate::limits::DEFAULT_FAMILY_LIMIT). Further label
-/// values, and values longer than [`MAX_LABEL_VALUE_BYTES`](crate::limits::MAX_LABEL_VALUE_BYTES), share one series labelled
-/// `overflow="true"`. `tachometer_overflow_series_records_total` counts the updates of that series.
+/// The number of series is limited, by default to
+/// [`DEFAULT_FAMILY_LIMIT`](crate::limits::DEFAULT_FAMILY_LIMIT). Further label values, and values
+/// longer than [`MAX_LABEL_VALUE_BYTES`](crate::limits::MAX_LABEL_VALUE_BYTES), share one series
+/// labelled `overflow="true"`. `tachometer_overflow_series_records_total` counts the updates of
+/// that series.
 ///
-/// With [`Family::expire_after`], idle series that have no handle are removed, and restart from zero if they are used again. To
-/// remove a series together with the thing that it describes, such as a peer, use [`Family::member`], [`Family::forget`] or
-/// [`Family::remove`].
+/// With [`Family::expire_after`], idle series that have no handle are removed, and restart from
+/// zero if they are used again. To remove a series together with the thing that it describes, such
+/// as a peer, use [`Family::member`], [`Family::forget`] or [`Family::remove`].
 ///
 /// ```
 /// use tachometer::{Counter, Family};
@@ -42,7 +46,8 @@ pub struct Family<M: Metric, const N: usize> {
 }
 
 impl<M: Metric, const N: usize> Family<M, N> {
-    /// Creates a family for use in a `static`. It registers itself in [`Registry::global`](crate::Registry::global) on first use. See
+    /// Creates a family for use in a `static`. It registers itself in
+    /// [`Registry::global`](crate::Registry::global) on first use. See
     /// [`Counter::new`](crate::Counter::new).
     pub const fn new(name: &'static str, help: &'static str, keys: [&'static str; N]) -> Self {
         Family { declared: Declared::new(M::KIND, name, help, keys, &[]), metric: PhantomData }
@@ -59,7 +64,8 @@ impl<M: Metric, const N: usize> Family<M, N> {
         self
     }
 
-    /// Sets the precision of the family's histograms. Defaults to the [registry's setting](crate::RegistrySettings).
+    /// Sets the precision of the family's histograms. Defaults to the [registry's
+    /// setting](crate::RegistrySettings).
     ///
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]
@@ -81,7 +87,8 @@ impl<M: Metric, const N: usize> Family<M, N> {
         self
     }
 
-    /// Sets the maximum number of series. Defaults to the [registry's setting](crate::RegistrySettings).
+    /// Sets the maximum number of series. Defaults to the [registry's
+    /// setting](crate::RegistrySettings).
     ///
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]
@@ -94,9 +101,10 @@ impl<M: Metric, const N: usize> Family<M, N> {
 
     /// Removes series that have no handle and have not been updated for the given time.
     ///
-    /// An [`UpDownCounter`](crate::UpDownCounter) series expires only when its value is zero, because any other value means that it is still in use. A
-    /// [`Gauge`](crate::Gauge) stays valid until it is set again, so its series expires only after a [handle](Family::handle) to
-    /// it has been created and dropped, or after a call to [`forget`](Family::forget).
+    /// An [`UpDownCounter`](crate::UpDownCounter) series expires only when its value is zero,
+    /// because any other value means that it is still in use. A [`Gauge`](crate::Gauge) stays valid
+    /// until it is set again, so its series expires only after a [handle](Family::handle) to it has
+    /// been created and dropped, or after a call to [`forget`](Family::forget).
     ///
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]
@@ -110,7 +118,8 @@ impl<M: Metric, const N: usize> Family<M, N> {
     /// Registers a `static` family immediately.
     ///
     /// # Errors
-    /// Returns an error if the name is invalid or is already registered with a different definition.
+    /// Returns an error if the name is invalid or is already registered with a different
+    /// definition.
     pub fn register(&self) -> Result<(), Error> {
         self.declared.register()
     }
@@ -119,8 +128,8 @@ impl<M: Metric, const N: usize> Family<M, N> {
         Family { declared: Declared::from_members(members, [""; N]), metric: PhantomData }
     }
 
-    /// Selects the series with the label values `values`, for an immediate update. The values must be in the order of the
-    /// family's labels.
+    /// Selects the series with the label values `values`, for an immediate update. The values must
+    /// be in the order of the family's labels.
     #[inline(always)]
     pub fn at<'a>(&'a self, values: [&'a str; N]) -> Lookup<'a, M, N> {
         Lookup::new(self.declared.members_for_record(), LabelSet::new(values))
@@ -132,20 +141,22 @@ impl<M: Metric, const N: usize> Family<M, N> {
         Lookup::new(self.declared.members_for_record(), *labels)
     }
 
-    /// Returns an owned handle to the series with the label values `values`. The series does not expire while a handle exists.
+    /// Returns an owned handle to the series with the label values `values`. The series does not
+    /// expire while a handle exists.
     pub fn handle(&self, values: [&str; N]) -> M {
         self.declared.handle_from(|members| members.handle(&values.map(Packed::text)))
     }
 
     /// Returns a handle that owns the series with the label values `values`.
     ///
-    /// The series is removed when its last handle is dropped, regardless of [`Family::expire_after`]. Store the handle with the
-    /// thing that it describes, such as a peer.
+    /// The series is removed when its last handle is dropped, regardless of
+    /// [`Family::expire_after`]. Store the handle with the thing that it describes, such as a peer.
     ///
-    /// The last update appears in at least one complete snapshot. Two snapshots later, the series is removed and push targets are
-    /// notified that it has ended. A new handle restores the series: it continues from its previous value if it has not been
-    /// removed yet, and starts from zero otherwise. Updates through [`Family::at`] also keep the series alive, but only until the
-    /// first snapshot without a new update.
+    /// The last update appears in at least one complete snapshot. Two snapshots later, the series
+    /// is removed and push targets are notified that it has ended. A new handle restores the
+    /// series: it continues from its previous value if it has not been removed yet, and starts from
+    /// zero otherwise. Updates through [`Family::at`] also keep the series alive, but only until
+    /// the first snapshot without a new update.
     ///
     /// ```
     /// use std::time::Duration;
@@ -165,21 +176,25 @@ impl<M: Metric, const N: usize> Family<M, N> {
         self.declared.handle_from(|members| members.own(&values.map(Packed::text)))
     }
 
-    /// Removes all series whose label `label` has the value `value`, for example after a peer has left.
+    /// Removes all series whose label `label` has the value `value`, for example after a peer has
+    /// left.
     ///
-    /// A series that has handles is removed once they are dropped. A counter or histogram that is still being updated is removed
-    /// after the first snapshot without a new update. A gauge that is set through [`Family::at`] after this call stays.
+    /// A series that has handles is removed once they are dropped. A counter or histogram that is
+    /// still being updated is removed after the first snapshot without a new update. A gauge that
+    /// is set through [`Family::at`] after this call stays.
     ///
-    /// Using a removed series again restores it, as described for [`Family::member`]. This method does nothing if the family has
-    /// no label named `label`.
+    /// Using a removed series again restores it, as described for [`Family::member`]. This method
+    /// does nothing if the family has no label named `label`.
     pub fn forget(&self, label: &str, value: &str) {
         self.declared.members().forget(label, value);
     }
 
-    /// Removes the series with the label values `values`, even if it has handles. Returns `false` if there is no such series.
+    /// Removes the series with the label values `values`, even if it has handles. Returns `false`
+    /// if there is no such series.
     ///
-    /// The series ends as described for [`Registry::unregister`](crate::Registry::unregister): its final value appears in one more snapshot, and its handles are
-    /// detached. Its place in the family is free at once, and using the same values again starts a new series from zero.
+    /// The series ends as described for [`Registry::unregister`](crate::Registry::unregister): its
+    /// final value appears in one more snapshot, and its handles are detached. Its place in the
+    /// family is free at once, and using the same values again starts a new series from zero.
     ///
     /// ```
     /// use std::time::Duration;
@@ -197,13 +212,15 @@ impl<M: Metric, const N: usize> Family<M, N> {
         self.declared.members().remove(&values.map(Packed::text))
     }
 
-    /// [Removes](Family::remove) every series except the overflow series. The family stays registered.
+    /// [Removes](Family::remove) every series except the overflow series. The family stays
+    /// registered.
     pub fn clear(&self) {
         self.declared.members().clear();
     }
 
-    /// Unregisters the family and all of its series, as described for [`Registry::unregister`](crate::Registry::unregister). Later updates through this value
-    /// or its clones are discarded.
+    /// Unregisters the family and all of its series, as described for
+    /// [`Registry::unregister`](crate::Registry::unregister). Later updates through this value or
+    /// its clones are discarded.
     ///
     /// A `static` family stays registered, and is only [cleared](Family::clear).
     pub fn unregister(&self) {

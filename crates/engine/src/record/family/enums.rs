@@ -1,4 +1,5 @@
-//! Families whose labels are Rust enums. Registration creates every series, and a lookup is an index calculation.
+//! Families whose labels are Rust enums. Registration creates every series, and a lookup is an
+//! index calculation.
 
 use super::{Metric, SeriesAt};
 use crate::declare::Label;
@@ -19,7 +20,8 @@ pub trait LabelEnum: Copy + 'static {
     const VALUES: &'static [&'static str];
     /// All variants, in the same order.
     const ALL: &'static [Self];
-    /// Returns the index of this value. An index that is out of range has no series, and its updates are discarded.
+    /// Returns the index of this value. An index that is out of range has no series, and its
+    /// updates are discarded.
     fn index(self) -> usize;
 }
 
@@ -45,14 +47,16 @@ fn pair<L: LabelEnum>(index: usize) -> (String, String) {
     (L::NAME.to_owned(), L::VALUES[index].to_owned())
 }
 
-/// The position of a combination that ends in `inner`; out of range if either part is, so that it cannot be another combination's.
+/// The position of a combination that ends in `inner`; out of range if either part is, so that it
+/// cannot be another combination's.
 #[inline(always)]
 fn combined_index<O: EnumLabels, I: LabelEnum>(outer: O, inner: I) -> usize {
     let (outer, inner) = (EnumLabels::index(outer), LabelEnum::index(inner));
     // The compiler removes both checks for enums that `labels!` declares.
-    match outer < O::COUNT && inner < I::VALUES.len() {
-        true => outer * I::VALUES.len() + inner,
-        false => usize::MAX,
+    if outer < O::COUNT && inner < I::VALUES.len() {
+        outer * I::VALUES.len() + inner
+    } else {
+        usize::MAX
     }
 }
 
@@ -128,8 +132,8 @@ impl<A: LabelEnum, B: LabelEnum, C: LabelEnum> EnumLabels for (A, B, C) {
 /// REQUESTS.at(Outcome::Ok).inc();
 /// ```
 ///
-/// With `impl` in place of `enum`, it makes a label of an enum that exists already. That must be `Copy`, and every variant must be
-/// listed.
+/// With `impl` in place of `enum`, it makes a label of an enum that exists already. That must be
+/// `Copy`, and every variant must be listed.
 ///
 /// ```
 /// #[derive(Clone, Copy)]
@@ -172,8 +176,8 @@ macro_rules! labels {
 
 /// A family whose labels are one Rust enum or a tuple of up to three.
 ///
-/// Registration creates a series for every combination, starting at zero. A lookup is an index calculation, so an update costs
-/// about as much as one through a plain handle.
+/// Registration creates a series for every combination, starting at zero. A lookup is an index
+/// calculation, so an update costs about as much as one through a plain handle.
 pub struct EnumFamily<M: Metric, L: EnumLabels> {
     place: HandleSlot,
     buckets: Buckets,
@@ -182,8 +186,9 @@ pub struct EnumFamily<M: Metric, L: EnumLabels> {
 }
 
 impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
-    /// Creates a family for use in a `static`. It registers itself in [`Registry::global`](crate::Registry::global) on first use.
-    /// See [`Counter::new`](crate::Counter::new).
+    /// Creates a family for use in a `static`. It registers itself in
+    /// [`Registry::global`](crate::Registry::global) on first use. See
+    /// [`Counter::new`](crate::Counter::new).
     pub const fn new(name: &'static str, help: &'static str) -> Self {
         Self::from_slot(HandleSlot::unbound(name, help))
     }
@@ -201,7 +206,8 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
         self
     }
 
-    /// Sets the precision of the family's histograms. Defaults to the [registry's setting](crate::RegistrySettings).
+    /// Sets the precision of the family's histograms. Defaults to the [registry's
+    /// setting](crate::RegistrySettings).
     ///
     /// Has no effect on a registered family, whose next use then logs a warning.
     #[track_caller]
@@ -224,12 +230,14 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
     /// Registers a `static` family immediately.
     ///
     /// # Errors
-    /// Returns an error if the name is invalid or is already registered with a different definition.
+    /// Returns an error if the name is invalid or is already registered with a different
+    /// definition.
     pub fn register(&self) -> Result<(), Error> {
         self.place.register(M::KIND, &self.buckets, combinations::<L>)
     }
 
-    /// Unregisters all series of the family, as described for [`Registry::unregister`](crate::Registry::unregister).
+    /// Unregisters all series of the family, as described for
+    /// [`Registry::unregister`](crate::Registry::unregister).
     ///
     /// This affects every handle to the same series. It does nothing if one of them is a `static`.
     pub fn unregister(&self) {
@@ -280,13 +288,15 @@ impl<M: Metric, L: EnumLabels> EnumFamily<M, L> {
         let at = |route, offset| M::at(SeriesAt { route, offset, family: PhantomData });
         let (first, index) = (self.place.route(), labels.index());
         // The compiler removes the check of the index for enums that `labels!` declares.
-        match first.is_ready() && index < L::COUNT {
-            true => at(first, (index * Self::stride(first)) as u32),
-            false => at(self.route_to(index).without_flags(), 0),
+        if first.is_ready() && index < L::COUNT {
+            at(first, (index * Self::stride(first)) as u32)
+        } else {
+            at(self.route_to(index).without_flags(), 0)
         }
     }
 
-    /// Returns an owned handle to the series for `labels`, which can be stored or sent to another thread.
+    /// Returns an owned handle to the series for `labels`, which can be stored or sent to another
+    /// thread.
     pub fn handle(&self, labels: L) -> M {
         M::handle(self.place.share(self.route_to(labels.index())))
     }

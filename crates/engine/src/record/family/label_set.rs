@@ -3,9 +3,11 @@
 use crate::registry::members::key::{Packed, hash_of};
 use std::fmt;
 
-/// `N` label values that are prepared for lookups, so that several families can use them without hashing them again.
+/// `N` label values that are prepared for lookups, so that several families can use them without
+/// hashing them again.
 ///
-/// It borrows the values and does not allocate. Pass it to [`Family::at_set`](crate::Family::at_set).
+/// It borrows the values and does not allocate. Pass it to
+/// [`Family::at_set`](crate::Family::at_set).
 ///
 /// ```
 /// use tachometer::{Counter, Family, Histogram, LabelSet};

@@ -12,8 +12,8 @@ use std::time::Duration;
 use tachometer_kernel::record::{Access, Entry, GaugeChange, Traced, Update};
 use tachometer_kernel::sync::held::Busy;
 
-/// A series of a [`Family`](crate::Family) or a [`TypedFamily`](crate::TypedFamily), identified by its label values. The lookup
-/// happens when the series is updated.
+/// A series of a [`Family`](crate::Family) or a [`TypedFamily`](crate::TypedFamily), identified by
+/// its label values. The lookup happens when the series is updated.
 #[derive(Clone, Copy)]
 #[must_use = "the series is not looked up until a value is recorded"]
 pub struct Lookup<'a, M: Metric, const N: usize> {
@@ -56,7 +56,8 @@ impl<'a, M: Metric, const N: usize> Lookup<'a, M, N> {
             }
             return;
         }
-        // Only these copies have their address taken, so the fast path can keep the originals in registers.
+        // Only these copies have their address taken, so the fast path can keep the originals in
+        // registers.
         let (values, update) = (values, update);
         apply_slowly(members, hash, &values, reserved, &update);
     }

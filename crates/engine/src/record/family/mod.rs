@@ -1,8 +1,9 @@
 //! Families: metrics with several series that are distinguished by labels.
 //!
-//! [`EnumFamily`] takes its label values from Rust enums and finds a series by index, without hashing. [`Family`] takes values
-//! that are known only at run time, and finds an existing series in a shared table without locking or allocating. It limits the
-//! number of series and can expire idle ones. [`TypedFamily`] does the same for labels that are not all strings.
+//! [`EnumFamily`] takes its label values from Rust enums and finds a series by index, without
+//! hashing. [`Family`] takes values that are known only at run time, and finds an existing series
+//! in a shared table without locking or allocating. It limits the number of series and can expire
+//! idle ones. [`TypedFamily`] does the same for labels that are not all strings.
 
 mod declared;
 pub(crate) mod dynamic;
@@ -22,7 +23,8 @@ use std::fmt;
 use std::marker::PhantomData;
 use tachometer_kernel::binding::Route;
 
-/// A metric type that a family can contain: [`Counter`], [`UpDownCounter`], [`Gauge`] or [`Histogram`].
+/// A metric type that a family can contain: [`Counter`], [`UpDownCounter`], [`Gauge`] or
+/// [`Histogram`].
 ///
 /// This trait is sealed and cannot be implemented for other types.
 pub trait Metric: sealed::Sealed + fmt::Debug + Sized + 'static {

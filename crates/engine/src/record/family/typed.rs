@@ -12,10 +12,11 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A family whose labels have the types `L`: one [`LabelValue`](crate::LabelValue), or a tuple of up to six.
+/// A family whose labels have the types `L`: one [`LabelValue`](crate::LabelValue), or a tuple of
+/// up to six.
 ///
-/// A value is formatted only when its series is created. In all other respects this is a [`Family`](crate::Family), with the same
-/// limit, overflow series and expiry.
+/// A value is formatted only when its series is created. In all other respects this is a
+/// [`Family`](crate::Family), with the same limit, overflow series and expiry.
 ///
 /// ```
 /// use tachometer::{Counter, TypedFamily};
@@ -43,8 +44,8 @@ pub struct TypedFamily<M: Metric, L: TypedLabels> {
 }
 
 impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
-    /// Creates a family for use in a `static`. It registers itself in [`Registry::global`](crate::Registry::global) on first use.
-    /// `keys` contains the label names.
+    /// Creates a family for use in a `static`. It registers itself in
+    /// [`Registry::global`](crate::Registry::global) on first use. `keys` contains the label names.
     pub const fn new(name: &'static str, help: &'static str, keys: L::Names<'static>) -> Self {
         let declared = Declared::new(M::KIND, name, help, keys, L::ENCODINGS);
         TypedFamily { declared, metric: PhantomData }
@@ -64,7 +65,8 @@ impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
         self
     }
 
-    /// Sets the precision of the family's histograms; see [`Family::precision`](crate::Family::precision).
+    /// Sets the precision of the family's histograms; see
+    /// [`Family::precision`](crate::Family::precision).
     #[track_caller]
     pub const fn precision(mut self, precision: Precision) -> Self {
         if self.declared.accepts(Setter::Precision) {
@@ -91,7 +93,8 @@ impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
         self
     }
 
-    /// Removes series that have been idle for the given time; see [`Family::expire_after`](crate::Family::expire_after).
+    /// Removes series that have been idle for the given time; see
+    /// [`Family::expire_after`](crate::Family::expire_after).
     #[track_caller]
     pub const fn expire_after(mut self, idle: Duration) -> Self {
         if self.declared.accepts(Setter::ExpireAfter) {
@@ -103,12 +106,14 @@ impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
     /// Registers a `static` family immediately.
     ///
     /// # Errors
-    /// Returns an error if the name is invalid, or is already registered with a different definition or with labels of other types.
+    /// Returns an error if the name is invalid, or is already registered with a different
+    /// definition or with labels of other types.
     pub fn register(&self) -> Result<(), Error> {
         self.declared.register()
     }
 
-    /// Selects the series with the label values `values`, for an immediate update. Returns a [`Lookup`](crate::Lookup).
+    /// Selects the series with the label values `values`, for an immediate update. Returns a
+    /// [`Lookup`](crate::Lookup).
     #[inline(always)]
     pub fn at<'a>(&'a self, values: L::Values<'a>) -> L::Lookup<'a, M> {
         L::lookup::<M>(Target(self.declared.members_for_record()), values)
@@ -125,12 +130,14 @@ impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
         L::with_packed(values, |values| self.declared.handle_from(|members| members.own(values)))
     }
 
-    /// Removes all series whose label `label` is exported as `value`; see [`Family::forget`](crate::Family::forget).
+    /// Removes all series whose label `label` is exported as `value`; see
+    /// [`Family::forget`](crate::Family::forget).
     pub fn forget(&self, label: &str, value: &str) {
         self.declared.members().forget(label, value);
     }
 
-    /// Removes a series, and returns whether it existed; see [`Family::remove`](crate::Family::remove).
+    /// Removes a series, and returns whether it existed; see
+    /// [`Family::remove`](crate::Family::remove).
     pub fn remove(&self, values: L::Values<'_>) -> bool {
         L::with_packed(values, |values| self.declared.members().remove(values))
     }
@@ -140,7 +147,8 @@ impl<M: Metric, L: TypedLabels> TypedFamily<M, L> {
         self.declared.members().clear();
     }
 
-    /// Unregisters the family and all of its series; see [`Family::unregister`](crate::Family::unregister).
+    /// Unregisters the family and all of its series; see
+    /// [`Family::unregister`](crate::Family::unregister).
     pub fn unregister(&self) {
         self.declared.members().unregister();
     }

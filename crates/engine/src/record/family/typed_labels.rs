@@ -73,7 +73,8 @@ impl LabelValue for &'static str {
     }
 }
 
-/// The labels of a [`TypedFamily`](crate::TypedFamily): one [`LabelValue`], or a tuple of up to six.
+/// The labels of a [`TypedFamily`](crate::TypedFamily): one [`LabelValue`], or a tuple of up to
+/// six.
 ///
 /// This trait is sealed and cannot be implemented for other types.
 pub trait TypedLabels: sealed::Labels + 'static {

@@ -86,30 +86,36 @@ impl<M: FloatMetric> FloatFamily<M> {
 
     /// Returns a handle to the series with the label values `values`, and creates it if necessary.
     ///
-    /// Finding an existing series takes no lock. In a hot loop, keep the handle. The series does not expire while a handle exists.
+    /// Finding an existing series takes no lock. In a hot loop, keep the handle. The series does
+    /// not expire while a handle exists.
     #[inline]
     pub fn at(&self, values: &[impl AsRef<str>]) -> M {
         M::of_series(Series(with_packed(values, |values| self.members.hold(values)), self.bounds))
     }
 
-    /// Removes a series, and returns whether it existed; see [`Family::remove`](crate::Family::remove).
+    /// Removes a series, and returns whether it existed; see
+    /// [`Family::remove`](crate::Family::remove).
     ///
-    /// The next snapshot shows its final value. Its handles keep working, but are not exported after that.
+    /// The next snapshot shows its final value. Its handles keep working, but are not exported
+    /// after that.
     pub fn remove(&self, values: &[impl AsRef<str>]) -> bool {
         with_packed(values, |values| self.members.remove(values))
     }
 
-    /// Removes all series whose label `label` has the value `value`; see [`Family::forget`](crate::Family::forget).
+    /// Removes all series whose label `label` has the value `value`; see
+    /// [`Family::forget`](crate::Family::forget).
     pub fn forget(&self, label: &str, value: &str) {
         self.members.forget(label, value);
     }
 
-    /// [Removes](FloatFamily::remove) every series except the overflow series. The family stays registered.
+    /// [Removes](FloatFamily::remove) every series except the overflow series. The family stays
+    /// registered.
     pub fn clear(&self) {
         self.members.clear();
     }
 
-    /// Unregisters the family and all of its series, as described for [`Registry::unregister`](crate::Registry::unregister).
+    /// Unregisters the family and all of its series, as described for
+    /// [`Registry::unregister`](crate::Registry::unregister).
     pub fn unregister(&self) {
         self.members.unregister();
     }

@@ -1,8 +1,10 @@
 //! Builds a layout while other threads keep registering series.
 //!
-//! Usually a layout is [derived](super::update) from the one before. Each build from scratch starts a new epoch and leaves out the series that are registered in it. One registration inserts all its series under
-//! one hold of the lock, so a layout has all of an enum family or state set, or none of it. Exchanges and expiry cannot overlap a
-//! build, because they hold [`locks::cutter`](tachometer_kernel::locks::cutter) too.
+//! Usually a layout is [derived](super::update) from the one before. Each build from scratch starts
+//! a new epoch and leaves out the series that are registered in it. One registration inserts all
+//! its series under one hold of the lock, so a layout has all of an enum family or state set, or
+//! none of it. Exchanges and expiry cannot overlap a build, because they hold
+//! [`locks::cutter`](tachometer_kernel::locks::cutter) too.
 
 use super::Constants;
 use super::update::updated;
@@ -52,7 +54,8 @@ struct Reader<'a> {
     since: Duration,
     /// The families so far. Some may be empty.
     families: Vec<(Arc<Definition>, Vec<SeriesLayout>)>,
-    /// The position in the last family, and whether that shows durations; `None` once it is complete.
+    /// The position in the last family, and whether that shows durations; `None` once it is
+    /// complete.
     current: Option<(Cursor, bool)>,
 }
 
@@ -68,7 +71,8 @@ impl<'a> Reader<'a> {
         Reader { registry, layout, epoch, since, families, current: None }
     }
 
-    /// Locks the registry once, to start a family or to copy a chunk of it. Returns `false` at the end.
+    /// Locks the registry once, to start a family or to copy a chunk of it. Returns `false` at the
+    /// end.
     fn step(&mut self) -> bool {
         let (Some((cursor, has_durations)), Some((_, family))) =
             (&mut self.current, self.families.last_mut())
@@ -82,8 +86,8 @@ impl<'a> Reader<'a> {
             // An old series must not look new when the epoch wraps around.
             series.epoch = self.epoch.wrapping_sub(1);
             let source = series.layout_source(*has_durations);
-            let (labels, life) = (series.labels().clone(), series.registration.id());
-            family.push(SeriesLayout::new(labels, source, life, self.since));
+            let (labels, registration_id) = (series.labels().clone(), series.registration.id());
+            family.push(SeriesLayout::new(labels, source, registration_id, self.since));
         });
         if progress == Progress::Removed {
             family.clear();
@@ -115,13 +119,17 @@ impl<'a> Reader<'a> {
                 series = sorted(series);
             }
             let labels = constants.add(series.iter().map(|one| &one.labels));
-            series.iter_mut().zip(labels).for_each(|(one, labels)| one.labels = labels);
+            for (one, labels) in series.iter_mut().zip(labels) {
+                one.labels = labels;
+            }
             let mut series = sorted(series);
             let known = &known.families;
             if let Ok(at) = known.binary_search_by(|f| f.definition.name.cmp(&definition.name)) {
                 keep_creation_times(&mut series, &known[at].series);
             }
-            series.iter_mut().for_each(|one| one.value = layout.take_index(definition.kind));
+            for one in series.iter_mut() {
+                one.value = layout.take_index(definition.kind);
+            }
             layout.push_family(definition, series.into());
         }
         Layout { has_collisions: constants.has_collisions, ..layout }
@@ -142,7 +150,8 @@ fn sorted(series: Vec<SeriesLayout>) -> Vec<SeriesLayout> {
     keys.iter().map(|(_, index)| series[*index].take().expect("each index occurs once")).collect()
 }
 
-/// Appends bytes that sort like `labels`, and are compared without following a pointer for each name and value.
+/// Appends bytes that sort like `labels`, and are compared without following a pointer for each
+/// name and value.
 fn push_sort_key(labels: &Labels, key: &mut Vec<u8>) {
     for text in labels.iter().flat_map(|(name, value)| [name, value]) {
         // UTF-8 has no byte 0xFF, so this frees zero to end a text.
@@ -151,7 +160,8 @@ fn push_sort_key(labels: &Labels, key: &mut Vec<u8>) {
     }
 }
 
-/// Gives the series that are also in `known` their earlier creation time. Both lists are sorted by labels.
+/// Gives the series that are also in `known` their earlier creation time. Both lists are sorted by
+/// labels.
 fn keep_creation_times(series: &mut [SeriesLayout], known: &SeriesList) {
     let (mut known, mut unmatched) = (known.iter().peekable(), HashMap::new());
     for one in series.iter_mut() {

@@ -4,8 +4,9 @@ use super::{Labels, ValueSource};
 use crate::registry::{Definition, Series};
 use std::sync::Arc;
 
-/// The log has room for this many edits, plus half the series of its layout. With more, the next layout is built from scratch,
-/// which then costs about the same. That bounds the log if no snapshots are taken.
+/// The log has room for this many edits, plus half the series of its layout. With more, the next
+/// layout is built from scratch, which then costs about the same. That bounds the log if no
+/// snapshots are taken.
 const LEAST_ROOM: usize = 1 << 10;
 
 /// The addition or removal of one series.
@@ -14,13 +15,14 @@ pub(in crate::registry) struct Edit {
     /// For an addition, the definition that snapshots show.
     pub(super) definition: Arc<Definition>,
     pub(super) labels: Labels,
-    pub(super) life: u64,
+    pub(super) registration_id: u64,
     /// `None` for a removal.
     pub(super) source: Option<ValueSource>,
 }
 
 impl Edit {
-    /// `with_durations` is the definition of a histogram that shows its [pair of slots](tachometer_model::durations).
+    /// `with_durations` is the definition of a histogram that shows its [pair of
+    /// slots](tachometer_model::durations).
     pub(in crate::registry) fn add(
         definition: &Arc<Definition>,
         with_durations: Option<&Arc<Definition>>,
@@ -30,17 +32,17 @@ impl Edit {
         Edit {
             definition: with_durations.unwrap_or(definition).clone(),
             labels: labels.clone(),
-            life: series.registration.id(),
+            registration_id: series.registration.id(),
             source: Some(series.layout_source(with_durations.is_some())),
         }
     }
 
     pub(in crate::registry) fn remove(labels: &Labels, series: &Series) -> Edit {
-        let life = &series.registration;
+        let registration = &series.registration;
         Edit {
-            definition: life.definition.clone(),
+            definition: registration.definition.clone(),
             labels: labels.clone(),
-            life: life.id(),
+            registration_id: registration.id(),
             source: None,
         }
     }

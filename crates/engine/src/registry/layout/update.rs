@@ -1,7 +1,7 @@
 //! Derives a layout from the one before it and the edits since.
 //!
-//! Only the series that were added or removed are searched for and sorted, and the registry is not read. The other series keep their
-//! indices in a snapshot's columns, and both layouts share them.
+//! Only the series that were added or removed are searched for and sorted, and the registry is not
+//! read. The other series keep their indices in a snapshot's columns, and both layouts share them.
 
 use super::{Changes, Constants, Position};
 use super::{Edit, FamilyLayout, Labels, Layout, SeriesLayout, SeriesList};
@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// A layout is built from scratch, which closes the gaps in the columns, if it has more unused indices than this plus a quarter of
-/// its series.
+/// A layout is built from scratch, which closes the gaps in the columns, if it has more unused
+/// indices than this plus a quarter of its series.
 const LEAST_UNUSED: usize = 1 << 10;
 
 /// One family of the earlier layout, if it has it, and its net edits.
@@ -50,7 +50,7 @@ pub(super) fn updated(
     }
     for edit in edits {
         let family = by_name.entry(&edit.definition.name).or_default();
-        let key = (edit.life, edit.labels.address());
+        let key = (edit.registration_id, edit.labels.address());
         if edit.source.is_some() {
             family.added.insert(key, edit);
         } else {
@@ -65,7 +65,9 @@ pub(super) fn updated(
         constants: Constants::new(constant),
         created,
     };
-    by_name.values_mut().for_each(|family| updater.remove(family));
+    for family in by_name.values_mut() {
+        updater.remove(family);
+    }
     by_name.values().try_for_each(|family| updater.add(family))?;
     let Updater { layout, changes, .. } = updater;
     let unused: usize = layout.unused.iter().map(Vec::len).sum();
@@ -73,7 +75,8 @@ pub(super) fn updated(
     is_dense.then_some(Layout { changes: Some(changes), ..layout })
 }
 
-// A layout that was built during an edit may already reflect it, so edits are matched by their registration ID.
+// A layout that was built during an edit may already reflect it, so edits are matched by their
+// registration ID.
 impl Updater<'_> {
     /// Finds the removed series of a family, and frees their indices.
     fn remove(&mut self, edits: &mut FamilyEdits<'_>) {
@@ -81,7 +84,9 @@ impl Updater<'_> {
         for edit in &edits.removed {
             let labels = self.constants.extend(&edit.labels);
             let found = series.binary_search_by(|one| one.labels.cmp(&labels)).ok();
-            edits.removed_at.extend(found.filter(|&at| series[at].life == edit.life));
+            edits
+                .removed_at
+                .extend(found.filter(|&at| series[at].registration_id == edit.registration_id));
         }
         edits.removed_at.sort_unstable();
         edits.removed_at.dedup();
@@ -104,7 +109,7 @@ impl Updater<'_> {
         for edit in edits.values() {
             let labels = self.constants.extend(&edit.labels);
             let at = match series.binary_search_by(|one| one.labels.cmp(&labels)) {
-                Ok(at) if series[at].life == edit.life => continue,
+                Ok(at) if series[at].registration_id == edit.registration_id => continue,
                 Ok(at) => removed_at.binary_search(&at).ok().map(|_| at)?,
                 Err(at) => at,
             };
@@ -112,7 +117,7 @@ impl Updater<'_> {
                 return None;
             }
             let source = edit.source.clone()?;
-            let mut new = SeriesLayout::new(labels, source, edit.life, self.created);
+            let mut new = SeriesLayout::new(labels, source, edit.registration_id, self.created);
             if removed_at.binary_search(&at).is_ok() && series[at].identity() == new.identity() {
                 new.created_ns = series[at].created_ns;
             }

@@ -1,4 +1,5 @@
-//! Converts between the text of a label value and its form in a [key](super::key). Updates of existing series do not need this.
+//! Converts between the text of a label value and its form in a [key](super::key). Updates of
+//! existing series do not need this.
 
 use super::key::Packed;
 use crate::Error;

@@ -1,7 +1,8 @@
 //! Finds a family member and holds its slots. This takes no lock if the member exists.
 //!
-//! The lookup marks the member as used inside an update, so the sweep after the next cut keeps it. From then on, sweeps see the holder.
-//! An update through a handle that is dropped again in between is therefore in a cut before the series can expire.
+//! The lookup marks the member as used inside an update, so the sweep after the next cut keeps it.
+//! From then on, sweeps see the holder. An update through a handle that is dropped again in between
+//! is therefore in a cut before the series can expire.
 
 use super::key::Packed;
 use super::{Member, Members, hash_of};
@@ -58,7 +59,7 @@ impl Members {
         let Some(_busy) = Busy::begin() else { return self.overflow().clone() };
         let held = self.handle(values);
         self.settle();
-        // The overflow series of a family that has ended is not shown.
+        // The overflow series of a family that has ended is not exported.
         held.unwrap_or_else(|| self.overflow.clone())
     }
 
@@ -83,13 +84,15 @@ impl Members {
         has_room && Busy::begin().is_some_and(|_busy| self.join(values, None).is_some())
     }
 
-    /// Whether the later update may create its series. It must not if the application has removed that since the reservation.
+    /// Whether the later update may create its series. It must not if the application has removed
+    /// that since the reservation.
     pub(crate) fn may_create(&self, Reservation(removals): Reservation, hash: u64) -> bool {
         removals.is_none_or(|since| !self.removals.may_include(hash, since))
     }
 }
 
-/// A family's number of removals when one of its series was [reserved](Members::reserve). `None` if it had no room.
+/// A family's number of removals when one of its series was [reserved](Members::reserve). `None` if
+/// it had no room.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Reservation(Option<u32>);
 

@@ -1,7 +1,8 @@
-//! The overflow series of a family, which counts the updates of label values that find no room.
+//! The overflow series of a family, which counts the updates of label values that cannot join it.
 //!
-//! A label value can be counted there and get a series of its own later. For an up-down counter, the increment is then in one series
-//! and the decrement in the other. [`Members::balance`] moves such increments to the member after each cut.
+//! A label value can be counted there and get a series of its own later. For an up-down counter,
+//! the increment is then in one series and the decrement in the other. [`Members::balance`] moves
+//! such increments to the member after each cut.
 
 use super::Members;
 use crate::registry::interner::Key;
@@ -36,7 +37,8 @@ impl Filter {
 }
 
 impl Members {
-    /// The overflow series, for a record that must not wait for a lock; [`Members::settle`] puts it on the page.
+    /// The overflow series, for a record that must not wait for a lock; [`Members::settle`] exports
+    /// it.
     pub(crate) fn overflow(&self) -> &HeldSlot {
         // Relaxed: the same thread settles it.
         self.unsettled.store(true, Ordering::Relaxed);
@@ -46,28 +48,28 @@ impl Members {
     pub(crate) fn settle(&self) {
         // Relaxed: as above.
         if self.unsettled.load(Ordering::Relaxed) && self.unsettled.swap(false, Ordering::Relaxed) {
-            self.show_overflow();
+            self.export_overflow();
         }
     }
 
-    /// Notes that the label values with `hash` go to the overflow series, which is shown.
+    /// Notes that the label values with `hash` go to the overflow series, which is exported.
     pub(super) fn count_overflow(&self, hash: u64) {
         tachometer_kernel::count(Statistic::OverflowSeries);
         self.overflowed.get().inspect(|filter| filter.insert(hash));
     }
 
-    /// Puts the overflow series on the page, when it is first needed.
-    pub(super) fn show_overflow(&self) {
-        if self.refused || self.is_overflow_shown.load(Ordering::Acquire) {
+    /// Exports the overflow series, unless it is already exported.
+    pub(super) fn export_overflow(&self) {
+        if self.refused || self.is_overflow_exported.load(Ordering::Acquire) {
             return;
         }
         let Some(registry) = self.home.registry.upgrade() else { return };
         let _setup = locks::setup();
-        self.show_overflow_in(&mut registry.lock());
+        self.export_overflow_in(&mut registry.lock());
     }
 
-    pub(super) fn show_overflow_in(&self, tables: &mut Tables) {
-        if self.is_overflow_shown.load(Ordering::Relaxed) || self.has_ended() {
+    pub(super) fn export_overflow_in(&self, tables: &mut Tables) {
+        if self.is_overflow_exported.load(Ordering::Relaxed) || self.has_ended() {
             return;
         }
         let (registration, labels) = self.overflow.series();
@@ -79,15 +81,16 @@ impl Members {
                 .overflowed
                 .push(std::sync::Arc::downgrade(&family.dynamic[&Key::of(&self.scope)]));
         }
-        // It takes the place of a series that was registered with these labels.
+        // The overflow series replaces any series that was registered with these labels.
         if let Some(other) = family.live(labels).map(|series| series.registration.clone()) {
             tables.remove(&other, labels);
         }
         tables.insert(registration);
-        self.is_overflow_shown.store(true, Ordering::Release);
+        self.is_overflow_exported.store(true, Ordering::Release);
     }
 
-    /// Brings members that were once counted in the overflow series back from below zero, at the expense of that series.
+    /// Brings members that were once counted in the overflow series back from below zero, at the
+    /// expense of that series.
     fn balance(&self, cutter: &mut Cutter) {
         let overflow = self.overflow.slot();
         let level = |cutter: &Cutter, slot| cutter.scalar(slot) as i64;
@@ -106,7 +109,8 @@ impl Members {
 }
 
 impl Inner {
-    /// [Balances](Members::balance) each family of up-down counters that has overflowed. Called after each complete cut.
+    /// [Balances](Members::balance) each family of up-down counters that has overflowed. Called
+    /// after each complete cut.
     pub(crate) fn balance_overflows(&self, cutter: &mut Cutter) {
         self.for_each(
             |tables| &mut tables.overflowed,

@@ -1,12 +1,12 @@
-//! How a family with dynamic labels begins: registered, found as it is, or refused.
+//! Registers a family with dynamic labels, or finds the existing one.
 
 use super::encoding::Encoding;
 use super::{Members, NONE};
-use crate::adapter::configured_buckets;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_FAMILY_LIMIT};
-use crate::registry::held::{Allotted, Flag};
+use crate::registry::held::{Allocation, Flag};
 use crate::registry::interner::Key;
 use crate::registry::scope::Scope;
+use crate::registry::settings::configured_buckets;
 use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry, Tables};
 use crate::tell::{Level, tell};
 use crate::{Error, Unit};
@@ -21,7 +21,7 @@ use tachometer_model::definition::explicit_definition;
 use tachometer_model::durations::DurationScale;
 use tachometer_model::layout::Labels;
 
-/// The settings of a metric or family beside its name.
+/// The settings of a metric or family, other than its name.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Options {
     pub(crate) unit: Unit,
@@ -29,7 +29,7 @@ pub(crate) struct Options {
     pub(crate) buckets: Buckets,
     pub(crate) limit: Option<usize>,
     pub(crate) expire_after: Option<Duration>,
-    /// For each label of a typed family.
+    /// The encoding of each label of a typed family.
     pub(crate) encodings: &'static [Encoding],
 }
 
@@ -64,7 +64,8 @@ impl Options {
 }
 
 impl Members {
-    /// Registers a family whose series carry the `constant` labels and those of `home`, or finds it registered alike.
+    /// Registers a family whose series carry the `constant` labels and those of `home`, or finds it
+    /// registered alike.
     pub(crate) fn register(
         home: &Registry,
         constant: Vec<(String, String)>,
@@ -108,7 +109,7 @@ impl Members {
             let refused = describe(definition, &owned(keys), options.encodings);
             return Err(Error::Conflict { existing, refused });
         }
-        let allotted = Allotted::new(&mut slots, definition, 1)?;
+        let allocation = Allocation::new(&mut slots, definition, 1)?;
         options.limit.get_or_insert_with(|| state.settings.family_limit(&definition.name));
         let labels = state.labels.intern_in(&scope, &[("overflow", "true")]);
         let registered = state.checked_family(definition).definition.clone();
@@ -117,7 +118,7 @@ impl Members {
         let contents = scopes.enter(home);
         let sibling = family.dynamic.values().next().filter(|other| *other.keys == *keys);
         let keys = sibling.map_or_else(|| owned(keys), |other| other.keys.clone());
-        let overflow = HeldSlot::owning(registered, allotted, &contents.scope, &[labels]);
+        let overflow = HeldSlot::owning(registered, allocation, &contents.scope, &[labels]);
         // It ends only with its family.
         overflow.registration().set(Flag::Pinned);
         contents.scope.request_sweep();
@@ -128,10 +129,11 @@ impl Members {
         Ok(members)
     }
 
-    /// Logs a warning, once, if a later registration of the family asks for another limit or expiry.
-    fn warn_of_other_options(&self, asked: Options) {
-        let differs = asked.limit.is_some_and(|limit| limit != self.limit)
-            || asked.expire_after.is_some_and(|idle| Some(idle) != self.expire_after);
+    /// Logs a warning, once, if a later registration of the family asks for another limit or
+    /// expiry.
+    fn warn_of_other_options(&self, requested: Options) {
+        let differs = requested.limit.is_some_and(|limit| limit != self.limit)
+            || requested.expire_after.is_some_and(|idle| Some(idle) != self.expire_after);
         // Relaxed: under the registry's lock.
         if differs && !self.warned.swap(true, Ordering::Relaxed) {
             let message = format!(
@@ -156,7 +158,7 @@ impl Members {
             Ok(_) => return Self::register_static(definition, keys, options),
             Err(error) => error,
         };
-        // Refused: all its records go to one place, shown beside the reason.
+        // The family was rejected. Its updates go to one sink, which is exported with the reason.
         let bound = registry.reject(definition, 1, error);
         let mut members =
             Members::new(Scope::new(registry), registry.scope.clone(), owned(keys), options, bound);
@@ -186,7 +188,7 @@ impl Members {
             removals: Default::default(),
             is_full: AtomicBool::new(false),
             lacks_slots: AtomicBool::new(false),
-            is_overflow_shown: AtomicBool::new(false),
+            is_overflow_exported: AtomicBool::new(false),
             departures: AtomicU64::new(NONE),
             unsettled: AtomicBool::new(false),
             warned: AtomicBool::new(false),

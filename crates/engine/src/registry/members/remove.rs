@@ -1,7 +1,8 @@
 //! Removes members at the application's request, and unregisters a family.
 //!
-//! A member leaves the lookup table at once, and its series then [ends](crate::registry::end) like any other. An update that has
-//! already found the member is in the next cut, and so in the series' final value.
+//! A member leaves the lookup table at once, and its series then [ends](crate::registry::end) like
+//! any other. An update that has already found the member is in the next cut, and so in the series'
+//! final value.
 
 use super::key::{Packed, is_key};
 use super::removals::ALL;
@@ -27,7 +28,9 @@ impl Members {
     pub(crate) fn clear(&self) {
         let Some(registry) = self.home.registry.upgrade() else { return };
         registry.unregister(|tables, removed| {
-            self.take_all().iter().for_each(|entry| entry.end(tables, removed));
+            for entry in self.take_all().iter() {
+                entry.end(tables, removed);
+            }
         });
     }
 
@@ -58,11 +61,13 @@ impl Members {
         let stays = self.is_pinned.load(Ordering::Relaxed);
         self.has_ended.store(!stays, Ordering::Release);
         let entries = self.take_all();
-        entries.iter().filter(|it| !it.is_adopted).for_each(|it| it.end(tables, removed));
+        for entry in entries.iter().filter(|entry| !entry.is_adopted) {
+            entry.end(tables, removed);
+        }
         if stays {
             return;
         }
-        if self.is_overflow_shown.load(Ordering::Relaxed) {
+        if self.is_overflow_exported.load(Ordering::Relaxed) {
             tables.push_ended(self.overflow.registration());
         }
         if let Some(family) = tables.families.get_mut(&self.definition.name) {
@@ -106,7 +111,9 @@ impl Members {
         let mut entries = self.lock();
         self.is_full.store(false, Ordering::Relaxed);
         self.count_removal(ALL);
-        entries.all.iter().for_each(|entry| self.table.remove(&entry.member));
+        for entry in &entries.all {
+            self.table.remove(&entry.member);
+        }
         std::mem::take(&mut entries.all)
     }
 }

@@ -1,10 +1,11 @@
 //! Removes the idle members of a family, in the steps of [`expiry`](crate::registry::expiry).
 //!
-//! A member goes when no handle holds it and it was idle for the family's time. One that belongs to its handles ([`Members::own`]), or
-//! was forgotten ([`Members::forget`]), need not be idle for any time.
+//! A member is removed when no handle holds it and it has been idle for the family's expiry time.
+//! That time does not apply to a member that belongs to its handles ([`Members::own`]) or was
+//! forgotten ([`Members::forget`]).
 //!
-//! A gauge's value holds however long ago it was set. So a gauge is idle only after it has had handles and they were dropped; one
-//! that never had any stays until it is forgotten.
+//! A gauge's value stays valid however long ago it was set. A gauge is therefore idle only after it
+//! has had handles and they were dropped; one that never had any stays until it is forgotten.
 
 use super::{Member, MemberList, MemberState, Members, NONE, SOME};
 use crate::registry::expiry::{Generation, Step};
@@ -51,18 +52,20 @@ impl Members {
             let mut due = Vec::new();
             for position in (start..std::mem::replace(&mut end, start)).rev() {
                 let entry = &mut entries.all[position];
-                // A gauge that was registered outside the family keeps its value until it is unregistered.
+                // A gauge that was registered outside the family keeps its value until it is
+                // unregistered.
                 if entry.is_adopted && self.definition.kind == Kind::Gauge {
                     continue;
                 }
                 let held = entry.bound.has_other_holders();
-                // The handles of an adopted series notify its own scope when they are dropped, and float handles notify none.
+                // The handles of an adopted series notify its own scope when they are dropped, and
+                // float handles notify none.
                 let will_notify = !entry.is_adopted && !is_float(self.definition.kind);
                 all_held &= held && will_notify || !(entry.owned || entry.forgotten);
                 match self.step(entry, generation, (held, was_quiet)) {
                     Step::Stays => {}
                     Step::Leaves => entry.member.lease.revoke(),
-                    Step::Returns => entry.stay(),
+                    Step::Returns => entry.cancel_removal(),
                     Step::Goes => due.push(entry.member.clone()),
                 }
             }
@@ -91,7 +94,7 @@ impl Members {
             _ => entry.idle.count(value),
         };
         if kind == Kind::Gauge && is_new {
-            // It was set after it was forgotten, and that value holds.
+            // It was set after it was forgotten, so that value is still valid.
             entry.forgotten = false;
         }
         let is_open = match kind {
@@ -106,7 +109,8 @@ impl Members {
         entry.idle.step(generation, is_new && !was_quiet || held, is_due)
     }
 
-    /// Removes the members that are `due`, unless they were asked for or removed since they were found idle.
+    /// Removes the members that are `due`, unless they were asked for or removed since they were
+    /// found idle.
     fn remove_idle(&self, state: &mut Tables, entries: &mut MemberList, due: &[Arc<Member>]) {
         for member in due {
             let position = member.position.load(Ordering::Relaxed) as usize;
@@ -118,7 +122,7 @@ impl Members {
             let is_waiting =
                 state.families[&self.definition.name].waiting.contains_key(&Key::of(labels));
             if is_waiting || entry.bound.has_other_holders() || !member.lease.end() {
-                entry.stay();
+                entry.cancel_removal();
                 continue;
             }
             self.is_full.store(false, Ordering::Relaxed);

@@ -35,7 +35,8 @@ impl HistogramIncrease {
         self.earlier_sum
     }
 
-    /// Returns the number of values up to each bound of a float histogram. It is empty for other histograms.
+    /// Returns the number of values up to each bound of a float histogram. It is empty for other
+    /// histograms.
     pub fn cumulative(&self) -> &[u64] {
         &self.cumulative
     }

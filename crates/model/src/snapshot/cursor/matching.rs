@@ -20,7 +20,8 @@ use std::sync::Arc;
 pub struct Ended {
     /// Its position in the earlier layout.
     pub position: Position,
-    /// Whether another series of the same type has taken its name and labels. To a receiver, that is the same series.
+    /// Whether another series of the same type has taken its name and labels. To a receiver, that
+    /// is the same series.
     pub is_replaced: bool,
     /// Whether it still exists, with other constant labels or another definition.
     pub is_renamed: bool,

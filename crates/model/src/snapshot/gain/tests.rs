@@ -28,7 +28,7 @@ proptest! {
         let empty = Arc::new(HistogramSnapshot::empty(precision, Unit::None));
         let (mut all, mut before) = ([0; 3].map(|_| empty.clone()), Gains::default());
         for step in &steps {
-            let (last, mut told) = (all.clone(), Gains::with_capacity(all.len(), &before));
+            let (last, mut gains) = (all.clone(), Gains::with_capacity(all.len(), &before));
             for (one, (values, falls)) in all.iter_mut().zip(step) {
                 let more = snapshot(precision, values);
                 if *falls {
@@ -37,24 +37,24 @@ proptest! {
                     Arc::make_mut(one).merge(&more).unwrap();
                 }
             }
-            (0..all.len()).for_each(|at| told.push(at, &all[at], &last[at]));
+            (0..all.len()).for_each(|at| gains.push(at, &all[at], &last[at]));
             for (at, (now, last)) in all.iter().zip(&last).enumerate() {
                 let (mut found, mut known) = (Gain::default(), Gain::default());
                 let rose = found.set(now, last);
-                let tells = told.tell(at, last, &mut known);
-                prop_assert_eq!(tells, rose && !last.is_empty() && !Arc::ptr_eq(now, last));
-                if tells {
+                let is_known = gains.copy_into(at, last, &mut known);
+                prop_assert_eq!(is_known, rose && !last.is_empty() && !Arc::ptr_eq(now, last));
+                if is_known {
                     prop_assert_eq!(known, found);
                 }
                 let other = Arc::new(HistogramSnapshot::clone(last));
-                prop_assert!(!told.tell(at, &other, &mut Gain::default()), "of another one nothing is known");
+                prop_assert!(!gains.copy_into(at, &other, &mut Gain::default()), "the gain since another histogram is unknown");
             }
-            before = told;
+            before = gains;
         }
     }
 
     #[test]
-    fn a_fall_is_seen(before in values(), after in values()) {
+    fn a_decrease_is_detected(before in values(), after in values()) {
         let (before, after) = (snapshot(Precision::Two, &before), snapshot(Precision::Two, &after));
         let mut gain = Gain::default();
         let counts: std::collections::HashMap<_, _> = after.cells().ordinals().collect();

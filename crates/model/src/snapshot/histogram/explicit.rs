@@ -6,7 +6,8 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use tachometer_kernel::histogram::Counts;
 
-/// The exact bucket counts and the sum of a [`Kind::FloatHistogram`](crate::Kind::FloatHistogram), in the exported unit.
+/// The exact bucket counts and the sum of a [`Kind::FloatHistogram`](crate::Kind::FloatHistogram),
+/// in the exported unit.
 ///
 /// Returned by [`HistogramSnapshot::explicit`](crate::HistogramSnapshot::explicit).
 #[derive(Clone, Debug)]
@@ -59,9 +60,11 @@ impl ExplicitBuckets {
         self.sum
     }
 
-    /// Estimates a quantile (0 to 1) by linear interpolation within its bucket, as PromQL's `histogram_quantile` does.
+    /// Estimates a quantile (0 to 1) by linear interpolation within its bucket, as PromQL's
+    /// `histogram_quantile` does.
     ///
-    /// A quantile above the last bound is reported as that bound. Returns `None` if there are no values or no bounds.
+    /// A quantile above the last bound is reported as that bound. Returns `None` if there are no
+    /// values or no bounds.
     pub fn quantile(&self, q: f64) -> Option<f64> {
         let last = *self.bounds.last().filter(|_| self.count > 0 && !q.is_nan())?;
         let rank = q.clamp(0.0, 1.0) * self.count as f64;
@@ -82,7 +85,8 @@ impl ExplicitBuckets {
         all.map(move |upto| upto.saturating_sub(std::mem::replace(&mut below, upto)))
     }
 
-    /// The smallest value, the largest value and the count of each bucket that is not empty, in `unit`. Negative bounds become 0.
+    /// The smallest value, the largest value and the count of each bucket that is not empty, in
+    /// `unit`. Negative bounds become 0.
     pub(super) fn ranges(&self, unit: Unit) -> impl Iterator<Item = (u64, u64, u64)> {
         let highs = self.bounds.iter().map(move |&bound| recorded(bound, unit)).chain([u64::MAX]);
         let mut next = 0;
@@ -104,7 +108,8 @@ impl ExplicitBuckets {
             .map(|(low, high, count)| (if high == u64::MAX { low } else { high }, count))
     }
 
-    /// Converts to HDR buckets, for a caller that cannot use anything else. Only the count and the sum stay exact.
+    /// Converts to HDR buckets, for a caller that cannot use anything else. Only the count and the
+    /// sum stay exact.
     pub(super) fn to_counts(&self, precision: Precision, unit: Unit) -> Counts {
         let mut counts = Counts::new(precision.shape());
         let mut rest = self.recorded_sum(unit);
@@ -136,7 +141,8 @@ impl ExplicitBuckets {
             && self.per_bucket().zip(earlier.per_bucket()).all(|(now, then)| now >= then)
     }
 
-    /// The values that were added since `earlier`. `None` unless this [continues](ExplicitBuckets::continues) it.
+    /// The values that were added since `earlier`. `None` unless this
+    /// [continues](ExplicitBuckets::continues) it.
     pub(super) fn since(&self, earlier: &Self) -> Option<Self> {
         if !self.continues(earlier) {
             return None;

@@ -6,7 +6,8 @@ use tachometer_model::snapshot::SnapshotExt as _;
 
 crate::labels! { enum Role("role") { Leader = "leader", Follower = "follower" } }
 
-/// Registers or unregisters something in one of a few scopes, some of which have the name of the constant label.
+/// Registers or unregisters something in one of a few scopes, some of which have the name of the
+/// constant label.
 fn change(registry: &Registry, what: u8, group: u8, host: u8) {
     let host = ["", "", "", "a", "z"][usize::from(host)];
     let scope = registry.scope([("group", &*group.to_string()), ("host", host)]).unwrap();
@@ -39,7 +40,8 @@ fn rows(layout: &Layout) -> Vec<Row> {
     rows.collect()
 }
 
-/// Checks that the series which `changes` does not list are the same in both layouts, and have kept their indices.
+/// Checks that the series which `changes` does not list are the same in both layouts, and have kept
+/// their indices.
 fn check_changes(old: &Layout, new: &Layout, changes: &Changes) {
     assert_eq!(changes.since, old.id);
     let kept_in = |layout, others: &[Position]| -> Vec<_> {
