@@ -1,6 +1,6 @@
 //! The append-only log file, and file locks.
 
-use crate::system::{self, sync_folder};
+use crate::system::{self, sync_directory};
 use std::fs::File;
 use std::io;
 use std::ops::Deref;
@@ -24,7 +24,7 @@ impl LogFile {
     pub fn create(path: &Path, first: &[u8]) -> io::Result<LogFile> {
         let file = system::private().write(true).create_new(true).open(path)?;
         let mut log = LogFile { file, length: 0, is_synced: true };
-        let result = log.append(first).and_then(|()| path.parent().map_or(Ok(()), sync_folder));
+        let result = log.append(first).and_then(|()| path.parent().map_or(Ok(()), sync_directory));
         if result.is_err() {
             let _ = std::fs::remove_file(path);
         }
@@ -37,7 +37,7 @@ impl LogFile {
     /// Returns the operating system's error.
     pub fn open(file: File, length: u64) -> io::Result<LogFile> {
         let mut log = LogFile { file, length, is_synced: true };
-        log.cut(length)?;
+        log.truncate(length)?;
         Ok(log)
     }
 
@@ -71,7 +71,7 @@ impl LogFile {
     ///
     /// # Errors
     /// Returns the operating system's error. The file is then unchanged.
-    pub fn cut(&mut self, length: u64) -> io::Result<()> {
+    pub fn truncate(&mut self, length: u64) -> io::Result<()> {
         self.file.set_len(length)?;
         (self.length, self.is_synced) = (length, false);
         Ok(())
@@ -97,20 +97,20 @@ pub fn open_or_create(path: &Path) -> io::Result<File> {
 
 /// A file that is locked until this is dropped, or the process ends.
 #[derive(Debug)]
-pub struct Locked {
+pub struct LockedFile {
     file: File,
     process: u32,
 }
 
-impl Locked {
+impl LockedFile {
     /// Locks a file.
     ///
     /// # Errors
     /// Returns [`WouldBlock`](io::ErrorKind::WouldBlock) if the file is already locked, or the
     /// operating system's error.
-    pub fn new(file: File) -> io::Result<Locked> {
+    pub fn new(file: File) -> io::Result<LockedFile> {
         system::try_lock(&file)?;
-        Ok(Locked { file, process: std::process::id() })
+        Ok(LockedFile { file, process: std::process::id() })
     }
 
     /// Returns `true` if this process took the lock, rather than inheriting it through a fork.
@@ -119,7 +119,7 @@ impl Locked {
     }
 }
 
-impl Deref for Locked {
+impl Deref for LockedFile {
     type Target = File;
 
     fn deref(&self) -> &File {
@@ -127,7 +127,7 @@ impl Deref for Locked {
     }
 }
 
-impl Drop for Locked {
+impl Drop for LockedFile {
     fn drop(&mut self) {
         // Closing is not enough: a child between fork and exec shares the descriptor and would keep
         // the lock.

@@ -24,8 +24,8 @@ mod staged;
 #[cfg_attr(windows, path = "system/windows.rs")]
 mod system;
 
-pub use file::{Locked, LogFile, open_or_create};
-pub use owner::{Keeping, Owner, beside, may_pass, troubles};
+pub use file::{LockedFile, LogFile, open_or_create};
+pub use owner::{WriteLock, WriteStatus, is_transient, with_suffix, write_errors};
 pub use record::{Checksum, FRAME, Scanned, Stopped, push, scan, seal};
 pub use staged::StagedFile;
-pub use system::{create_private_folder, sync_folder};
+pub use system::{create_private_directory, sync_directory};

@@ -1,9 +1,9 @@
 //! Ownership and write status of the files that a process maintains while it runs.
 //!
-//! A file has one [`Owner`] at a time. If its disk is full, read-only or missing, the process
-//! continues in memory, reports the failure through [`Keeping`], and retries.
+//! Only the holder of its [`WriteLock`] writes a file. If its disk is full, read-only or missing,
+//! the process continues in memory, reports the failure through [`WriteStatus`], and retries.
 
-use crate::{Locked, open_or_create};
+use crate::{LockedFile, open_or_create};
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
@@ -16,21 +16,21 @@ use tachometer_engine::runtime::EngineHandle;
 /// The lock is released when the process exits, or when this is dropped, which also removes the
 /// lock file. A copy of the files is not locked.
 #[derive(Debug)]
-pub struct Owner {
-    lock: Locked,
+pub struct WriteLock {
+    lock: LockedFile,
     lock_path: PathBuf,
 }
 
-impl Owner {
+impl WriteLock {
     /// Acquires the right to write the file at `path`.
     ///
     /// # Errors
     /// Returns [`ErrorKind::ResourceBusy`] with the current owner's process ID, or the operating
     /// system's error.
-    pub fn of(path: &Path) -> io::Result<Owner> {
-        let lock_path = beside(path, ".lock");
+    pub fn acquire(path: &Path) -> io::Result<WriteLock> {
+        let lock_path = with_suffix(path, ".lock");
         let file = open_or_create(&lock_path)?;
-        let lock = match Locked::new(file.try_clone()?) {
+        let lock = match LockedFile::new(file.try_clone()?) {
             Ok(lock) => lock,
             Err(error) if error.kind() != ErrorKind::WouldBlock => return Err(error),
             Err(_) => {
@@ -55,11 +55,11 @@ impl Owner {
         // The ID only improves another process's error message, so a full disk is not an error
         // here.
         let _ = file.set_len(0).and_then(|()| writeln!(&file, "{}", std::process::id()));
-        Ok(Owner { lock, lock_path })
+        Ok(WriteLock { lock, lock_path })
     }
 }
 
-impl Drop for Owner {
+impl Drop for WriteLock {
     fn drop(&mut self) {
         // A forked child inherits this value but does not own the file.
         if self.lock.is_own() {
@@ -69,36 +69,41 @@ impl Drop for Owner {
 }
 
 /// Returns `true` if a write error may be temporary because the disk is full or read-only.
-pub fn may_pass(error: ErrorKind) -> bool {
+pub fn is_transient(error: ErrorKind) -> bool {
     use ErrorKind::{QuotaExceeded, ReadOnlyFilesystem, StorageFull};
     matches!(error, QuotaExceeded | ReadOnlyFilesystem | StorageFull)
 }
 
-/// Appends the suffix `end` to a path.
-pub fn beside(path: &Path, end: &str) -> PathBuf {
+/// Appends `suffix` to a path.
+pub fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
-    name.push(end);
+    name.push(suffix);
     name.into()
 }
 
 /// Tracks whether a file can be written. While it cannot, monitoring is reported as degraded.
 #[derive(Debug)]
-pub struct Keeping {
+pub struct WriteStatus {
     what: &'static str,
     path: PathBuf,
-    trouble: Mutex<Option<String>>,
+    last_error: Mutex<Option<String>>,
     condition: Condition,
 }
 
-/// Every tracker in the process, for [`troubles`].
-static TRACKERS: Mutex<Vec<Weak<Keeping>>> = Mutex::new(Vec::new());
+/// Every tracker in the process, for [`write_errors`].
+static TRACKERS: Mutex<Vec<Weak<WriteStatus>>> = Mutex::new(Vec::new());
 
-impl Keeping {
+impl WriteStatus {
     /// Tracks the file at `path`, in which `part` of `engine` stores `what`.
-    pub fn new(what: &'static str, path: &Path, engine: &EngineHandle, part: Part) -> Arc<Keeping> {
+    pub fn new(
+        what: &'static str,
+        path: &Path,
+        engine: &EngineHandle,
+        part: Part,
+    ) -> Arc<WriteStatus> {
         let recovery = format!("{what} ({}) can be written again", path.display());
         let (path, condition) = (path.to_owned(), engine.condition(part, recovery));
-        let new = Arc::new(Keeping { what, path, trouble: Mutex::default(), condition });
+        let new = Arc::new(WriteStatus { what, path, last_error: Mutex::default(), condition });
         let mut all = TRACKERS.lock().unwrap_or_else(PoisonError::into_inner);
         all.retain(|tracker| tracker.strong_count() > 0);
         all.push(Arc::downgrade(&new));
@@ -106,8 +111,8 @@ impl Keeping {
     }
 
     /// Records the outcome of the last write: the reason for its failure, or `None`.
-    pub fn set(&self, trouble: Option<String>) {
-        match &trouble {
+    pub fn set(&self, last_error: Option<String>) {
+        match &last_error {
             Some(reason) => {
                 let (what, path) = (self.what, self.path.display());
                 let line = format!(
@@ -117,18 +122,18 @@ impl Keeping {
             }
             None => self.condition.clear(),
         }
-        *self.trouble.lock().unwrap_or_else(PoisonError::into_inner) = trouble;
+        *self.last_error.lock().unwrap_or_else(PoisonError::into_inner) = last_error;
     }
 
     /// Returns the reason why the last write failed, if it did.
-    pub fn trouble(&self) -> Option<String> {
-        self.trouble.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    pub fn last_error(&self) -> Option<String> {
+        self.last_error.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
 /// Returns a description of each file that this process currently cannot write, with the reason.
-pub fn troubles() -> Vec<(&'static str, String)> {
+pub fn write_errors() -> Vec<(&'static str, String)> {
     let all = TRACKERS.lock().unwrap_or_else(PoisonError::into_inner);
     let alive = all.iter().filter_map(Weak::upgrade);
-    alive.filter_map(|tracker| Some((tracker.what, tracker.trouble()?))).collect()
+    alive.filter_map(|tracker| Some((tracker.what, tracker.last_error()?))).collect()
 }

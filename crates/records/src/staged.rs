@@ -4,7 +4,7 @@
 //! Its name is fixed, so the next attempt reuses one that a killed process left behind. A lock
 //! excludes concurrent writers.
 
-use crate::{Locked, beside, system};
+use crate::{LockedFile, system, with_suffix};
 use std::fs::{self, File, Permissions};
 use std::io::{self, ErrorKind, Write};
 use std::path::{Path, PathBuf};
@@ -29,7 +29,7 @@ enum Target {
 
 #[derive(Debug)]
 struct Temporary {
-    file: Locked,
+    file: LockedFile,
     path: PathBuf,
     destination: PathBuf,
     /// The permissions of the file being replaced.
@@ -47,7 +47,7 @@ impl StagedFile {
         let Some(destination) = replaceable(path)? else {
             return File::create(path).map(|file| StagedFile(Target::Direct(file)));
         };
-        let path = beside(&destination, suffix);
+        let path = with_suffix(&destination, suffix);
         let file = open_locked(&path)?;
         let old = fs::metadata(&destination).ok();
         let permissions = old.as_ref().map(fs::Metadata::permissions);
@@ -156,10 +156,10 @@ fn replaceable(path: &Path) -> io::Result<Option<PathBuf>> {
 }
 
 /// Opens and locks the temporary file.
-fn open_locked(path: &Path) -> io::Result<Locked> {
+fn open_locked(path: &Path) -> io::Result<LockedFile> {
     for _ in 0..MAX_OPEN_ATTEMPTS {
         let file = File::options().create(true).truncate(false).write(true).open(path)?;
-        let file = match Locked::new(file) {
+        let file = match LockedFile::new(file) {
             Ok(file) => file,
             Err(error) if error.kind() == ErrorKind::WouldBlock => break,
             Err(error) => return Err(error),

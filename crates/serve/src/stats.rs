@@ -42,7 +42,7 @@ pub(super) fn report(service: &Service, handle: Option<&EngineHandle>) -> impl V
             .field(
                 "not_written",
                 list(
-                    tachometer_records::troubles()
+                    tachometer_records::write_errors()
                         .into_iter()
                         .map(|(what, reason)| write_failure(what, reason)),
                 ),

@@ -7,7 +7,7 @@ use std::fs::{DirEntry, File, OpenOptions};
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::path::{Path, PathBuf};
 use tachometer_engine::Error;
-use tachometer_records::{Locked, create_private_folder, may_pass, open_or_create};
+use tachometer_records::{LockedFile, create_private_directory, is_transient, open_or_create};
 
 /// The lock file. It marks the directory as a history's, and is locked while a process uses it.
 const LOCK: &str = "tachometer-history.lock";
@@ -27,7 +27,7 @@ pub(super) struct SegmentFile {
 #[derive(Debug)]
 pub(crate) struct Directory {
     pub(super) path: PathBuf,
-    pub(super) lock: Locked,
+    pub(super) lock: LockedFile,
     /// Sorted by segment number, which is the order of creation.
     pub(super) found: Vec<SegmentFile>,
     /// Unreadable segments, which still count towards the size limit.
@@ -43,7 +43,7 @@ fn io_error(path: &Path, attempt: &str, error: &io::Error) -> Error {
             "; grant access to the user that this process runs as, or choose another directory"
         }
         ErrorKind::NotADirectory | ErrorKind::AlreadyExists => "; the path must be a directory",
-        _ if may_pass(error.kind()) => {
+        _ if is_transient(error.kind()) => {
             "; free some space, make the directory writable, or choose another one"
         }
         _ => "",
@@ -63,12 +63,12 @@ impl Directory {
     /// Creates the directory if necessary, locks it, and lists its segments. The inner error is the
     /// reason for a failure that is worth retrying.
     pub(crate) fn open(path: &Path) -> Result<Result<Directory, String>, Error> {
-        let created = create_private_folder(path);
+        let created = create_private_directory(path);
         if let Err(error) = created
             && error.kind() != ErrorKind::AlreadyExists
         {
             let io_error = io_error(path, "create the directory", &error);
-            return if may_pass(error.kind()) {
+            return if is_transient(error.kind()) {
                 Ok(Err(io_error.to_string()))
             } else {
                 Err(io_error)
@@ -169,20 +169,20 @@ fn holder(lock: &Path) -> Option<u32> {
 /// Falls back to opening the file read-only if the disk is full or read-only.
 fn or_read_only(path: &Path, opened: io::Result<File>) -> io::Result<File> {
     opened.or_else(|error| {
-        if may_pass(error.kind()) { File::open(path).map_err(|_| error) } else { Err(error) }
+        if is_transient(error.kind()) { File::open(path).map_err(|_| error) } else { Err(error) }
     })
 }
 
 /// Locks the directory. The inner error is the reason for a failure that is worth retrying.
-fn lock(path: &Path) -> Result<Result<Locked, String>, Error> {
+fn lock(path: &Path) -> Result<Result<LockedFile, String>, Error> {
     let path = path.join(LOCK);
     let file = match or_read_only(&path, open_or_create(&path)) {
-        Err(error) if may_pass(error.kind()) => {
+        Err(error) if is_transient(error.kind()) => {
             return Ok(Err(io_error(&path, "make", &error).to_string()));
         }
         opened => opened.map_err(|error| io_error(&path, "open", &error))?,
     };
-    let lock = Locked::new(file).map_err(|error| {
+    let lock = LockedFile::new(file).map_err(|error| {
         if error.kind() != ErrorKind::WouldBlock {
             return io_error(&path, "lock", &error);
         }

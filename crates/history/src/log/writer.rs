@@ -8,7 +8,7 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Instant;
-use tachometer_records::{Checksum, Locked, LogFile, seal};
+use tachometer_records::{Checksum, LockedFile, LogFile, seal};
 use tachometer_support::limits::{HISTORY_LOG_SYNC, HISTORY_SPAN_SEGMENTS};
 
 /// The maximum number of buffers kept for reuse, and the maximum size of each.
@@ -55,7 +55,7 @@ pub(super) struct Writer {
     pub(super) next_number: u64,
     pub(super) run: u64,
     pub(super) disk_bytes: u64,
-    pub(super) _lock: Locked,
+    pub(super) _lock: LockedFile,
 }
 
 impl Writer {

@@ -10,7 +10,7 @@ use super::record::{self, Contents, MAGIC};
 use crate::protocol::Payload;
 use std::io::{self, ErrorKind, Read as _};
 use std::path::{Path, PathBuf};
-use tachometer_records::{Locked, LogFile, Owner, beside, open_or_create};
+use tachometer_records::{LockedFile, LogFile, WriteLock, open_or_create, with_suffix};
 use tachometer_support::limits::{MAX_PUSH_SPOOL_BYTES, PUSH_SPOOL_SLACK_BYTES};
 
 #[derive(Debug)]
@@ -19,8 +19,8 @@ pub(super) struct SpoolFile {
     path: PathBuf,
     /// Earlier releases lock the file itself. Declared before `_owner`, so that it is released
     /// before another process can become the owner.
-    lock: Locked,
-    _owner: Owner,
+    lock: LockedFile,
+    _owner: WriteLock,
     /// `SETTLED` records whose write failed. They are written before any other record.
     unwritten: Vec<u8>,
 }
@@ -33,9 +33,9 @@ impl SpoolFile {
     ///
     /// Returns any I/O error, or [`ErrorKind::InvalidData`] if the file is not a spool file.
     pub(super) fn open(path: &Path) -> io::Result<(SpoolFile, Contents, bool)> {
-        let owner = Owner::of(path)?;
+        let owner = WriteLock::acquire(path)?;
         let file = open_or_create(path)?;
-        let lock = Locked::new(file.try_clone()?)?;
+        let lock = LockedFile::new(file.try_clone()?)?;
         let (mut bytes, max_len) = (Vec::new(), 4 * MAX_PUSH_SPOOL_BYTES as u64);
         (&file).take(MAGIC.len() as u64).read_to_end(&mut bytes)?;
         // Another program's file, or a device, is refused without reading the rest.
@@ -79,18 +79,18 @@ impl SpoolFile {
     ) -> io::Result<()> {
         if bytes == 0 {
             // Truncating needs no free space, so it works on a full disk.
-            self.log.cut(MAGIC.len() as u64)?;
+            self.log.truncate(MAGIC.len() as u64)?;
             self.unwritten.clear();
             return Ok(());
         }
         if self.log.length() <= 2 * bytes as u64 + PUSH_SPOOL_SLACK_BYTES {
             return Ok(());
         }
-        let path = beside(&self.path, ".new");
+        let path = with_suffix(&self.path, ".new");
         let file = open_or_create(&path)?;
         let rewrite = || {
             // Lock the file before the rename makes it visible to other processes.
-            let lock = Locked::new(file.try_clone()?)?;
+            let lock = LockedFile::new(file.try_clone()?)?;
             let mut log = with_magic(LogFile::open(file, 0)?)?;
             let mut buffer = Vec::new();
             for (number, payload) in waiting {

@@ -22,7 +22,7 @@ use std::sync::Arc;
 use tachometer_engine::diagnostics;
 use tachometer_engine::resources::{Claim, Kept};
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_records::Keeping;
+use tachometer_records::WriteStatus;
 
 #[derive(Clone, Debug)]
 pub(super) struct Entry {
@@ -53,7 +53,7 @@ pub(super) struct Spool {
     next: u64,
     file: Option<SpoolFile>,
     /// The path of the file, and the tracker that reports whether it is usable.
-    location: Option<(PathBuf, Arc<Keeping>)>,
+    location: Option<(PathBuf, Arc<WriteStatus>)>,
     /// Whether the first entry is being sent.
     pub(super) sending: bool,
     /// The number of failed file operations. The lane resets it.
@@ -85,7 +85,7 @@ impl Spool {
     /// Returns an error if the file is not a spool file.
     pub(super) fn in_file(bounds: Bounds, path: &Path, engine: &EngineHandle) -> io::Result<Spool> {
         let mut spool = Spool::in_memory(bounds);
-        let keeping = Keeping::new("the push spool", path, engine, diagnostics::Part::Push);
+        let keeping = WriteStatus::new("the push spool", path, engine, diagnostics::Part::Push);
         spool.location = Some((path.to_owned(), keeping));
         match spool.open() {
             Err(error) if error.kind() == ErrorKind::InvalidData => Err(error),
@@ -143,7 +143,7 @@ impl Spool {
 
     /// Returns the reason why the configured file cannot be used, if any.
     pub(super) fn file_error(&self) -> Option<String> {
-        self.location.as_ref()?.1.trouble()
+        self.location.as_ref()?.1.last_error()
     }
 
     pub(super) fn len(&self) -> usize {

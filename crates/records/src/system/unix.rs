@@ -20,16 +20,17 @@ pub(crate) fn private() -> OpenOptions {
 ///
 /// # Errors
 /// Returns the operating system's error, also if the directory exists.
-pub fn create_private_folder(path: &Path) -> io::Result<()> {
+pub fn create_private_directory(path: &Path) -> io::Result<()> {
     DirBuilder::new().mode(0o700).create(path)
 }
 
-/// Makes files that were created in, renamed in or removed from `folder` survive a loss of power.
+/// Makes files that were created in, renamed in or removed from `directory` survive a loss of
+/// power.
 ///
 /// # Errors
 /// Returns the operating system's error.
-pub fn sync_folder(folder: &Path) -> io::Result<()> {
-    File::open(folder)?.sync_all()
+pub fn sync_directory(directory: &Path) -> io::Result<()> {
+    File::open(directory)?.sync_all()
 }
 
 pub(crate) fn write_at(file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {

@@ -23,17 +23,17 @@ pub(crate) fn private() -> OpenOptions {
 ///
 /// # Errors
 /// Returns the operating system's error, also if the directory exists.
-pub fn create_private_folder(path: &Path) -> io::Result<()> {
+pub fn create_private_directory(path: &Path) -> io::Result<()> {
     fs::create_dir(path)
 }
 
-/// Checks that `folder` exists. The file system journals changes to directories, and applications
-/// do not sync them.
+/// Checks that `directory` exists. The file system journals changes to directories, and
+/// applications do not sync them.
 ///
 /// # Errors
 /// Returns the operating system's error.
-pub fn sync_folder(folder: &Path) -> io::Result<()> {
-    fs::metadata(folder).map(drop)
+pub fn sync_directory(directory: &Path) -> io::Result<()> {
+    fs::metadata(directory).map(drop)
 }
 
 pub(crate) fn write_at(mut file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {

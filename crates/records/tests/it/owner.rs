@@ -1,14 +1,14 @@
 //! Exclusive ownership of a file.
 
-use tachometer_records::{Locked, Owner};
+use tachometer_records::{LockedFile, WriteLock};
 
 #[test]
 fn a_file_has_one_owner_and_a_stale_lock_file_is_ignored() {
     let folder = std::env::temp_dir().join(format!("tachometer-owner-{}", std::process::id()));
     std::fs::create_dir_all(&folder).unwrap();
     let file = folder.join("state");
-    let owner = Owner::of(&file).unwrap();
-    let second = Owner::of(&file).unwrap_err();
+    let owner = WriteLock::acquire(&file).unwrap();
+    let second = WriteLock::acquire(&file).unwrap_err();
     assert_eq!(second.kind(), std::io::ErrorKind::ResourceBusy);
     assert_eq!(
         second.to_string(),
@@ -16,8 +16,8 @@ fn a_file_has_one_owner_and_a_stale_lock_file_is_ignored() {
     );
     // A killed process leaves its lock file behind, but not the lock.
     std::fs::copy(folder.join("state.lock"), folder.join("copy.lock")).unwrap();
-    drop((Owner::of(&folder.join("copy")).unwrap(), owner));
-    drop(Owner::of(&file).unwrap());
+    drop((WriteLock::acquire(&folder.join("copy")).unwrap(), owner));
+    drop(WriteLock::acquire(&file).unwrap());
     assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 0, "nothing is left");
     std::fs::remove_dir(&folder).unwrap();
 }
@@ -26,12 +26,12 @@ fn a_file_has_one_owner_and_a_stale_lock_file_is_ignored() {
 fn dropping_a_lock_releases_it_despite_a_duplicate_descriptor() {
     let path = std::env::temp_dir().join(format!("tachometer-locked-{}", std::process::id()));
     let open = || std::fs::File::create(&path).unwrap();
-    let locked = Locked::new(open()).unwrap();
+    let locked = LockedFile::new(open()).unwrap();
     // A child has such a duplicate between fork and exec.
     let copy = locked.try_clone().unwrap();
-    assert_eq!(Locked::new(open()).unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
+    assert_eq!(LockedFile::new(open()).unwrap_err().kind(), std::io::ErrorKind::WouldBlock);
     drop(locked);
-    drop(Locked::new(open()).unwrap());
+    drop(LockedFile::new(open()).unwrap());
     drop(copy);
     std::fs::remove_file(&path).unwrap();
 }

@@ -167,7 +167,7 @@ impl RuleManager {
     /// Returns the reason why alerts and silences currently cannot be saved to the state file, or
     /// `None` if there is no such problem.
     pub fn state_trouble(&self) -> Option<String> {
-        self.evaluator.state.as_ref()?.keeping.trouble()
+        self.evaluator.state.as_ref()?.write_status.last_error()
     }
 
     /// Stops the manager: waits for any evaluation in progress, saves the state and joins the

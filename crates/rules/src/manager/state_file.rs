@@ -18,7 +18,7 @@ use std::sync::Arc;
 use tachometer_engine::Error;
 use tachometer_engine::diagnostics::Part;
 use tachometer_engine::runtime::EngineHandle;
-use tachometer_records::{Keeping, Owner, StagedFile, beside};
+use tachometer_records::{StagedFile, WriteLock, WriteStatus, with_suffix};
 use tachometer_support::input::text::utf8;
 use tachometer_support::limits::{MAX_RULE_STATE_BYTES, RULE_STATE_PERIOD, RULE_STATE_REFRESH};
 use tachometer_support::sync::{Mutex, MutexGuard};
@@ -55,7 +55,7 @@ struct Version {
 pub(super) struct StateFile {
     path: PathBuf,
     pub(super) found: SavedState,
-    pub(super) keeping: Arc<Keeping>,
+    pub(super) write_status: Arc<WriteStatus>,
     ownership: Mutex<Ownership>,
     pace: Mutex<Pace>,
 }
@@ -63,7 +63,7 @@ pub(super) struct StateFile {
 #[derive(Debug, Default)]
 struct Ownership {
     /// Set while this process holds the file's lock.
-    owner: Option<Owner>,
+    owner: Option<WriteLock>,
     /// Whether the file's contents have been restored into the rules.
     was_read: bool,
 }
@@ -116,22 +116,22 @@ fn bytes(state: &RulesState) -> serde_json::Result<Vec<u8>> {
 
 impl StateFile {
     pub(super) fn new(path: PathBuf, engine: &EngineHandle) -> StateFile {
-        let keeping = Keeping::new("the rule state", &path, engine, Part::Rules);
+        let write_status = WriteStatus::new("the rule state", &path, engine, Part::Rules);
         let (found, ownership, pace) = Default::default();
-        StateFile { path, found, keeping, ownership, pace }
+        StateFile { path, found, write_status, ownership, pace }
     }
 
     /// Locks the file unless this process already holds it, and returns its state or a description
     /// of its damage.
     ///
     /// Fails only if it is not a supported state file. Other problems are reported through
-    /// [`StateFile::keeping`].
+    /// [`StateFile::write_status`].
     pub(super) fn take(&self) -> Result<Found, Error> {
         let mut ownership = self.ownership.lock();
         if ownership.owner.is_some() {
             return Ok((None, None));
         }
-        let owner = Owner::of(&self.path);
+        let owner = WriteLock::acquire(&self.path);
         let is_busy = owner.as_ref().is_err_and(|error| error.kind() == ErrorKind::ResourceBusy);
         // A file that cannot be written may still be readable.
         let found = if ownership.was_read || is_busy {
@@ -141,19 +141,19 @@ impl StateFile {
         };
         match (found, owner) {
             (Ok(found), owner) => {
-                self.keeping.set(owner.as_ref().err().map(with_advice));
+                self.write_status.set(owner.as_ref().err().map(with_advice));
                 ownership.was_read |= owner.is_ok() || found.0.is_some();
                 ownership.owner = owner.ok();
                 Ok(found)
             }
             (Err(LoadError::System(error)), _) => {
-                self.keeping.set(Some(with_advice(&error)));
+                self.write_status.set(Some(with_advice(&error)));
                 Ok((None, None))
             }
             (Err(LoadError::Foreign(what)), _) => {
                 let reason =
                     format!("{} {what}; choose another file, or move it away", self.path.display());
-                self.keeping.set(Some(reason.clone()));
+                self.write_status.set(Some(reason.clone()));
                 Err(Error::InvalidSetting { setting: "state_file", reason })
             }
         }
@@ -193,7 +193,7 @@ impl StateFile {
                 Some(Ok(read)) => return Ok((Some(read.state), None)),
                 Some(Err(error)) => error.to_string(),
             };
-        let aside = beside(path, ".damaged");
+        let aside = with_suffix(path, ".damaged");
         fs::rename(path, &aside)?;
         Ok((None, Some(format!("{reason}; the file was renamed to {}", aside.display()))))
     }
@@ -224,7 +224,7 @@ impl StateFile {
         let ownership = self.ownership.lock();
         let is_written = ownership.owner.is_some() && {
             let written = self.replace(state);
-            self.keeping.set(written.as_ref().err().map(with_advice));
+            self.write_status.set(written.as_ref().err().map(with_advice));
             written.is_ok()
         };
         if !is_written {

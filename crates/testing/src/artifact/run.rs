@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 use tachometer_engine::diagnostics::Part;
 use tachometer_engine::runtime::{EngineHandle, OwnThread, SystemClock};
 use tachometer_engine::{Clock, Error, Snapshot};
-use tachometer_records::{Keeping, may_pass};
+use tachometer_records::{WriteStatus, is_transient};
 use tachometer_support::limits::ARTIFACT_PERIOD;
 
 /// A run in progress and its report file. See the [module documentation](super) for an example.
@@ -66,7 +66,7 @@ pub(super) struct LiveRun {
     write_lock: Mutex<()>,
     last_error: Mutex<Option<Error>>,
     /// Logs when writes start to fail and when they recover.
-    write_status: Arc<Keeping>,
+    write_status: Arc<WriteStatus>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -125,7 +125,7 @@ impl ArtifactBuilder {
         }
         // A run belongs to no engine, so failures are only logged.
         let write_status =
-            Keeping::new("the artifact", &path, &EngineHandle::default(), Part::Engine);
+            WriteStatus::new("the artifact", &path, &EngineHandle::default(), Part::Engine);
         let (changed, changes) = bounded(1);
         let shared = Arc::new(LiveRun {
             path,
@@ -139,7 +139,7 @@ impl ArtifactBuilder {
             write_status,
         });
         match shared.write() {
-            Err(Error::Io { kind, .. }) if may_pass(kind) => shared.request_write(),
+            Err(Error::Io { kind, .. }) if is_transient(kind) => shared.request_write(),
             result => result?,
         }
         panics::watch(&shared);

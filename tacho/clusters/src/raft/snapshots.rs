@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use openraft::LogIdOptionExt;
 use parking_lot::Mutex;
-use tachometer_records::sync_folder;
+use tachometer_records::sync_directory;
 
 use super::types::{Snapshot, SnapshotMeta};
 
@@ -87,7 +87,7 @@ fn write(folder: &Path, snapshot: &StoredSnapshot) -> io::Result<()> {
     file.write_all(&snapshot.state)?;
     file.sync_all()?;
     fs::rename(temporary, folder.join(FILE))?;
-    sync_folder(folder)
+    sync_directory(folder)
 }
 
 fn decode(bytes: &[u8]) -> io::Result<StoredSnapshot> {
