@@ -6,9 +6,10 @@
 use crate::{LockedFile, open_or_create};
 use std::io::{self, ErrorKind, Read as _, Write as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::EngineHandle;
+use tachometer_support::sync::Mutex;
 
 /// The exclusive right to write a file: a lock on `PATH.lock`, which contains the owner's process
 /// ID.
@@ -104,7 +105,7 @@ impl WriteStatus {
         let recovery = format!("{what} ({}) can be written again", path.display());
         let (path, condition) = (path.to_owned(), engine.condition(part, recovery));
         let new = Arc::new(WriteStatus { what, path, last_error: Mutex::default(), condition });
-        let mut all = TRACKERS.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut all = TRACKERS.lock();
         all.retain(|tracker| tracker.strong_count() > 0);
         all.push(Arc::downgrade(&new));
         new
@@ -122,18 +123,18 @@ impl WriteStatus {
             }
             None => self.condition.clear(),
         }
-        *self.last_error.lock().unwrap_or_else(PoisonError::into_inner) = last_error;
+        *self.last_error.lock() = last_error;
     }
 
     /// Returns the reason why the last write failed, if it did.
     pub fn last_error(&self) -> Option<String> {
-        self.last_error.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.last_error.lock().clone()
     }
 }
 
 /// Returns a description of each file that this process currently cannot write, with the reason.
 pub fn write_errors() -> Vec<(&'static str, String)> {
-    let all = TRACKERS.lock().unwrap_or_else(PoisonError::into_inner);
+    let all = TRACKERS.lock();
     let alive = all.iter().filter_map(Weak::upgrade);
     alive.filter_map(|tracker| Some((tracker.what, tracker.last_error()?))).collect()
 }
