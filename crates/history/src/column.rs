@@ -122,7 +122,7 @@ impl Runs {
     }
 
     /// Frees spare capacity. Call it after the last run has been added.
-    pub(crate) fn settle(&mut self) {
+    pub(crate) fn compact(&mut self) {
         if let Some(more) = &mut self.more {
             more.runs.shrink_to_fit();
             more.bases.shrink_to_fit();
@@ -174,14 +174,14 @@ impl Base {
     pub(crate) fn heap(&self) -> usize {
         match self {
             Base::None => 0,
-            Base::Live(histogram) => weight(histogram),
+            Base::Live(histogram) => histogram_bytes(histogram),
             Base::Packed(bytes) => bytes.len() + SHARED,
         }
     }
 }
 
 /// The size of a histogram in bytes, counted as if the history were its only owner.
-pub(crate) fn weight(histogram: &HistogramSnapshot) -> usize {
+pub(crate) fn histogram_bytes(histogram: &HistogramSnapshot) -> usize {
     let explicit = histogram.explicit().map_or(0, |it| size_of_val(it.cumulative()) + SHARED);
     explicit + histogram.counts().heap() + size_of::<HistogramSnapshot>() + SHARED + 3 * ALLOCATION
 }

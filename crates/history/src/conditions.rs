@@ -16,11 +16,11 @@ pub(crate) struct Conditions {
     memory: Condition,
     disk: Condition,
     unwritten: Condition,
-    last: Mutex<Last>,
+    last: Mutex<LastReport>,
 }
 
 #[derive(Debug, Default)]
-struct Last {
+struct LastReport {
     memory: Displacement,
     disk: Displacement,
     unwritten_rows: u64,

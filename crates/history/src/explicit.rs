@@ -3,7 +3,7 @@
 //! The first ordinals of its [`Gain`]s are the explicit buckets, including `+Inf`. The HDR buckets
 //! of its detail follow. The sum is the change in the *bits* of the `f64`, so all gains up to a row
 //! add up to exactly the sum in that row. The sum of a range of rows is the difference of two such
-//! floats; see [`Reading::float_sum`](crate::reading::Reading::float_sum).
+//! floats; see [`SeriesData::float_sum`](crate::reading::SeriesData::float_sum).
 
 use tachometer_engine::columns::{Gain, HistogramExt as _, Parts, Sums, most_ordinals};
 use tachometer_engine::limits::MAX_ADAPTER_BUCKETS;

@@ -26,10 +26,10 @@ mod column;
 mod conditions;
 mod explicit;
 pub mod formats;
-mod held;
 mod limits;
 mod log;
-mod own;
+mod metrics;
+mod owner;
 mod packing;
 mod panic_hook;
 #[cfg(feature = "promql")]
@@ -45,23 +45,23 @@ mod total;
 mod window;
 
 pub use log::{Damage, Persistence};
-pub use own::own_declarations;
+pub use metrics::own_declarations;
 pub use settings::{HistoryBuilder, check};
 pub use window::{Window, WindowSeries};
 
 use conditions::{Conditions, Status};
-use held::Held;
-use log::OnDisk;
-use own::OwnMetrics;
+use log::LogThread;
+use metrics::OwnMetrics;
+use owner::StoreOwner;
 use std::sync::{Arc, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 use store::Store;
-use store::axis::{millis, since_1970};
+use store::axis::{duration_from_millis, millis};
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::naming::has_labels;
 use tachometer_engine::resources::{Claim, Pace, Work};
 use tachometer_engine::runtime::Subscriber;
-use tachometer_engine::{Definition, Error, SlowOperation, Snapshot};
+use tachometer_engine::{Error, SlowOperation, Snapshot};
 use tachometer_support::limits::HISTORY_PATIENCE;
 
 /// The stored snapshots of an engine. See the documentation of `tachometer::history`.
@@ -75,11 +75,11 @@ pub struct History {
 
 #[derive(Debug)]
 struct SharedStore {
-    held: Arc<Held>,
-    own: OwnMetrics,
+    owner: Arc<StoreOwner>,
+    metrics: OwnMetrics,
     /// `None` if no engine adds to it.
     conditions: Option<Conditions>,
-    log: OnceLock<OnDisk>,
+    log: OnceLock<LogThread>,
     /// Whether the engine has a manual clock, and can therefore take snapshots faster than they are
     /// written.
     is_manual: bool,
@@ -93,26 +93,32 @@ impl Subscriber for SharedStore {
         self.pace.want();
         // A skipped snapshot is included in the next one, except for series that end with it.
         if !self.pace.wait().is_zero() {
-            let mut store = self.held.lock();
+            let mut store = self.owner.lock();
             if store.layout.id == snapshot.columns().layout.id {
                 return store.offer_slowest(snapshot.slowest());
             }
         }
         if let Some(log) = self.log.get().filter(|_| self.is_manual) {
-            log.queue.wait_for_room(HISTORY_PATIENCE);
+            log.queue.wait_for_capacity(HISTORY_PATIENCE);
         }
         let (began, _working) = (Instant::now(), self.pace.begin());
-        let (mut store, dropped) = self.held.published();
+        let (mut store, dropped) = self.owner.lock_for_append();
         store.max_bytes = self.claim.limit();
         let before = (store.counts, store.axis.steps_back);
         let first = store.first;
         store.append(snapshot, first);
         let log = self.log.get().map(|log| {
-            log.queue.lose(dropped, (store.log.is_none() && store.waiting.is_none()).into());
+            log.queue
+                .count_dropped(dropped, (store.log.is_none() && store.backlog.is_none()).into());
             log.queue.counts()
         });
         self.claim.hold(store.bytes());
-        self.own.appended(&store, before, (log.clone(), self.held.opened.get()), began.elapsed());
+        self.metrics.appended(
+            &store,
+            before,
+            (log.clone(), self.owner.load_report.get()),
+            began.elapsed(),
+        );
         let status = Status::of(&store);
         drop(store);
         if let Some(conditions) = &self.conditions {
@@ -123,7 +129,7 @@ impl Subscriber for SharedStore {
     fn finish(&self, limit: Duration) {
         let began = Instant::now();
         if let Some(log) = self.log.get() {
-            drop(self.held.whole(limit));
+            drop(self.owner.lock_loaded(limit));
             log.queue.wait(true, limit.saturating_sub(began.elapsed()));
         }
     }
@@ -132,10 +138,10 @@ impl Subscriber for SharedStore {
 impl History {
     /// Creates a history that is not attached to an engine.
     fn detached(store: Store, claim: Claim) -> History {
-        let (held, own) = (Arc::new(Held::new(store)), OwnMetrics::default());
+        let (owner, metrics) = (Arc::new(StoreOwner::new(store)), OwnMetrics::default());
         let (log, pace) = (OnceLock::new(), Pace::new(Work::History));
         let shared =
-            SharedStore { held, own, conditions: None, log, is_manual: false, claim, pace };
+            SharedStore { owner, metrics, conditions: None, log, is_manual: false, claim, pace };
         History { shared: Arc::new(shared) }
     }
 
@@ -156,7 +162,7 @@ impl History {
         labels: &[(&str, &str)],
         span: Duration,
     ) -> Result<Window, Error> {
-        let now = self.shared.held.lock().axis.now().unwrap_or_default();
+        let now = self.shared.owner.lock().axis.now().unwrap_or_default();
         self.read(name, labels, now.saturating_sub(millis(span)), now)
     }
 
@@ -189,9 +195,9 @@ impl History {
     fn store(&self) -> MutexGuard<'_, Store> {
         #[cfg(feature = "promql")]
         if self.loaded(Duration::ZERO).is_err() && tachometer_query::current::skips_waiting() {
-            return self.shared.held.lock();
+            return self.shared.owner.lock();
         }
-        self.shared.held.whole(HISTORY_PATIENCE)
+        self.shared.owner.lock_loaded(HISTORY_PATIENCE)
     }
 
     /// Waits until the history in the [directory](HistoryBuilder::directory) has been loaded.
@@ -202,8 +208,8 @@ impl History {
     ///
     /// Returns an error if loading does not finish within `limit`.
     pub fn loaded(&self, limit: Duration) -> Result<(), Error> {
-        let is_waiting = self.shared.held.whole(limit).waiting.is_some();
-        if is_waiting { Err(Error::TimedOut(limit)) } else { Ok(()) }
+        let is_loading = self.shared.owner.lock_loaded(limit).backlog.is_some();
+        if is_loading { Err(Error::TimedOut(limit)) } else { Ok(()) }
     }
 
     fn read(
@@ -215,29 +221,19 @@ impl History {
     ) -> Result<Window, Error> {
         let store = self.store();
         let rows = store.rows(after, to);
-        let named = || {
-            // The series of one metric share its definition, and most of them are adjacent.
-            let mut last: Option<(*const Definition, bool)> = None;
-            store.series.iter().flatten().filter(move |series| {
-                let definition = &series.key.definition;
-                let known = last.filter(|(at, _)| *at == Arc::as_ptr(definition));
-                let is = known.map_or_else(|| definition.name == name, |(_, is)| is);
-                last = Some((Arc::as_ptr(definition), is));
-                is
-            })
-        };
+        let named = || store.series_named(|other| other == name);
         let has_wanted_labels =
             |series: &&store::series::Series| has_labels(&series.key.labels, labels);
         let read = |series| Some((series, store.read(series, &rows)?));
         let found: Vec<_> = named().filter(has_wanted_labels).filter_map(read).collect();
         // An upgrade may have changed the metric's definition. Use the most recent one.
         if let Some((last, _)) =
-            found.iter().max_by_key(|(one, _)| (one.live, one.in_layout, one.seen))
+            found.iter().max_by_key(|(one, _)| (one.live, one.in_layout, one.last_seen))
         {
             let last = last.key.definition.clone();
             return Ok(Window::new(last, rows, found.into_iter().map(|(_, one)| one).collect()));
         }
-        let shown: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
+        let label_pairs: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v:?}")).collect();
         let advice = match (named().next(), named().find(has_wanted_labels)) {
             (_, Some(_)) => "the series has no samples in this window; use a longer window",
             (Some(_), None) => "the metric exists, but none of its series has these labels",
@@ -247,7 +243,7 @@ impl History {
             }
         };
         Err(Error::NoSuchSeries {
-            asked: format!("{name}{{{}}} in the history", shown.join(",")),
+            asked: format!("{name}{{{}}} in the history", label_pairs.join(",")),
             advice: advice.to_owned(),
         })
     }
@@ -256,8 +252,10 @@ impl History {
     /// the Unix epoch. Returns `None` before the first snapshot.
     pub fn kept(&self) -> Option<(Duration, Duration)> {
         let store = self.store();
-        let shown = |time| since_1970(store.axis.shown(time));
-        store.kept().map(|(from, to)| (shown(from.max(store.trimmed.unwrap_or(from))), shown(to)))
+        let reader_time = |time| duration_from_millis(store.axis.to_reader_time(time));
+        store.kept().map(|(from, to)| {
+            (reader_time(from.max(store.trimmed.unwrap_or(from))), reader_time(to))
+        })
     }
 
     /// Waits until all snapshots taken so far are written and synced to disk, so that they survive
@@ -301,18 +299,18 @@ impl History {
     pub fn persistence(&self) -> Option<Persistence> {
         let log = self.shared.log.get()?;
         drop(self.store());
-        let (counts, opened) = (log.queue.counts(), self.shared.held.opened.get());
+        let (counts, load_report) = (log.queue.counts(), self.shared.owner.load_report.get());
         Some(Persistence {
             bytes: counts.bytes,
             segments: counts.segments,
             written_bytes: counts.written_bytes,
             written_rows: counts.rows,
             dropped_rows: counts.dropped_waiting + counts.dropped_failed,
-            deleted_segments: counts.aged_segments + counts.displaced_segments,
+            deleted_segments: counts.expired_segments + counts.displaced_segments,
             errors: counts.errors,
             failing: counts.failing,
-            replayed_rows: opened.map_or(0, |opened| opened.rows),
-            replay_time: opened.map_or(Duration::ZERO, |opened| opened.time),
+            replayed_rows: load_report.map_or(0, |load_report| load_report.rows),
+            replay_time: load_report.map_or(Duration::ZERO, |load_report| load_report.time),
         })
     }
 
@@ -321,12 +319,12 @@ impl History {
     /// [`MAX_HISTORY_DAMAGE`](tachometer_support::limits::MAX_HISTORY_DAMAGE) entries.
     pub fn damage(&self) -> &[Damage] {
         drop(self.store());
-        self.shared.held.opened.get().map_or(&[], |opened| &opened.damage)
+        self.shared.owner.load_report.get().map_or(&[], |load_report| &load_report.damage)
     }
 
     /// Returns the memory used by columns, timestamps, series names and labels, in bytes.
     pub fn bytes(&self) -> usize {
-        self.shared.held.lock().bytes()
+        self.shared.owner.lock().bytes()
     }
 
     /// Returns the number of series, including those that have ended but are still retained.

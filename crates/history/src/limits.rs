@@ -20,7 +20,7 @@ pub(crate) const HISTORY_STAGED_ROWS: usize = 32;
 pub(crate) const HISTORY_HELD_GENERATIONS: (usize, usize) = (8, 16);
 /// The number of rows of the finest tier over which the histogram values at the start of a block
 /// are compressed. Until then, each keeps a whole snapshot alive.
-pub(crate) const HISTORY_SETTLING_ROWS: usize = 48;
+pub(crate) const HISTORY_COMPACTION_ROWS: usize = 48;
 /// The number of snapshots over which the columns of an expired block are freed.
 pub(crate) const HISTORY_AGING_GENERATIONS: usize = 32;
 /// The minimum number of bytes compressed per snapshot, so that a small history finishes quickly.
@@ -32,7 +32,8 @@ pub(crate) const MAX_SHARED_LABEL_SETS: usize = 1 << 17;
 pub(crate) const COARSE_SLOWEST_OPERATIONS: usize = 4;
 /// The slowest operations take at most the memory limit divided by this number.
 pub(crate) const SLOWEST_DIVISOR: usize = 8;
-/// The maximum number of operations that are read from a row. The histogram limit prevents a process from writing more.
+/// The maximum number of operations that are read from a row. The histogram limit prevents a
+/// process from writing more.
 pub(crate) const MAX_ROW_OPERATIONS: usize = MAX_HISTOGRAMS * SLOWEST_OPERATIONS;
 
 const _: () = assert!(

@@ -81,11 +81,12 @@ pub(super) struct OwnMetrics(Option<(InMemory, Option<LogMetrics>)>);
 
 impl OwnMetrics {
     pub(super) fn register(registry: &Registry, on_disk: bool) -> Result<OwnMetrics, Error> {
-        let own = register_own_metrics(registry, |own| {
-            let log = on_disk.then(|| Ok::<_, Error>((OnDisk::register(own)?, Mutex::default())));
-            Ok((InMemory::register(own)?, log.transpose()?))
+        let metrics = register_own_metrics(registry, |metrics| {
+            let log =
+                on_disk.then(|| Ok::<_, Error>((OnDisk::register(metrics)?, Mutex::default())));
+            Ok((InMemory::register(metrics)?, log.transpose()?))
         });
-        Ok(OwnMetrics(own?))
+        Ok(OwnMetrics(metrics?))
     }
 
     /// Updates the metrics after a snapshot. `before` has the store's counts from before it.
@@ -93,28 +94,28 @@ impl OwnMetrics {
         &self,
         store: &Store,
         before: (Counts, u64),
-        (counts, opened): (Option<log::Counts>, Option<&log::LoadReport>),
+        (counts, load_report): (Option<log::Counts>, Option<&log::LoadReport>),
         took: Duration,
     ) {
-        let Some((own, log)) = &self.0 else { return };
+        let Some((metrics, log)) = &self.0 else { return };
         let (now, (then, steps)) = (store.counts, before);
-        own.bytes.set(store.bytes() as f64);
-        own.series.set(store.by_key.len() as f64);
-        own.chunks.set(store.chunks as f64);
-        own.dropped.at(Deleted::Age).add(now.aged - then.aged);
-        own.dropped.at(Deleted::Bytes).add(now.displaced - then.displaced);
-        own.dropped.at(Deleted::Bytes).add(now.ended_evicted - then.ended_evicted);
-        own.refused.add(now.refused - then.refused);
-        own.early.add(now.early_rows - then.early_rows);
-        own.steps_back.add(store.axis.steps_back - steps);
-        own.append.record_duration(took);
-        if let (Some((own, last)), Some(counts)) = (log, counts) {
+        metrics.bytes.set(store.bytes() as f64);
+        metrics.series.set(store.by_key.len() as f64);
+        metrics.chunks.set(store.chunks as f64);
+        metrics.dropped.at(Deleted::Age).add(now.expired - then.expired);
+        metrics.dropped.at(Deleted::Bytes).add(now.displaced - then.displaced);
+        metrics.dropped.at(Deleted::Bytes).add(now.ended_evicted - then.ended_evicted);
+        metrics.refused.add(now.refused - then.refused);
+        metrics.early.add(now.early_rows - then.early_rows);
+        metrics.steps_back.add(store.axis.steps_back - steps);
+        metrics.append.record_duration(took);
+        if let (Some((metrics, last)), Some(counts)) = (log, counts) {
             let mut last = last.lock();
-            own.update(&counts, &last);
-            if let Some(opened) = opened {
-                own.damaged_segments.set(opened.damaged as f64);
-                own.damaged_bytes.set(opened.damaged_bytes as f64);
-                own.replay.set(opened.time.as_secs_f64());
+            metrics.update(&counts, &last);
+            if let Some(load_report) = load_report {
+                metrics.damaged_segments.set(load_report.damaged as f64);
+                metrics.damaged_bytes.set(load_report.damaged_bytes as f64);
+                metrics.replay.set(load_report.time.as_secs_f64());
             }
             *last = counts;
         }
@@ -128,7 +129,7 @@ impl OnDisk {
         self.written.add(now.written_bytes - last.written_bytes);
         self.dropped.at(Unwritten::Waiting).add(now.dropped_waiting - last.dropped_waiting);
         self.dropped.at(Unwritten::Failed).add(now.dropped_failed - last.dropped_failed);
-        self.deleted.at(Deleted::Age).add(now.aged_segments - last.aged_segments);
+        self.deleted.at(Deleted::Age).add(now.expired_segments - last.expired_segments);
         self.deleted.at(Deleted::Bytes).add(now.displaced_segments - last.displaced_segments);
         self.errors.add(now.errors - last.errors);
     }

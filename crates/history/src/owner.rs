@@ -24,14 +24,14 @@ const BACKLOG_DIVISOR: usize = 8;
 const MANUAL_BACKLOG: usize = MAX_HISTORY_QUEUE_ROWS / (4 * MAX_HISTORY_TIERS);
 
 #[derive(Debug, Default)]
-pub(crate) struct Held {
+pub(crate) struct StoreOwner {
     store: Mutex<Store>,
     /// Locked after the store.
     #[cfg(feature = "promql")]
-    known: Mutex<crate::promql::known::Known>,
+    series_cache: Mutex<crate::promql::series_cache::SeriesCache>,
     /// Notified when loading has finished.
-    read: Condvar,
-    pub(crate) opened: OnceLock<LoadReport>,
+    loading_done: Condvar,
+    pub(crate) load_report: OnceLock<LoadReport>,
 }
 
 /// The state of the engine at the time the history attaches to it.
@@ -50,11 +50,11 @@ pub(crate) struct StartState {
 
 /// The backlog that accumulates while the persisted history loads.
 #[derive(Debug)]
-pub(crate) struct Waiting {
+pub(crate) struct Backlog {
     pub(crate) engine: EngineHandle,
     pub(crate) start: StartState,
     /// In order of arrival.
-    pub(crate) later: Vec<BacklogItem>,
+    pub(crate) items: Vec<BacklogItem>,
 }
 
 #[derive(Debug)]
@@ -65,15 +65,15 @@ pub(crate) enum BacklogItem {
     Recorded(Vec<crate::promql::recorded::Record>),
 }
 
-impl Waiting {
+impl Backlog {
     fn generations(&self) -> usize {
-        self.later.iter().filter(|one| matches!(one, BacklogItem::Generation(_))).count()
+        self.items.iter().filter(|one| matches!(one, BacklogItem::Generation(_))).count()
     }
 }
 
-impl Held {
-    pub(crate) fn new(store: Store) -> Held {
-        Held { store: Mutex::new(store), ..Held::default() }
+impl StoreOwner {
+    pub(crate) fn new(store: Store) -> StoreOwner {
+        StoreOwner { store: Mutex::new(store), ..StoreOwner::default() }
     }
 
     /// Locks the store without waiting for loading to finish.
@@ -82,55 +82,55 @@ impl Held {
     }
 
     #[cfg(feature = "promql")]
-    pub(crate) fn known(&self) -> MutexGuard<'_, crate::promql::known::Known> {
-        self.known.lock()
+    pub(crate) fn series_cache(&self) -> MutexGuard<'_, crate::promql::series_cache::SeriesCache> {
+        self.series_cache.lock()
     }
 
     /// Locks the store once loading has finished, or after `limit` if that is sooner.
-    pub(crate) fn whole(&self, limit: Duration) -> MutexGuard<'_, Store> {
-        let is_loading = |store: &mut Store| store.waiting.is_some();
-        self.read.wait_timeout_while(self.lock(), limit, is_loading)
+    pub(crate) fn lock_loaded(&self, limit: Duration) -> MutexGuard<'_, Store> {
+        let is_loading = |store: &mut Store| store.backlog.is_some();
+        self.loading_done.wait_timeout_while(self.lock(), limit, is_loading)
     }
 
     /// Locks the store to append a newly published snapshot, and adds that snapshot to the backlog
     /// if loading is in progress. Also returns the number of snapshots dropped from a full backlog.
-    pub(crate) fn published(&self) -> (MutexGuard<'_, Store>, u64) {
+    pub(crate) fn lock_for_append(&self) -> (MutexGuard<'_, Store>, u64) {
         let mut store = self.lock();
         let capacity = store.max_bytes / BACKLOG_DIVISOR;
-        let is_full = |waiting: &Waiting| {
-            let latest = waiting.engine.latest();
-            let weight =
+        let is_full = |backlog: &Backlog| {
+            let latest = backlog.engine.latest();
+            let snapshot_bytes =
                 8 * latest.columns().scalars.len() + 1_024 * latest.columns().histograms.len();
-            waiting.generations() > (capacity / weight.max(1)).max(2)
+            backlog.generations() > (capacity / snapshot_bytes.max(1)).max(2)
         };
-        let must_wait = |waiting: &Waiting| {
-            waiting.engine.is_by_hand()
-                && (waiting.generations() == MANUAL_BACKLOG || is_full(waiting))
+        let must_wait = |backlog: &Backlog| {
+            backlog.engine.is_by_hand()
+                && (backlog.generations() == MANUAL_BACKLOG || is_full(backlog))
         };
-        if store.waiting.as_ref().is_some_and(must_wait) {
+        if store.backlog.as_ref().is_some_and(must_wait) {
             // An engine with a manual clock can take snapshots arbitrarily fast.
             drop(store);
-            store = self.whole(HISTORY_PATIENCE);
+            store = self.lock_loaded(HISTORY_PATIENCE);
         }
-        let Some(waiting) = &mut store.waiting else { return (store, 0) };
-        waiting.later.push(BacklogItem::Generation(waiting.engine.latest()));
-        let (before, mut keep) = (waiting.generations(), false);
-        if is_full(waiting) {
+        let Some(backlog) = &mut store.backlog else { return (store, 0) };
+        backlog.items.push(BacklogItem::Generation(backlog.engine.latest()));
+        let (before, mut keep) = (backlog.generations(), false);
+        if is_full(backlog) {
             // Snapshots are cumulative, so dropping every other one only lowers the resolution.
-            waiting.later.retain(|one| {
+            backlog.items.retain(|one| {
                 keep ^= matches!(one, BacklogItem::Generation(_));
                 keep
             });
         }
-        let dropped = (before - waiting.generations()) as u64;
+        let dropped = (before - backlog.generations()) as u64;
         (store, dropped)
     }
 
     /// Appends the backlog to the loaded store `loaded`, and makes that the current store. If the
     /// current store has no backlog, it only takes over the log.
-    pub(crate) fn adopt(&self, mut loaded: Store, opened: LoadReport) {
-        let _ = self.opened.set(opened);
-        let start = self.lock().waiting.as_ref().map(|waiting| waiting.start.clone());
+    pub(crate) fn adopt(&self, mut loaded: Store, load_report: LoadReport) {
+        let _ = self.load_report.set(load_report);
+        let start = self.lock().backlog.as_ref().map(|backlog| backlog.start.clone());
         let Some(start) = start else {
             self.lock().log = loaded.log.take().map(Log::for_another_store);
             return;
@@ -141,11 +141,11 @@ impl Held {
         loaded.fit();
         loop {
             let mut store = self.lock();
-            let waiting = store.waiting.as_mut();
-            let backlog = waiting.map_or(Vec::new(), |all| std::mem::take(&mut all.later));
+            let backlog = store.backlog.as_mut();
+            let items = backlog.map_or(Vec::new(), |all| std::mem::take(&mut all.items));
             // Block the application for at most one snapshot and its recording rule output.
-            let last = (backlog.len() <= 2).then_some(store);
-            for one in backlog {
+            let last = (items.len() <= 2).then_some(store);
+            for one in items {
                 match one {
                     BacklogItem::Generation(generation) => loaded.append(&generation, loaded.first),
                     #[cfg(feature = "promql")]
@@ -155,20 +155,20 @@ impl Held {
             let Some(mut store) = last else { continue };
             #[cfg(feature = "promql")]
             {
-                *self.known() = Default::default();
+                *self.series_cache() = Default::default();
                 loaded.admission.interests = store.admission.interests.for_another_store();
             }
             let before = std::mem::replace(&mut *store, loaded);
             drop(store);
-            self.read.notify_all();
+            self.loading_done.notify_all();
             return drop(before);
         }
     }
 
     /// Whether the backlog is empty.
     pub(crate) fn is_idle(&self) -> bool {
-        let is_empty = |all: &Waiting| all.later.is_empty() && all.start.latest.is_none();
-        self.lock().waiting.as_ref().is_none_or(is_empty)
+        let is_empty = |all: &Backlog| all.items.is_empty() && all.start.latest.is_none();
+        self.lock().backlog.as_ref().is_none_or(is_empty)
     }
 }
 
@@ -183,13 +183,13 @@ impl Store {
                 let from = pair[1].newest();
                 let to = from.and_then(|from| pair[0].row_from(from + 1));
                 if let Some((from, to)) = from.zip(to) {
-                    self.axis.note(from, to);
+                    self.axis.record_gap(from, to);
                 }
             }
         }
         let follows_other_process = self.replayed.is_some() && !same_run;
         // The series of an earlier process end before those of this process start.
-        self.anew = if *same_run { Origin::Unknown } else { Origin::New };
+        self.resumed_origin = if *same_run { Origin::Unknown } else { Origin::New };
         let first = if follows_other_process { Origin::New } else { Origin::Unknown };
         self.zero = Some(*zero).filter(|_| *fresh && latest.is_none() && self.replayed.is_none());
         match latest {

@@ -9,23 +9,23 @@
 mod classic;
 mod ends;
 pub(crate) mod interest;
-mod joined;
-pub(crate) mod known;
+mod merged;
 mod narrow;
 pub(crate) mod recorded;
 pub(crate) mod scrapes;
 mod selection;
+pub(crate) mod series_cache;
 mod sliding;
 pub(crate) mod windows;
 mod zeros;
 
 use crate::History;
-use crate::reading::Reading;
+use crate::reading::SeriesData;
 use crate::store::Store;
-use crate::store::axis::since_1970;
-use crate::store::series::Series as Stored;
+use crate::store::axis::duration_from_millis;
+use crate::store::series::Series as StoredSeries;
 use crate::total::Total;
-use joined::Joined;
+use merged::MergedSeries;
 use scrapes::{Scrapes, times_of};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, MutexGuard, OnceLock};
@@ -36,15 +36,16 @@ use tachometer_query::{
     Content, Distribution, Ends, Increase, InstantSample, Labels, Matcher, Metadata, QueryError,
     STALE, Sample, Series, Source,
 };
-use windows::Windows;
+use windows::WindowCache;
 
-/// Histograms of one series beyond this size are only kept once all of them are known to fit into the request.
+/// Histograms of one series beyond this size are only kept once all of them are known to fit into
+/// the request.
 const UNMEASURED_HISTOGRAM_BYTES: usize = 8 << 20;
 
 /// A series of a history, as a query reads it. It holds the columns for the queried time range.
-struct Queried {
+struct QuerySeries {
     labels: Labels,
-    reading: Reading,
+    reading: SeriesData,
     /// The times at which it has an additional sample of zero.
     zeros: Vec<i64>,
     /// The times of its samples, if they are not those of the rows.
@@ -52,18 +53,18 @@ struct Queried {
     /// A histogram's cumulative count at each time, computed on first use.
     counts: OnceLock<Vec<(i64, u64)>>,
     /// The cache of results for windows, and its size limit in bytes.
-    windows: (Arc<Windows>, usize),
+    windows: (Arc<WindowCache>, usize),
 }
 
-impl Queried {
+impl QuerySeries {
     fn new(
-        (series, labels): (&Stored, Labels),
-        (reading, scrapes): (Reading, Option<Scrapes>),
-        windows: &(Arc<Windows>, usize),
-    ) -> Queried {
+        (series, labels): (&StoredSeries, Labels),
+        (reading, scrapes): (SeriesData, Option<Scrapes>),
+        windows: &(Arc<WindowCache>, usize),
+    ) -> QuerySeries {
         let has_zeros = scrapes.is_none() && series.has_zeros() && counts_from_zero();
         let zeros = if has_zeros { reading.zeros() } else { vec![] };
-        Queried {
+        QuerySeries {
             labels,
             reading,
             zeros,
@@ -87,47 +88,54 @@ impl Source for History {
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
         let store = self.store();
         let rows = store.even_rows(from_ms.saturating_sub(1), to_ms);
-        let windows = self.shared.held.known().windows(&store);
+        let windows = self.shared.owner.series_cache().windows(&store);
         let mut scraped = None;
-        let mut read = |series: &Stored, labels| -> Result<Option<Queried>, QueryError> {
+        let mut read = |series: &StoredSeries, labels| -> Result<Option<QuerySeries>, QueryError> {
             if store.may_be_scraped(series) {
                 let reader = match &mut scraped {
                     Some(reader) => reader,
                     None => {
-                        let known = &mut self.shared.held.known();
-                        scraped.insert(scrapes::Reader::new(&store, known, (from_ms, to_ms))?)
+                        let series_cache = &mut self.shared.owner.series_cache();
+                        scraped.insert(scrapes::Reader::new(
+                            &store,
+                            series_cache,
+                            (from_ms, to_ms),
+                        )?)
                     }
                 };
                 if let Some((reading, scrapes)) = reader.read(series)? {
                     let has_begun = !scrapes.within(i64::MIN, to_ms).is_empty();
                     let read = (reading, Some(scrapes));
-                    return Ok(has_begun.then(|| Queried::new((series, labels), read, &windows)));
+                    return Ok(
+                        has_begun.then(|| QuerySeries::new((series, labels), read, &windows))
+                    );
                 }
             }
             let Some(reading) = store.read(series, &rows) else { return Ok(None) };
             take(reading.heap())?;
-            Ok(Some(Queried::new((series, labels), (reading, None), &windows)))
+            Ok(Some(QuerySeries::new((series, labels), (reading, None), &windows)))
         };
         let mut found: Vec<Arc<dyn Series>> = Vec::new();
-        let selected = self.shared.held.known().select(&store, matchers)?;
+        let selected = self.shared.owner.series_cache().select(&store, matchers)?;
         for (series, labels) in selected {
             found.extend(read(series, labels)?.map(|one| Arc::new(one) as _));
         }
-        if let Some((asked, successor)) = self.parts(&store, matchers, found.is_empty())? {
-            let selected = self.shared.held.known().select(&store, &asked.matchers)?;
+        if let Some((part_selector, successor)) = self.parts(&store, matchers, found.is_empty())? {
+            let selected =
+                self.shared.owner.series_cache().select(&store, &part_selector.matchers)?;
             for (series, labels) in selected.into_iter().filter(|one| one.0.key.is_histogram()) {
                 if let Some(histogram) = read(series, labels)? {
                     let definition = classic::with_bounds(series, successor.as_ref());
-                    found.extend(asked.series((histogram, &definition), matchers)?);
+                    found.extend(part_selector.series((histogram, &definition), matchers)?);
                 }
             }
             found.sort_by(|a, b| a.labels().cmp(b.labels()));
         }
-        Ok(Joined::all(found))
+        Ok(MergedSeries::all(found))
     }
 
-    /// Supports only float series that are not scraped and whose definition has not changed. Columns of closed blocks are
-    /// read in place.
+    /// Supports only float series that are not scraped and whose definition has not changed.
+    /// Columns of closed blocks are read in place.
     fn ends(
         &self,
         matchers: &[Matcher],
@@ -135,7 +143,7 @@ impl Source for History {
         to_ms: i64,
     ) -> Result<Option<Vec<(Labels, Ends)>>, QueryError> {
         let store = self.store();
-        let selected = self.shared.held.known().select(&store, matchers)?;
+        let selected = self.shared.owner.series_cache().select(&store, matchers)?;
         let mut found = Vec::with_capacity(selected.len());
         let all = selected.iter().map(|(series, labels)| (*series, labels));
         let push = |labels: &Labels, ends: &Ends| found.push((labels.clone(), *ends));
@@ -154,7 +162,7 @@ impl Source for History {
         to_ms: i64,
     ) -> Result<Option<Vec<InstantSample>>, QueryError> {
         let store = self.store_for_latest((from_ms, to_ms));
-        let selected = self.shared.held.known().select(&store, matchers)?;
+        let selected = self.shared.owner.series_cache().select(&store, matchers)?;
         let mut samples = Vec::with_capacity(selected.len());
         let all = selected.iter().map(|(series, labels)| (*series, labels));
         let push = |labels: &Labels, time_ms, value| {
@@ -198,25 +206,25 @@ impl Source for History {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<SlowOperation>, QueryError> {
-        let all = self.slowest(since_1970(from_ms), since_1970(to_ms));
+        let all = self.slowest(duration_from_millis(from_ms), duration_from_millis(to_ms));
         take(size_of_val(&*all))?;
         Ok(all)
     }
 
     fn metadata(&self, metric: Option<&str>) -> Vec<Metadata> {
         let store = self.store();
-        let mut all: BTreeMap<&str, &Stored> = BTreeMap::new();
+        let mut all: BTreeMap<&str, &StoredSeries> = BTreeMap::new();
         for series in store.series.iter().flatten() {
             let name = series.key.definition.name.as_str();
             if metric.is_none_or(|metric| metric == name) {
                 // If an upgrade changed a metric, use its latest definition.
                 let last = all.entry(name).or_insert(series);
-                if !last.live && (series.live || series.seen > last.seen) {
+                if !last.live && (series.live || series.last_seen > last.last_seen) {
                     *last = series;
                 }
             }
         }
-        let describe = |series: &Stored| {
+        let describe = |series: &StoredSeries| {
             let definition = &series.key.definition;
             let kind = match definition.kind {
                 Kind::Counter | Kind::FloatCounter => "counter",
@@ -237,8 +245,8 @@ impl Source for History {
     }
 }
 
-/// The parts of a histogram that a selector asks for, and the latest float histogram of that name.
-type Parts = (classic::Asked, Option<Arc<Definition>>);
+/// The parts of a histogram that a selector matches, and the latest float histogram of that name.
+type Parts = (classic::PartSelector, Option<Arc<Definition>>);
 
 impl History {
     /// Returns `None` if no parts of a histogram belong in the selection.
@@ -252,18 +260,19 @@ impl History {
         matchers: &[Matcher],
         is_otherwise_empty: bool,
     ) -> Result<Option<Parts>, QueryError> {
-        let Some(asked) = classic::Asked::of(matchers) else { return Ok(None) };
-        let named = self.shared.held.known().select(store, asked.name())?;
+        let Some(part_selector) = classic::PartSelector::of(matchers) else { return Ok(None) };
+        let named = self.shared.owner.series_cache().select(store, part_selector.name())?;
         let named = named.into_iter().map(|(series, _)| series);
         let floats = named.filter(|series| series.key.definition.kind == Kind::FloatHistogram);
         let latest =
             floats.max_by_key(|series| series.serial).map(|one| one.key.definition.clone());
-        Ok((is_otherwise_empty || latest.is_some()).then_some((asked, latest)))
+        Ok((is_otherwise_empty || latest.is_some()).then_some((part_selector, latest)))
     }
 
-    /// Locks the store. It only waits for the history to load if the window does not have the current values.
+    /// Locks the store. It only waits for the history to load if the window does not have the
+    /// current values.
     fn store_for_latest(&self, window: (i64, i64)) -> MutexGuard<'_, Store> {
-        let store = self.shared.held.lock();
+        let store = self.shared.owner.lock();
         if store.current_time(window).is_some() {
             return store;
         }
@@ -272,7 +281,7 @@ impl History {
     }
 }
 
-impl Queried {
+impl QuerySeries {
     /// Calls `each` with a histogram's cumulative value at each time. `add` accumulates the value.
     fn each<T: Default>(
         &self,
@@ -290,7 +299,9 @@ impl Queried {
             let first = parts.partition_point(|part| part.times[part.hi - 1] < first.row);
             let mut time_of = times_of(points);
             return self.reading.cumulative(first, add, |row, total| {
-                time_of(row).into_iter().for_each(|time| each(time, total));
+                if let Some(time) = time_of(row) {
+                    each(time, total);
+                }
             });
         }
         let first = parts.partition_point(|part| part.times[part.hi - 1] < from_ms);
@@ -307,7 +318,7 @@ impl Queried {
 
     /// Returns the first and last times in `from_ms..=to_ms` at which the series is present, and
     /// the number of such rows.
-    fn seen(&self, from_ms: i64, to_ms: i64) -> Option<(i64, i64, u64)> {
+    fn presence(&self, from_ms: i64, to_ms: i64) -> Option<(i64, i64, u64)> {
         let found = self.reading.stretches(from_ms.saturating_sub(1), to_ms);
         let rows = found.iter().map(|stretch| stretch.rows as u64).sum();
         Some((found.first()?.first.time, found.last()?.last.time, rows))
@@ -344,7 +355,7 @@ impl Queried {
     }
 }
 
-impl Series for Queried {
+impl Series for QuerySeries {
     fn labels(&self) -> &Labels {
         &self.labels
     }
@@ -357,32 +368,33 @@ impl Series for Queried {
         if let Some(scrapes) = &self.scrapes {
             return self.scraped_floats(scrapes, (from_ms, to_ms), out);
         }
-        let asked = |time: i64| (from_ms..=to_ms).contains(&time);
-        let (key, mut there) = (&self.reading.key, false);
+        let is_in_range = |time: i64| (from_ms..=to_ms).contains(&time);
+        let (key, mut was_present) = (&self.reading.key, false);
         let mut zeros = self.zeros(from_ms, to_ms).filter(|_| !key.is_histogram()).peekable();
         self.reading.scalars(|time, value| {
-            if let Some(zero) = zeros.next_if(|zero| *zero < time && asked(time)) {
+            if let Some(zero) = zeros.next_if(|zero| *zero < time && is_in_range(time)) {
                 // It replaces a staleness marker at the same time.
                 out.pop_if(|last| last.0 == zero);
                 out.push((zero, 0.0));
             }
             // A histogram has no float samples, but it still gets a staleness marker when it ends.
             let number = value.filter(|_| !key.is_histogram()).map(|value| key.exported(value));
-            if asked(time) && (number.is_some() || there && value.is_none()) {
+            if is_in_range(time) && (number.is_some() || was_present && value.is_none()) {
                 out.push((time, number.unwrap_or(STALE)));
             }
-            there = value.is_some();
+            was_present = value.is_some();
         });
     }
 
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
-        // If the request has no room, the evaluator reports that when it counts the result.
-        let (mut has_room, mut bytes, mut rest_ms) = (true, 0, None);
+        // If the request exceeds its memory limit, the evaluator reports that when it counts the
+        // result.
+        let (mut has_capacity, mut bytes, mut rest_ms) = (true, 0, None);
         let definition = &self.reading.key.definition;
         self.each((from_ms, to_ms), Total::add, |time, total| {
-            if has_room {
+            if has_capacity {
                 let histogram = total.distribution(definition);
-                has_room = take(histogram.bytes()).is_ok();
+                has_capacity = take(histogram.bytes()).is_ok();
                 bytes += histogram.bytes();
                 if bytes <= UNMEASURED_HISTOGRAM_BYTES {
                     out.push((time, Arc::new(histogram)));
@@ -391,7 +403,7 @@ impl Series for Queried {
                 }
             }
         });
-        if let Some(rest_ms) = rest_ms.filter(|_| has_room) {
+        if let Some(rest_ms) = rest_ms.filter(|_| has_capacity) {
             self.each((rest_ms, to_ms), Total::add, |time, total| {
                 out.push((time, Arc::new(total.distribution(definition))));
             });
@@ -401,7 +413,7 @@ impl Series for Queried {
     fn latest_histogram(&self, from_ms: i64, to_ms: i64) -> Option<(i64, Arc<Distribution>)> {
         let (last, row) = match &self.scrapes {
             Some(scrapes) => scrapes.within(from_ms, to_ms).last().map(|at| (at.time, at.row))?,
-            None => self.seen(from_ms, to_ms).map(|(_, last, _)| (last, last))?,
+            None => self.presence(from_ms, to_ms).map(|(_, last, _)| (last, last))?,
         };
         if let Some(latest) = self.reading.latest_at(row) {
             return Some((last, Arc::new(Distribution::of_snapshot(latest))));
@@ -415,7 +427,7 @@ impl Series for Queried {
         if let Some(scrapes) = self.scrapes.as_ref().filter(|_| self.reading.key.is_histogram()) {
             return self.scraped_increase(scrapes, from_ms, to_ms);
         }
-        let (first_ms, last_ms, samples) = self.seen(from_ms, to_ms)?;
+        let (first_ms, last_ms, samples) = self.presence(from_ms, to_ms)?;
         let first_ms = self.zeros(from_ms, first_ms).next().unwrap_or(first_ms);
         let samples = samples + self.zeros(from_ms, last_ms).count() as u64;
         if samples < 2 || !self.reading.key.is_histogram() {
@@ -434,8 +446,8 @@ impl Series for Queried {
             out.extend(counts.filter_map(|(row, count)| Some((time_of(*row)?, *count as f64))));
             return;
         }
-        let asked = counts.filter(|(time, _)| (from_ms..=to_ms).contains(time));
-        out.extend(asked.map(|(time, count)| (*time, *count as f64)));
+        let in_range = counts.filter(|(time, _)| (from_ms..=to_ms).contains(time));
+        out.extend(in_range.map(|(time, count)| (*time, *count as f64)));
     }
 
     fn values_at(&self, time_ms: i64, enough: f64) -> f64 {

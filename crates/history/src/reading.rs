@@ -29,7 +29,7 @@ pub(crate) struct Rows {
 
 /// The columns of one series in a set of rows.
 #[derive(Clone, Debug)]
-pub(crate) struct Reading {
+pub(crate) struct SeriesData {
     pub(crate) key: Key,
     /// See [`Series::serial`].
     #[cfg(feature = "promql")]
@@ -47,14 +47,18 @@ impl Store {
     /// Returns the rows later than `after`, up to and including `to`. Both are times as readers see
     /// them.
     pub(crate) fn rows(&self, after: i64, to: i64) -> Rows {
-        let after = self.trimmed.map_or(after, |trimmed| after.max(self.axis.shown(trimmed)));
-        self.shown_rows(self.parts(self.axis.placed(after), self.axis.placed(to)), after)
+        let after =
+            self.trimmed.map_or(after, |trimmed| after.max(self.axis.to_reader_time(trimmed)));
+        self.reader_rows(
+            self.parts(self.axis.to_axis_time(after), self.axis.to_axis_time(to)),
+            after,
+        )
     }
 
     /// Builds [`Rows`] from `parts`, converting stored times to the times that readers see.
-    fn shown_rows(&self, mut parts: Vec<Part>, after: i64) -> Rows {
+    fn reader_rows(&self, mut parts: Vec<Part>, after: i64) -> Rows {
         for part in parts.iter_mut().filter(|_| self.axis.is_shifted()) {
-            part.times = part.times.iter().map(|&time| self.axis.shown(time)).collect();
+            part.times = part.times.iter().map(|&time| self.axis.to_reader_time(time)).collect();
         }
         let start = match (self.zero, parts.first()) {
             (Some(Zero::At(start)), Some(Part { block: 0, .. })) => Some(start),
@@ -63,14 +67,14 @@ impl Store {
         Rows { parts: parts.into(), after, start }
     }
 
-    /// Like [`Store::rows`], but only from the finest tier that reaches back to the start of the query. Extrapolation needs
-    /// evenly spaced rows.
+    /// Like [`Store::rows`], but only from the finest tier that reaches back to the start of the
+    /// query. Extrapolation needs evenly spaced rows.
     #[cfg(feature = "promql")]
-    pub(crate) fn even_rows(&self, shown_after: i64, to: i64) -> Rows {
-        let (after, to) = (self.axis.placed(shown_after), self.axis.placed(to));
+    pub(crate) fn even_rows(&self, reader_after: i64, to: i64) -> Rows {
+        let (after, to) = (self.axis.to_axis_time(reader_after), self.axis.to_axis_time(to));
         let oldest = |at: &usize| self.tiers[*at].oldest();
         let tiers = || 0..self.tiers.len();
-        let start = self.axis.placed(shown_after.saturating_sub(skipped_ms()));
+        let start = self.axis.to_axis_time(reader_after.saturating_sub(skipped_ms()));
         let reaching = tiers().find(|at| oldest(at).is_some_and(|oldest| oldest <= start));
         let furthest = || tiers().min_by_key(|at| oldest(at).unwrap_or(i64::MAX));
         let mut parts = Vec::new();
@@ -78,16 +82,16 @@ impl Store {
             self.tiers[at].parts(at, after, to, true, &mut parts);
         }
         parts.reverse();
-        self.shown_rows(parts, shown_after)
+        self.reader_rows(parts, reader_after)
     }
 
     /// Returns the columns of `series`, or `None` if it has no data in `rows`.
-    pub(crate) fn read(&self, series: &Series, rows: &Rows) -> Option<Reading> {
+    pub(crate) fn read(&self, series: &Series, rows: &Rows) -> Option<SeriesData> {
         let column = |part: &Part| series.column(part.tier, part.block, &self.tiers[part.tier]);
         let columns: Box<[_]> = rows.parts.iter().map(column).collect();
         columns.iter().any(Option::is_some).then(|| {
             let latest = self.latest(series, rows);
-            Reading {
+            SeriesData {
                 key: series.key.clone(),
                 #[cfg(feature = "promql")]
                 serial: series.serial,
@@ -104,18 +108,18 @@ impl Store {
     fn latest(&self, series: &Series, rows: &Rows) -> Option<Arc<HistogramSnapshot>> {
         let part = rows.parts.last().filter(|part| part.hi == part.times.len())?;
         let tier = &self.tiers[part.tier];
-        let newest = tier.newest().map(|time| self.axis.shown(time));
+        let newest = tier.newest().map(|time| self.axis.to_reader_time(time));
         let is_last = newest == part.times.last().copied();
         is_last.then(|| series.latest(part.tier, tier)).flatten()
     }
 }
 
-impl Reading {
+impl SeriesData {
     /// Returns the memory use in bytes, counting shared data in full.
     #[cfg(feature = "promql")]
     pub(crate) fn heap(&self) -> usize {
         let columns: usize = self.columns.iter().flatten().map(Chunk::heap).sum();
-        size_of::<Reading>() + self.columns.len() * size_of::<Option<Chunk>>() + columns
+        size_of::<SeriesData>() + self.columns.len() * size_of::<Option<Chunk>>() + columns
     }
 
     pub(crate) fn parts(&self) -> impl Iterator<Item = (&Part, Option<&Chunk>)> {
@@ -131,14 +135,18 @@ impl Reading {
                 let (values, mut index) = (chunk.values(), 0);
                 for run in chunk.runs(part.block, part.times.len()) {
                     for row in usize::from(run.start).max(part.lo)..run.end().min(part.hi) {
-                        part.times[next..row].iter().for_each(|&time| each(time, None));
+                        for &time in &part.times[next..row] {
+                            each(time, None);
+                        }
                         each(part.times[row], Some(values[index + row - usize::from(run.start)]));
                         next = row + 1;
                     }
                     index += usize::from(run.len);
                 }
             }
-            part.times[next..part.hi].iter().for_each(|&time| each(time, None));
+            for &time in &part.times[next..part.hi] {
+                each(time, None);
+            }
         }
     }
 
@@ -155,22 +163,23 @@ impl Reading {
     pub(crate) fn increase(&self, after: i64) -> u64 {
         let gaps = self.gaps(after).map(|(last, first)| first.value().saturating_sub(last.value()));
         let in_gaps = gaps.fold(0, u64::wrapping_add);
-        self.stretches(after, i64::MAX).iter().fold(in_gaps, |rose: u64, stretch| {
-            let had = match (stretch.origin, stretch.before) {
+        self.stretches(after, i64::MAX).iter().fold(in_gaps, |increase: u64, stretch| {
+            let baseline = match (stretch.origin, stretch.before) {
                 (Origin::New, _) => 0,
                 (Origin::Continues, Some(before)) => before.value(),
                 _ => stretch.first.value(),
             };
-            rose.wrapping_add(stretch.last.value()).wrapping_sub(had)
+            increase.wrapping_add(stretch.last.value()).wrapping_sub(baseline)
         })
     }
 
-    /// How much a float counter rose in the rows after `after`. A value below the previous one counts from zero.
+    /// How much a float counter rose in the rows after `after`. A value below the previous one
+    /// counts from zero.
     pub(crate) fn float_increase(&self, after: i64) -> f64 {
         let exported = |bits| self.key.exported(bits);
-        let mut rose = self.rise(after, i64::MAX, |cell| exported(cell.value()));
+        let mut increase = self.rise(after, i64::MAX, |cell| exported(cell.value()));
         for (last, first) in self.gaps(after) {
-            rose += (exported(first.value()) - exported(last.value())).max(0.0);
+            increase += (exported(first.value()) - exported(last.value())).max(0.0);
         }
         if self.key.definition.kind == Kind::Gauge {
             // Format 1 stored some counters as gauges, for which a decrease does not start a new
@@ -179,13 +188,13 @@ impl Reading {
             self.scalars(|time, value| {
                 let value = value.map(exported);
                 let pair = std::mem::replace(&mut before, value).zip(value);
-                let fall = pair.filter(|(had, has)| time > after && has < had);
+                let fall = pair.filter(|(baseline, has)| time > after && has < baseline);
                 let continues = |one: &Stretch<_>| one.origin == Origin::Continues;
                 let fall = fall.filter(|_| self.stretches(time - 1, time).iter().all(continues));
-                rose += fall.map_or(0.0, |(had, _)| had);
+                increase += fall.map_or(0.0, |(baseline, _)| baseline);
             });
         }
-        rose
+        increase
     }
 
     /// Returns the rows just before and after each interruption that ends later than `after`.
@@ -198,15 +207,17 @@ impl Reading {
     /// Returns a histogram's increase during each interruption that ends later than `after`,
     /// converted to the definition `of`.
     pub(crate) fn gained_in_gaps(&self, after: i64, of: &Definition) -> Vec<HistogramSnapshot> {
-        let is = &self.key.definition;
+        let definition = &self.key.definition;
         let contents = |cell: Cell<&Chunk>| {
-            let (part, chunk, run, row) = self.place(cell.time)?;
+            let (part, chunk, run, row) = self.locate(cell.time)?;
             let (start, mut total) = (usize::from(run.start), Total::default());
-            chunk.base_at(start, run.origin, is.precision).iter().for_each(|base| total.add(base));
-            chunk.gained(part.block, is.precision, (start..row + 1, true), |_, gain| {
+            if let Some(base) = chunk.base_at(start, run.origin, definition.precision) {
+                total.add(&base);
+            }
+            chunk.gained(part.block, definition.precision, (start..row + 1, true), |_, gain| {
                 total.add(gain)
             });
-            Some(total.converted(is, of))
+            Some(total.converted(definition, of))
         };
         let gained = self.gaps(after).filter_map(|(last, first)| {
             let (last, first) = (contents(last)?, contents(first)?);
@@ -225,7 +236,7 @@ impl Reading {
             if let Some(latest) = self.latest_at(cell.time) {
                 return latest.sum_exported();
             }
-            let Some((part, chunk, run, row)) = self.place(cell.time) else { return 0.0 };
+            let Some((part, chunk, run, row)) = self.locate(cell.time) else { return 0.0 };
             let (start, precision) = (usize::from(run.start), self.key.definition.precision);
             let base = chunk.base_at(start, run.origin, precision).map_or(0, |base| base.sum);
             let gained = chunk.gained_sum(part.block, precision, start..row + 1);
@@ -235,18 +246,18 @@ impl Reading {
 
     /// How much a cumulative `value` rose in the rows after `after` up to `to`.
     fn rise(&self, after: i64, to: i64, value: impl Fn(Cell<&Chunk>) -> f64) -> f64 {
-        self.stretches(after, to).iter().fold(0.0, |rose, stretch| {
-            let had = match (stretch.origin, stretch.before) {
+        self.stretches(after, to).iter().fold(0.0, |increase, stretch| {
+            let baseline = match (stretch.origin, stretch.before) {
                 (Origin::New, _) => 0.0,
                 (Origin::Continues, Some(before)) => value(before),
                 _ => value(stretch.first),
             };
-            rose + (value(stretch.last) - had)
+            increase + (value(stretch.last) - baseline)
         })
     }
 
     /// Returns the part, column, run and row at `time`. The series must be present at that time.
-    fn place(&self, time: i64) -> Option<(&Part, &Chunk, Run, usize)> {
+    fn locate(&self, time: i64) -> Option<(&Part, &Chunk, Run, usize)> {
         let at = self.rows.parts.partition_point(|part| part.times[part.hi - 1] < time);
         let (part, chunk) = (self.rows.parts.get(at)?, self.columns[at].as_ref()?);
         let row = part.times.partition_point(|&one| one < time);
@@ -265,15 +276,15 @@ impl Reading {
     /// early and return a partial count once that is nonzero and at least `enough`.
     #[cfg(feature = "promql")]
     pub(crate) fn count_at(&self, time: i64, enough: u64) -> u64 {
-        let Some((part, chunk, run, row)) = self.place(time) else { return 0 };
+        let Some((part, chunk, run, row)) = self.locate(time) else { return 0 };
         let count = |gain: &Gain| explicit::count(gain, &self.key.definition);
         let (mut next, precision) = (usize::from(run.start), self.key.definition.precision);
         let mut total = chunk.base_at(next, run.origin, precision).map_or(0, |base| count(&base));
         // The first few rows usually reach `enough`.
-        let mut many = 4;
+        let mut batch_rows = 4;
         while next <= row && (total == 0 || total < enough) {
-            let rows = next..row.min(next + many) + 1;
-            (next, many) = (rows.end, 4 * many);
+            let rows = next..row.min(next + batch_rows) + 1;
+            (next, batch_rows) = (rows.end, 4 * batch_rows);
             let add = |_, gain: &Gain| total = total.wrapping_add(count(gain));
             chunk.gained(part.block, precision, (rows, true), add);
         }
@@ -298,22 +309,22 @@ impl Reading {
         // The index of the part whose base (its cumulative value at the start of the block) must
         // still be added. If that part would also subtract its base, the two cancel and the base is
         // not decoded.
-        let mut owed = None;
+        let mut pending_base = None;
         for (index, (part, chunk)) in self.parts().enumerate() {
             let Some(chunk) = chunk else { continue };
             let rows = part.times.len();
             let lo = self.first_counted(index, after);
             let hi = part.hi.min(part.times.partition_point(|&time| time <= to));
-            let is_owed = owed == Some(index);
-            let goes_on = hi == rows && self.goes_on_behind(index);
+            let has_pending_base = pending_base == Some(index);
+            let continues = hi == rows && self.continues_in_next_block(index);
             // For the last part, the tier's latest value takes the place of the next block's base.
             let is_last = index + 1 == self.columns.len() && hi == rows && self.is_unbroken(index);
             let latest = self.latest.as_ref().filter(|_| is_last);
             // Decode whichever is fewer: the block's rows before the window, or those within it.
-            if (goes_on || latest.is_some()) && (is_owed || lo < rows / 2) {
+            if (continues || latest.is_some()) && (has_pending_base || lo < rows / 2) {
                 // The increase up to the end of a block is the next block's base (or the latest
                 // value), minus this block's base and the increases in its rows before the window.
-                if !is_owed {
+                if !has_pending_base {
                     total.sub(&base(chunk));
                 }
                 if lo > 0 {
@@ -321,10 +332,10 @@ impl Reading {
                 }
                 match latest {
                     Some(latest) => total.add(&explicit::whole(latest)),
-                    None => owed = Some(index + 1),
+                    None => pending_base = Some(index + 1),
                 }
             } else {
-                if is_owed {
+                if has_pending_base {
                     total.add(&base(chunk));
                 }
                 if lo < hi {
@@ -348,15 +359,15 @@ impl Reading {
         if index > 0 || part.times[part.lo] <= after {
             return lo;
         }
-        let goes_on = |run: Run| run.origin == Origin::Continues || usize::from(run.start) < lo;
+        let continues = |run: Run| run.origin == Origin::Continues || usize::from(run.start) < lo;
         let runs = chunk.iter().flat_map(|chunk| chunk.runs(part.block, part.times.len()));
         let mut at = runs.filter(|run| run.end() > lo && usize::from(run.start) <= lo);
-        lo + usize::from(at.next().is_some_and(goes_on))
+        lo + usize::from(at.next().is_some_and(continues))
     }
 
     /// Returns `true` if the series is continuous to the end of the part's block and continues in
     /// the next block. The block's total increase is then the difference between the two bases.
-    fn goes_on_behind(&self, index: usize) -> bool {
+    fn continues_in_next_block(&self, index: usize) -> bool {
         let (part, next) = (&self.rows.parts[index], self.rows.parts.get(index + 1));
         let then = self.columns.get(index + 1).and_then(Option::as_ref);
         let Some((next, then)) = next.zip(then) else { return false };
@@ -393,22 +404,27 @@ impl Reading {
             };
             let mut rows = chunk.runs(part.block, part.times.len()).flat_map(rows).peekable();
             // Advances to row `to`, whose increase is `gain`.
-            let mut go_on = |to: usize, gain: Option<&Gain>| {
+            let mut advance_to = |to: usize, gain: Option<&Gain>| {
                 while let Some((row, run)) = rows.next_if(|(row, _)| *row <= to) {
                     if row == usize::from(run.start) {
                         total = T::default();
-                        let base = chunk.base_at(row, run.origin, precision);
-                        base.iter().for_each(|base| add(&mut total, base));
+                        if let Some(base) = chunk.base_at(row, run.origin, precision) {
+                            add(&mut total, &base);
+                        }
                     }
-                    gain.iter().filter(|_| row == to).for_each(|gain| add(&mut total, gain));
+                    if let Some(gain) = gain
+                        && row == to
+                    {
+                        add(&mut total, gain);
+                    }
                     if row >= part.lo {
                         each(part.times[row], &total);
                     }
                 }
             };
-            let gained = |row: u32, gain: &Gain| go_on(row as usize, Some(gain));
+            let gained = |row: u32, gain: &Gain| advance_to(row as usize, Some(gain));
             chunk.gained(part.block, precision, (0..part.hi, false), gained);
-            go_on(part.hi, None);
+            advance_to(part.hi, None);
         }
     }
 }

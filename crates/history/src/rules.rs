@@ -4,7 +4,7 @@ pub use crate::promql::interest::{Interest, Priority};
 pub use crate::promql::recorded::Record;
 
 use crate::History;
-use crate::held::BacklogItem;
+use crate::owner::BacklogItem;
 use std::sync::Arc;
 use tachometer_engine::Engine;
 use tachometer_engine::runtime::EngineExt as _;
@@ -19,18 +19,18 @@ pub fn is_of(history: &History, engine: &Engine) -> bool {
 ///
 /// Unlike [`History::kept`], it does not wait for the history to load.
 pub fn now_ms(history: &History) -> Option<i64> {
-    history.shared.held.lock().axis.now()
+    history.shared.owner.lock().axis.now()
 }
 
 /// Returns the span of the coarsest tier in milliseconds: how far back the history reaches once it
 /// is full.
 pub fn retention_ms(history: &History) -> i64 {
-    history.shared.held.lock().tiers.last().map_or(0, |tier| tier.span)
+    history.shared.owner.lock().tiers.last().map_or(0, |tier| tier.span)
 }
 
 /// Gives priority to the series of `interest`, from the next snapshot on.
 pub fn prioritize(history: &History, interest: Interest) -> Priority {
-    history.shared.held.lock().admission.interests.add(interest)
+    history.shared.owner.lock().admission.interests.add(interest)
 }
 
 /// Stores what rules recorded after the latest snapshot.
@@ -40,9 +40,9 @@ pub fn record(history: &History, samples: &[Record]) {
     if samples.is_empty() {
         return;
     }
-    let mut store = history.shared.held.lock();
+    let mut store = history.shared.owner.lock();
     store.record_all(samples);
-    if let Some(waiting) = &mut store.waiting {
-        waiting.later.push(BacklogItem::Recorded(samples.to_vec()));
+    if let Some(backlog) = &mut store.backlog {
+        backlog.items.push(BacklogItem::Recorded(samples.to_vec()));
     }
 }

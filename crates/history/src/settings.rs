@@ -1,9 +1,9 @@
 //! [`HistoryBuilder`], which validates the settings of a history and starts it.
 
 use crate::conditions::Conditions;
-use crate::held::{Held, StartState, Waiting};
-use crate::log::{Directory, LogSettings, OnDisk, Queue, load_read_only};
-use crate::own::OwnMetrics;
+use crate::log::{Directory, LogSettings, LogThread, Queue, load_read_only};
+use crate::metrics::OwnMetrics;
+use crate::owner::{Backlog, StartState, StoreOwner};
 use crate::store::axis::millis;
 use crate::store::{Store, Zero};
 use crate::{History, SharedStore, panic_hook};
@@ -48,16 +48,16 @@ impl HistoryBuilder {
     /// coarser tier stores the last snapshot of each step.
     ///
     /// If no tier is added, the history uses
-    /// [`DEFAULT_HISTORY_TIERS`](tachometer_support::limits::DEFAULT_HISTORY_TIERS): one second for 15
-    /// minutes, and 15 seconds for 24 hours.
+    /// [`DEFAULT_HISTORY_TIERS`](tachometer_support::limits::DEFAULT_HISTORY_TIERS): one second for
+    /// 15 minutes, and 15 seconds for 24 hours.
     pub fn tier(mut self, step: Duration, span: Duration) -> Self {
         self.tiers.push((step, span));
         self
     }
 
     /// Sets the memory limit, in bytes. Defaults to
-    /// [`DEFAULT_HISTORY_BYTES`](tachometer_support::limits::DEFAULT_HISTORY_BYTES), or to a quarter of the
-    /// memory limit of the process's control group if that is less.
+    /// [`DEFAULT_HISTORY_BYTES`](tachometer_support::limits::DEFAULT_HISTORY_BYTES), or to a
+    /// quarter of the memory limit of the process's control group if that is less.
     pub fn max_bytes(mut self, bytes: usize) -> Self {
         self.max_bytes = bytes;
         self
@@ -117,14 +117,15 @@ impl HistoryBuilder {
         };
         let shared = Arc::new(SharedStore {
             conditions: Some(conditions),
-            held: Arc::new(Held::new(store)),
-            own: OwnMetrics::register(engine.registry(), directory.is_some())?,
+            owner: Arc::new(StoreOwner::new(store)),
+            metrics: OwnMetrics::register(engine.registry(), directory.is_some())?,
             log: OnceLock::new(),
             is_manual: handle.is_by_hand(),
             claim,
             pace: Pace::new(Work::History),
         });
-        // Each tier stores one snapshot per step, so consecutive rows are less than two steps apart.
+        // Each tier stores one snapshot per step, so consecutive rows are less than two steps
+        // apart.
         let coarsest = tiers.last().map_or(0, |(step, _)| step.unsigned_abs());
         handle.keep_peaks_for(Duration::from_millis(2 * coarsest));
         let weak: Weak<SharedStore> = Arc::downgrade(&shared);
@@ -132,15 +133,15 @@ impl HistoryBuilder {
         handle.subscribe(subscriber, |latest, fresh| {
             let latest = latest.map(|_| handle.latest());
             let start = StartState { now: handle.now(), latest, fresh, zero, same_run };
-            let mut store = shared.held.lock();
+            let mut store = shared.owner.lock();
             store.begin(&start);
-            let (engine, later) = (handle.clone(), Vec::new());
-            store.waiting = found.map(|_| Waiting { engine, start, later });
+            let (engine, items) = (handle.clone(), Vec::new());
+            store.backlog = found.map(|_| Backlog { engine, start, items });
         });
         if let Some((path, directory)) = self.directory.zip(directory) {
-            let queue = Arc::new(Queue::new(shared.held.lock().tiers.len()));
-            let place = LogSettings { path, disk_bytes: self.disk_bytes, run, queue };
-            let _ = shared.log.set(OnDisk::start(shared.held.clone(), place, directory)?);
+            let queue = Arc::new(Queue::new(shared.owner.lock().tiers.len()));
+            let settings = LogSettings { path, disk_bytes: self.disk_bytes, run, queue };
+            let _ = shared.log.set(LogThread::start(shared.owner.clone(), settings, directory)?);
             // With a manual clock, only the caller decides when snapshots are taken.
             if !handle.is_by_hand() {
                 panic_hook::watch(handle, &shared);
@@ -193,10 +194,10 @@ impl HistoryBuilder {
         let reason = "no directory is set; specify the history directory of a process".to_owned();
         let path = self.directory.ok_or(Error::InvalidSetting { setting: "directory", reason })?;
         let claim = Claim::new(Kept::History, self.max_bytes);
-        let (store, opened) = load_read_only(&path, claim.limit(), &mut progress)?;
+        let (store, load_report) = load_read_only(&path, claim.limit(), &mut progress)?;
         claim.hold(store.bytes());
         let history = History::detached(store, claim);
-        let _ = history.shared.held.opened.set(opened);
+        let _ = history.shared.owner.load_report.set(load_report);
         Ok(history)
     }
 

@@ -7,8 +7,8 @@
 
 mod admission;
 pub(crate) mod axis;
-mod bound;
 mod layouts;
+mod memory;
 mod rows;
 pub(crate) mod series;
 pub(crate) mod slowest;
@@ -19,15 +19,15 @@ pub(crate) mod track;
 pub(crate) mod view;
 
 use crate::column::Origin;
-use crate::held::Waiting;
 use crate::limits::HISTORY_HELD_GENERATIONS;
 use crate::log::Log;
+use crate::owner::Backlog;
 #[cfg(feature = "promql")]
-use crate::promql::recorded::Recorded;
+use crate::promql::recorded::RecordedSeries;
 use crate::store::admission::Admission;
 use crate::store::axis::{Axis, millis};
-use crate::store::bound::Packing;
 use crate::store::layouts::Ids;
+use crate::store::memory::Packing;
 use crate::store::rows::MIN_HOLD_INTERVAL;
 use crate::store::series::{Key, Series};
 use crate::store::tier::{Part, Tier};
@@ -56,7 +56,7 @@ pub(crate) struct Counts {
     /// limit.
     pub(crate) early_rows: u64,
     /// Chunks dropped because they expired.
-    pub(crate) aged: u64,
+    pub(crate) expired: u64,
     /// Chunks dropped because of the memory limit.
     pub(crate) displaced: u64,
     /// Ended series that no rule read, removed early to make room. This does not degrade
@@ -102,7 +102,7 @@ pub(crate) struct Store {
     pub(crate) leaving: Vec<u32>,
     /// Series that rules record, which no layout has.
     #[cfg(feature = "promql")]
-    pub(crate) recorded: Recorded,
+    pub(crate) recorded: RecordedSeries,
     /// Whether it has ever had a series of scrape times.
     #[cfg(feature = "promql")]
     pub(crate) has_scrapes: bool,
@@ -111,14 +111,14 @@ pub(crate) struct Store {
     pub(crate) first: Origin,
     /// The origin of loaded series that reappear in the next snapshot: new if another process wrote
     /// the log, and unknown otherwise.
-    pub(crate) anew: Origin,
+    pub(crate) resumed_origin: Origin,
     /// Whether the last snapshot includes updates from before the history started. Every tier needs
     /// it as a baseline.
     is_base: bool,
     /// The time of the last row loaded from a log.
     pub(crate) replayed: Option<i64>,
     /// The backlog, while the persisted history is loading.
-    pub(crate) waiting: Option<Waiting>,
+    pub(crate) backlog: Option<Backlog>,
     /// The log to which rows are also written.
     pub(crate) log: Option<Log>,
     pub(crate) max_bytes: usize,
@@ -149,9 +149,9 @@ impl Store {
     /// Appends a snapshot. `origin` applies to series that appear for the first time.
     pub(crate) fn append(&mut self, snapshot: &Snapshot, origin: Origin) {
         let (last, columns) = (self.axis.last(), snapshot.columns());
-        let time = self.axis.place(snapshot.moment());
+        let time = self.axis.assign(snapshot.moment());
         #[cfg(feature = "promql")]
-        self.end_unheard(last, time);
+        self.end_stale_recorded(last, time);
         if let Some(Zero::EngineStart) = self.zero {
             let first = columns.layout.series().next();
             self.zero = first.map(|(_, series)| Zero::At(millis(series.created())));
@@ -161,16 +161,19 @@ impl Store {
         let relayout = is_new.then(|| self.find(&columns.layout, readmits));
         let ids = relayout.as_ref().map_or(&self.ids, |relayout| &relayout.ids);
         let mut changed = self.changed_scalars(ids, snapshot);
-        let falls = |&at: &u32| self.falls(ids.scalars[at as usize], columns.scalars[at as usize]);
-        let breaks =
-            relayout.as_ref().is_some_and(|one| self.begins_anew(one)) || changed.iter().any(falls);
+        let is_reset =
+            |&at: &u32| self.is_reset(ids.scalars[at as usize], columns.scalars[at as usize]);
+        let has_reset = relayout.as_ref().is_some_and(|one| self.has_restart(one))
+            || changed.iter().any(is_reset);
         let is_base = std::mem::replace(&mut self.is_base, origin == Origin::Unknown);
         let mut skips_packing = false;
         for tier in 1..self.tiers.len() {
             let Some(last) = last else { break };
             let over = self.tiers[tier].step_of(last) != self.tiers[tier].step_of(time);
-            if self.tiers[tier].shown < self.counts.generations && (over || breaks || is_base) {
-                self.counts.early_rows += u64::from(!over && breaks);
+            if self.tiers[tier].stored_generation < self.counts.generations
+                && (over || has_reset || is_base)
+            {
+                self.counts.early_rows += u64::from(!over && has_reset);
                 skips_packing |= !self.push_row(tier, last, &Gains::default())
                     && self.tiers[tier].pace >= MIN_HOLD_INTERVAL;
             }
@@ -182,7 +185,7 @@ impl Store {
             changed.extend(relayout.added_scalars());
             self.adopt(&columns.layout, relayout, origin);
         }
-        (self.anew, self.last_unix) = (Origin::New, snapshot.unix_time());
+        (self.resumed_origin, self.last_unix) = (Origin::New, snapshot.unix_time());
         self.take(snapshot, &changed);
         self.offer_slowest(snapshot.slowest());
         self.push_row(0, time, &columns.gains);
@@ -212,7 +215,7 @@ impl Store {
     }
 
     /// Whether a series is a counter that falls to `value`, which is a reset.
-    fn falls(&self, id: u32, value: u64) -> bool {
+    fn is_reset(&self, id: u32, value: u64) -> bool {
         let last = self.values[id as usize];
         match self.classes[id as usize] {
             Class::Counter => value < last,
@@ -231,7 +234,7 @@ impl Store {
             if id == REFUSED {
                 continue;
             }
-            if self.falls(id, value) {
+            if self.is_reset(id, value) {
                 self.restart(id, Origin::New);
             }
             self.set_value(id, value);
@@ -249,11 +252,12 @@ impl Store {
 
     /// Ends the series whose final value all tiers have stored.
     pub(crate) fn release_ended(&mut self) {
-        let shown = self.tiers.iter().map(|tier| tier.shown).min().unwrap_or_default();
+        let stored_generation =
+            self.tiers.iter().map(|tier| tier.stored_generation).min().unwrap_or_default();
         let mut leaving = std::mem::take(&mut self.leaving);
         leaving.retain(|&id| {
             let Some(series) = self.get(id).filter(|series| !series.live) else { return false };
-            if series.seen > shown {
+            if series.last_seen > stored_generation {
                 return true;
             }
             if series.class == Class::Histogram {
@@ -307,8 +311,8 @@ impl Store {
     /// The value of a scalar series in the last snapshot, or `None` if it was absent or is a
     /// histogram.
     #[cfg(feature = "promql")]
-    pub(crate) fn shown(&self, series: &Series) -> Option<u64> {
-        let is_shown = series.live && series.class != Class::Histogram;
-        is_shown.then(|| self.values[series.place as usize])
+    pub(crate) fn current_value(&self, series: &Series) -> Option<u64> {
+        let has_value = series.live && series.class != Class::Histogram;
+        has_value.then(|| self.values[series.id as usize])
     }
 }

@@ -2,8 +2,8 @@
 
 use crate::History;
 use crate::column::Origin;
-use crate::held::Held;
 use crate::log::{Directory, LogSettings, OnDisk, Queue};
+use crate::owner::StoreOwner;
 use crate::reading::Rows;
 use crate::store::Store;
 use std::sync::Arc;
@@ -72,14 +72,14 @@ fn run(max_bytes: usize, count: u64, many: usize) -> Store {
         dropped += u64::from(store.chunks < last);
         last = store.chunks;
     }
-    assert!(dropped == 0 || store.counts.aged + store.counts.displaced > 0);
+    assert!(dropped == 0 || store.counts.expired + store.counts.displaced > 0);
     store
 }
 
 #[test]
 fn byte_accounting_matches_a_recount() {
     let aging = run(64 << 20, 6_700, 0);
-    assert!(aging.counts.aged > 0);
+    assert!(aging.counts.expired > 0);
     assert_eq!((aging.counts.displaced, aging.counts.refused), (0, 0));
     assert_eq!(aging.packing.len(), 0, "all columns are compressed");
     let full = run(40 << 10, 3_000, 0);
@@ -94,7 +94,7 @@ fn byte_accounting_matches_a_recount_while_rows_are_staged() {
     assert!(displaced[0] > 0);
     let store = run(64 << 20, 1_500, 40);
     assert!(store.tiers.iter().any(|tier| tier.staged.slots() > 0), "some rows are staged");
-    assert!(store.counts.aged > 0);
+    assert!(store.counts.expired > 0);
 }
 
 #[test]
@@ -288,7 +288,7 @@ fn a_directory_that_is_opened_late_does_not_continue_the_previous_process() {
         let fixture = Fixture::new();
         fixture.clock.advance(Duration::from_secs(start));
         let work = fixture.metric("work_total", 0).counter().unwrap();
-        let held = Arc::new(Held::new(Store::new(&[(1_000, 300_000)], 64 << 20)));
+        let held = Arc::new(StoreOwner::new(Store::new(&[(1_000, 300_000)], 64 << 20)));
         let step = || {
             work.add(increment);
             fixture.append(&mut held.lock());

@@ -15,10 +15,10 @@ pub(crate) fn distribution(
     of: &Definition,
 ) -> Distribution {
     let (divisor, mut count) = (of.unit.divisor() as f64, 0_u64);
-    let bucket = |(ordinal, many): (usize, u64)| {
-        count = count.wrapping_add(many);
+    let bucket = |(ordinal, bucket_count): (usize, u64)| {
+        count = count.wrapping_add(bucket_count);
         let [lower, upper] = exported_bounds(of, ordinal);
-        Bucket { lower, upper, count: many as f64 }
+        Bucket { lower, upper, count: bucket_count as f64 }
     };
     if let Some(buckets) = explicit::buckets(of) {
         let Split { counts, detail } = Split::new(counted, buckets);
@@ -73,18 +73,19 @@ impl Total {
 
     /// Returns the ordinal and count of each populated bucket.
     fn counted(&self) -> impl Iterator<Item = (usize, u64)> {
-        const TOGETHER: usize = 16;
+        const GROUP_SIZE: usize = 16;
         // Nearly all buckets are empty, so they are skipped in groups.
-        let groups = self.counts.chunks(TOGETHER).enumerate();
+        let groups = self.counts.chunks(GROUP_SIZE).enumerate();
         let groups = groups.filter(|(_, counts)| counts.iter().fold(0, |all, one| all | one) > 0);
-        let all = groups.flat_map(|(at, counts)| (at * TOGETHER..).zip(counts.iter().copied()));
+        let all = groups.flat_map(|(at, counts)| (at * GROUP_SIZE..).zip(counts.iter().copied()));
         all.filter(|(_, count)| *count > 0)
     }
 
     /// Converts the total to a sparse [`Gain`], which has only the populated buckets.
     pub(crate) fn to_gain(&self) -> Gain {
         let mut buckets = Vec::new();
-        // `collect` would advance the nested iterators one item at a time, which is several times slower.
+        // `collect` would advance the nested iterators one item at a time, which is several times
+        // slower.
         self.counted().for_each(|(ordinal, count)| buckets.push((ordinal as u32, count)));
         Gain { buckets, sum: self.sum }
     }
@@ -106,7 +107,7 @@ impl Total {
             let (whole, rest) = (self.sum / u128::from(had), self.sum % u128::from(had));
             let rest = rest * u128::from(has) / u128::from(had);
             let sums = Sums::Total(whole.saturating_mul(has.into()).saturating_add(rest));
-            let buckets = &moved(self.counted().collect(), from, to);
+            let buckets = &convert_buckets(self.counted().collect(), from, to);
             let (precision, unit) = (to.precision, to.unit);
             return Parts { precision, unit, buckets, sums, extremes: None }.assemble();
         };
@@ -134,7 +135,7 @@ impl Total {
         };
         // A range without values has a sum of 0, even if the cumulative sum has become NaN.
         let sum = if counts.iter().all(|count| *count == 0) && sum.is_nan() { 0.0 } else { sum };
-        Split { counts, detail: moved(detail, from, to) }.histogram(to, sum)
+        Split { counts, detail: convert_buckets(detail, from, to) }.histogram(to, sum)
     }
 
     /// Converts the total to a histogram, whose minimum and maximum are derived from its buckets.
@@ -149,12 +150,16 @@ impl Total {
 }
 
 /// Moves HDR buckets to another precision and unit.
-fn moved(buckets: Vec<(usize, u64)>, from: &Definition, to: &Definition) -> Vec<(usize, u64)> {
+fn convert_buckets(
+    buckets: Vec<(usize, u64)>,
+    from: &Definition,
+    to: &Definition,
+) -> Vec<(usize, u64)> {
     let [had, has] = [from, to].map(|one| one.unit.divisor());
     if (from.precision, had) == (to.precision, has) {
         return buckets;
     }
-    let mut moved: Vec<(usize, u64)> = Vec::new();
+    let mut converted_buckets: Vec<(usize, u64)> = Vec::new();
     for (ordinal, count) in buckets {
         let (low, high) = ends(from.precision, ordinal);
         let value = (low as f64 + high as f64) / 2.0 * (has as f64 / had as f64);
@@ -164,10 +169,10 @@ fn moved(buckets: Vec<(usize, u64)>, from: &Definition, to: &Definition) -> Vec<
             let is_before = (ends(to.precision, middle).1 as f64) < value.floor();
             if is_before { at = middle + 1 } else { after = middle }
         }
-        match moved.last_mut().filter(|last| last.0 == at) {
+        match converted_buckets.last_mut().filter(|last| last.0 == at) {
             Some(last) => last.1 = last.1.wrapping_add(count),
-            None => moved.push((at, count)),
+            None => converted_buckets.push((at, count)),
         }
     }
-    moved
+    converted_buckets
 }

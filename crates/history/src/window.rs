@@ -1,8 +1,8 @@
 //! The API for reading the history: the series of one metric within a time range.
 
 use crate::column::Origin;
-use crate::reading::{Cell, Reading, Rows, Stretch};
-use crate::store::axis::since_1970;
+use crate::reading::{Cell, Rows, SeriesData, Stretch};
+use crate::store::axis::duration_from_millis;
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::columns::{HistogramExt as _, is_counter, is_cumulative, is_histogram};
@@ -20,14 +20,15 @@ pub struct Window {
     /// The metric's current definition. An upgrade may have changed its precision and unit.
     of: Arc<Definition>,
     rows: Rows,
-    series: Vec<Reading>,
+    series: Vec<SeriesData>,
 }
 
 /// One series of a [`Window`].
 #[derive(Clone, Copy, Debug)]
-pub struct WindowSeries<'a>(&'a Reading);
+pub struct WindowSeries<'a>(&'a SeriesData);
 
-/// Whether a series of the kind `earlier` belongs in a window of a metric that is now of the kind `last`.
+/// Whether a series of the kind `earlier` belongs in a window of a metric that is now of the kind
+/// `last`.
 fn continues(earlier: Kind, last: Kind) -> bool {
     match (earlier, last) {
         // Format 1 has these as gauges.
@@ -40,10 +41,11 @@ fn continues(earlier: Kind, last: Kind) -> bool {
 
 impl Window {
     /// A window of those `series` that continue in a metric whose last definition is `of`.
-    pub(crate) fn new(mut of: Arc<Definition>, rows: Rows, mut series: Vec<Reading>) -> Window {
+    pub(crate) fn new(mut of: Arc<Definition>, rows: Rows, mut series: Vec<SeriesData>) -> Window {
         series.retain(|one| continues(one.key.definition.kind, of.kind));
         let all = || series.iter().map(|one| &*one.key.definition);
-        // A histogram is in whole units until its first duration, and in format 1 a counter was until its first fraction.
+        // A histogram is in whole units until its first duration, and in format 1 a counter was
+        // until its first fraction.
         let finer = all().find(|other| other.unit.divisor() > of.unit.divisor());
         if let Some(finer) = finer.filter(|_| of.kind == Kind::Counter || is_histogram(of.kind)) {
             Arc::make_mut(&mut of).unit = finer.unit;
@@ -68,7 +70,7 @@ impl Window {
     /// If the history does not reach back to the requested start, the window starts at the oldest
     /// available snapshot.
     pub fn bounds(&self) -> (Duration, Duration) {
-        let end = |time: Option<i64>| since_1970(time.unwrap_or_default());
+        let end = |time: Option<i64>| duration_from_millis(time.unwrap_or_default());
         (end(self.times().next()), end(self.times().last()))
     }
 
@@ -86,7 +88,7 @@ impl Window {
     /// example, a process that was suspended for a minute leaves a gap of a minute.
     pub fn longest_gap(&self) -> Duration {
         let gaps = self.times().zip(self.times().skip(1)).map(|(last, time)| time - last);
-        since_1970(gaps.max().unwrap_or_default())
+        duration_from_millis(gaps.max().unwrap_or_default())
     }
 
     /// Returns the window's series, in an unspecified order.
@@ -99,9 +101,9 @@ impl Window {
     /// The counts and the sum are exact, and quantiles are within the histogram's precision. The
     /// minimum and maximum are derived from the buckets.
     ///
-    /// A float histogram also has its [explicit buckets](HistogramSnapshot::explicit). If the window contains
-    /// a value that is known only by its explicit bucket, the quantiles come from those buckets and
-    /// there is no minimum or maximum.
+    /// A float histogram also has its [explicit buckets](HistogramSnapshot::explicit). If the
+    /// window contains a value that is known only by its explicit bucket, the quantiles come from
+    /// those buckets and there is no minimum or maximum.
     ///
     /// # Errors
     ///
@@ -125,7 +127,8 @@ impl Window {
 
     /// Returns the exact sum of the observations recorded in the window, in the recorded unit.
     ///
-    /// The sum of a float histogram is rounded; [`HistogramSnapshot::sum_exported`] returns it as a float.
+    /// The sum of a float histogram is rounded; [`HistogramSnapshot::sum_exported`] returns it as a
+    /// float.
     ///
     /// # Errors
     ///
@@ -154,8 +157,9 @@ impl Window {
     }
 
     /// Returns the counter's increase over the window, summed across all series. A series that was
-    /// reset counts from zero. What an external series counted while it could not be read is included if the window
-    /// starts before that interruption, and the process has not restarted since.
+    /// reset counts from zero. What an external series counted while it could not be read is
+    /// included if the window starts before that interruption, and the process has not restarted
+    /// since.
     ///
     /// For a float counter this is the whole part of [`Window::float_increase`].
     ///
@@ -169,7 +173,8 @@ impl Window {
         self.increase_after(self.rows.after)
     }
 
-    /// Like [`Window::increase`], but returns a float in the exported unit, for a counter of either kind.
+    /// Like [`Window::increase`], but returns a float in the exported unit, for a counter of either
+    /// kind.
     ///
     /// # Errors
     ///
@@ -186,8 +191,9 @@ impl Window {
         if !self.has_floats() {
             return Ok(self.increase_after(after)? as f64 / self.of.unit.divisor() as f64);
         }
-        let one =
-            |series: &Reading| series.float_increase(after) + self.move_in_format_1(series, after);
+        let one = |series: &SeriesData| {
+            series.float_increase(after) + self.move_in_format_1(series, after)
+        };
         Ok(self.series.iter().map(one).sum())
     }
 
@@ -202,14 +208,15 @@ impl Window {
         })
     }
 
-    /// In format 1, a counter's first fraction moved it from `whole` to a series of billionths. Returns what it gained in that
-    /// row, in the exported unit. Neither series has that on its own.
-    fn move_in_format_1(&self, whole: &Reading, after: i64) -> f64 {
-        let divisor = |one: &Reading| {
+    /// In format 1, a counter's first fraction moved it from `whole` to a series of billionths.
+    /// Returns what it gained in that row, in the exported unit. Neither series has that on its
+    /// own.
+    fn move_in_format_1(&self, whole: &SeriesData, after: i64) -> f64 {
+        let divisor = |one: &SeriesData| {
             (one.key.definition.kind == Kind::Counter).then(|| one.key.definition.unit.divisor())
         };
         let is_finer =
-            |other: &&Reading| divisor(other) > Some(1) && other.key.labels == whole.key.labels;
+            |other: &&SeriesData| divisor(other) > Some(1) && other.key.labels == whole.key.labels;
         let can_move = divisor(whole) == Some(1)
             && (self.of.unit.divisor() > 1 || self.of.kind == Kind::FloatCounter);
         let finer = can_move.then(|| self.series.iter().find(is_finer)).flatten();
@@ -243,11 +250,12 @@ impl Window {
     /// Returns an error if the metric is not a counter.
     pub fn rate(&self) -> Result<f64, Error> {
         let (from, seconds) = (self.times().next().unwrap_or_default(), self.span().as_secs_f64());
-        let rose = match self.has_floats() {
-            true => self.float_increase_after(from)? * self.of.unit.divisor() as f64,
-            false => self.increase_after(from)? as f64,
+        let increase = if self.has_floats() {
+            self.float_increase_after(from)? * self.of.unit.divisor() as f64
+        } else {
+            self.increase_after(from)? as f64
         };
-        Ok(if seconds > 0.0 { rose / seconds } else { 0.0 })
+        Ok(if seconds > 0.0 { increase / seconds } else { 0.0 })
     }
 
     /// Returns the change in a gauge or up-down counter between the window's bounds, summed across
@@ -264,7 +272,7 @@ impl Window {
     }
 }
 
-fn wrong(name: &str, is: &str, wanted: &str) -> Error {
+fn wrong_type(name: &str, is: &str, wanted: &str) -> Error {
     Error::NoSuchSeries {
         asked: format!("{name} of type {wanted}"),
         advice: format!("{name} is a {is}"),
@@ -289,7 +297,7 @@ impl<'a> WindowSeries<'a> {
 
     fn check(&self, wanted: &str, is: impl Fn(Kind) -> bool) -> Result<(), Error> {
         let Definition { name, kind, .. } = self.definition();
-        if is(*kind) { Ok(()) } else { Err(wrong(name, kind.name(), wanted)) }
+        if is(*kind) { Ok(()) } else { Err(wrong_type(name, kind.name(), wanted)) }
     }
 
     /// Like [`Window::histogram`], but for this series only.
@@ -357,12 +365,15 @@ impl<'a> WindowSeries<'a> {
         if self.0.key.is_histogram() {
             return points;
         }
-        let mut there = false;
+        let mut was_present = false;
         self.0.scalars(|time, value| {
-            if time > self.0.rows.after && (value.is_some() || there) {
-                points.push((since_1970(time), value.map(|value| self.0.key.number(value))));
+            if time > self.0.rows.after && (value.is_some() || was_present) {
+                points.push((
+                    duration_from_millis(time),
+                    value.map(|value| self.0.key.number(value)),
+                ));
             }
-            there = value.is_some();
+            was_present = value.is_some();
         });
         points
     }

@@ -17,7 +17,7 @@ const GAINS_WORK: usize = 512;
 /// The work per byte of a histogram's rows in the dense encoding.
 const DENSE_WORK: usize = 10;
 /// The work for a scalar column that stays in pieces.
-const SETTLING_WORK: usize = 128;
+const COMPACTION_WORK: usize = 128;
 
 #[derive(Clone, Debug)]
 pub(crate) enum Body {
@@ -33,7 +33,7 @@ pub(crate) enum Body {
     /// A histogram's rows, as they were appended.
     Gains(Arc<Gains>),
     /// A histogram's rows without spare capacity, as the finest tier stores them.
-    Settled(Arc<Gains>),
+    CompactGains(Arc<Gains>),
     /// A histogram's rows in the dense encoding, which is the smallest but slower.
     DenseGains(Arc<[u8]>),
 }
@@ -54,7 +54,7 @@ impl Gains {
 
 /// The work of compressing a column of `rows` scalars.
 pub(crate) fn scalars_work(rows: usize, dense: bool) -> usize {
-    if dense { 8 * rows } else { SETTLING_WORK }
+    if dense { 8 * rows } else { COMPACTION_WORK }
 }
 
 /// The work of compressing `rows` histogram rows that take `bytes` bytes.
@@ -101,7 +101,7 @@ impl Chunk {
     /// Returns a histogram's rows, unless they are densely encoded.
     fn plain_gains(&self) -> Option<&Arc<Gains>> {
         match &self.body {
-            Body::Gains(gains) | Body::Settled(gains) => Some(gains),
+            Body::Gains(gains) | Body::CompactGains(gains) => Some(gains),
             _ => None,
         }
     }
@@ -161,31 +161,31 @@ impl Chunk {
     }
 
     /// Replaces the body with the result of `packing`.
-    pub(crate) fn take_dense(&mut self, packing: DensePacking) {
+    pub(crate) fn finish_dense(&mut self, packing: DensePacking) {
         self.body = Body::DenseGains(packing.packer.finish().into());
-        self.runs.settle();
+        self.runs.compact();
     }
 
     /// Compresses the chunk in one step. Scalars get the smallest encoding if `dense` is set;
     /// otherwise this only frees spare capacity.
     pub(crate) fn pack(&mut self, floats: bool, dense: bool) {
         self.body = match &self.body {
-            Body::Raw(values) if !dense => Body::Pieces(values.settled(floats)),
+            Body::Raw(values) if !dense => Body::Pieces(values.compacted(floats)),
             Body::Raw(values) => Body::Packed(numbers::pack(&values.values(), floats).into()),
             Body::Gains(gains) => {
                 let rows = gains.rows.as_slice().to_vec();
-                Body::Settled(Arc::new(Gains { base: gains.base.packed(), rows }))
+                Body::CompactGains(Arc::new(Gains { base: gains.base.packed(), rows }))
             }
             _ => return,
         };
-        self.runs.settle();
+        self.runs.compact();
     }
 
     pub(crate) fn heap(&self) -> usize {
         let body = match &self.body {
             Body::Same(_) => 0,
             Body::Raw(values) => values.heap() + size_of::<Pieces>() + SHARED,
-            Body::Gains(gains) | Body::Settled(gains) => gains.heap(),
+            Body::Gains(gains) | Body::CompactGains(gains) => gains.heap(),
             Body::Packed(bytes) => bytes.len() + ALLOCATION,
             Body::Pieces(bytes) | Body::DenseGains(bytes) => bytes.len() + SHARED,
         };
@@ -236,7 +236,7 @@ impl Chunk {
     /// The value of a histogram before the first row.
     pub(crate) fn base(&self, precision: Precision) -> Option<Gain> {
         match &self.body {
-            Body::Gains(gains) | Body::Settled(gains) => gains.base.gain(),
+            Body::Gains(gains) | Body::CompactGains(gains) => gains.base.gain(),
             Body::DenseGains(bytes) => Dense::open(bytes, precision).base,
             _ => None,
         }
@@ -285,7 +285,7 @@ impl Chunk {
         let rows = rows.start as u32..rows.end as u32;
         match &self.body {
             _ if block != self.first => {}
-            Body::Gains(gains) | Body::Settled(gains) => {
+            Body::Gains(gains) | Body::CompactGains(gains) => {
                 plain::rows_from(&gains.rows, cursor, rows, each)
             }
             Body::DenseGains(bytes) => Dense::open(bytes, precision).rows(rows, joined, each),

@@ -17,18 +17,18 @@ pub(crate) struct Head {
     /// The number of the column's block. Valid once the column has a row.
     pub(crate) block: u32,
     runs: Runs,
-    body: Open,
+    body: OpenBody,
 }
 
 #[derive(Clone, Debug)]
-enum Open {
+enum OpenBody {
     Same(u64),
     Values(Pieces),
     Gains { base: Base, rows: Vec<u8>, last: u16 },
 }
 
 impl Head {
-    pub(crate) const EMPTY: Head = Head { block: 0, runs: Runs::NONE, body: Open::Same(0) };
+    pub(crate) const EMPTY: Head = Head { block: 0, runs: Runs::NONE, body: OpenBody::Same(0) };
 
     pub(crate) fn is_empty(&self) -> bool {
         self.runs.first.len == 0
@@ -50,9 +50,9 @@ impl Head {
     #[cfg(feature = "promql")]
     pub(crate) fn value(&self, index: usize) -> u64 {
         match &self.body {
-            Open::Same(value) => *value,
-            Open::Values(values) => values.value(index).unwrap_or_default(),
-            Open::Gains { .. } => 0,
+            OpenBody::Same(value) => *value,
+            OpenBody::Values(values) => values.value(index).unwrap_or_default(),
+            OpenBody::Gains { .. } => 0,
         }
     }
 
@@ -60,8 +60,8 @@ impl Head {
     #[cfg(feature = "promql")]
     pub(crate) fn gains(&self) -> &[u8] {
         match &self.body {
-            Open::Gains { rows, .. } => rows,
-            Open::Same(_) | Open::Values(_) => &[],
+            OpenBody::Gains { rows, .. } => rows,
+            OpenBody::Same(_) | OpenBody::Values(_) => &[],
         }
     }
 
@@ -80,17 +80,17 @@ impl Head {
         self.runs.push(row, origin);
     }
 
-    /// Adds one or more rows that continue the last one. Set `reads` if the column will only be
-    /// read afterwards.
+    /// Adds one or more rows that continue the last one. Set `is_read_only` if the column will only
+    /// be read afterwards.
     pub(crate) fn extend_scalars(
         &mut self,
         (block, row): (u32, u16),
         values: &[u64],
         floats: bool,
-        reads: bool,
+        is_read_only: bool,
     ) {
         match self.pieces_for(values, floats) {
-            Some(pieces) if reads => pieces.append(values),
+            Some(pieces) if is_read_only => pieces.append(values),
             Some(pieces) => pieces.extend(values, floats),
             None => {}
         }
@@ -113,21 +113,22 @@ impl Head {
         self.runs.extend(row, rows);
     }
 
-    /// Returns the pieces to which `values` must be added, or `None` if the column then has one value throughout.
+    /// Returns the pieces to which `values` must be added, or `None` if the column then has one
+    /// value throughout.
     fn pieces_for(&mut self, values: &[u64], floats: bool) -> Option<&mut Pieces> {
         if self.is_empty() {
-            self.body = Open::Same(values[0]);
+            self.body = OpenBody::Same(values[0]);
         }
-        if let Open::Same(same) = self.body
+        if let OpenBody::Same(same) = self.body
             && values.iter().any(|value| *value != same)
         {
             let mut pieces = Pieces::default();
             pieces.repeat(same, self.runs.len(), floats);
-            self.body = Open::Values(pieces);
+            self.body = OpenBody::Values(pieces);
         }
         match &mut self.body {
-            Open::Values(pieces) => Some(pieces),
-            Open::Same(_) | Open::Gains { .. } => None,
+            OpenBody::Values(pieces) => Some(pieces),
+            OpenBody::Same(_) | OpenBody::Gains { .. } => None,
         }
     }
 
@@ -140,7 +141,7 @@ impl Head {
         base: impl FnOnce() -> Base,
     ) {
         if self.is_empty() {
-            self.body = Open::Gains { base: base(), rows: Vec::new(), last: 0 };
+            self.body = OpenBody::Gains { base: base(), rows: Vec::new(), last: 0 };
         }
         self.block = block;
         self.runs.extend(row, rows);
@@ -158,7 +159,7 @@ impl Head {
     ) {
         if self.is_empty() {
             let base = if origin == Origin::New { Base::None } else { before() };
-            self.body = Open::Gains { base, rows: Vec::new(), last: 0 };
+            self.body = OpenBody::Gains { base, rows: Vec::new(), last: 0 };
         } else if origin == Origin::Unknown {
             self.runs.push_base(row, before());
         }
@@ -170,15 +171,15 @@ impl Head {
     /// Sets a histogram's increase in `row`, which must come after all rows that have one.
     #[inline]
     pub(crate) fn set_gain(&mut self, row: u16, gain: &Gain, stagger: usize) {
-        if let Open::Gains { rows, last, .. } = &mut self.body
+        if let OpenBody::Gains { rows, last, .. } = &mut self.body
             && !gain.is_empty()
         {
             // An estimate of the encoded size, which is almost never exceeded.
-            let most = 4 * gain.buckets.len() + 24;
-            let some = if gain.buckets.len() > 2 { 256 } else { 64 };
-            if rows.capacity() - rows.len() < most {
-                let part = rows.len() / 4 + rows.len() * (stagger % 64) / 256;
-                rows.reserve_exact(most.max(part).max(some));
+            let needed = 4 * gain.buckets.len() + 24;
+            let min_growth = if gain.buckets.len() > 2 { 256 } else { 64 };
+            if rows.capacity() - rows.len() < needed {
+                let growth = rows.len() / 4 + rows.len() * (stagger % 64) / 256;
+                rows.reserve_exact(needed.max(growth).max(min_growth));
             }
             plain::push(rows, u32::from(row - *last), gain);
             *last = row;
@@ -188,17 +189,17 @@ impl Head {
     /// Requests the memory to which the next row is appended.
     pub(crate) fn prefetch(&self) {
         match &self.body {
-            Open::Same(_) => {}
-            Open::Values(values) => values.prefetch(),
-            Open::Gains { rows, .. } => prefetch::slice(&rows[rows.len().saturating_sub(1)..]),
+            OpenBody::Same(_) => {}
+            OpenBody::Values(values) => values.prefetch(),
+            OpenBody::Gains { rows, .. } => prefetch::slice(&rows[rows.len().saturating_sub(1)..]),
         }
     }
 
     pub(crate) fn heap(&self) -> usize {
         let body = match &self.body {
-            Open::Same(_) => 0,
-            Open::Values(values) => values.heap(),
-            Open::Gains { base, rows, .. } => {
+            OpenBody::Same(_) => 0,
+            OpenBody::Values(values) => values.heap(),
+            OpenBody::Gains { base, rows, .. } => {
                 base.heap() + rows.capacity() + if rows.capacity() > 0 { ALLOCATION } else { 0 }
             }
         };
@@ -206,8 +207,8 @@ impl Head {
     }
 
     /// Compresses the histogram's cumulative value at the start of the block.
-    pub(crate) fn settle(&mut self) {
-        if let Open::Gains { base: base @ Base::Live(_), .. } = &mut self.body {
+    pub(crate) fn compact(&mut self) {
+        if let OpenBody::Gains { base: base @ Base::Live(_), .. } = &mut self.body {
             *base = base.packed();
         }
     }
@@ -216,9 +217,9 @@ impl Head {
     pub(crate) fn finish(self) -> Option<Chunk> {
         let body = match self.body {
             _ if self.runs.first.len == 0 => return None,
-            Open::Same(value) => Body::Same(value),
-            Open::Values(values) => Body::Raw(Arc::new(values)),
-            Open::Gains { base, rows, .. } => Body::Gains(Arc::new(Gains { base, rows })),
+            OpenBody::Same(value) => Body::Same(value),
+            OpenBody::Values(values) => Body::Raw(Arc::new(values)),
+            OpenBody::Gains { base, rows, .. } => Body::Gains(Arc::new(Gains { base, rows })),
         };
         Some(Chunk::new(self.block, self.runs, body))
     }
@@ -226,9 +227,9 @@ impl Head {
     /// Estimates the cost of compressing the column, as the equivalent number of bytes of scalars.
     pub(crate) fn work(&self, dense: bool) -> usize {
         match &self.body {
-            Open::Gains { rows, .. } => gains_work(rows.len(), self.runs.len(), dense),
-            Open::Values(values) => scalars_work(values.len(), dense),
-            Open::Same(_) => 0,
+            OpenBody::Gains { rows, .. } => gains_work(rows.len(), self.runs.len(), dense),
+            OpenBody::Values(values) => scalars_work(values.len(), dense),
+            OpenBody::Same(_) => 0,
         }
     }
 }

@@ -55,7 +55,7 @@ fn io_error(path: &Path, attempt: &str, error: &io::Error) -> Error {
     }
 }
 
-fn invalid_directory(path: &Path, reason: String) -> Error {
+pub(super) fn invalid_directory(path: &Path, reason: &str) -> Error {
     Error::InvalidSetting { setting: "directory", reason: format!("{}: {reason}", path.display()) }
 }
 
@@ -84,7 +84,7 @@ impl Directory {
         if !names.is_empty() && !names.iter().any(is_own) {
             let reason =
                 "the directory contains other files and no history; choose an empty directory";
-            return Err(invalid_directory(path, reason.into()));
+            return Err(invalid_directory(path, reason));
         }
         let lock = match lock(path)? {
             Ok(lock) => lock,
@@ -140,9 +140,9 @@ impl Directory {
                     "the file has format version {version}, but this program supports up to {known}: \
                      upgrade the program, or choose another directory"
                 );
-                return Err(invalid_directory(&path, reason));
+                return Err(invalid_directory(&path, &reason));
             }
-            Err(HeaderError::Foreign) => "the file is not a history segment and is left unchanged",
+            Err(HeaderError::BadMagic) => "the file is not a history segment and is left unchanged",
             Err(HeaderError::Torn) => {
                 // The process was killed just after creating the file, so it has no rows.
                 let _ = std::fs::remove_file(&path);
@@ -192,7 +192,7 @@ fn lock(path: &Path) -> Result<Result<LockedFile, String>, Error> {
             "{holder} keeps its history there: give each process its own directory, or stop the \
              other process first"
         );
-        invalid_directory(path.parent().unwrap_or(&path), reason)
+        invalid_directory(path.parent().unwrap_or(&path), &reason)
     })?;
     // The process ID is only for another process's error message, so a failure is harmless.
     let _ = lock.set_len(0).and_then(|()| writeln!(&*lock, "{}", std::process::id()));

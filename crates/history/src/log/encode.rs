@@ -142,7 +142,7 @@ pub(crate) struct Encoder {
 
 impl Encoder {
     /// Whether a row at `time` needs a new segment.
-    pub(super) fn is_over(&self, time: i64, longest: i64, largest: usize) -> bool {
+    pub(super) fn needs_new_segment(&self, time: i64, longest: i64, largest: usize) -> bool {
         let full = self.bytes >= largest.max(4 * self.key_bytes);
         !self.open || full || time.saturating_sub(self.first_time) >= longest
     }
@@ -186,7 +186,7 @@ impl Encoder {
     /// [has](Encoder::has) carries over to later rows, and needs this call only when it changes.
     ///
     /// `key` is called only if the segment has no number for the series yet.
-    pub(crate) fn show<'k>(
+    pub(crate) fn add_series<'k>(
         &mut self,
         id: u32,
         key: impl FnOnce() -> Option<&'k Key>,
@@ -194,7 +194,7 @@ impl Encoder {
         before: Option<Origin>,
     ) {
         let origin = before.unwrap_or(Origin::Continues);
-        self.make_room(id);
+        self.grow_to(id);
         let state = &mut self.series[id as usize];
         // A series that is older than the log does not continue what an earlier process wrote.
         if origin != Origin::Continues || state.began == SeriesInLog::NONE.began {
@@ -270,9 +270,9 @@ impl Encoder {
     pub(super) fn end(&mut self, out: &mut Vec<u8>, slowest: &[SlowOperation]) -> bool {
         let from = out.len();
         put_signed(out, self.time.wrapping_sub(self.last_time));
-        for lines in [&self.removed, &self.added, &self.changed] {
-            put(out, lines.count);
-            out.extend_from_slice(&lines.bytes);
+        for list in [&self.removed, &self.added, &self.changed] {
+            put(out, list.count);
+            out.extend_from_slice(&list.bytes);
         }
         super::slowest::encode(out, self.time, slowest);
         self.last_time = self.time;
@@ -305,14 +305,14 @@ impl Encoder {
 
     /// Restores the start time of a series from a loaded log.
     pub(super) fn remember(&mut self, id: u32, began: i64, unknown: bool) {
-        self.make_room(id);
+        self.grow_to(id);
         self.series[id as usize] = SeriesInLog { began, unknown, ..SeriesInLog::NONE };
     }
 
     /// Extends the table of series up to `id`. It grows in small steps, because all of it counts
     /// towards the memory limit.
     #[inline]
-    fn make_room(&mut self, id: u32) {
+    fn grow_to(&mut self, id: u32) {
         let length = id as usize + 1;
         if self.series.len() < length {
             if self.series.capacity() < length {
@@ -323,9 +323,10 @@ impl Encoder {
     }
 
     pub(super) fn heap(&self) -> usize {
-        let lines = [&self.removed, &self.added, &self.changed].map(|lines| lines.bytes.capacity());
+        let capacities =
+            [&self.removed, &self.added, &self.changed].map(|list| list.bytes.capacity());
         self.series.capacity() * size_of::<SeriesInLog>()
-            + lines.iter().sum::<usize>()
+            + capacities.iter().sum::<usize>()
             + self.definitions.capacity() * 32
     }
 }

@@ -11,8 +11,8 @@
 //! | 8 | the random ID of the registry |
 //! | 4 | CRC-32 of the preceding 33 bytes |
 //!
-//! Each record is one row in a [`tachometer_records`] frame. Checksums are chained from the header, so
-//! a row is valid only at the position where it was written. All numbers are little-endian.
+//! Each record is one row in a [`tachometer_records`] frame. Checksums are chained from the header,
+//! so a row is valid only at the position where it was written. All numbers are little-endian.
 
 use std::io::Read;
 use tachometer_records::{Checksum, FRAME, Scanned, scan, seal};
@@ -41,7 +41,7 @@ pub(super) struct Header {
 pub(super) enum HeaderError {
     Version(u32),
     /// The magic bytes are wrong.
-    Foreign,
+    BadMagic,
     /// The header is truncated.
     Torn,
     Damaged,
@@ -68,14 +68,14 @@ impl Header {
             (bytes.first_chunk::<PRELUDE>(), bytes.first_chunk::<HEADER>())
         else {
             let begins = MAGIC.starts_with(bytes.get(..8).unwrap_or(bytes));
-            return Err(if begins { HeaderError::Torn } else { HeaderError::Foreign });
+            return Err(if begins { HeaderError::Torn } else { HeaderError::BadMagic });
         };
         if bytes.iter().all(|byte| *byte == 0) {
             // The file was created but not synced before a power failure.
             return Err(HeaderError::Torn);
         }
         if prelude[..8] != MAGIC {
-            return Err(HeaderError::Foreign);
+            return Err(HeaderError::BadMagic);
         }
         if crc32fast::hash(&prelude[..12]).to_le_bytes() != prelude[12..] {
             return Err(HeaderError::Damaged);

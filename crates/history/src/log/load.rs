@@ -38,11 +38,11 @@ impl LoadReport {
 pub(super) fn load_directory(
     store: &mut Store,
     mut directory: Directory,
-    place: &LogSettings,
+    settings: &LogSettings,
     is_cancelled: &dyn Fn() -> bool,
 ) -> Option<(LoadReport, Writer)> {
     let began = Instant::now();
-    let mut opened =
+    let mut load_report =
         LoadReport { damage: std::mem::take(&mut directory.damage), ..LoadReport::default() };
     let tiers: Vec<(i64, i64)> = store.tiers.iter().map(|tier| (tier.step, tier.span)).collect();
     // The extra last entry collects segments of tiers that this history does not have.
@@ -67,7 +67,7 @@ pub(super) fn load_directory(
             found.segment.last = last.unwrap_or(i64::MAX);
             if let Some(stopped) = read.stopped {
                 let file = found.segment.path.clone();
-                opened.damage.push(Damage::new(file, read.end..length, &stopped));
+                load_report.damage.push(Damage::new(file, read.end..length, &stopped));
                 // Discard the partial record at the end.
                 if matches!(stopped, Stopped::Torn) && found.file.set_len(read.end).is_ok() {
                     found.segment.bytes = read.end;
@@ -79,34 +79,34 @@ pub(super) fn load_directory(
     if let Some(others) = files.last_mut() {
         others.segments.extend(directory.lost.drain(..));
     }
-    opened.count_damage();
-    opened.rows = replay.rows;
+    load_report.count_damage();
+    load_report.rows = replay.rows;
     replay.resume(|tier, id, began, unknown| encoders[tier].remember(id, began, unknown));
     for segment in files.iter_mut().flat_map(|tier| &mut tier.segments) {
         segment.last = store.axis.recorded(segment.last);
     }
-    opened.time = began.elapsed();
+    load_report.time = began.elapsed();
     let writer = Writer {
-        queue: place.queue.clone(),
-        folder: directory.path,
+        queue: settings.queue.clone(),
+        directory: directory.path,
         tiers: files,
         next_number: directory.next_number,
-        run: place.run,
-        disk_bytes: place.disk_bytes,
+        run: settings.run,
+        disk_bytes: settings.disk_bytes,
         _lock: directory.lock,
     };
-    let mut state = place.queue.lock();
+    let mut state = settings.queue.lock();
     writer.report(&mut state.counts);
-    state.refused = None;
+    state.last_error = None;
     drop(state);
     let (least, most) = HISTORY_SEGMENT_BYTES;
     store.log = Some(Log {
         encoders,
         longest: tiers.iter().map(|tier| (tier.1 / HISTORY_SPAN_SEGMENTS).max(1)).collect(),
-        segment_bytes: ((place.disk_bytes / HISTORY_SEGMENTS) as usize).clamp(least, most),
-        queue: place.queue.clone(),
+        segment_bytes: ((settings.disk_bytes / HISTORY_SEGMENTS) as usize).clamp(least, most),
+        queue: settings.queue.clone(),
     });
-    Some((opened, writer))
+    Some((load_report, writer))
 }
 
 /// The index of a segment's tier, or `tiers.len()` if no tier matches.

@@ -10,7 +10,7 @@
 //! - [`format`]: a segment's header.
 //! - [`thread`]: opens and loads the directory, then runs the writer.
 //! - [`queue`], [`writer`]: move rows from the aggregator to the disk, within the size limit.
-//! - [`directory`], [`reading`], [`replay`], [`histogram`]: load a directory into the store;
+//! - [`directory`], [`load`], [`replay`], [`histogram`]: load a directory into the store;
 //!   [`read_only`]: does so read-only for another process's directory.
 
 mod codec;
@@ -19,9 +19,9 @@ mod directory;
 mod encode;
 mod format;
 mod histogram;
+mod load;
 mod queue;
 mod read_only;
-mod reading;
 mod replay;
 mod slowest;
 mod status;
@@ -33,10 +33,10 @@ pub use status::{Damage, Persistence};
 pub(super) use directory::Directory;
 pub(super) use encode::Value;
 pub(super) use format::{assemble, split_rows};
+pub(super) use load::{LoadReport, load_slices};
 pub(super) use queue::{Counts, Queue};
 pub(super) use read_only::load_read_only;
-pub(super) use reading::{LoadReport, load_slices};
-pub(super) use thread::{LogSettings, OnDisk};
+pub(super) use thread::{LogSettings, LogThread};
 
 use encode::Encoder;
 use queue::Job;
@@ -65,7 +65,8 @@ impl Log {
             encoder.skip_row(time);
             return false;
         };
-        let begins = begins || encoder.is_over(time, self.longest[tier], self.segment_bytes);
+        let begins =
+            begins || encoder.needs_new_segment(time, self.longest[tier], self.segment_bytes);
         encoder.begin(time, begins);
         begins
     }

@@ -30,7 +30,7 @@ pub(crate) struct Counts {
     /// Rows dropped because the queue was full, and because of an I/O error or the size limit.
     pub(crate) dropped_waiting: u64,
     pub(crate) dropped_failed: u64,
-    pub(crate) aged_segments: u64,
+    pub(crate) expired_segments: u64,
     pub(crate) displaced_segments: u64,
     pub(crate) errors: u64,
     /// The reason why a tier's last write, or the last sync, failed.
@@ -52,17 +52,17 @@ struct TierStatus {
 pub(super) struct QueueState {
     pub(super) jobs: VecDeque<Job>,
     /// The total size of `jobs`, in bytes.
-    pub(super) waiting: usize,
+    pub(super) queued_bytes: usize,
     /// Buffers for reuse.
     pub(super) spare: Vec<Vec<u8>>,
     tiers: Vec<TierStatus>,
     /// The reason why the last sync or deletion failed, if it did.
-    pub(super) refused: Option<String>,
+    pub(super) last_error: Option<String>,
     pub(super) counts: Counts,
     /// Whether the writer is processing a job.
     pub(super) busy: bool,
     pub(super) stop: bool,
-    /// Whether [`Queue::wait_for_room`] has timed out since it last found the queue empty.
+    /// Whether [`Queue::wait_for_capacity`] has timed out since it last found the queue empty.
     has_stalled: bool,
     /// The numbers of requested and completed syncs.
     pub(super) syncs_requested: u64,
@@ -99,7 +99,7 @@ impl Queue {
         let mut state = self.lock();
         let state = &mut *state;
         let full =
-            state.jobs.len() >= MAX_HISTORY_QUEUE_ROWS || state.waiting >= self.claim.limit();
+            state.jobs.len() >= MAX_HISTORY_QUEUE_ROWS || state.queued_bytes >= self.claim.limit();
         let status = &mut state.tiers[tier];
         let begins = status.failed || status.skipped;
         let admitted = if begins {
@@ -123,10 +123,10 @@ impl Queue {
     ///
     /// After a timeout it returns at once until the queue is empty, so that a disk that hangs does
     /// not delay every snapshot.
-    pub(crate) fn wait_for_room(&self, limit: Duration) {
+    pub(crate) fn wait_for_capacity(&self, limit: Duration) {
         let is_crowded = |state: &mut QueueState| {
             let is_half_full = state.jobs.len() >= MAX_HISTORY_QUEUE_ROWS / 2
-                || state.waiting > self.claim.limit() / 2;
+                || state.queued_bytes > self.claim.limit() / 2;
             is_half_full && !state.has_stalled
         };
         let mut state = self.progress.wait_timeout_while(self.lock(), limit, is_crowded);
@@ -140,9 +140,9 @@ impl Queue {
 
     pub(super) fn push(&self, job: Job) {
         let mut state = self.lock();
-        state.waiting += job.record.len();
+        state.queued_bytes += job.record.len();
         state.jobs.push_back(job);
-        self.claim.hold(state.waiting);
+        self.claim.hold(state.queued_bytes);
         drop(state);
         self.work.notify_one();
     }
@@ -166,10 +166,10 @@ impl Queue {
     }
 
     /// Records a failed sync or deletion.
-    pub(super) fn refused(&self, reason: String) {
+    pub(super) fn record_error(&self, reason: String) {
         let mut state = self.lock();
         state.counts.errors += 1;
-        state.refused = Some(reason);
+        state.last_error = Some(reason);
     }
 
     /// Records that the directory cannot be opened yet, and waits until the next attempt is due.
@@ -177,7 +177,7 @@ impl Queue {
     pub(super) fn wait_to_retry(&self, reason: String) -> bool {
         let mut state = self.lock();
         state.counts.errors += 1;
-        (state.refused, state.syncs_completed) = (Some(reason), state.syncs_requested);
+        (state.last_error, state.syncs_completed) = (Some(reason), state.syncs_requested);
         self.progress.notify_all();
         let is_idle =
             |state: &mut QueueState| !state.stop && state.syncs_requested == state.syncs_completed;
@@ -186,7 +186,7 @@ impl Queue {
 
     /// Counts rows that never reached the log, because the startup backlog was full or the log was
     /// not open yet.
-    pub(crate) fn lose(&self, waiting: u64, failed: u64) {
+    pub(crate) fn count_dropped(&self, waiting: u64, failed: u64) {
         let mut state = self.lock();
         state.counts.dropped_waiting += waiting;
         state.counts.dropped_failed += failed;
@@ -194,7 +194,7 @@ impl Queue {
 
     pub(crate) fn counts(&self) -> Counts {
         let state = self.lock();
-        let mut reason = state.tiers.iter().map(|status| &status.reason).chain([&state.refused]);
+        let mut reason = state.tiers.iter().map(|status| &status.reason).chain([&state.last_error]);
         Counts { failing: reason.find_map(Clone::clone), ..state.counts.clone() }
     }
 
@@ -227,13 +227,13 @@ mod tests {
     fn a_stalled_writer_is_waited_for_once_until_it_catches_up() {
         let queue = Queue::new(1);
         fill_half(&queue);
-        queue.wait_for_room(Duration::from_millis(1));
+        queue.wait_for_capacity(Duration::from_millis(1));
         assert!(queue.lock().has_stalled);
         // This would never return if it waited again.
-        queue.wait_for_room(Duration::MAX);
+        queue.wait_for_capacity(Duration::MAX);
         assert!(queue.lock().has_stalled);
         queue.lock().jobs.clear();
-        queue.wait_for_room(Duration::MAX);
+        queue.wait_for_capacity(Duration::MAX);
         assert!(!queue.lock().has_stalled);
     }
 }

@@ -4,8 +4,9 @@
 //! ignored, and so are segments that it deletes before they are opened.
 
 use super::Damage;
+use super::directory::invalid_directory;
 use super::format::{self, HEADER, Header, HeaderError};
-use super::reading::{LoadReport, SegmentReader, load_segments};
+use super::load::{LoadReport, SegmentReader, load_segments};
 use crate::store::Store;
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -24,10 +25,6 @@ fn io_error(path: &Path, error: &io::Error) -> Error {
     }
 }
 
-fn invalid_directory(path: &Path, reason: &str) -> Error {
-    Error::InvalidSetting { setting: "directory", reason: format!("{}: {reason}", path.display()) }
-}
-
 /// Loads a directory into a new store, with the tiers that it was written with.
 pub(crate) fn load_read_only(
     path: &Path,
@@ -35,7 +32,8 @@ pub(crate) fn load_read_only(
     progress: &mut dyn FnMut(u64, u64),
 ) -> Result<(Store, LoadReport), Error> {
     let began = Instant::now();
-    let (mut paths, mut segments, mut opened) = (Vec::new(), Vec::new(), LoadReport::default());
+    let (mut paths, mut segments, mut load_report) =
+        (Vec::new(), Vec::new(), LoadReport::default());
     for entry in std::fs::read_dir(path).map_err(|error| io_error(path, &error))? {
         let entry = entry.map_err(|error| io_error(path, &error))?;
         if format::number_of(&entry.file_name().to_string_lossy()).is_none() {
@@ -55,7 +53,9 @@ pub(crate) fn load_read_only(
             }
             // The process is still creating the file.
             Ok(Err(HeaderError::Torn)) => {}
-            Ok(Err(_)) => opened.damage.push(Damage::new(file, 0..0, &"the header is damaged")),
+            Ok(Err(_)) => {
+                load_report.damage.push(Damage::new(file, 0..0, &"the header is damaged"))
+            }
             Err(error) if error.kind() == ErrorKind::NotFound => {}
             Err(error) => return Err(io_error(&file, &error)),
         }
@@ -68,19 +68,23 @@ pub(crate) fn load_read_only(
     }
     let mut store = Store::new(&tiers(&segments), max_bytes);
     let lengths: Vec<u64> = segments.iter().map(|segment| segment.length).collect();
-    opened.rows = load_segments(&mut store, segments, progress, |at, read| {
+    load_report.rows = load_segments(&mut store, segments, progress, |at, read| {
         // A partial last record is normal if the process is running or was killed.
         if let Some(stopped) = read.stopped.filter(|reason| !matches!(reason, Stopped::Torn)) {
-            opened.damage.push(Damage::new(paths[at].clone(), read.end..lengths[at], &stopped));
+            load_report.damage.push(Damage::new(
+                paths[at].clone(),
+                read.end..lengths[at],
+                &stopped,
+            ));
         }
     });
     if let Some(last) = store.replayed {
         let unix = Duration::from_millis(last.max(0) as u64);
         store.axis.resume(Moment { unix, elapsed: Duration::ZERO }, last);
     }
-    opened.count_damage();
-    opened.time = began.elapsed();
-    Ok((store, opened))
+    load_report.count_damage();
+    load_report.time = began.elapsed();
+    Ok((store, load_report))
 }
 
 fn open_segment(path: &PathBuf) -> io::Result<Result<SegmentReader<'static>, HeaderError>> {

@@ -14,7 +14,7 @@ use super::decode::{Added, Content, Names, Row};
 use super::histogram::{Histogram, decode, difference};
 use crate::column::{Base, Origin};
 use crate::store::staged::State;
-use crate::store::tier::RowPlace;
+use crate::store::tier::RowPosition;
 use crate::store::track::{Class, SizeChange};
 use crate::store::{BATCH, Store};
 use std::collections::HashSet;
@@ -28,7 +28,7 @@ use tachometer_engine::columns::Gain;
 struct SeriesState {
     histogram: Histogram,
     /// One more than the number of the last row that set or increased the histogram.
-    given: u64,
+    updated_until: u64,
     began: i64,
     unknown: bool,
     /// Whether the last row contains the series.
@@ -50,7 +50,7 @@ pub(super) struct Replay<'a> {
     /// The time of each tier's last row.
     last: Vec<Option<i64>>,
     /// For each tier, the number of rows of the finest tier that it covers.
-    shown: Vec<u64>,
+    stored_generation: Vec<u64>,
     /// The tier that is being read.
     tier: usize,
     /// The number of segments started so far.
@@ -69,7 +69,7 @@ impl<'a> Replay<'a> {
             definitions: HashSet::default(),
             states: vec![Vec::new(); tiers],
             last: vec![None; tiers],
-            shown: vec![0; tiers],
+            stored_generation: vec![0; tiers],
             tier: 0,
             segment: 0,
             gain: Gain::default(),
@@ -97,32 +97,32 @@ impl<'a> Replay<'a> {
         self.segment += u32::from(begins_segment);
         self.admit(ids, row);
         for &number in &row.removed {
-            self.leave(ids[number]);
+            self.end_series(ids[number]);
         }
-        let place = self.store.begin_row(tier, row.time);
+        let position = self.store.begin_row(tier, row.time);
         for added in &row.added {
-            self.added(place, ids[added.number], added, payload);
+            self.added(position, ids[added.number], added, payload);
         }
         if begins_segment {
             for id in 0..self.states[tier].len() {
                 if self.states[tier][id].segment != self.segment {
-                    self.leave(id as u32);
+                    self.end_series(id as u32);
                 }
             }
         }
         for &(number, value) in &row.scalars {
-            self.scalar(place, ids[number], Origin::Continues, value);
+            self.scalar(position, ids[number], Origin::Continues, value);
         }
         for gains in row.gains.chunks(BATCH) {
             let states =
                 gains.iter().filter_map(|gain| self.states[tier].get(ids[gain.0] as usize));
             black_box(states.fold(0, |bits, state| bits ^ state.histogram.touch()));
             for (number, bytes) in gains {
-                self.gained(place, ids[*number], &payload[bytes.clone()]);
+                self.gained(position, ids[*number], &payload[bytes.clone()]);
             }
         }
-        if place.index == 0 {
-            self.begin_block(place);
+        if position.index == 0 {
+            self.begin_block(position);
         }
         self.store.end_row(tier);
         self.store.keep_slowest(tier, row.time, std::mem::take(&mut row.slowest));
@@ -136,7 +136,7 @@ impl<'a> Replay<'a> {
         for key in row.named.drain(..) {
             // Segments name their series in mostly the same order.
             let next = ids.last().and_then(|id| store.get(id.checked_add(1)?));
-            let next = next.filter(|series| series.key == key).map(|series| series.place);
+            let next = next.filter(|series| series.key == key).map(|series| series.id);
             let known = next.or_else(|| store.by_key.get(&key).copied());
             if let Some(series) = known.and_then(|id| store.series[id as usize].as_mut()) {
                 // Segments of format 1 do not have the flag.
@@ -158,7 +158,7 @@ impl<'a> Replay<'a> {
     }
 
     /// Ends a series after the last complete row.
-    fn leave(&mut self, id: u32) {
+    fn end_series(&mut self, id: u32) {
         let Some(state) = self.states[self.tier].get_mut(id as usize) else { return };
         if std::mem::take(&mut state.is_present) {
             state.end = self.store.tiers[self.tier].staged.end;
@@ -168,7 +168,7 @@ impl<'a> Replay<'a> {
     }
 
     /// Adds a series whose full value is in the row.
-    fn added(&mut self, row: RowPlace, id: u32, added: &Added, payload: &[u8]) {
+    fn added(&mut self, row: RowPosition, id: u32, added: &Added, payload: &[u8]) {
         let tier = self.tier;
         let Some(state) = self.states[tier].get_mut(id as usize) else { return };
         let is_present = state.is_present || state.end == row.number && row.number > 0;
@@ -183,7 +183,7 @@ impl<'a> Replay<'a> {
             if self.last[coarser].is_none_or(|last| added.began > last)
                 && let Some(series) = &mut self.store.series[id as usize]
             {
-                series.tracks[coarser].breaks(began);
+                series.tracks[coarser].restart(began);
             }
         }
         let follows = self.store.tiers[tier].staged.state(id) != State::Stopped;
@@ -210,7 +210,7 @@ impl<'a> Replay<'a> {
     }
 
     #[inline]
-    fn scalar(&mut self, row: RowPlace, id: u32, origin: Origin, value: u64) {
+    fn scalar(&mut self, row: RowPosition, id: u32, origin: Origin, value: u64) {
         let Some(current) = self.store.values.get_mut(id as usize) else { return };
         *current = value;
         if origin != Origin::Continues || !self.store.stage(self.tier, id, value) {
@@ -220,11 +220,11 @@ impl<'a> Replay<'a> {
 
     /// Adds the encoded gain of a histogram.
     #[inline]
-    fn gained(&mut self, row: RowPlace, id: u32, bytes: &[u8]) {
+    fn gained(&mut self, row: RowPosition, id: u32, bytes: &[u8]) {
         let state = self.states[self.tier].get_mut(id as usize);
         // Only a damaged row has a series twice.
-        let Some(state) = state.filter(|state| state.given <= row.number) else { return };
-        state.given = row.number + 1;
+        let Some(state) = state.filter(|state| state.updated_until <= row.number) else { return };
+        state.updated_until = row.number + 1;
         if row.index == 0 || !state.is_present {
             decode(&mut Input(bytes), &mut self.gain);
             let before = state.histogram.counts.clone();
@@ -256,7 +256,7 @@ impl<'a> Replay<'a> {
 
     /// Adds the first row of a block to the histograms, whose columns need their totals, and to the
     /// numbers whose rows the memory limit has dropped.
-    fn begin_block(&mut self, row: RowPlace) {
+    fn begin_block(&mut self, row: RowPosition) {
         self.gain.clear();
         for id in 0..self.states[self.tier].len() as u32 {
             let is_stopped = self.store.tiers[self.tier].staged.state(id) == State::Stopped;
@@ -271,40 +271,40 @@ impl<'a> Replay<'a> {
 
     /// Adds a row directly to the column of a series, with its current number or with
     /// [`Replay::gain`]. `before` is what a histogram had in the previous row.
-    fn push(&mut self, row: RowPlace, id: u32, origin: Origin, before: Base) {
+    fn push(&mut self, row: RowPosition, id: u32, origin: Origin, before: Base) {
         let Replay { store, tier, gain, .. } = self;
         store.stop(*tier, id);
         let Some(series) = &mut store.series[id as usize] else { return };
         let (track, state) = (&mut series.tracks[*tier], &mut self.states[*tier][id as usize]);
-        (state.is_present, state.given) = (true, row.number + 1);
+        (state.is_present, state.updated_until) = (true, row.number + 1);
         store.tiers[*tier].staged.set_follows(id, true);
         if track.has_row(row.number + 1) {
             return;
         }
-        let (origin, place) = (track.take_logged_origin(origin), (&store.tiers[*tier], row));
-        let grown = if series.class == Class::Histogram {
+        let (origin, position) = (track.take_logged_origin(origin), (&store.tiers[*tier], row));
+        let size_change = if series.class == Class::Histogram {
             let mut base = before;
             if origin == Origin::Unknown {
                 gain.clear();
                 base = state.histogram.counts.clone();
             }
-            track.push_logged_histogram(place, origin, (gain, id as usize), base)
+            track.push_logged_histogram(position, origin, (gain, id as usize), base)
         } else {
-            track.push_scalar(place, origin, store.values[id as usize], series.class)
+            track.push_scalar(position, origin, store.values[id as usize], series.class)
         };
-        store.appended(*tier, grown);
+        store.appended(*tier, size_change);
     }
 
     fn finish_row(&mut self, time: i64) {
         let (store, tier) = (&mut *self.store, self.tier);
         self.rows += 1;
         if let Some(last) = self.last[tier].replace(time) {
-            store.axis.note(last, time);
+            store.axis.record_gap(last, time);
         }
         store.replayed = store.replayed.max(Some(time));
         if tier == 0 {
-            for (shown, last) in self.shown.iter_mut().zip(&self.last) {
-                *shown += u64::from(last.is_some_and(|last| time <= last));
+            for (stored_generation, last) in self.stored_generation.iter_mut().zip(&self.last) {
+                *stored_generation += u64::from(last.is_some_and(|last| time <= last));
             }
         }
         if store.tiers[tier].is_full(store.max_bytes) {
@@ -328,7 +328,7 @@ impl<'a> Replay<'a> {
     /// Ends all series in the tier that was being read.
     fn finish_tier(&mut self) {
         for id in 0..self.states[self.tier].len() as u32 {
-            self.leave(id);
+            self.end_series(id);
         }
         self.store.release_slots(self.tier);
     }
@@ -338,13 +338,13 @@ impl<'a> Replay<'a> {
         self.finish_tier();
         let store = &mut *self.store;
         store.counts.generations = store.tiers[0].rows;
-        for (tier, shown) in store.tiers.iter_mut().zip(&self.shown) {
-            tier.shown = *shown;
+        for (tier, stored_generation) in store.tiers.iter_mut().zip(&self.stored_generation) {
+            tier.stored_generation = *stored_generation;
             tier.changed.drain().for_each(drop);
         }
         for series in store.series.iter_mut().flatten() {
-            let state = self.states[0].get(series.place as usize);
-            (series.live, series.seen) = (false, state.map_or(0, |state| state.end));
+            let state = self.states[0].get(series.id as usize);
+            (series.live, series.last_seen) = (false, state.map_or(0, |state| state.end));
         }
         store.forget();
     }
@@ -353,10 +353,10 @@ impl<'a> Replay<'a> {
     /// `began` with the tier, ID and start of each series.
     pub(super) fn resume(mut self, mut began: impl FnMut(usize, u32, i64, bool)) {
         self.finish();
-        let Replay { store, states, shown, .. } = self;
-        let least = shown.iter().copied().min().unwrap_or_default();
+        let Replay { store, states, stored_generation, .. } = self;
+        let least = stored_generation.iter().copied().min().unwrap_or_default();
         for series in store.series.iter_mut().flatten() {
-            let (id, definition) = (series.place, &series.key.definition);
+            let (id, definition) = (series.id, &series.key.definition);
             let is_histogram = series.class == Class::Histogram;
             let histogram =
                 |state: &SeriesState| Arc::new(state.histogram.total().histogram(definition));
@@ -366,11 +366,11 @@ impl<'a> Replay<'a> {
                 };
                 began(tier, id, state.began, state.unknown);
                 if tier > 0 && is_histogram && state.end == store.tiers[tier].rows {
-                    let more = series.tracks[tier].set_mark(Some(histogram(state)));
+                    let more = series.tracks[tier].set_last_histogram(Some(histogram(state)));
                     store.columns = store.columns.saturating_add_signed(more);
                 }
             }
-            if series.seen > least {
+            if series.last_seen > least {
                 // A coarser tier has yet to store its last value.
                 series.histogram = is_histogram.then(|| histogram(&states[0][id as usize]));
                 for tier in &mut store.tiers {

@@ -32,7 +32,9 @@ pub(super) fn encode(out: &mut Vec<u8>, time: i64, operations: &[SlowOperation])
         let StagedMetric { name, stages } = &*operations[0].metric;
         put_text(out, name);
         put(out, stages.len() as u64);
-        stages.iter().for_each(|stage| put_text(out, stage));
+        for stage in stages.iter() {
+            put_text(out, stage);
+        }
         put(out, operations.len() as u64);
         for operation in operations {
             put(out, operation.labels.len() as u64);
@@ -42,7 +44,9 @@ pub(super) fn encode(out: &mut Vec<u8>, time: i64, operations: &[SlowOperation])
             }
             put(out, operation.id);
             put_signed(out, nanos(time).wrapping_sub(operation.start.as_nanos() as u64) as i64);
-            operation.nanos[..stages.len()].iter().for_each(|nanos| put(out, *nanos));
+            for nanos in &operation.nanos[..stages.len()] {
+                put(out, *nanos);
+            }
         }
     }
 }

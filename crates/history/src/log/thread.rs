@@ -2,9 +2,9 @@
 //! rows.
 
 use super::directory::Directory;
+use super::load::load_directory;
 use super::queue::Queue;
-use super::reading::load_directory;
-use crate::held::Held;
+use crate::owner::StoreOwner;
 use crate::store::Store;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -22,30 +22,30 @@ pub(crate) struct LogSettings {
 
 /// The handle of the log's thread. Dropping it writes and syncs all queued rows.
 #[derive(Debug)]
-pub(crate) struct OnDisk {
+pub(crate) struct LogThread {
     pub(crate) queue: Arc<Queue>,
     thread: OwnThread,
 }
 
-impl OnDisk {
-    /// Starts the thread, which loads the directory into `held` and then writes to it. If
+impl LogThread {
+    /// Starts the thread, which loads the directory into `owner` and then writes to it. If
     /// `directory` is an error, the thread retries opening it.
     pub(crate) fn start(
-        held: Arc<Held>,
-        place: LogSettings,
+        owner: Arc<StoreOwner>,
+        settings: LogSettings,
         directory: Result<Directory, String>,
-    ) -> Result<OnDisk, Error> {
+    ) -> Result<LogThread, Error> {
         if let Err(reason) = &directory {
-            place.queue.lock().refused = Some(reason.clone());
+            settings.queue.lock().last_error = Some(reason.clone());
         }
-        let queue = place.queue.clone();
-        let run = move || run(held, &place, directory);
+        let queue = settings.queue.clone();
+        let run = move || run(owner, &settings, directory);
         let thread = OwnThread::spawn("tachometer-history", "start the history thread", run)?;
-        Ok(OnDisk { queue, thread })
+        Ok(LogThread { queue, thread })
     }
 }
 
-impl Drop for OnDisk {
+impl Drop for LogThread {
     fn drop(&mut self) {
         self.thread.stop(|| {
             self.queue.lock().stop = true;
@@ -54,30 +54,31 @@ impl Drop for OnDisk {
     }
 }
 
-fn run(held: Arc<Held>, place: &LogSettings, mut directory: Result<Directory, String>) {
+fn run(owner: Arc<StoreOwner>, settings: &LogSettings, mut directory: Result<Directory, String>) {
     let directory = loop {
         match directory {
             Ok(directory) => break directory,
             Err(reason) => {
-                if !place.queue.wait_to_retry(reason) {
+                if !settings.queue.wait_to_retry(reason) {
                     return;
                 }
-                let opened = Directory::open(&place.path);
+                let opened = Directory::open(&settings.path);
                 directory = opened.unwrap_or_else(|error| Err(error.to_string()));
             }
         }
     };
     let mut loaded = {
-        let store = held.lock();
+        let store = owner.lock();
         let tiers: Vec<_> = store.tiers.iter().map(|tier| (tier.step, tier.span)).collect();
         Store::new(&tiers, store.max_bytes)
     };
-    let is_cancelled = || place.queue.lock().stop && held.is_idle();
-    let Some((opened, writer)) = load_directory(&mut loaded, directory, place, &is_cancelled)
+    let is_cancelled = || settings.queue.lock().stop && owner.is_idle();
+    let Some((load_report, writer)) =
+        load_directory(&mut loaded, directory, settings, &is_cancelled)
     else {
         return;
     };
-    held.adopt(loaded, opened);
-    drop(held);
+    owner.adopt(loaded, load_report);
+    drop(owner);
     writer.run();
 }

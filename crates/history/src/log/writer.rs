@@ -49,7 +49,7 @@ impl TierFiles {
 #[derive(Debug)]
 pub(super) struct Writer {
     pub(super) queue: Arc<Queue>,
-    pub(super) folder: PathBuf,
+    pub(super) directory: PathBuf,
     /// Finest first. The last entry holds segments of tiers that this history does not have.
     pub(super) tiers: Vec<TierFiles>,
     pub(super) next_number: u64,
@@ -65,11 +65,11 @@ impl Writer {
         let mut state = queue.lock();
         loop {
             if let Some(job) = state.jobs.pop_front() {
-                state.waiting -= job.record.len();
-                self.queue.claim.hold(state.waiting);
+                state.queued_bytes -= job.record.len();
+                self.queue.claim.hold(state.queued_bytes);
                 state.busy = true;
                 drop(state);
-                let buffer = self.take(job);
+                let buffer = self.process(job);
                 state = queue.lock();
                 self.report(&mut state.counts);
                 state.busy = false;
@@ -88,7 +88,7 @@ impl Writer {
                 synced = Instant::now();
                 state = queue.lock();
                 state.counts.errors += u64::from(result.is_err());
-                state.refused = result.err().map(|error| format!("cannot sync: {error}"));
+                state.last_error = result.err().map(|error| format!("cannot sync: {error}"));
                 if idle {
                     state.syncs_completed = syncs_requested;
                 }
@@ -123,7 +123,7 @@ impl Writer {
     }
 
     /// Writes a row if possible, and returns its buffer for reuse.
-    fn take(&mut self, mut job: Job) -> Vec<u8> {
+    fn process(&mut self, mut job: Job) -> Vec<u8> {
         self.delete_expired(job.time);
         if job.begins {
             self.close(job.tier);
@@ -145,8 +145,12 @@ impl Writer {
                     // The segment's complete rows are kept.
                     self.close(job.tier);
                     self.queue.lock().counts.errors += 1;
-                    let folder = self.folder.display();
-                    self.queue.fail(job.tier, format!("cannot write to {folder}: {error}"), true);
+                    let directory = self.directory.display();
+                    self.queue.fail(
+                        job.tier,
+                        format!("cannot write to {directory}: {error}"),
+                        true,
+                    );
                 }
             }
         }
@@ -176,7 +180,7 @@ impl Writer {
         let mut checksum = Checksum::chained(&first);
         seal(&mut job.record, &mut checksum);
         first.extend_from_slice(&job.record);
-        let path = self.folder.join(format::name(tier.step, self.next_number));
+        let path = self.directory.join(format::name(tier.step, self.next_number));
         self.next_number += 1;
         let file = LogFile::create(&path, &first)?;
         let bytes = file.length();
@@ -189,7 +193,7 @@ impl Writer {
         if let Some((mut file, _)) = self.tiers[tier].open.take()
             && let Err(error) = file.sync()
         {
-            self.queue.refused(format!("cannot sync: {error}"));
+            self.queue.record_error(format!("cannot sync: {error}"));
         }
     }
 
@@ -211,7 +215,7 @@ impl Writer {
             };
             while self.tiers[at].oldest().is_some_and(is_expired) {
                 self.delete_oldest(at);
-                self.queue.lock().counts.aged_segments += 1;
+                self.queue.lock().counts.expired_segments += 1;
             }
         }
     }
@@ -237,7 +241,7 @@ impl Writer {
         if let Err(error) = std::fs::remove_file(&segment.path)
             && error.kind() != io::ErrorKind::NotFound
         {
-            self.queue.refused(format!("cannot delete {}: {error}", segment.path.display()));
+            self.queue.record_error(format!("cannot delete {}: {error}", segment.path.display()));
         }
     }
 }

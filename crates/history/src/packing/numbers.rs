@@ -302,9 +302,11 @@ impl Encoding {
     fn write(self, numbers: &[i64], out: &mut BitWriter) {
         match self {
             Encoding::Frame(frame) => frame.write(numbers, out),
-            Encoding::ShortFrames => numbers
-                .chunks(SHORT_FRAME)
-                .for_each(|numbers| Frame::of(numbers).write(numbers, out)),
+            Encoding::ShortFrames => {
+                for frame in numbers.chunks(SHORT_FRAME) {
+                    Frame::of(frame).write(frame, out);
+                }
+            }
             Encoding::Rice(median, divisor, k) => {
                 out.varint(zigzag(median));
                 out.varint(divisor);

@@ -77,7 +77,7 @@ impl Pieces {
     }
 
     /// Packs all numbers, for [`values`] and [`value`].
-    pub(crate) fn settled(&self, floats: bool) -> Arc<[u8]> {
+    pub(crate) fn compacted(&self, floats: bool) -> Arc<[u8]> {
         if self.tail.is_empty() {
             return self.packed[..].into();
         }
@@ -198,10 +198,10 @@ mod tests {
                     rest = more;
                 }
                 prop_assert_eq!(pieces.values(), &expected[..]);
-                let settled = pieces.settled(floats);
-                prop_assert_eq!(super::values(&settled, 0), &expected[..]);
+                let compacted = pieces.compacted(floats);
+                prop_assert_eq!(super::values(&compacted, 0), &expected[..]);
                 for at in 0..=expected.len() {
-                    prop_assert_eq!(value(&settled, at), expected.get(at).copied());
+                    prop_assert_eq!(value(&compacted, at), expected.get(at).copied());
                 }
                 pieces.append(&values);
                 expected.extend_from_slice(&values);

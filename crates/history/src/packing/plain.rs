@@ -48,7 +48,8 @@ pub(crate) fn rows(bytes: &[u8], rows: Range<u32>, each: impl FnMut(u32, &Gain))
     rows_from(bytes, &mut Cursor::default(), rows, each);
 }
 
-/// Like [`rows`], but starts at `cursor` unless it is past the first of the rows, and leaves it after the last.
+/// Like [`rows`], but starts at `cursor` unless it is past the first of the rows, and leaves it
+/// after the last.
 pub(crate) fn rows_from(
     bytes: &[u8],
     cursor: &mut Cursor,

@@ -2,9 +2,9 @@
 //! `x_count`. Most rules and dashboards query these. They are computed from the stored histogram,
 //! with the same bounds as in a scrape response.
 
-use super::Queried;
+use super::QuerySeries;
 use crate::explicit;
-use crate::store::series::Series as Stored;
+use crate::store::series::Series as StoredSeries;
 use std::sync::Arc;
 use tachometer_engine::columns::{Gain, ends, recorded_bounds};
 use tachometer_engine::naming::canonical_bound;
@@ -28,16 +28,16 @@ enum Part {
 }
 
 /// A selector for one of the derived series names.
-pub(super) struct Asked {
+pub(super) struct PartSelector {
     part: Part,
     /// The matchers for the underlying histogram. The last one matches its name.
     pub(super) matchers: Vec<Matcher>,
 }
 
-impl Asked {
+impl PartSelector {
     /// Returns `None` if `matchers` do not name a part, or if the query also selects the histogram
     /// itself.
-    pub(super) fn of(matchers: &[Matcher]) -> Option<Asked> {
+    pub(super) fn of(matchers: &[Matcher]) -> Option<PartSelector> {
         let name = matchers.iter().find_map(Matcher::metric)?;
         let parts = [("_bucket", Part::Bucket(0)), ("_sum", Part::Sum), ("_count", Part::Count)];
         let (name, part) =
@@ -48,7 +48,7 @@ impl Asked {
         let own =
             matchers.iter().filter(|one| ![METRIC_NAME, BOUND].contains(&one.name())).cloned();
         let name = Matcher::new(METRIC_NAME, MatchOp::Equal, name).ok()?;
-        Some(Asked { part, matchers: own.chain([name]).collect() })
+        Some(PartSelector { part, matchers: own.chain([name]).collect() })
     }
 
     /// The matcher for the histogram's name.
@@ -59,7 +59,7 @@ impl Asked {
     /// Returns the derived series that satisfy `matchers`. `definition` provides the bounds.
     pub(super) fn series(
         &self,
-        (histogram, definition): (Queried, &Definition),
+        (histogram, definition): (QuerySeries, &Definition),
         matchers: &[Matcher],
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
         let bounds = definition.buckets.bounds(definition.unit);
@@ -105,7 +105,10 @@ impl Asked {
 /// The log has no bounds for HDR histograms, as which format 1 also stored float histograms. Those
 /// that the program no longer has take the bounds of their `successor`, so that each bucket
 /// continues as one series.
-pub(super) fn with_bounds(series: &Stored, successor: Option<&Arc<Definition>>) -> Arc<Definition> {
+pub(super) fn with_bounds(
+    series: &StoredSeries,
+    successor: Option<&Arc<Definition>>,
+) -> Arc<Definition> {
     let own = &series.key.definition;
     let is_unknown = own.kind == Kind::Histogram && own.buckets == Buckets::Auto && !series.live;
     match successor.filter(|_| is_unknown) {
@@ -119,7 +122,7 @@ type Read = ((i64, i64), Arc<[Row]>);
 
 /// A histogram whose parts are read together.
 struct Histogram {
-    histogram: Queried,
+    histogram: QuerySeries,
     /// The bounds in the recorded unit. Empty unless buckets are selected.
     bounds: Box<[u64]>,
     /// How many of them are below zero, and therefore below every HDR bucket.
@@ -169,12 +172,12 @@ impl Histogram {
         if let Some((_, rows)) = read.as_ref().filter(|(of, _)| *of == (from_ms, to_ms)) {
             return rows.clone();
         }
-        let (mut rows, mut has_room) = (Vec::new(), true);
+        let (mut rows, mut has_capacity) = (Vec::new(), true);
         let add = |cumulative: &mut Cumulative, gain: &Gain| self.add(cumulative, gain);
         self.histogram.each((from_ms, to_ms), add, |time, cumulative| {
             // A query that exceeds its memory limit fails later, when it accounts for its result.
-            if has_room {
-                has_room = take(size_of::<Row>() + size_of_val(&*cumulative.below)).is_ok();
+            if has_capacity {
+                has_capacity = take(size_of::<Row>() + size_of_val(&*cumulative.below)).is_ok();
                 rows.push(Row { time, cumulative: Some(cumulative.clone()) });
             }
         });

@@ -1,6 +1,7 @@
 //! Reads the latest value of float series, and the [`Ends`] of their windows.
 //!
-//! Columns are read in place, under the store's lock. Those of series that did not change are not read at all.
+//! Columns are read in place, under the store's lock. Those of series that did not change are not
+//! read at all.
 
 use crate::reading::{Cell, Rows, Stretch, stretches};
 use crate::store::Store;
@@ -13,16 +14,18 @@ use tachometer_query::Ends;
 use tachometer_query::current::counts_from_zero;
 
 impl Store {
-    /// Returns the time of the latest snapshot, if it is in the window and its values are the current ones.
+    /// Returns the time of the latest snapshot, if it is in the window and its values are the
+    /// current ones.
     pub(super) fn current_time(&self, (from_ms, to_ms): (i64, i64)) -> Option<i64> {
         // The values of an earlier process are only in columns.
         self.axis.now().filter(|time| self.layout.id > 0 && (from_ms..=to_ms).contains(time))
     }
 
-    /// Calls `each` with the key, time and value of each series that the window's last row has. The others have ended.
+    /// Calls `each` with the key, time and value of each series that the window's last row has. The
+    /// others have ended.
     ///
-    /// `selected` is sorted by labels, and equal labels have equal keys. Returns whether there was a value, or `None` if a
-    /// series must be read in the general way.
+    /// `selected` is sorted by labels, and equal labels have equal keys. Returns whether there was
+    /// a value, or `None` if a series must be read in the general way.
     pub(super) fn each_latest<'a, K: Copy + PartialEq>(
         &'a self,
         selected: impl Iterator<Item = (&'a Series, K)>,
@@ -40,10 +43,11 @@ impl Store {
             if series.key.is_histogram() {
                 return None;
             }
-            let Some(bits) = self.shown(series) else { continue };
-            let time_ms = match self.may_be_scraped(series) {
-                true => self.last_scrape(series, row_ms).filter(|time| *time >= from_ms)?,
-                false => row_ms,
+            let Some(bits) = self.current_value(series) else { continue };
+            let time_ms = if self.may_be_scraped(series) {
+                self.last_scrape(series, row_ms).filter(|time| *time >= from_ms)?
+            } else {
+                row_ms
             };
             each(key, time_ms, series.key.exported(bits));
             has_data = true;
@@ -116,7 +120,7 @@ impl<'a> Window<'a> {
     ) -> Option<bool> {
         let store = self.store;
         // A full store drops the older rows of some series.
-        let trimmed = store.trimmed.map_or(i64::MIN, |time| store.axis.shown(time));
+        let trimmed = store.trimmed.map_or(i64::MIN, |time| store.axis.to_reader_time(time));
         let complete = self.extent.clone().filter(|extent| trimmed <= extent.first_ms);
         let mut previous = None;
         for (series, key) in selected {
@@ -136,10 +140,10 @@ impl<'a> Window<'a> {
     /// Returns the ends of a series that has had its current value since before the window.
     #[inline]
     fn constant(&self, series: &Series, extent: &Extent) -> Option<Ends> {
-        let is_idle = self.store.tiers[0].staged.is_idle_before(series.place, extent.rows.start);
+        let is_idle = self.store.tiers[0].staged.is_idle_before(series.id, extent.rows.start);
         // The current value of a recorded series is not in a row yet.
         (is_idle && series.in_layout).then(|| {
-            let value = series.key.exported(self.store.values[series.place as usize]);
+            let value = series.key.exported(self.store.values[series.id as usize]);
             Ends {
                 first: (extent.first_ms, value),
                 last: (extent.last_ms, value),
@@ -159,7 +163,8 @@ impl<'a> Window<'a> {
         stretches(parts, &mut self.stretches);
     }
 
-    /// Reads the ends of a series from its columns, in the exported unit. Returns `None` if it has no samples.
+    /// Reads the ends of a series from its columns, in the exported unit. Returns `None` if it has
+    /// no samples.
     fn read(&mut self, series: &'a Series) -> Option<Ends> {
         self.find(series);
         let (found, zeros) = (&self.stretches, self.zeros);

@@ -33,10 +33,11 @@ impl Interest {
             return self.unnamed.push(selector(matchers.to_vec(), false));
         };
         self.by_name.entry(name.to_owned()).or_default().push(selector(matchers.to_vec(), false));
-        if let Some(asked) = super::classic::Asked::of(matchers)
-            && let Some(name) = asked.matchers.iter().find_map(Matcher::metric).map(str::to_owned)
+        if let Some(part_selector) = super::classic::PartSelector::of(matchers)
+            && let Some(name) =
+                part_selector.matchers.iter().find_map(Matcher::metric).map(str::to_owned)
         {
-            self.by_name.entry(name).or_default().push(selector(asked.matchers, true));
+            self.by_name.entry(name).or_default().push(selector(part_selector.matchers, true));
         }
     }
 

@@ -9,9 +9,9 @@ use std::sync::Arc;
 use tachometer_query::{Distribution, Labels, Series, is_stale};
 
 /// Series with the same labels.
-pub(super) struct Joined(pub(super) Vec<Arc<dyn Series>>);
+pub(super) struct MergedSeries(pub(super) Vec<Arc<dyn Series>>);
 
-impl Joined {
+impl MergedSeries {
     /// Merges the series in `found` that have equal labels. `found` must be sorted by labels.
     pub(super) fn all(found: Vec<Arc<dyn Series>>) -> Vec<Arc<dyn Series>> {
         if found.is_sorted_by(|a, b| a.labels() < b.labels()) {
@@ -20,14 +20,14 @@ impl Joined {
         let join = |same: &[Arc<dyn Series>]| -> Arc<dyn Series> {
             match same {
                 [one] => one.clone(),
-                all => Arc::new(Joined(all.to_vec())),
+                all => Arc::new(MergedSeries(all.to_vec())),
             }
         };
         found.chunk_by(|a, b| a.labels() == b.labels()).map(join).collect()
     }
 }
 
-impl Series for Joined {
+impl Series for MergedSeries {
     fn labels(&self) -> &Labels {
         self.0[0].labels()
     }

@@ -5,7 +5,8 @@
 
 use tachometer_query::{Labels, MatchOp, Matcher};
 
-/// For a label without an equality matcher, the maximum number of values that are searched separately.
+/// For a label without an equality matcher, the maximum number of values that are searched
+/// separately.
 const MAX_RUNS: usize = 16;
 
 /// Whether all label sets have the same names.
@@ -16,8 +17,8 @@ pub(super) fn is_uniform<T: AsRef<Labels>>(all: &[T]) -> bool {
     all.windows(2).all(|pair| names(pair[0].as_ref()).eq(names(pair[1].as_ref())))
 }
 
-/// Returns subslices of `all`, in order, that include every label set that satisfies `matchers`. `all`
-/// must be sorted and [uniform](is_uniform).
+/// Returns subslices of `all`, in order, that include every label set that satisfies `matchers`.
+/// `all` must be sorted and [uniform](is_uniform).
 pub(super) fn narrow<'a, T: AsRef<Labels>>(all: &'a [T], matchers: &[&Matcher]) -> Vec<&'a [T]> {
     let required = |(name, _): (&str, &str)| {
         let found = matchers.iter().find(|it| it.op() == MatchOp::Equal && it.name() == name);

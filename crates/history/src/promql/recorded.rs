@@ -17,8 +17,8 @@ use tachometer_support::limits::HISTORY_GAP;
 
 /// The series that rules record now.
 #[derive(Debug, Default)]
-pub(crate) struct Recorded {
-    places: HashMap<Labels, Place, foldhash::fast::RandomState>,
+pub(crate) struct RecordedSeries {
+    entries: HashMap<Labels, Entry, foldhash::fast::RandomState>,
     /// The number of series that were refused for lack of capacity.
     pub(crate) refused: usize,
     /// The memory that the stored series use, excluding their rows.
@@ -30,23 +30,25 @@ pub(crate) struct Recorded {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Place {
+struct Entry {
     /// The ID of the series in the store.
     id: u32,
-    /// The series' share of [`Recorded::bytes`], or `None` if it was refused for lack of capacity.
+    /// The series' share of [`RecordedSeries::bytes`], or `None` if it was refused for lack of
+    /// capacity.
     bytes: Option<u32>,
     /// The generation of the snapshot for which the series was last recorded. `after` is that
     /// snapshot's time.
-    seen: u64,
+    last_seen: u64,
     after: Option<i64>,
 }
 
-impl Recorded {
+impl RecordedSeries {
     /// Marks the series that the store has evicted as refused.
-    pub(crate) fn refuse(&mut self, is_gone: impl Fn(u32) -> bool) {
-        for place in self.places.values_mut().filter(|one| one.id != REFUSED && is_gone(one.id)) {
-            self.bytes -= place.bytes.take().unwrap_or(0) as usize;
-            place.id = REFUSED;
+    pub(crate) fn refuse(&mut self, is_removed: impl Fn(u32) -> bool) {
+        for entry in self.entries.values_mut().filter(|one| one.id != REFUSED && is_removed(one.id))
+        {
+            self.bytes -= entry.bytes.take().unwrap_or(0) as usize;
+            entry.id = REFUSED;
             self.refused += 1;
         }
     }
@@ -59,7 +61,7 @@ impl Recorded {
     /// Returns the memory used for the stored series. Refused series are excluded, because their
     /// number depends only on the rules.
     pub(crate) fn heap(&self) -> usize {
-        (self.places.len() - self.refused) * 2 * size_of::<(Labels, Place)>()
+        (self.entries.len() - self.refused) * 2 * size_of::<(Labels, Entry)>()
     }
 
     /// Returns the store's key for a series, or `None` if the engine would reject its name or
@@ -89,7 +91,7 @@ pub type Record = (Labels, i64, Sample);
 impl Store {
     pub(crate) fn record_all(&mut self, samples: &[Record]) {
         if std::mem::take(&mut self.recorded.retry) {
-            self.recorded.places.retain(|_, place| place.bytes.is_some());
+            self.recorded.entries.retain(|_, entry| entry.bytes.is_some());
             self.recorded.refused = 0;
         }
         for (labels, _, sample) in samples {
@@ -103,18 +105,18 @@ impl Store {
     }
 
     fn record(&mut self, labels: &Labels, value: f64) {
-        let (seen, after) = (self.counts.generations, self.axis.last());
-        let known = self.recorded.places.get_mut(labels).map(|place| {
-            (place.seen, place.after) = (seen, after);
-            place.id
+        let (last_seen, after) = (self.counts.generations, self.axis.last());
+        let known = self.recorded.entries.get_mut(labels).map(|entry| {
+            (entry.last_seen, entry.after) = (last_seen, after);
+            entry.id
         });
         let id = known.unwrap_or_else(|| {
-            let place = self.place_recorded(labels);
-            let id = place.unwrap_or(REFUSED);
-            let bytes = place.map(|id| self.get(id).map_or(0, Series::cost) as u32);
+            let admitted = self.admit_recorded(labels);
+            let id = admitted.unwrap_or(REFUSED);
+            let bytes = admitted.map(|id| self.get(id).map_or(0, Series::cost) as u32);
             self.recorded.bytes += bytes.unwrap_or(0) as usize;
-            self.recorded.refused += usize::from(place.is_none());
-            self.recorded.places.insert(labels.clone(), Place { id, bytes, seen, after });
+            self.recorded.refused += usize::from(admitted.is_none());
+            self.recorded.entries.insert(labels.clone(), Entry { id, bytes, last_seen, after });
             id
         });
         let series = self.series.get_mut(id as usize).and_then(Option::as_mut);
@@ -129,7 +131,7 @@ impl Store {
 
     /// Returns the ID for a newly recorded series: [`REFUSED`] if its labels cannot be stored, or
     /// `None` if the store has no capacity for it.
-    fn place_recorded(&mut self, labels: &Labels) -> Option<u32> {
+    fn admit_recorded(&mut self, labels: &Labels) -> Option<u32> {
         let Some(key) = self.recorded.key(labels) else { return Some(REFUSED) };
         match self.by_key.get(&key) {
             Some(&id) => Some(id),
@@ -143,28 +145,30 @@ impl Store {
     }
 
     fn end_recorded(&mut self, labels: &Labels) {
-        let Some(place) = self.recorded.places.remove(labels) else { return };
-        self.recorded.bytes -= place.bytes.unwrap_or(0) as usize;
-        self.recorded.refused -= usize::from(place.bytes.is_none());
+        let Some(entry) = self.recorded.entries.remove(labels) else { return };
+        self.recorded.bytes -= entry.bytes.unwrap_or(0) as usize;
+        self.recorded.refused -= usize::from(entry.bytes.is_none());
         self.admission.has_ended = true;
-        let series = self.series.get_mut(place.id as usize).and_then(Option::as_mut);
+        let series = self.series.get_mut(entry.id as usize).and_then(Option::as_mut);
         if let Some(series) = series.filter(|series| !series.in_layout) {
             // Even a short-lived series must still be written to the coarser tiers.
-            (series.live, series.seen) = (false, place.seen);
-            self.leaving.push(place.id);
+            (series.live, series.last_seen) = (false, entry.last_seen);
+            self.leaving.push(entry.id);
         }
     }
 
     /// Ends the series that rules no longer record. Called before appending a row at `time`; `last`
     /// is the time of the previous row.
-    pub(crate) fn end_unheard(&mut self, last: Option<i64>, time: i64) {
-        let most = HISTORY_GAP.as_millis() as i64;
-        let is_over = |place: &Place| {
-            place.after != last && place.after.is_none_or(|after| time - after > most)
+    pub(crate) fn end_stale_recorded(&mut self, last: Option<i64>, time: i64) {
+        let lookback = HISTORY_GAP.as_millis() as i64;
+        let is_expired = |entry: &Entry| {
+            entry.after != last && entry.after.is_none_or(|after| time - after > lookback)
         };
-        let all = self.recorded.places.iter();
-        let over: Vec<Labels> =
-            all.filter(|(_, place)| is_over(place)).map(|(labels, _)| labels.clone()).collect();
-        over.iter().for_each(|labels| self.end_recorded(labels));
+        let all = self.recorded.entries.iter();
+        let expired: Vec<Labels> =
+            all.filter(|(_, entry)| is_expired(entry)).map(|(labels, _)| labels.clone()).collect();
+        for labels in &expired {
+            self.end_recorded(labels);
+        }
     }
 }

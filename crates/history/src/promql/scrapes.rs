@@ -4,8 +4,8 @@
 //! it happened. Each source also has a [`SCRAPE_TIME`] series that changes together with its other
 //! series. Queries see one sample for each of its values.
 
-use super::known::Known;
-use crate::reading::{Reading, Rows};
+use super::series_cache::SeriesCache;
+use crate::reading::{Rows, SeriesData};
 use crate::store::Store;
 use crate::store::series::Series;
 use std::collections::HashMap;
@@ -68,7 +68,7 @@ impl Store {
     /// The time of the last sample of a scraped series in the last row, which is at `row`. `None`
     /// if earlier rows decide it.
     pub(super) fn last_scrape(&self, series: &Series, row: i64) -> Option<i64> {
-        let time = scrape_ms(self.shown(self.clock_of(series)?)?);
+        let time = scrape_ms(self.current_value(self.clock_of(series)?)?);
         (0..REPEAT_MS).contains(&row.saturating_sub(time)).then_some(time)
     }
 }
@@ -96,25 +96,26 @@ pub(super) struct Scrapes {
 
 impl Scrapes {
     /// `clock` has the scrape time in each row of `reading`.
-    fn new(reading: &Reading, clock: &[Option<i64>]) -> Scrapes {
+    fn new(reading: &SeriesData, clock: &[Option<i64>]) -> Scrapes {
         let (mut all, mut clock) = (Scrapes::default(), clock.iter().copied());
         // The previous row: its time, its scrape, and whether it had the series.
         let mut before = (i64::MIN, None, false);
         reading.scalars(|row, value| {
             let scrape = clock.next().flatten();
             let now = (row, scrape, value.is_some());
-            let (last_row, last_scrape, was_there) = std::mem::replace(&mut before, now);
+            let (last_row, last_scrape, was_present) = std::mem::replace(&mut before, now);
             let new = scrape.filter(|_| scrape != last_scrape);
             if value.is_none() {
-                if was_there {
-                    let time = all.place(new, row);
+                if was_present {
+                    let time = all.assign_time(new, row);
                     all.ends.push(time);
                 }
                 return;
             }
             let repeats = |row: i64| scrape.map(|scrape| row.saturating_sub(scrape) / REPEAT_MS);
-            if new.is_some() || scrape.is_none() || !was_there || repeats(row) > repeats(last_row) {
-                let time = all.place(new, row);
+            if new.is_some() || scrape.is_none() || !was_present || repeats(row) > repeats(last_row)
+            {
+                let time = all.assign_time(new, row);
                 all.points.push(Point { time, row, is_scrape: new.is_some() });
             } else if let Some(last) = all.points.last_mut() {
                 last.row = row;
@@ -125,7 +126,7 @@ impl Scrapes {
 
     /// Returns the timestamp for a row's sample: that of its `new` scrape, unless a clock change
     /// has put that out of order.
-    fn place(&mut self, new: Option<i64>, row: i64) -> i64 {
+    fn assign_time(&mut self, new: Option<i64>, row: i64) -> i64 {
         let Some(time) = new.filter(|time| *time <= row) else { return row };
         let earlier = self.points.partition_point(|point| point.time < time);
         if self.points[earlier..].iter().any(|point| point.is_scrape) {
@@ -170,13 +171,14 @@ pub(super) struct Reader<'a> {
 impl<'a> Reader<'a> {
     pub(super) fn new(
         store: &'a Store,
-        known: &mut Known,
+        series_cache: &mut SeriesCache,
         (from_ms, to_ms): (i64, i64),
     ) -> Result<Reader<'a>, QueryError> {
         let delay = DELAY_MS + store.tiers.last().map_or(0, |tier| tier.step);
         let rows = store.even_rows(from_ms.saturating_sub(1), to_ms.saturating_add(delay));
         let name = Vec::from_iter(Matcher::new(METRIC_NAME, MatchOp::Equal, SCRAPE_TIME).ok());
-        let clocks = known.select(store, &name)?.into_iter().map(|(clock, _)| clock).collect();
+        let clocks =
+            series_cache.select(store, &name)?.into_iter().map(|(clock, _)| clock).collect();
         Ok(Reader { store, rows, clocks, times: HashMap::new() })
     }
 
@@ -184,7 +186,7 @@ impl<'a> Reader<'a> {
     pub(super) fn read(
         &mut self,
         series: &Series,
-    ) -> Result<Option<(Reading, Scrapes)>, QueryError> {
+    ) -> Result<Option<(SeriesData, Scrapes)>, QueryError> {
         let Some(reading) = self.store.read(series, &self.rows) else { return Ok(None) };
         let times = match self.store.clock_of(series) {
             Some(clock) => self.times(clock),
@@ -203,12 +205,12 @@ impl<'a> Reader<'a> {
             reading.scalars(|_, bits| times.push(bits.map(scrape_ms)));
             Some(times.into())
         };
-        self.times.entry(clock.place).or_insert_with(read).clone()
+        self.times.entry(clock.id).or_insert_with(read).clone()
     }
 
     /// Finds the scrape times of a series that was read from disk, where links are not stored:
     /// those of a source whose labels it has, if it changes only when they do.
-    fn guess(&mut self, series: &Series, reading: &Reading) -> Option<Arc<[Option<i64>]>> {
+    fn guess(&mut self, series: &Series, reading: &SeriesData) -> Option<Arc<[Option<i64>]>> {
         let shared = |clock: &Series| {
             let added = || clock.key.labels.iter().filter(|label| label.0 != SCRAPE_TIME_SOURCE);
             let has_all = added().all(|label| series.key.labels.contains(label));

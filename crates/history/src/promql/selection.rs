@@ -1,10 +1,10 @@
 //! Binds a selector to the IDs of its series. The IDs are looked up again only when the store adds
 //! or removes a series.
 
-use super::Queried;
+use super::QuerySeries;
 use super::ends::Window;
-use super::sliding::Sliding;
-use super::windows::Windows;
+use super::sliding::SlidingWindow;
+use super::windows::WindowCache;
 use crate::History;
 use crate::store::Store;
 use crate::store::series::Series;
@@ -15,29 +15,29 @@ use tachometer_query::{Ends, Labels, Matcher};
 
 impl Bind for History {
     fn bind(&self, matchers: &Arc<[Matcher]>) -> Box<dyn Selection> {
-        let series = Selected { matchers: matchers.clone(), ..Selected::default() };
-        Box::new(Bound { history: self.clone(), series })
+        let series = SelectedSeries { matchers: matchers.clone(), ..SelectedSeries::default() };
+        Box::new(BoundSelection { history: self.clone(), series })
     }
 }
 
-struct Bound {
+struct BoundSelection {
     history: History,
-    series: Selected,
+    series: SelectedSeries,
 }
 
 #[derive(Default)]
-struct Selected {
+struct SelectedSeries {
     matchers: Arc<[Matcher]>,
-    /// The store's cache of windows and its size limit. The cache also identifies the store, which is replaced once the
-    /// history has loaded.
-    cache: (Arc<Windows>, usize),
+    /// The store's cache of windows and its size limit. The cache also identifies the store, which
+    /// is replaced once the history has loaded.
+    cache: (Arc<WindowCache>, usize),
     /// How many series the store had inserted and removed at the last update.
     version: (u64, u64),
     /// Sorted by labels.
     entries: Vec<Entry>,
     shape: Shape,
     /// The window of each entry, if the selection is read as histograms.
-    windows: Vec<Sliding>,
+    windows: Vec<SlidingWindow>,
     window_bytes: usize,
 }
 
@@ -50,20 +50,20 @@ struct Entry {
     serial: u64,
 }
 
-impl Selected {
+impl SelectedSeries {
     /// Updates the entries if the store has added or removed series since the last call.
     fn update(&mut self, history: &History, store: &Store) -> Option<()> {
-        let mut known = history.shared.held.known();
-        let cache = known.windows(store);
+        let mut series_cache = history.shared.owner.series_cache();
+        let cache = series_cache.windows(store);
         let version = (store.admission.inserted, store.admission.removed);
         if !Arc::ptr_eq(&cache.0, &self.cache.0) {
-            *self = Selected { matchers: self.matchers.clone(), ..Selected::default() };
+            *self = SelectedSeries { matchers: self.matchers.clone(), ..SelectedSeries::default() };
         }
         self.cache = cache;
         if self.version == version {
             return Some(());
         }
-        let selected = known.select(store, &self.matchers).ok()?;
+        let selected = series_cache.select(store, &self.matchers).ok()?;
         self.version = version;
         let serials = || self.entries.iter().map(|entry| entry.serial);
         if selected.iter().map(|(series, _)| series.serial).eq(serials()) {
@@ -79,7 +79,7 @@ impl Selected {
             if shape.last() != Some(&labels) {
                 shape.push(labels);
             }
-            Entry { id: series.place, index: shape.len() as u32 - 1, serial: series.serial }
+            Entry { id: series.id, index: shape.len() as u32 - 1, serial: series.serial }
         };
         self.entries = selected.into_iter().map(entry).collect();
         self.entries.shrink_to_fit();
@@ -103,10 +103,11 @@ impl Selected {
         self.update(history, &store)?;
         let rows = store.even_rows(from_ms.saturating_sub(1), to_ms);
         let mut window = Window::of(&store, &rows);
-        // The windows of coarser tiers are left to the general evaluator, which reads them without the lock.
+        // The windows of coarser tiers are left to the general evaluator, which reads them without
+        // the lock.
         let extent = window.extent.clone()?;
         let (mut previous, mut has_data) = (None, false);
-        self.windows.resize_with(self.entries.len(), Sliding::default);
+        self.windows.resize_with(self.entries.len(), SlidingWindow::default);
         for (entry, sliding) in self.entries.iter().zip(&mut self.windows) {
             let series = store.get(entry.id)?;
             if !series.key.is_histogram() || store.may_be_scraped(series) {
@@ -122,7 +123,7 @@ impl Selected {
                 sliding.clear();
                 let Some(reading) = store.read(series, &rows) else { continue };
                 let labels = self.shape[entry.index as usize].clone();
-                let queried = Queried::new((series, labels), (reading, None), &self.cache);
+                let queried = QuerySeries::new((series, labels), (reading, None), &self.cache);
                 each(entry.index, Gained::Series(&queried));
             }
             // Fall back if the window contains a series under both its old and its new definition.
@@ -141,14 +142,14 @@ impl Selected {
     }
 }
 
-impl Selection for Bound {
+impl Selection for BoundSelection {
     fn latest(
         &mut self,
         from_ms: i64,
         to_ms: i64,
         each: &mut dyn FnMut(u32, i64, f64),
     ) -> Option<Found> {
-        let Bound { history, series } = self;
+        let BoundSelection { history, series } = self;
         let store = history.store_for_latest((from_ms, to_ms));
         series.update(history, &store)?;
         let has_data = store.each_latest(series.iter(&store), (from_ms, to_ms), each)?;
@@ -161,7 +162,7 @@ impl Selection for Bound {
         to_ms: i64,
         each: &mut dyn FnMut(u32, &Ends),
     ) -> Option<Found> {
-        let Bound { history, series } = self;
+        let BoundSelection { history, series } = self;
         let store = history.store();
         series.update(history, &store)?;
         let has_data = store.each_ends(series.iter(&store), (from_ms, to_ms), each)?;
@@ -174,15 +175,15 @@ impl Selection for Bound {
         to_ms: i64,
         each: &mut dyn FnMut(u32, Gained<'_>),
     ) -> Option<Found> {
-        let Bound { history, series } = self;
+        let BoundSelection { history, series } = self;
         let found = series.increases(history, from_ms, to_ms, each);
         // A read that fails may still have filled some windows.
-        series.window_bytes = series.windows.iter().map(Sliding::bytes).sum();
+        series.window_bytes = series.windows.iter().map(SlidingWindow::bytes).sum();
         found
     }
 
     fn bytes(&self) -> usize {
-        let Selected { entries, shape, window_bytes, .. } = &self.series;
+        let SelectedSeries { entries, shape, window_bytes, .. } = &self.series;
         size_of_val(&**entries) + size_of_val(&**shape) + window_bytes
     }
 }

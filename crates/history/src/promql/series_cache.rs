@@ -1,15 +1,15 @@
 //! A cache of the series and labels that each metric name has.
 //!
-//! Rules and dashboards select the same names with each snapshot, and searching all series takes longer than reading the ones
-//! that are found. When series are added or removed, the cache is updated instead of rebuilt.
+//! Rules and dashboards select the same names with each snapshot, and searching all series takes
+//! longer than reading the ones that are found. When series are added or removed, the cache is
+//! updated instead of rebuilt.
 
 use super::narrow::{is_uniform, narrow};
-use super::windows::Windows;
+use super::windows::WindowCache;
 use crate::store::Store;
 use crate::store::series::{Key, Series};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use tachometer_engine::Definition;
 use tachometer_engine::resources::Allowance;
 use tachometer_query::current::take;
 use tachometer_query::{Labels, METRIC_NAME, Matcher, QueryError, SharedLabel};
@@ -56,7 +56,7 @@ impl AsRef<Labels> for Entry {
 
 /// The series of one name, sorted by labels.
 #[derive(Debug)]
-struct Named {
+struct CachedMetric {
     entries: Vec<Entry>,
     /// Whether all entries are known to have the same label names.
     is_uniform: bool,
@@ -66,20 +66,20 @@ struct Named {
 
 /// The cache. It is only used while the store is locked.
 #[derive(Debug, Default)]
-pub(crate) struct Known {
+pub(crate) struct SeriesCache {
     /// How many series the store had inserted and removed at the last update.
     version: (u64, u64),
-    names: HashMap<Box<str>, Named, foldhash::fast::RandomState>,
-    texts: Texts,
-    windows: Arc<Windows>,
+    names: HashMap<Box<str>, CachedMetric, foldhash::fast::RandomState>,
+    interner: LabelInterner,
+    windows: Arc<WindowCache>,
     allowance: Allowance,
 }
 
-impl Known {
+impl SeriesCache {
     /// Returns the cache of histogram windows and its size limit.
-    pub(crate) fn windows(&mut self, store: &Store) -> (Arc<Windows>, usize) {
-        let most = self.limit(store, 0, |shares| shares.windows);
-        (self.windows.clone(), most)
+    pub(crate) fn windows(&mut self, store: &Store) -> (Arc<WindowCache>, usize) {
+        let max_bytes = self.limit(store, 0, |shares| shares.windows);
+        (self.windows.clone(), max_bytes)
     }
 
     /// The size limit of one part of the cache, if the cache is to grow by `more` bytes.
@@ -126,11 +126,11 @@ impl Known {
             }
             return Ok(found);
         }
-        let (mut found, mut texts) = (Vec::new(), Texts::default());
+        let (mut found, mut interner) = (Vec::new(), LabelInterner::default());
         for series in selected(store, matchers) {
-            let before = texts.bytes;
-            let entry = texts.entry(series);
-            take(entry.bytes() + texts.bytes - before)?;
+            let before = interner.bytes;
+            let entry = interner.entry(series);
+            take(entry.bytes() + interner.bytes - before)?;
             found.push((series, entry.labels));
         }
         found.sort_by(|a, b| a.1.cmp(&b.1));
@@ -140,28 +140,29 @@ impl Known {
     /// Caches the series of a name if they fit.
     fn cache(&mut self, store: &Store, name: &str) {
         let is_for_rules = store.admission.interests.names(name);
-        let all: Vec<&Series> = named(store, |other| other == name).collect();
+        let all: Vec<&Series> = store.series_named(|other| other == name).collect();
         let estimate = |series: &&Series| {
             size_of::<Entry>() + 32 + (series.key.labels.len() + 1) * size_of::<SharedLabel>()
         };
         let bytes = OVERHEAD + name.len() + all.iter().map(estimate).sum::<usize>();
-        let most = self.limit(store, bytes, share(is_for_rules));
-        if bytes > most {
+        let max_bytes = self.limit(store, bytes, share(is_for_rules));
+        if bytes > max_bytes {
             return;
         }
-        if self.bytes(is_for_rules) + bytes > most {
+        if self.bytes(is_for_rules) + bytes > max_bytes {
             if is_for_rules {
                 // Rules read all of their names in turn, so replacing one would not help.
                 return;
             }
             self.names.retain(|_, named| named.is_for_rules);
-            self.texts.prune();
+            self.interner.prune();
         }
-        let mut entries: Vec<Entry> = all.iter().map(|series| self.texts.entry(series)).collect();
+        let mut entries: Vec<Entry> =
+            all.iter().map(|series| self.interner.entry(series)).collect();
         entries.sort_by(|a, b| a.labels.cmp(&b.labels));
         self.names.insert(
             name.into(),
-            Named { is_uniform: is_uniform(&entries), entries, bytes, is_for_rules },
+            CachedMetric { is_uniform: is_uniform(&entries), entries, bytes, is_for_rules },
         );
     }
 
@@ -176,7 +177,7 @@ impl Known {
         for series in store.series.iter().flatten().filter(|series| series.serial > inserted) {
             let name = series.key.definition.name.as_str();
             if let Some(named) = self.names.get_mut(name) {
-                named.entries.push(self.texts.entry(series));
+                named.entries.push(self.interner.entry(series));
                 changed.insert(name);
             }
         }
@@ -200,8 +201,8 @@ impl Known {
                 self.names.retain(|_, named| named.is_for_rules != is_for_rules);
             }
         }
-        if self.texts.bytes > 2 * self.texts.pruned_bytes {
-            self.texts.prune();
+        if self.interner.bytes > 2 * self.interner.pruned_bytes {
+            self.interner.prune();
         }
     }
 }
@@ -210,24 +211,11 @@ fn share(is_for_rules: bool) -> fn(Shares) -> usize {
     if is_for_rules { |shares| shares.rules } else { |shares| shares.others }
 }
 
-/// The series whose metric name satisfies `accepts`.
-fn named(store: &Store, accepts: impl Fn(&str) -> bool) -> impl Iterator<Item = &Series> {
-    // The series of one metric share its definition, and most of them are adjacent.
-    let mut last: Option<(*const Definition, bool)> = None;
-    store.series.iter().flatten().filter(move |series| {
-        let definition = &series.key.definition;
-        let known = last.filter(|(at, _)| *at == Arc::as_ptr(definition));
-        let is_accepted = known.map_or_else(|| accepts(&definition.name), |(_, is)| is);
-        last = Some((Arc::as_ptr(definition), is_accepted));
-        is_accepted
-    })
-}
-
 /// Searches all series.
 fn selected<'a>(store: &'a Store, matchers: &[Matcher]) -> impl Iterator<Item = &'a Series> {
     let (of_name, others): (Vec<_>, Vec<_>) =
         matchers.iter().partition(|matcher| matcher.name() == METRIC_NAME);
-    let all = named(store, move |name| of_name.iter().all(|one| one.matches_value(name)));
+    let all = store.series_named(move |name| of_name.iter().all(|one| one.matches_value(name)));
     all.filter(move |series| {
         let value = |name: &str| series.key.label(name).unwrap_or_default();
         others.iter().all(|matcher| matcher.matches_value(value(matcher.name())))
@@ -236,7 +224,7 @@ fn selected<'a>(store: &'a Store, matchers: &[Matcher]) -> impl Iterator<Item = 
 
 /// Labels that several series share, so that they can be compared by address.
 #[derive(Debug, Default)]
-struct Texts {
+struct LabelInterner {
     /// By name, and then by value.
     all: ByText<(Arc<str>, ByText<SharedLabel>)>,
     bytes: usize,
@@ -246,7 +234,7 @@ struct Texts {
 
 type ByText<T> = HashMap<Arc<str>, T, foldhash::fast::RandomState>;
 
-impl Texts {
+impl LabelInterner {
     fn shared(&mut self, name: &str, value: &str) -> SharedLabel {
         if let Some(known) = self.all.get(name).and_then(|(_, values)| values.get(value)) {
             return known.clone();
@@ -264,7 +252,7 @@ impl Texts {
         let own = labels.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let all = [(METRIC_NAME, definition.name.as_str())].into_iter().chain(own);
         let labels = all.map(|(name, value)| self.shared(name, value)).collect();
-        Entry { id: series.place, serial: series.serial, labels: SharedLabel::into_set(labels) }
+        Entry { id: series.id, serial: series.serial, labels: SharedLabel::into_set(labels) }
     }
 
     /// Drops the labels that no series uses.

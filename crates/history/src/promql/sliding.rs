@@ -1,6 +1,7 @@
 //! The increase of an HDR histogram in a window that moves forward.
 //!
-//! The counts are kept between evaluations, so only the rows that enter and leave the window are read.
+//! The counts are kept between evaluations, so only the rows that enter and leave the window are
+//! read.
 
 use super::ends::Window;
 use crate::column::ALLOCATION;
@@ -15,14 +16,15 @@ use tachometer_engine::Kind;
 use tachometer_engine::columns::Gain;
 use tachometer_query::bound::Counts;
 
-/// The maximum distance from the lowest to the highest populated bucket. It covers a ratio of 2³² at the default precision.
+/// The maximum distance from the lowest to the highest populated bucket. It covers a ratio of 2³²
+/// at the default precision.
 const MAX_BUCKETS: usize = 4096;
 /// The range of buckets grows and shrinks by multiples of this many buckets.
 const GRANULE: usize = 16;
 
 /// The window of one histogram, in the finest tier.
 #[derive(Debug, Default)]
-pub(super) struct Sliding {
+pub(super) struct SlidingWindow {
     /// The numbers of the window's rows in which the series has samples. Empty before the first
     /// read.
     rows: Range<u64>,
@@ -43,7 +45,7 @@ pub(super) struct Sliding {
     overflow_end: u64,
 }
 
-impl Sliding {
+impl SlidingWindow {
     /// Advances to `window`. Returns `false` if the caller must read the series without a sliding
     /// window. The caller must have called [`Window::find`], and the series must be present in the
     /// window's last row.
@@ -68,8 +70,8 @@ impl Sliding {
         is_moved || self.fill(store, series, rows).is_some()
     }
 
-    /// Adds the rows that have entered the window and subtracts those that have left. Returns `None` if that is not
-    /// possible, in which case the counts are invalid.
+    /// Adds the rows that have entered the window and subtracts those that have left. Returns
+    /// `None` if that is not possible, in which case the counts are invalid.
     fn slide(
         &mut self,
         store: &Store,
@@ -87,7 +89,7 @@ impl Sliding {
         let old_start = self.rows.start + u64::from(!self.starts_at_zero);
         self.starts_at_zero &= zero.is_some();
         let start = rows.start + u64::from(!self.starts_at_zero);
-        let Sliding { buckets, cursors: [leaving, entering], initial, .. } = self;
+        let SlidingWindow { buckets, cursors: [leaving, entering], initial, .. } = self;
         let mut is_valid = true;
         let add = |gain: &Gain| is_valid &= buckets.add(gain).is_some();
         each_gain(store, series, self.rows.end..rows.end, entering, add)?;
@@ -136,11 +138,11 @@ impl Sliding {
 
     /// Discards the counts, so that the next read recomputes them.
     pub(super) fn clear(&mut self) {
-        *self = Sliding { overflow_end: self.overflow_end, ..Sliding::default() };
+        *self = SlidingWindow { overflow_end: self.overflow_end, ..SlidingWindow::default() };
     }
 
     pub(super) fn bytes(&self) -> usize {
-        size_of::<Sliding>() + self.buckets.counts.capacity() * size_of::<u32>() + ALLOCATION
+        size_of::<SlidingWindow>() + self.buckets.counts.capacity() * size_of::<u32>() + ALLOCATION
     }
 }
 
@@ -230,7 +232,8 @@ impl Buckets {
         Some(())
     }
 
-    /// Drops the empty buckets at both ends once they are more than half of the range, as after an outlier.
+    /// Drops the empty buckets at both ends once they are more than half of the range, as after an
+    /// outlier.
     fn shrink(&mut self) {
         let is_empty = |granule: &&[u32]| granule.iter().all(|count| *count == 0);
         let start = GRANULE * self.counts.chunks(GRANULE).take_while(is_empty).count();

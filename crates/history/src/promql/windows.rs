@@ -8,7 +8,7 @@ use crate::column::ALLOCATION;
 use crate::column::chunk::Chunk;
 use crate::explicit;
 use crate::packing::plain::Cursor;
-use crate::reading::Reading;
+use crate::reading::SeriesData;
 use crate::store::tier::Part;
 use crate::total::distribution;
 use std::collections::HashMap;
@@ -20,7 +20,7 @@ use tachometer_support::sync::Mutex;
 
 /// The cache. It is valid for a single store.
 #[derive(Debug, Default)]
-pub(crate) struct Windows(Mutex<Cache>);
+pub(crate) struct WindowCache(Mutex<Cache>);
 
 #[derive(Debug, Default)]
 struct Cache {
@@ -55,12 +55,12 @@ struct RowRange {
 /// A window that ends this many milliseconds before the current one is considered unused.
 const MAX_IDLE_MS: i64 = 60_000;
 
-impl Windows {
-    /// Returns the result of [`Reading::gained`] for a query window of this `span`. `bytes` is the
-    /// size limit of the cache.
+impl WindowCache {
+    /// Returns the result of [`SeriesData::gained`] for a query window of this `span`. `bytes` is
+    /// the size limit of the cache.
     pub(crate) fn gained(
         &self,
-        of: &Reading,
+        of: &SeriesData,
         span: i64,
         (after, to): (i64, i64),
         bytes: usize,
@@ -71,23 +71,23 @@ impl Windows {
             all.bytes -= known.bytes();
             Some(known)
         });
-        let mut rows = of.counted(after, to);
-        let mut moved = known.and_then(|known| of.moved(known, &mut rows));
-        if let Some(moved) =
-            moved.as_mut().filter(|_| of.key.definition.kind == Kind::FloatHistogram)
+        let mut rows = of.counted_rows(after, to);
+        let mut advanced = known.and_then(|known| of.advance(known, &mut rows));
+        if let Some(advanced) =
+            advanced.as_mut().filter(|_| of.key.definition.kind == Kind::FloatHistogram)
         {
-            moved.sum = explicit::bits(of.float_sum(after, to));
+            advanced.sum = explicit::bits(of.float_sum(after, to));
         }
-        let gained = moved.unwrap_or_else(|| of.gained(after, to).to_gain());
+        let gained = advanced.unwrap_or_else(|| of.gained(after, to).to_gain());
         // Leaves out the empty buckets without a branch, which would often be mispredicted.
         let (mut filled, mut len) = (vec![(0, 0); gained.buckets.len()], 0);
         for &(ordinal, count) in &gained.buckets {
             filled[len] = (ordinal as usize, count);
             len += usize::from(count > 0);
         }
-        let counted = filled[..len].iter().copied();
-        let distribution = distribution(counted, gained.sum, &of.key.definition);
-        self.with(|all| all.keep(id, Window { rows, gained, to }, bytes));
+        let counted_rows = filled[..len].iter().copied();
+        let distribution = distribution(counted_rows, gained.sum, &of.key.definition);
+        self.with(|all| all.insert(id, Window { rows, gained, to }, bytes));
         distribution
     }
 
@@ -101,7 +101,7 @@ impl Windows {
 }
 
 impl Cache {
-    fn keep(&mut self, id: (u64, i64), window: Window, most: usize) {
+    fn insert(&mut self, id: (u64, i64), window: Window, most: usize) {
         let more = window.bytes();
         if self.bytes + more > most && self.full_at != Some(window.to) {
             self.drop_old(window.to);
@@ -133,9 +133,9 @@ impl Window {
     }
 }
 
-impl Reading {
-    /// The rows that [`Reading::gained`] sums for this time range.
-    fn counted(&self, after: i64, to: i64) -> Vec<RowRange> {
+impl SeriesData {
+    /// The rows that [`SeriesData::gained`] sums for this time range.
+    fn counted_rows(&self, after: i64, to: i64) -> Vec<RowRange> {
         let rows = |(index, (part, chunk)): (usize, (&Part, Option<&Chunk>))| {
             chunk?;
             let hi = part.hi.min(part.times.partition_point(|&time| time <= to));
@@ -149,7 +149,7 @@ impl Reading {
     /// Computes the gain of the rows `now` from the cached window `before`, reading only the rows
     /// in which they differ. Returns `None` if a block of `before` is no longer covered, the window
     /// moved backwards, or reading the whole window is no more work.
-    fn moved(&self, before: Window, now: &mut [RowRange]) -> Option<Gain> {
+    fn advance(&self, before: Window, now: &mut [RowRange]) -> Option<Gain> {
         let is_same = |a: &RowRange, b: &RowRange| (a.tier, a.block) == (b.tier, b.block);
         let mut kept = 0;
         for old in &before.rows {
@@ -229,7 +229,7 @@ mod tests {
         let recent = MAX_IDLE_MS as usize / 1_000 + 1;
         for serial in 0..10_000 {
             let window = Window { rows: Vec::new(), gained: Gain::default(), to: 1_000 * serial };
-            all.keep((serial as u64, 60_000), window, usize::MAX);
+            all.insert((serial as u64, 60_000), window, usize::MAX);
             assert!(all.windows.len() <= 2 * recent, "{} windows", all.windows.len());
         }
         assert!((9_940..10_000).all(|serial| all.windows.contains_key(&(serial, 60_000))));

@@ -6,7 +6,7 @@
 //! created timestamps. No zero is stored, and other functions do not see it.
 
 use crate::column::Origin;
-use crate::reading::{Reading, Rows, Stretch};
+use crate::reading::{Rows, SeriesData, Stretch};
 use crate::store::series::{Key, Series};
 use tachometer_engine::columns::is_cumulative;
 
@@ -44,7 +44,7 @@ impl Rows {
     }
 }
 
-impl Reading {
+impl SeriesData {
     /// The times of the zeros in its rows. A series whose first value is zero needs none.
     pub(crate) fn zeros(&self) -> Vec<i64> {
         let stretches = self.stretches(self.rows.after, i64::MAX);

@@ -10,6 +10,7 @@ use crate::promql::interest::Interests;
 use crate::store::series::{Key, Series};
 use crate::store::track::Class;
 use crate::store::{REFUSED, Store};
+use std::sync::Arc;
 use tachometer_engine::Definition;
 use tachometer_engine::columns::Identity;
 #[cfg(feature = "promql")]
@@ -20,8 +21,8 @@ use tachometer_engine::naming::Labels;
 const RETRY_GENERATIONS: u64 = 60;
 /// Ended series may take a quarter of the memory limit, or this many bytes if that is more.
 const MIN_ENDED_BYTES: usize = 1 << 20;
-/// The reserve for alerts is the memory limit divided by this number. All series together stay below the three quarters at
-/// which [`Store::fit`] evicts those that rules read.
+/// The reserve for alerts is the memory limit divided by this number. All series together stay
+/// below the three quarters at which [`Store::fit`] evicts those that rules read.
 const ALERT_RESERVE_DIVISOR: usize = 16;
 
 fn is_alert(definition: &Definition) -> bool {
@@ -65,6 +66,22 @@ impl Store {
         self.series.get(id as usize)?.as_ref()
     }
 
+    /// The series whose metric name satisfies `accepts`.
+    pub(crate) fn series_named(
+        &self,
+        accepts: impl Fn(&str) -> bool,
+    ) -> impl Iterator<Item = &Series> {
+        // The series of one metric share its definition, and most of them are adjacent.
+        let mut last: Option<(*const Definition, bool)> = None;
+        self.series.iter().flatten().filter(move |series| {
+            let definition = &series.key.definition;
+            let known = last.filter(|(at, _)| *at == Arc::as_ptr(definition));
+            let is_accepted = known.map_or_else(|| accepts(&definition.name), |(_, is)| is);
+            last = Some((Arc::as_ptr(definition), is_accepted));
+            is_accepted
+        })
+    }
+
     /// Returns how far back rules read a series, in milliseconds, or 0 if it has no priority.
     /// Self-monitoring metrics and alerts also have priority, because they explain missing data and
     /// incidents.
@@ -85,7 +102,8 @@ impl Store {
         }
     }
 
-    /// The longest range in milliseconds that rules read from the finest tier, or `None` if there are no rules.
+    /// The longest range in milliseconds that rules read from the finest tier, or `None` if there
+    /// are no rules.
     pub(crate) fn longest_reach(&self) -> Option<i64> {
         #[cfg(feature = "promql")]
         return self.admission.interests.longest(self.tiers[0].span);
@@ -99,7 +117,8 @@ impl Store {
         self.admission.ceiling.filter(|_| !is_read).map_or(limit, |ceiling| ceiling.min(limit))
     }
 
-    /// The memory by which a series may exceed the limits on series, so that a full history still records alerts.
+    /// The memory by which a series may exceed the limits on series, so that a full history still
+    /// records alerts.
     pub(crate) fn reserve(&self, definition: &Definition) -> usize {
         if is_alert(definition) { self.max_bytes / ALERT_RESERVE_DIVISOR } else { 0 }
     }
@@ -129,12 +148,12 @@ impl Store {
                 self.admission.ceiling = Some(self.fixed + self.max_bytes / 8);
             }
         }
-        let has_room = is_due && self.fixed + self.max_bytes / 64 < self.series_limit(false);
+        let has_capacity = is_due && self.fixed + self.max_bytes / 64 < self.series_limit(false);
         #[cfg(feature = "promql")]
-        if has_changed || has_room {
+        if has_changed || has_capacity {
             self.recorded.retry_refused();
         }
-        (has_changed || has_room) && self.admission.refused > 0
+        (has_changed || has_capacity) && self.admission.refused > 0
     }
 
     /// Adds a series that is in no layout if it fits, and returns its ID or [`REFUSED`].
@@ -192,7 +211,8 @@ impl Store {
         }
     }
 
-    /// Counts a series' labels if the history owns them. Those of a live series belong to the engine's layout.
+    /// Counts a series' labels if the history owns them. Those of a live series belong to the
+    /// engine's layout.
     pub(crate) fn set_owns_labels(&mut self, id: u32, owns_labels: bool) {
         let series = self.series[id as usize].as_mut();
         if let Some(series) = series.filter(|series| series.owns_labels != owns_labels) {
@@ -219,7 +239,8 @@ impl Store {
         }
     }
 
-    /// Removes series until they take at most `target` bytes, and returns how many of them were live.
+    /// Removes series until they take at most `target` bytes, and returns how many of them were
+    /// live.
     ///
     /// If live series were removed, [`Store::count_refused`] must be called afterwards.
     pub(crate) fn evict(&mut self, target: usize, most: Eviction) -> u64 {
@@ -228,17 +249,18 @@ impl Store {
         }
         let (now, step) = (self.counts.generations, self.tiers[0].step as u64);
         let rank = |series: &Series| {
-            let is_in_range = now.saturating_sub(series.seen) * step < u64::from(series.reach);
-            // Histograms have the largest rows. Removing the latest series first keeps whole metrics.
+            let is_in_range = now.saturating_sub(series.last_seen) * step < u64::from(series.reach);
+            // Histograms have the largest rows. Removing the latest series first keeps whole
+            // metrics.
             let live = (!series.key.is_histogram(), u64::MAX - series.serial);
             match (series.live, series.reach) {
-                (false, _) if !is_in_range => (Eviction::Ended, 0, (false, series.seen)),
+                (false, _) if !is_in_range => (Eviction::Ended, 0, (false, series.last_seen)),
                 (true, 0) => (Eviction::Unread, 0, live),
-                (false, _) => (Eviction::Unread, 1, (false, series.seen)),
+                (false, _) => (Eviction::Unread, 1, (false, series.last_seen)),
                 (true, _) => (Eviction::All, 0, live),
             }
         };
-        let ranked = self.series.iter().flatten().map(|series| (rank(series), series.place));
+        let ranked = self.series.iter().flatten().map(|series| (rank(series), series.id));
         let mut victims: Vec<_> = ranked.filter(|(rank, _)| rank.0 <= most).collect();
         victims.sort_unstable();
         let mut live = 0;
@@ -256,13 +278,15 @@ impl Store {
             self.remove(id);
         }
         self.counts.refused += live;
-        let is_gone = |id: u32| self.series.get(id as usize).is_none_or(Option::is_none);
-        self.leaving.retain(|&id| !is_gone(id));
+        let is_removed = |id: u32| self.series.get(id as usize).is_none_or(Option::is_none);
+        self.leaving.retain(|&id| !is_removed(id));
         if live > 0 {
             let ids = self.ids.scalars.iter_mut().chain(&mut self.ids.histograms);
-            ids.filter(|id| is_gone(**id)).for_each(|id| *id = REFUSED);
+            for id in ids.filter(|id| is_removed(**id)) {
+                *id = REFUSED;
+            }
             #[cfg(feature = "promql")]
-            self.recorded.refuse(is_gone);
+            self.recorded.refuse(is_removed);
         }
         live
     }

@@ -39,7 +39,7 @@ struct Gap {
     from: i64,
     to: i64,
     /// The total time, in this and all earlier gaps, that does not count towards the age of rows.
-    spared: i64,
+    excluded: i64,
 }
 
 impl Axis {
@@ -49,7 +49,7 @@ impl Axis {
 
     /// Assigns an axis time to a snapshot taken at `moment`, in milliseconds since the Unix epoch.
     /// Snapshots are at least a millisecond apart.
-    pub(crate) fn place(&mut self, moment: Moment) -> i64 {
+    pub(crate) fn assign(&mut self, moment: Moment) -> i64 {
         let now = millis(moment.unix);
         let time = match self.last {
             Some((last, time)) if now <= time => {
@@ -62,7 +62,7 @@ impl Axis {
             _ => now,
         };
         if let Some((_, last)) = self.last {
-            self.note(last, time);
+            self.record_gap(last, time);
         }
         let ahead = time - now;
         let ahead = if ahead > TOLERANCE { ahead } else { 0 };
@@ -78,7 +78,7 @@ impl Axis {
 
     /// Records a gap if two consecutive rows of a tier are far apart. Finer tiers, which are loaded
     /// later, narrow its bounds.
-    pub(crate) fn note(&mut self, from: i64, to: i64) {
+    pub(crate) fn record_gap(&mut self, from: i64, to: i64) {
         // The rows of consecutive steps are at most two steps apart.
         if to.saturating_sub(from) <= millis(HISTORY_GAP).max(2 * self.step) {
             return;
@@ -86,18 +86,18 @@ impl Axis {
         let at = self.gaps.partition_point(|gap| gap.to <= from);
         match self.gaps.get_mut(at).filter(|gap| gap.from < to) {
             Some(gap) => (gap.from, gap.to) = (gap.from.max(from), gap.to.min(to)),
-            None => self.gaps.insert(at, Gap { from, to, spared: 0 }),
+            None => self.gaps.insert(at, Gap { from, to, excluded: 0 }),
         }
-        let mut spared = at.checked_sub(1).map_or(0, |before| self.gaps[before].spared);
+        let mut excluded = at.checked_sub(1).map_or(0, |before| self.gaps[before].excluded);
         for gap in &mut self.gaps[at..] {
-            spared += (gap.to - gap.from - self.step).max(0);
-            gap.spared = spared;
+            excluded += (gap.to - gap.from - self.step).max(0);
+            gap.excluded = excluded;
         }
     }
 
     /// Forgets gaps before the oldest row that is kept.
     pub(crate) fn forget(&mut self, oldest: i64) {
-        // Keep the last of them, which holds their cumulative `spared` time.
+        // Keep the last of them, which holds their cumulative `excluded` time.
         let past = self.gaps.partition_point(|gap| gap.to <= oldest);
         self.gaps.drain(..past.saturating_sub(1));
     }
@@ -105,19 +105,19 @@ impl Axis {
     /// Returns `time` minus the gaps before it, which is the basis for the age of rows.
     pub(crate) fn recorded(&self, time: i64) -> i64 {
         let next = self.gaps.partition_point(|gap| gap.to <= time);
-        let before = next.checked_sub(1).map_or(0, |last| self.gaps[last].spared);
+        let before = next.checked_sub(1).map_or(0, |last| self.gaps[last].excluded);
         let within = self.gaps.get(next).map_or(time, |gap| gap.from + self.step);
         time.min(within) - before
     }
 
     /// Converts an axis time to the time that readers see.
-    pub(crate) fn shown(&self, time: i64) -> i64 {
+    pub(crate) fn to_reader_time(&self, time: i64) -> i64 {
         time - self.shift(|_| time)
     }
 
     /// Converts a time that readers see to an axis time.
-    pub(crate) fn placed(&self, shown: i64) -> i64 {
-        shown.saturating_add(self.shift(|by| shown.saturating_add(by)))
+    pub(crate) fn to_axis_time(&self, reader_time: i64) -> i64 {
+        reader_time.saturating_add(self.shift(|by| reader_time.saturating_add(by)))
     }
 
     /// Returns the amount by which readers see a time shifted back. Walks the gaps from newest to
@@ -153,7 +153,8 @@ impl Axis {
     }
 }
 
-pub(crate) fn since_1970(time: i64) -> Duration {
+/// Converts milliseconds to a duration. A negative number becomes zero.
+pub(crate) fn duration_from_millis(time: i64) -> Duration {
     Duration::from_millis(time.max(0) as u64)
 }
 

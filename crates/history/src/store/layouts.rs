@@ -1,4 +1,5 @@
-//! Adopts a new layout: finds its series in the store, admits new ones, and marks those that ended or restarted.
+//! Adopts a new layout: finds its series in the store, admits new ones, and marks those that ended
+//! or restarted.
 
 use crate::column::Origin;
 use crate::store::admission::Eviction;
@@ -28,7 +29,8 @@ fn key((definition, series): Entry<'_>) -> Key {
     Key { definition: definition.clone(), labels: series.labels.clone(), is_summary_sum }
 }
 
-/// The ID of each series of a layout, by its index in a snapshot. Refused series and unused indices have [`REFUSED`].
+/// The ID of each series of a layout, by its index in a snapshot. Refused series and unused indices
+/// have [`REFUSED`].
 #[derive(Clone, Debug, Default)]
 pub(super) struct Ids {
     pub(super) scalars: Vec<u32>,
@@ -59,7 +61,8 @@ impl Ids {
 pub(super) struct Relayout<'a> {
     /// The IDs of the series that the store already has.
     pub(super) ids: Ids,
-    /// Each added series with its ID: `None` if it is unknown, and [`REFUSED`] if it was refused before.
+    /// Each added series with its ID: `None` if it is unknown, and [`REFUSED`] if it was refused
+    /// before.
     added: Vec<(Entry<'a>, Option<u32>)>,
     removed: Vec<u32>,
 }
@@ -94,7 +97,9 @@ impl Store {
     fn find_changed<'a>(&self, layout: &'a Layout, changes: &Changes) -> Relayout<'a> {
         let mut ids = self.ids.clone();
         let removed = changes.removed.iter().map(|one| entry(&self.layout, one.family, one.at));
-        removed.clone().for_each(|entry| ids.set(entry, REFUSED));
+        for entry in removed.clone() {
+            ids.set(entry, REFUSED);
+        }
         let added = changes.added.iter().map(|one| entry(layout, one.family, one.at));
         Relayout {
             ids,
@@ -140,13 +145,16 @@ impl Store {
 
     /// Returns `true` if the new layout restarts a series whose last value has not yet been written
     /// to every coarser tier.
-    pub(super) fn begins_anew(&self, relayout: &Relayout<'_>) -> bool {
+    pub(super) fn has_restart(&self, relayout: &Relayout<'_>) -> bool {
         let coarser = self.tiers.get(1..).unwrap_or_default();
-        let shown = coarser.iter().map(|tier| tier.shown).min().unwrap_or(u64::MAX);
+        let stored_generation =
+            coarser.iter().map(|tier| tier.stored_generation).min().unwrap_or(u64::MAX);
         relayout.added.iter().any(|((_, series), found)| {
             found.and_then(|id| self.get(id)).is_some_and(|known| {
-                let seen = if known.in_layout { self.counts.generations } else { known.seen };
-                (!known.live || known.identity != series.identity()) && seen > shown
+                let last_seen =
+                    if known.in_layout { self.counts.generations } else { known.last_seen };
+                (!known.live || known.identity != series.identity())
+                    && last_seen > stored_generation
             })
         })
     }
@@ -158,7 +166,7 @@ impl Store {
         for &id in &removed {
             if let Some(series) = &mut self.series[id as usize] {
                 (series.live, series.in_layout) = (false, false);
-                series.seen = self.counts.generations - 1;
+                series.last_seen = self.counts.generations - 1;
             }
         }
         (self.ids, self.layout) = (ids, layout.clone());
@@ -185,7 +193,9 @@ impl Store {
         };
         self.leaving.retain(|&id| has_ended(&self.series, id));
         removed.retain(|&id| has_ended(&self.series, id));
-        removed.iter().for_each(|&id| self.set_owns_labels(id, true));
+        for &id in &removed {
+            self.set_owns_labels(id, true);
+        }
         self.admission.has_ended |= !removed.is_empty();
         self.leaving.extend(removed);
 
@@ -216,7 +226,7 @@ impl Store {
     /// Returns `true` if `id` referred to this same series in the last snapshot.
     fn continues(&self, id: u32, one: &SeriesLayout) -> bool {
         self.get(id).is_some_and(|series| {
-            series.identity == one.identity() && series.seen + 1 == self.counts.generations
+            series.identity == one.identity() && series.last_seen + 1 == self.counts.generations
         })
     }
 
@@ -229,7 +239,7 @@ impl Store {
             // The series did not come from this engine (it was loaded from disk, for example), so
             // the application's definition may be more recent.
             series.key.definition = definition.clone();
-            Some(self.anew)
+            Some(self.resumed_origin)
         } else {
             (!continues).then_some(Origin::New)
         };
@@ -243,7 +253,8 @@ impl Store {
             self.by_key.insert(series.key.clone(), id);
         }
         if let Some(origin) = restart {
-            // The first value is not an increase. After an interruption, readers compare it with the last one.
+            // The first value is not an increase. After an interruption, readers compare it with
+            // the last one.
             let resumes = one.baseline().is_some();
             series.has_resumed |= resumes && !has_moved;
             let is_unknown = resumes || !one.starts_at_zero() && !is_histogram(definition.kind);
@@ -267,7 +278,8 @@ impl Store {
         }
     }
 
-    /// Admits as many of the added series without an ID as fit, beginning with those that rules read.
+    /// Admits as many of the added series without an ID as fit, beginning with those that rules
+    /// read.
     fn admit_all(
         &mut self,
         added: &[(Entry<'_>, Option<u32>)],
@@ -275,17 +287,17 @@ impl Store {
     ) {
         let cost = Series::shared_cost(self.tiers.len());
         for is_read in [true, false] {
-            let has_turn = |&&(entry @ (definition, one), _): &&(Entry<'_>, _)| {
+            let is_candidate = |&&(entry @ (definition, one), _): &&(Entry<'_>, _)| {
                 self.ids.of(entry) == REFUSED
                     && (self.reach(definition, &one.labels) > 0) == is_read
             };
             let limit = self.series_limit(is_read);
-            let waiting: Vec<_> = added.iter().filter(has_turn).take(limit / cost).collect();
+            let candidates: Vec<_> = added.iter().filter(is_candidate).take(limit / cost).collect();
             let eviction = if is_read { Eviction::Unread } else { Eviction::Ended };
-            if !waiting.is_empty() {
-                self.evict(limit.saturating_sub(waiting.len() * cost), eviction);
+            if !candidates.is_empty() {
+                self.evict(limit.saturating_sub(candidates.len() * cost), eviction);
             }
-            for &(entry @ (_, one), found) in waiting {
+            for &(entry @ (_, one), found) in candidates {
                 if self.fixed + cost > limit {
                     break;
                 }
@@ -314,7 +326,7 @@ impl Store {
     fn had_values(&self, ids: &[u32]) -> HashMap<Identity, bool, foldhash::fast::RandomState> {
         let has_values = |series: &Series| match &series.histogram {
             Some(last) => !last.is_empty(),
-            None => self.values[series.place as usize] != 0,
+            None => self.values[series.id as usize] != 0,
         };
         let all = ids.iter().filter_map(|&id| self.get(id));
         all.map(|series| (series.identity, has_values(series))).collect()

@@ -46,7 +46,7 @@ impl Store {
                 self.tiers[tier].aging.1 = self.series.len();
             }
             let most = self.series.len().div_ceil(HISTORY_AGING_GENERATIONS);
-            self.counts.aged += self.age(tier, most);
+            self.counts.expired += self.age(tier, most);
         }
     }
 
@@ -89,7 +89,7 @@ impl Store {
             return true;
         }
         for tier in 0..self.tiers.len() {
-            self.counts.aged += self.age(tier, usize::MAX);
+            self.counts.expired += self.age(tier, usize::MAX);
         }
         for at in 0..self.packing.len() {
             while self.packing[at].dense.is_some() {
@@ -145,7 +145,7 @@ impl Store {
         // The dropped block may contain a reset that coarser tiers would not store until their next
         // row.
         for coarser in tier + 1..self.tiers.len() {
-            if self.tiers[coarser].shown < self.counts.generations {
+            if self.tiers[coarser].stored_generation < self.counts.generations {
                 self.counts.early_rows += 1;
                 self.push_row(coarser, now, &Gains::default());
             }
@@ -158,7 +158,7 @@ impl Store {
     /// Logs the values that a tier has not stored yet, because series that have ended would be in
     /// no later row.
     fn log_pending(&mut self, tier: usize, now: i64) {
-        if self.log.is_some() && self.tiers[tier].shown < self.counts.generations {
+        if self.log.is_some() && self.tiers[tier].stored_generation < self.counts.generations {
             self.push_row(tier, now, &Gains::default());
         }
     }
@@ -167,17 +167,17 @@ impl Store {
     /// there were any.
     fn trim(&mut self, now: i64) -> bool {
         let tier = &self.tiers[0];
-        let mut grown = SizeChange::default();
+        let mut size_change = SizeChange::default();
         for series in self.series.iter_mut().flatten() {
             let (block, _) = tier.block_from(now - SHORTEST_RETENTION.max(series.reach.into()));
-            grown.add(series.tracks[0].drop_before(block, None));
+            size_change.add(series.tracks[0].drop_before(block, None));
         }
-        if grown.chunks < 0 {
+        if size_change.chunks < 0 {
             self.trimmed = tier.block_from(now - SHORTEST_RETENTION).1.or(Some(now));
-            self.counts.displaced += grown.chunks.unsigned_abs() as u64;
+            self.counts.displaced += size_change.chunks.unsigned_abs() as u64;
         }
-        self.grew(grown);
-        grown.chunks < 0
+        self.apply_size_change(size_change);
+        size_change.chunks < 0
     }
 
     /// Drops the chunks before a tier's oldest block from up to `most` series. Returns the number
@@ -187,24 +187,24 @@ impl Store {
         if left == 0 {
             return 0;
         }
-        let (mut grown, mut dropped) = (SizeChange::default(), 0);
+        let (mut size_change, mut dropped) = (SizeChange::default(), 0);
         for _ in 0..most.min(left) {
             next %= self.series.len();
             // No row of a dropped block may be added later.
             self.catch_up(tier, next as u32);
             if let Some(series) = &mut self.series[next] {
                 let (track, tier) = (&mut series.tracks[tier], &self.tiers[tier]);
-                grown.add(track.turn(tier.open_block(), tier));
+                size_change.add(track.close_before(tier.open_block(), tier));
                 let freed =
                     track.drop_before(tier.first_block, Some(tier.rows_of(tier.first_block)));
                 dropped -= freed.chunks;
-                grown.add(freed);
+                size_change.add(freed);
             }
             next += 1;
         }
         self.tiers[tier].aging = (next, left.saturating_sub(most));
         let over = most >= left;
-        self.grew(grown);
+        self.apply_size_change(size_change);
         if over {
             self.forget();
         }
@@ -235,10 +235,10 @@ impl Store {
         };
         let (float, precision) = (series.class.is_float(), series.key.definition.precision);
         let track = &mut series.tracks[*tier];
-        let mut grown = track.turn(*block + 1, &tiers[*tier]);
+        let mut size_change = track.close_before(*block + 1, &tiers[*tier]);
         let before = track.head.heap();
-        track.head.settle();
-        grown.bytes += track.head.heap() as isize - before as isize;
+        track.head.compact();
+        size_change.bytes += track.head.heap() as isize - before as isize;
         let mut work = Packing::VISIT;
         match track.chunks.iter_mut().find(|chunk| chunk.needs_packing()) {
             None => (*next, *dense) = (*next + 1, None),
@@ -253,7 +253,7 @@ impl Store {
                         let done = packing.advance(most);
                         work += done;
                         if done == 0 {
-                            chunk.take_dense(packing);
+                            chunk.finish_dense(packing);
                         } else {
                             *dense = Some(packing);
                         }
@@ -263,10 +263,10 @@ impl Store {
                         chunk.pack(float, is_dense);
                     }
                 }
-                grown.bytes += chunk.heap() as isize - before as isize;
+                size_change.bytes += chunk.heap() as isize - before as isize;
             }
         }
-        self.grew(grown);
+        self.apply_size_change(size_change);
         work
     }
 
@@ -274,7 +274,7 @@ impl Store {
     fn clear_tier(&mut self, tier: usize) {
         for series in self.series.iter_mut().flatten() {
             if series.live {
-                self.tiers[tier].changed.insert(series.place);
+                self.tiers[tier].changed.insert(series.id);
             }
             let track = &mut series.tracks[tier];
             self.columns = self.columns.saturating_sub(track.bytes());
@@ -284,7 +284,7 @@ impl Store {
         }
         self.tiers[tier].clear();
         // The last snapshot was dropped too, so it must not become a row later.
-        self.tiers[tier].shown = self.counts.generations;
+        self.tiers[tier].stored_generation = self.counts.generations;
         self.packing.retain(|packing| packing.tier != tier);
     }
 
@@ -300,9 +300,13 @@ impl Store {
 
     /// Removes series that have no rows and will get no more.
     pub(crate) fn forget(&mut self) {
-        let shown = self.tiers.iter().map(|tier| tier.shown).min().unwrap_or_default();
+        let stored_generation =
+            self.tiers.iter().map(|tier| tier.stored_generation).min().unwrap_or_default();
         for id in 0..self.series.len() as u32 {
-            if self.get(id).is_some_and(|series| series.is_spent() && series.seen <= shown) {
+            if self
+                .get(id)
+                .is_some_and(|series| series.is_expired() && series.last_seen <= stored_generation)
+            {
                 self.remove(id);
             }
         }
@@ -368,7 +372,7 @@ impl Packing {
 
     /// Raises the quota. Called if the next block has already closed, because snapshots have become
     /// less frequent.
-    pub(crate) fn hurry(&mut self) {
+    pub(crate) fn raise_quota(&mut self) {
         let (least, most) = HISTORY_PACKING_GENERATIONS;
         self.quota = self.quota.saturating_mul(most.div_ceil(least) as usize);
     }

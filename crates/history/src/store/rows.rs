@@ -5,10 +5,10 @@ use crate::column::Origin;
 use crate::column::chunk::scalars_work;
 use crate::limits::{HISTORY_HELD_GENERATIONS, HISTORY_STAGED_ROWS};
 use crate::log::Value;
-use crate::store::bound::Packing;
+use crate::store::memory::Packing;
 use crate::store::series::Series;
 use crate::store::staged::State;
-use crate::store::tier::RowPlace;
+use crate::store::tier::RowPosition;
 use crate::store::track::{Class, SizeChange};
 use crate::store::{BATCH, Store};
 use tachometer_engine::columns::{Gains, HistogramExt as _, prefetch};
@@ -30,15 +30,18 @@ impl Store {
     /// yet. `precomputed` has the histogram gains that the engine computed. Returns `true` if the
     /// histograms are held.
     pub(crate) fn push_row(&mut self, tier: usize, time: i64, precomputed: &Gains) -> bool {
-        let shown = self.tiers[tier].shown;
+        let stored_generation = self.tiers[tier].stored_generation;
         for at in 0..self.leaving.len() {
             let id = self.leaving[at];
-            if self.get(id).is_some_and(|series| !series.live && series.seen <= shown) {
+            if self
+                .get(id)
+                .is_some_and(|series| !series.live && series.last_seen <= stored_generation)
+            {
                 self.end_in(tier, id);
             }
         }
         let row = self.begin_row(tier, time);
-        let pace = self.counts.generations.saturating_sub(shown).max(1);
+        let pace = self.counts.generations.saturating_sub(stored_generation).max(1);
         // Logging a row and closing a block both need the row to be complete.
         let closes = self.tiers[tier].is_full(self.max_bytes);
         let holds = pace >= MIN_HOLD_INTERVAL && self.log.is_none() && !closes;
@@ -53,7 +56,7 @@ impl Store {
             } else if let Some(log) = &mut self.log {
                 let key = || Some(&self.series[id as usize].as_ref()?.key);
                 let value = Value::Scalar(value, class.is_float());
-                log.encoders[tier].show(id, key, value, Some(Origin::Continues));
+                log.encoders[tier].add_series(id, key, value, Some(Origin::Continues));
             }
         }
         self.tiers[tier].changed = changed;
@@ -75,7 +78,8 @@ impl Store {
         }
         self.keep_slowest(tier, time, slowest);
         self.end_row(tier);
-        (self.tiers[tier].pace, self.tiers[tier].shown) = (pace, self.counts.generations);
+        (self.tiers[tier].pace, self.tiers[tier].stored_generation) =
+            (pace, self.counts.generations);
         if closes {
             self.close(tier);
         }
@@ -83,7 +87,7 @@ impl Store {
     }
 
     /// Starts a row, which has all series that follow the tier.
-    pub(crate) fn begin_row(&mut self, tier: usize, time: i64) -> RowPlace {
+    pub(crate) fn begin_row(&mut self, tier: usize, time: i64) -> RowPosition {
         self.add_held(tier, usize::MAX);
         self.tiers[tier].push(time)
     }
@@ -115,30 +119,36 @@ impl Store {
 
     /// Adds the current value of a series directly to its column and to the log. It follows the
     /// tier from then on.
-    fn push_series(&mut self, at: usize, row: RowPlace, id: u32, precomputed: &Gains) {
+    fn push_series(&mut self, at: usize, row: RowPosition, id: u32, precomputed: &Gains) {
         self.catch_up(at, id);
         let Store { series, tiers, gain, log, .. } = self;
         let Some(series) = &mut series[id as usize] else { return };
-        let (track, place) = (&mut series.tracks[at], (&tiers[at], row));
+        let (track, position) = (&mut series.tracks[at], (&tiers[at], row));
         let (mut origin, is_logged) = track.take_origin(row);
-        let (grown, value) = match &series.histogram {
+        let (size_change, value) = match &series.histogram {
             Some(now) => {
                 origin =
                     track.gained(origin, now, gain, Some((precomputed, series.source as usize)));
-                let grown = track.push_histogram(place, origin, (now.clone(), gain), id as usize);
-                (grown, Value::Histogram(now, gain))
+                let size_change =
+                    track.push_histogram(position, origin, (now.clone(), gain), id as usize);
+                (size_change, Value::Histogram(now, gain))
             }
             None => {
                 let value = self.values[id as usize];
-                let grown = track.push_scalar(place, origin, value, series.class);
-                (grown, Value::Scalar(value, series.class.is_float()))
+                let size_change = track.push_scalar(position, origin, value, series.class);
+                (size_change, Value::Scalar(value, series.class.is_float()))
             }
         };
         if let Some(log) = log {
-            log.encoders[at].show(id, || Some(&series.key), value, is_logged.then_some(origin));
+            log.encoders[at].add_series(
+                id,
+                || Some(&series.key),
+                value,
+                is_logged.then_some(origin),
+            );
         }
         tiers[at].staged.set_follows(id, true);
-        self.appended(at, grown);
+        self.appended(at, size_change);
     }
 
     /// Adds the series that did not change to the first row of a segment.
@@ -146,13 +156,13 @@ impl Store {
         let Some(log) = &mut self.log else { return };
         self.gain.clear();
         for series in self.series.iter().flatten() {
-            let (id, encoder) = (series.place, &mut log.encoders[tier]);
+            let (id, encoder) = (series.id, &mut log.encoders[tier]);
             if self.tiers[tier].staged.state(id) != State::Stopped && !encoder.has(id) {
                 let value = match &series.histogram {
                     Some(now) => Value::Histogram(now, &self.gain),
                     None => Value::Scalar(self.values[id as usize], series.class.is_float()),
                 };
-                encoder.show(id, || Some(&series.key), value, Some(Origin::Continues));
+                encoder.add_series(id, || Some(&series.key), value, Some(Origin::Continues));
             }
         }
     }
@@ -201,7 +211,8 @@ impl Store {
         for series in all.clone() {
             series.tracks[tier].head.prefetch();
         }
-        let histograms = all.flat_map(|one| one.histogram.iter().chain(&one.tracks[tier].mark));
+        let histograms =
+            all.flat_map(|one| one.histogram.iter().chain(&one.tracks[tier].last_histogram));
         for histogram in histograms.clone() {
             prefetch::shared(histogram);
         }
@@ -221,7 +232,7 @@ impl Store {
     fn flush(&mut self, tier: usize, slot: usize) {
         let staged = &self.tiers[tier].staged;
         let Some(series) = staged.owner(slot).and_then(|id| self.get(id)) else { return };
-        let (id, track) = (series.place, &series.tracks[tier]);
+        let (id, track) = (series.id, &series.tracks[tier]);
         let is_idle = track.end < staged.end
             && (track.end..staged.end).all(|row| staged.value(slot, row) == track.value);
         if is_idle {
@@ -259,17 +270,17 @@ impl Store {
         if track.end >= tier.staged.end {
             return;
         }
-        let mut grown = track.catch_up(tier, series.class, tier.staged.state(id));
+        let mut size_change = track.catch_up(tier, series.class, tier.staged.state(id));
         if let Some(now) = tier.staged.take_held(id) {
             let origin = track.gained(Origin::Continues, &now, gain, None);
-            grown.add(track.push_histogram(
+            size_change.add(track.push_histogram(
                 (tier, tier.last_row()),
                 origin,
                 (now, gain),
                 id as usize,
             ));
         }
-        self.appended(at, grown);
+        self.appended(at, size_change);
     }
 
     /// Brings the columns of a series up to date, and stops it from following the tier.
@@ -296,7 +307,7 @@ impl Store {
             self.stop(tier, id);
             self.tiers[tier].changed.insert(id);
             if let Some(series) = &mut self.series[id as usize] {
-                series.tracks[tier].breaks(origin);
+                series.tracks[tier].restart(origin);
             }
         }
     }
@@ -319,15 +330,15 @@ impl Store {
     }
 
     /// Accounts for new rows in the columns of a tier.
-    pub(crate) fn appended(&mut self, tier: usize, grown: SizeChange) {
-        self.tiers[tier].open_bytes += grown.bytes;
-        self.grew(grown);
+    pub(crate) fn appended(&mut self, tier: usize, size_change: SizeChange) {
+        self.tiers[tier].open_bytes += size_change.bytes;
+        self.apply_size_change(size_change);
     }
 
     /// Accounts for a change in the size of columns.
-    pub(crate) fn grew(&mut self, grown: SizeChange) {
-        self.columns = self.columns.saturating_add_signed(grown.bytes);
-        self.chunks = self.chunks.saturating_add_signed(grown.chunks);
+    pub(crate) fn apply_size_change(&mut self, size_change: SizeChange) {
+        self.columns = self.columns.saturating_add_signed(size_change.bytes);
+        self.chunks = self.chunks.saturating_add_signed(size_change.chunks);
     }
 
     /// Closes the open block of a tier. Its columns are closed when they get their next row, or
@@ -346,7 +357,7 @@ impl Store {
         let generations = self.counts.generations - tier.closed_at;
         tier.closed_at = self.counts.generations;
         for packing in self.packing.iter_mut().filter(|packing| packing.tier == at) {
-            packing.hurry();
+            packing.raise_quota();
         }
         self.packing.push_back(Packing::new((at, block), work, generations));
     }

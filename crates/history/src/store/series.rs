@@ -5,7 +5,7 @@ use crate::column::head::Head;
 use crate::column::{ALLOCATION, Base, Origin, SHARED};
 use crate::store::staged::State;
 use crate::store::tier::Tier;
-use crate::store::track::{Class, Track, lacking_end};
+use crate::store::track::{Class, Track, staged_end};
 use std::hash::{Hash, Hasher};
 use std::sync::Arc;
 use tachometer_engine::columns::{Gain, Identity, is_histogram};
@@ -82,8 +82,8 @@ impl Key {
 pub(crate) struct Series {
     pub(crate) key: Key,
     /// The ID of the series in the store.
-    pub(crate) place: u32,
-    /// The number of series that were inserted up to this one. Unlike `place`, it is never reused.
+    pub(crate) id: u32,
+    /// The number of series that were inserted up to this one. Unlike `id`, it is never reused.
     pub(crate) serial: u64,
     /// See [`Store::reach`](super::Store::reach).
     pub(crate) reach: u32,
@@ -105,7 +105,7 @@ pub(crate) struct Series {
     pub(crate) live: bool,
     /// The generation of the last snapshot that contained the series. Valid once it is no longer
     /// live.
-    pub(crate) seen: u64,
+    pub(crate) last_seen: u64,
     /// The current value of a histogram, and its index in the snapshot in which it last changed.
     pub(crate) histogram: Option<Arc<HistogramSnapshot>>,
     pub(crate) source: u32,
@@ -114,7 +114,7 @@ pub(crate) struct Series {
 
 impl Series {
     pub(crate) fn new(
-        (place, key): (u32, Key),
+        (id, key): (u32, Key),
         identity: Identity,
         origin: Origin,
         tiers: usize,
@@ -122,7 +122,7 @@ impl Series {
         Series {
             class: Class::of(key.definition.kind),
             key,
-            place,
+            id,
             serial: 0,
             reach: 0,
             owns_labels: true,
@@ -133,7 +133,7 @@ impl Series {
             in_layout: false,
             identity,
             live: false,
-            seen: 0,
+            last_seen: 0,
             histogram: None,
             source: 0,
             tracks: (0..tiers).map(|tier| Track::new(origin, tier > 0)).collect(),
@@ -155,14 +155,15 @@ impl Series {
         Series::shared_cost(self.tracks.len()) + labels
     }
 
-    /// Drops the last state of a histogram that has ended in all tiers, and returns the change in bytes.
+    /// Drops the last state of a histogram that has ended in all tiers, and returns the change in
+    /// bytes.
     pub(crate) fn release(&mut self) -> isize {
         self.histogram = None;
-        self.tracks.iter_mut().map(|track| track.set_mark(None)).sum()
+        self.tracks.iter_mut().map(|track| track.set_last_histogram(None)).sum()
     }
 
     /// Returns `true` if the history no longer has any data for the series.
-    pub(crate) fn is_spent(&self) -> bool {
+    pub(crate) fn is_expired(&self) -> bool {
         !self.live
             && self.tracks.iter().all(|track| track.chunks.is_empty() && track.head.is_empty())
     }
@@ -174,26 +175,28 @@ impl Series {
             return Some(chunk.clone());
         }
         let mut head = track.open(block).cloned().unwrap_or(Head::EMPTY);
-        let state = tier.staged.state(self.place);
-        if let Some(span) = tier.span_in(block, track.end..lacking_end(tier, self.class, state)) {
+        let state = tier.staged.state(self.id);
+        if let Some(span) = tier.span_in(block, track.end..staged_end(tier, self.class, state)) {
             track.extend(&mut head, tier, &span, (self.class, state), true);
         }
-        if let Some(now) = tier.staged.held(self.place).filter(|_| block == tier.open_block()) {
+        if let Some(now) = tier.staged.held(self.id).filter(|_| block == tier.open_block()) {
             let mut gain = Gain::default();
             let origin = track.gained(Origin::Continues, now, &mut gain, None);
-            let (row, base) = ((block, tier.last_row().index), || Base::of(track.mark.clone()));
-            head.push_histogram(row, (&gain, self.place as usize), origin, base);
+            let (row, base) =
+                ((block, tier.last_row().index), || Base::of(track.last_histogram.clone()));
+            head.push_histogram(row, (&gain, self.id as usize), origin, base);
         }
         head.finish()
     }
 
-    /// The value of a histogram in the last row of `tier`, whose index is `at`, if it is known as a whole.
+    /// The value of a histogram in the last row of `tier`, whose index is `at`, if it is known as a
+    /// whole.
     pub(crate) fn latest(&self, at: usize, tier: &Tier) -> Option<Arc<HistogramSnapshot>> {
         let track = &self.tracks[at];
-        let latest = match tier.staged.state(self.place) {
-            State::Slot(_) => tier.staged.held(self.place),
-            State::Idle => track.mark.as_ref(),
-            State::Stopped => track.mark.as_ref().filter(|_| track.has_row(tier.rows)),
+        let latest = match tier.staged.state(self.id) {
+            State::Slot(_) => tier.staged.held(self.id),
+            State::Idle => track.last_histogram.as_ref(),
+            State::Stopped => track.last_histogram.as_ref().filter(|_| track.has_row(tier.rows)),
         };
         latest.filter(|_| self.in_layout).cloned()
     }

@@ -1,11 +1,11 @@
 //! The slowest operations of each row.
 //!
-//! A tier collects the operations of the snapshots since its last row, and stores the slowest of each
-//! metric with its next row. Start times are on the [axis](super::axis).
+//! A tier collects the operations of the snapshots since its last row, and stores the slowest of
+//! each metric with its next row. Start times are on the [axis](super::axis).
 
 use crate::limits::{COARSE_SLOWEST_OPERATIONS, SLOWEST_DIVISOR};
 use crate::store::Store;
-use crate::store::axis::{millis, since_1970};
+use crate::store::axis::{duration_from_millis, millis};
 use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -24,8 +24,8 @@ pub(crate) struct Slowest {
     bytes: usize,
 }
 
-/// Estimates the size of a kept operation in bytes, assuming that its labels are not shared and that
-/// the queue is half empty.
+/// Estimates the size of a kept operation in bytes, assuming that its labels are not shared and
+/// that the queue is half empty.
 fn bytes_of(operation: &SlowOperation) -> usize {
     let label = |(name, value): (&str, &str)| name.len() + value.len() + 2 * size_of::<String>();
     2 * size_of::<(i64, SlowOperation)>() + operation.labels().map(label).sum::<usize>()
@@ -34,7 +34,10 @@ fn bytes_of(operation: &SlowOperation) -> usize {
 /// Returns `operation` with a start that is later by `by` milliseconds.
 fn shifted(operation: &SlowOperation, by: i64) -> SlowOperation {
     let parts = SlowOperationParts::of(operation).clone();
-    let start = parts.start.saturating_add(since_1970(by)).saturating_sub(since_1970(-by));
+    let start = parts
+        .start
+        .saturating_add(duration_from_millis(by))
+        .saturating_sub(duration_from_millis(-by));
     SlowOperationParts { start, ..parts }.assemble()
 }
 
@@ -52,7 +55,8 @@ impl Slowest {
         std::mem::take(&mut self.pending)
     }
 
-    /// Drops the oldest operations while `is_spare` returns `true` for their row's time and the bytes in use.
+    /// Drops the oldest operations while `is_spare` returns `true` for their row's time and the
+    /// bytes in use.
     pub(crate) fn drop_while(&mut self, is_spare: impl Fn(i64, usize) -> bool) {
         while let Some((time, operation)) = self.kept.front()
             && is_spare(*time, self.bytes)
@@ -97,8 +101,8 @@ impl Store {
         let kept = self.tiers.iter().flat_map(|tier| &tier.slowest.kept);
         let overlapping = kept.filter_map(|(_, operation)| {
             let start = millis(operation.start());
-            let by = self.axis.shown(start) - start;
-            let start = operation.start().saturating_sub(since_1970(-by));
+            let by = self.axis.to_reader_time(start) - start;
+            let start = operation.start().saturating_sub(duration_from_millis(-by));
             let overlaps = start <= to && start.saturating_add(operation.duration()) >= from;
             overlaps.then(|| shifted(operation, by))
         });

@@ -1,16 +1,20 @@
 //! Buffers the rows of a tier that have not yet been written to the columns of their series.
 //!
-//! Visiting a series costs three cache misses, whether it receives one value or 32, and most series do not change in a row. A
-//! series therefore *follows* its tier: it is in every new row until it is stopped, and its column is brought up to date later.
+//! Visiting a series costs three cache misses, whether it receives one value or 32, and most series
+//! do not change in a row. A series therefore *follows* its tier: it is in every new row until it
+//! is stopped, and its column is brought up to date later.
 //!
-//! - A series that does not change is *idle*. Nothing is stored for it, because its missing rows repeat its last value.
-//! - A number that changes gets a *slot*. The last [`HISTORY_STAGED_ROWS`] rows of all slots are kept side by side, and with each
-//!   row a part of the slots is flushed to the columns. A slot whose value did not change since its last flush is released.
-//! - The histograms of a coarser tier's last row are *held*, and compared with their previous rows over several snapshots.
+//! - A series that does not change is *idle*. Nothing is stored for it, because its missing rows
+//!   repeat its last value.
+//! - A number that changes gets a *slot*. The last [`HISTORY_STAGED_ROWS`] rows of all slots are
+//!   kept side by side, and with each row a part of the slots is flushed to the columns. A slot
+//!   whose value did not change since its last flush is released.
+//! - The histograms of a coarser tier's last row are *held*, and compared with their previous rows
+//!   over several snapshots.
 //!
 //! Readers and the memory accounting include all of these rows.
 
-use crate::column::{ALLOCATION, weight};
+use crate::column::{ALLOCATION, histogram_bytes};
 use crate::limits::HISTORY_STAGED_ROWS;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -22,7 +26,8 @@ const SLOTS_PER_LINE: usize = 8;
 const MAX_FREE_SLOTS: usize = 64;
 
 const STOPPED: u32 = u32::MAX;
-/// Marks an idle series. The bits of [`IDLE_ROW`] hold the number of the row at which it became idle.
+/// Marks an idle series. The bits of [`IDLE_ROW`] hold the number of the row at which it became
+/// idle.
 const IDLE: u32 = 1 << 31;
 const IDLE_ROW: u32 = (1 << 30) - 1;
 /// The owner of a free slot.
@@ -81,8 +86,8 @@ impl Staged {
         IDLE | (self.end as u32 & IDLE_ROW)
     }
 
-    /// Returns `true` if the series is known to have been idle since before the row with this number, so that this row
-    /// and all later ones repeat its value.
+    /// Returns `true` if the series is known to have been idle since before the row with this
+    /// number, so that this row and all later ones repeat its value.
     #[cfg(feature = "promql")]
     #[inline]
     pub(crate) fn is_idle_before(&self, id: u32, row: u64) -> bool {
@@ -123,7 +128,8 @@ impl Staged {
         self.next[slot] = value;
     }
 
-    /// Completes a row. The slots that were [due](Staged::due) after the previous one must have been flushed.
+    /// Completes a row. The slots that were [due](Staged::due) after the previous one must have
+    /// been flushed.
     pub(crate) fn push(&mut self) {
         let mut row = Vec::new();
         while self.rows.len() >= self.period.max(1) {
@@ -180,14 +186,16 @@ impl Staged {
     ) -> &'a [u64] {
         let values = &mut buffer[..(rows.end - rows.start) as usize];
         let rows = self.rows.range(self.rows.len() - (self.end - rows.start) as usize..);
-        values.iter_mut().zip(rows).for_each(|(value, row)| *value = row[slot]);
+        for (value, row) in values.iter_mut().zip(rows) {
+            *value = row[slot];
+        }
         values
     }
 
     /// Holds the value that an idle histogram has in the next row.
     pub(crate) fn hold(&mut self, id: u32, histogram: Arc<HistogramSnapshot>) {
         self.states[id as usize] = self.held.len() as u32;
-        self.held_bytes += weight(&histogram);
+        self.held_bytes += histogram_bytes(&histogram);
         self.held.push(Some((id, histogram)));
     }
 
@@ -202,7 +210,7 @@ impl Staged {
         let State::Slot(at) = self.state(id) else { return None };
         let (_, histogram) = self.held.get_mut(at)?.take_if(|held| held.0 == id)?;
         self.states[id as usize] = self.idle();
-        self.held_bytes -= weight(&histogram);
+        self.held_bytes -= histogram_bytes(&histogram);
         Some(histogram)
     }
 

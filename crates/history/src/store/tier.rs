@@ -9,8 +9,8 @@ use std::ops::Range;
 use std::sync::Arc;
 use tachometer_support::limits::HISTORY_BLOCK_ROWS;
 
-/// A block closes early once it takes an eighth of the memory limit, because only closed blocks can be dropped one at a time.
-/// It then has at least this many rows and bytes.
+/// A block closes early once it takes an eighth of the memory limit, because only closed blocks can
+/// be dropped one at a time. It then has at least this many rows and bytes.
 const SHORTEST_BLOCK: (usize, isize) = (60, 1 << 20);
 const _: () = assert!(SHORTEST_BLOCK.0 > crate::limits::HISTORY_STAGED_ROWS);
 
@@ -26,7 +26,7 @@ pub(crate) struct Tier {
     /// soon and are read most often, so they are barely compressed, unless it is the only tier.
     pub(crate) dense: bool,
     /// Closed blocks.
-    blocks: VecDeque<Closed>,
+    blocks: VecDeque<ClosedBlock>,
     /// The size of the closed blocks, in bytes.
     packed: usize,
     /// The number of the oldest closed block.
@@ -38,7 +38,7 @@ pub(crate) struct Tier {
     /// The total number of rows ever appended.
     pub(crate) rows: u64,
     /// The generation of the snapshot in the last row.
-    pub(crate) shown: u64,
+    pub(crate) stored_generation: u64,
     /// The generation in which the last block closed.
     pub(crate) closed_at: u64,
     /// The number of snapshots between the last two rows.
@@ -55,7 +55,7 @@ pub(crate) struct Tier {
 
 /// The compressed times of a closed block. Evenly spaced times need almost no space.
 #[derive(Debug)]
-struct Closed {
+struct ClosedBlock {
     first: i64,
     last: i64,
     /// The number of its first row in the tier.
@@ -64,12 +64,18 @@ struct Closed {
     times: Box<[u8]>,
 }
 
-impl Closed {
+impl ClosedBlock {
     fn new(start: u64, times: &[i64]) -> Self {
         let bits: Vec<u64> = times.iter().map(|&time| time as u64).collect();
         let ends = times.first().copied().zip(times.last().copied());
         let (first, last) = ends.unwrap_or_default();
-        Closed { first, last, start, rows: times.len(), times: numbers::pack(&bits, false).into() }
+        ClosedBlock {
+            first,
+            last,
+            start,
+            rows: times.len(),
+            times: numbers::pack(&bits, false).into(),
+        }
     }
 
     fn times(&self) -> Arc<[i64]> {
@@ -79,7 +85,7 @@ impl Closed {
 
 /// The position of a row.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct RowPlace {
+pub(crate) struct RowPosition {
     /// How many rows of its tier came before it.
     pub(crate) number: u64,
     pub(crate) block: u32,
@@ -132,16 +138,16 @@ impl Tier {
     }
 
     /// Adds a row to the open block, and returns its position.
-    pub(crate) fn push(&mut self, time: i64) -> RowPlace {
+    pub(crate) fn push(&mut self, time: i64) -> RowPosition {
         self.open.push(time);
         self.rows += 1;
         self.last_row()
     }
 
     /// The position of the last row, which must be in the open block.
-    pub(crate) fn last_row(&self) -> RowPlace {
+    pub(crate) fn last_row(&self) -> RowPosition {
         let index = self.open.len() as u16 - 1;
-        RowPlace { number: self.rows - 1, block: self.open_block(), index }
+        RowPosition { number: self.rows - 1, block: self.open_block(), index }
     }
 
     /// The part of `rows` that is in `block`.
@@ -198,8 +204,8 @@ impl Tier {
         let number = self.open_block();
         let start = self.rows - self.open.len() as u64;
         self.open_bytes = 0;
-        self.packed += size_of::<Closed>() + ALLOCATION;
-        self.blocks.push_back(Closed::new(start, &std::mem::take(&mut self.open)));
+        self.packed += size_of::<ClosedBlock>() + ALLOCATION;
+        self.blocks.push_back(ClosedBlock::new(start, &std::mem::take(&mut self.open)));
         self.packed += self.blocks.back().map_or(0, |closed| closed.times.len());
         number
     }
@@ -211,7 +217,7 @@ impl Tier {
 
     pub(crate) fn drop_oldest(&mut self) {
         if let Some(closed) = self.blocks.pop_front() {
-            self.packed -= size_of::<Closed>() + ALLOCATION + closed.times.len();
+            self.packed -= size_of::<ClosedBlock>() + ALLOCATION + closed.times.len();
             self.first_block += 1;
         }
     }
@@ -228,8 +234,12 @@ impl Tier {
 
     /// Returns the size in bytes of the times, the staged rows and the slowest operations.
     pub(crate) fn heap(&self) -> usize {
-        let places = (self.blocks.capacity() - self.blocks.len()) * size_of::<Closed>();
-        self.packed + 8 * self.open.capacity() + places + self.staged.heap() + self.slowest.heap()
+        let spare_bytes = (self.blocks.capacity() - self.blocks.len()) * size_of::<ClosedBlock>();
+        self.packed
+            + 8 * self.open.capacity()
+            + spare_bytes
+            + self.staged.heap()
+            + self.slowest.heap()
     }
 
     pub(crate) fn step_of(&self, time: i64) -> i64 {
@@ -281,7 +291,7 @@ impl Tier {
                 continue;
             }
             let times: Arc<[i64]> =
-                block.map_or_else(|| self.open.as_slice().into(), Closed::times);
+                block.map_or_else(|| self.open.as_slice().into(), ClosedBlock::times);
             let behind = times.partition_point(|&time| time <= after);
             let lo = behind.saturating_sub(usize::from(before));
             let hi = times.partition_point(|&time| time <= to);

@@ -2,11 +2,11 @@
 
 use crate::column::chunk::Chunk;
 use crate::column::head::Head;
-use crate::column::{Base, Origin, weight};
+use crate::column::{Base, Origin, histogram_bytes};
 use crate::explicit;
-use crate::limits::{HISTORY_SETTLING_ROWS, HISTORY_STAGED_ROWS};
+use crate::limits::{HISTORY_COMPACTION_ROWS, HISTORY_STAGED_ROWS};
 use crate::store::staged::State;
-use crate::store::tier::{RowPlace, Span, Tier};
+use crate::store::tier::{RowPosition, Span, Tier};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use tachometer_engine::columns::is_gauge;
@@ -66,14 +66,14 @@ pub(crate) struct Track {
     /// The scalar value in the last row.
     pub(super) value: u64,
     /// The histogram in the last row.
-    pub(super) mark: Option<Arc<HistogramSnapshot>>,
+    pub(super) last_histogram: Option<Arc<HistogramSnapshot>>,
     /// The origin of the next row, if it does not continue the last one.
-    broken: Option<Origin>,
-    /// Whether `broken` is set only because all rows were dropped from memory. The log still has
-    /// them.
+    next_origin: Option<Origin>,
+    /// Whether `next_origin` is set only because all rows were dropped from memory. The log still
+    /// has them.
     cleared: bool,
-    /// Whether the tier is a coarser one. If so, `mark` counts as the history's memory; in the
-    /// finest tier, the engine keeps it alive anyway.
+    /// Whether the tier is a coarser one. If so, `last_histogram` counts as the history's memory;
+    /// in the finest tier, the engine keeps it alive anyway.
     is_coarse: bool,
 }
 
@@ -84,8 +84,8 @@ impl Track {
             head: Head::EMPTY,
             end: 0,
             value: 0,
-            mark: None,
-            broken: Some(origin),
+            last_histogram: None,
+            next_origin: Some(origin),
             cleared: false,
             is_coarse,
         }
@@ -112,21 +112,21 @@ impl Track {
     }
 
     /// Restarts the series in its next row, with the given `origin`.
-    pub(crate) fn breaks(&mut self, origin: Origin) {
-        (self.broken, self.cleared) = (Some(origin), false);
+    pub(crate) fn restart(&mut self, origin: Origin) {
+        (self.next_origin, self.cleared) = (Some(origin), false);
     }
 
     /// Returns the origin of `row`, which must be the series' next row, and whether the log should
     /// record that origin.
-    pub(super) fn take_origin(&mut self, row: RowPlace) -> (Origin, bool) {
-        let unbroken = if self.has_row(row.number) { Origin::Continues } else { Origin::New };
-        (self.broken.take().unwrap_or(unbroken), !std::mem::take(&mut self.cleared))
+    pub(super) fn take_origin(&mut self, row: RowPosition) -> (Origin, bool) {
+        let default_origin = if self.has_row(row.number) { Origin::Continues } else { Origin::New };
+        (self.next_origin.take().unwrap_or(default_origin), !std::mem::take(&mut self.cleared))
     }
 
     /// Like [`Track::take_origin`], for a row that was loaded from the log with `origin`.
     pub(crate) fn take_logged_origin(&mut self, origin: Origin) -> Origin {
         self.cleared = false;
-        self.broken.take().filter(|_| origin == Origin::Continues).unwrap_or(origin)
+        self.next_origin.take().filter(|_| origin == Origin::Continues).unwrap_or(origin)
     }
 
     /// Advances to `block`, and calls `add` to append the rows before row number `end` to its
@@ -138,22 +138,22 @@ impl Track {
         end: u64,
         add: impl FnOnce(&mut Self),
     ) -> SizeChange {
-        let mut grown = self.turn(block, tier);
+        let mut size_change = self.close_before(block, tier);
         let before = self.heap();
         add(self);
         self.end = end;
-        grown.bytes += self.heap() as isize - before as isize;
-        grown
+        size_change.bytes += self.heap() as isize - before as isize;
+        size_change
     }
 
     /// Writes the staged rows of a series in `state` to its columns, except for a held histogram.
     pub(super) fn catch_up(&mut self, tier: &Tier, class: Class, state: State) -> SizeChange {
-        let (mut grown, end) = (SizeChange::default(), lacking_end(tier, class, state));
+        let (mut size_change, end) = (SizeChange::default(), staged_end(tier, class, state));
         while let Some(span) = tier.first_span(self.end..end) {
-            grown.add(self.append(tier, span.block, span.rows.end, |track| {
+            size_change.add(self.append(tier, span.block, span.rows.end, |track| {
                 let mut head = std::mem::replace(&mut track.head, Head::EMPTY);
                 track.value = track.extend(&mut head, tier, &span, (class, state), false);
-                head.settle();
+                head.compact();
                 track.head = head;
             }));
         }
@@ -166,28 +166,28 @@ impl Track {
                 self.value = tier.staged.value(slot, end - 1);
             }
         }
-        grown
+        size_change
     }
 
-    /// Adds the staged rows of `span` to `head`, and returns the last value. Set `reads` if the
-    /// column will only be read afterwards.
+    /// Adds the staged rows of `span` to `head`, and returns the last value. Set `is_read_only` if
+    /// the column will only be read afterwards.
     pub(super) fn extend(
         &self,
         head: &mut Head,
         tier: &Tier,
         span: &Span,
         (class, state): (Class, State),
-        reads: bool,
+        is_read_only: bool,
     ) -> u64 {
         let (start, floats) = ((span.block, span.index), class.is_float());
         match (class, state) {
             (Class::Histogram, _) => {
-                head.repeat_histogram(start, span.len(), || Base::of(self.mark.clone()));
+                head.repeat_histogram(start, span.len(), || Base::of(self.last_histogram.clone()));
             }
             (_, State::Slot(slot)) => {
                 let buffer = &mut [0; HISTORY_STAGED_ROWS];
                 let values = tier.staged.values(slot, span.rows.clone(), buffer);
-                head.extend_scalars(start, values, floats, reads);
+                head.extend_scalars(start, values, floats, is_read_only);
                 return values[values.len() - 1];
             }
             _ => head.repeat_scalar(start, span.len(), self.value, floats),
@@ -198,7 +198,7 @@ impl Track {
     /// Adds a row with a scalar value.
     pub(crate) fn push_scalar(
         &mut self,
-        (tier, row): (&Tier, RowPlace),
+        (tier, row): (&Tier, RowPosition),
         origin: Origin,
         value: u64,
         class: Class,
@@ -213,20 +213,25 @@ impl Track {
     /// the work of many series.
     pub(super) fn push_histogram(
         &mut self,
-        (tier, row): (&Tier, RowPlace),
+        (tier, row): (&Tier, RowPosition),
         origin: Origin,
         (now, gain): (Arc<HistogramSnapshot>, &Gain),
         stagger: usize,
     ) -> SizeChange {
         self.append(tier, row.block, row.number + 1, |track| {
-            let before = track.mark.replace(now);
-            let base =
-                || Base::of(if origin == Origin::Continues { before } else { track.mark.clone() });
+            let before = track.last_histogram.replace(now);
+            let base = || {
+                Base::of(if origin == Origin::Continues {
+                    before
+                } else {
+                    track.last_histogram.clone()
+                })
+            };
             track.head.push_histogram((row.block, row.index), (gain, stagger), origin, base);
             // In the finest tier all blocks begin with one snapshot, so each histogram packs its
             // base at another row.
-            if track.is_coarse || usize::from(row.index) > stagger % HISTORY_SETTLING_ROWS {
-                track.head.settle();
+            if track.is_coarse || usize::from(row.index) > stagger % HISTORY_COMPACTION_ROWS {
+                track.head.compact();
             }
         })
     }
@@ -235,7 +240,7 @@ impl Track {
     /// column or has an unknown origin.
     pub(crate) fn push_logged_histogram(
         &mut self,
-        (tier, row): (&Tier, RowPlace),
+        (tier, row): (&Tier, RowPosition),
         origin: Origin,
         (gain, stagger): (&Gain, usize),
         base: Base,
@@ -256,13 +261,15 @@ impl Track {
         gain: &mut Gain,
         precomputed: Option<(&Gains, usize)>,
     ) -> Origin {
-        match (origin, &self.mark) {
-            (Origin::Continues, Some(mark)) if Arc::ptr_eq(mark, now) => gain.clear(),
-            (Origin::Continues, Some(mark)) => {
-                let is_precomputed =
-                    precomputed.is_some_and(|(precomputed, at)| precomputed.tell(at, mark, gain));
-                let has_risen = is_precomputed || gain.set(now, mark);
-                match now.explicit().zip(mark.explicit()) {
+        match (origin, &self.last_histogram) {
+            (Origin::Continues, Some(last_histogram)) if Arc::ptr_eq(last_histogram, now) => {
+                gain.clear()
+            }
+            (Origin::Continues, Some(last_histogram)) => {
+                let is_precomputed = precomputed
+                    .is_some_and(|(precomputed, at)| precomputed.tell(at, last_histogram, gain));
+                let has_risen = is_precomputed || gain.set(now, last_histogram);
+                match now.explicit().zip(last_histogram.explicit()) {
                     None if has_risen => {}
                     None => return Origin::New,
                     Some((all, before)) if !explicit::complete(gain, all, before) => {
@@ -284,31 +291,35 @@ impl Track {
     }
 
     /// Replaces the histogram of its last row, and returns the change in bytes.
-    pub(crate) fn set_mark(&mut self, mark: Option<Arc<HistogramSnapshot>>) -> isize {
+    pub(crate) fn set_last_histogram(
+        &mut self,
+        last_histogram: Option<Arc<HistogramSnapshot>>,
+    ) -> isize {
         let before = self.heap();
-        self.mark = mark;
+        self.last_histogram = last_histogram;
         self.heap() as isize - before as isize
     }
 
-    /// The memory of the growing column and of the mark.
+    /// The memory of the growing column and of the last histogram.
     fn heap(&self) -> usize {
-        self.head.heap() + self.mark.as_deref().filter(|_| self.is_coarse).map_or(0, weight)
+        self.head.heap()
+            + self.last_histogram.as_deref().filter(|_| self.is_coarse).map_or(0, histogram_bytes)
     }
 
     /// The memory of all its columns.
     pub(crate) fn bytes(&self) -> usize {
         let chunks: usize = self.chunks.iter().map(Chunk::heap).sum();
-        self.heap() + chunks + self.places()
+        self.heap() + chunks + self.list_bytes()
     }
 
     /// The memory of the list of chunks.
-    fn places(&self) -> usize {
+    fn list_bytes(&self) -> usize {
         self.chunks.capacity() * size_of::<Chunk>()
     }
 
     /// Closes the growing column if it belongs to a block before `block`.
     #[inline]
-    pub(crate) fn turn(&mut self, block: u32, tier: &Tier) -> SizeChange {
+    pub(crate) fn close_before(&mut self, block: u32, tier: &Tier) -> SizeChange {
         if self.head.is_empty() || self.head.block >= block {
             return SizeChange::default();
         }
@@ -316,7 +327,7 @@ impl Track {
     }
 
     fn close(&mut self, rows: usize) -> SizeChange {
-        let before = self.head.heap() + self.places();
+        let before = self.head.heap() + self.list_bytes();
         let (mut chunks, mut closed) = (0, 0);
         if let Some(chunk) = std::mem::replace(&mut self.head, Head::EMPTY).finish()
             && !self.chunks.back_mut().is_some_and(|last| last.extend(&chunk, rows))
@@ -327,7 +338,7 @@ impl Track {
             (chunks, closed) = (1, chunk.heap());
             self.chunks.push_back(chunk);
         }
-        SizeChange { bytes: (self.places() + closed) as isize - before as isize, chunks }
+        SizeChange { bytes: (self.list_bytes() + closed) as isize - before as isize, chunks }
     }
 
     /// Drops the columns before `block`.
@@ -335,7 +346,7 @@ impl Track {
     /// A chunk that reaches into `block` is shortened only if the number of `rows` of that block is
     /// given.
     pub(crate) fn drop_before(&mut self, block: u32, rows: Option<usize>) -> SizeChange {
-        let (mut dropped, mut bytes, places) = (0, 0, self.places());
+        let (mut dropped, mut bytes, list_bytes) = (0, 0, self.list_bytes());
         while self.chunks.front().is_some_and(|chunk| chunk.last < block) {
             bytes += self.chunks.pop_front().map_or(0, |chunk| chunk.heap());
             dropped += 1;
@@ -348,7 +359,10 @@ impl Track {
         if self.chunks.capacity() > 2 * self.chunks.len() + 4 {
             self.chunks.shrink_to(self.chunks.len() + 1);
         }
-        SizeChange { bytes: self.places() as isize - (places + bytes) as isize, chunks: -dropped }
+        SizeChange {
+            bytes: self.list_bytes() as isize - (list_bytes + bytes) as isize,
+            chunks: -dropped,
+        }
     }
 
     /// Drops all rows, and returns the number of chunks. The next row has an unknown origin.
@@ -356,15 +370,15 @@ impl Track {
         let dropped = self.chunks.len();
         self.chunks = VecDeque::new();
         self.head = Head::EMPTY;
-        self.cleared |= self.broken.is_none();
-        self.broken = Some(self.broken.unwrap_or(Origin::Unknown));
-        self.mark = None;
+        self.cleared |= self.next_origin.is_none();
+        self.next_origin = Some(self.next_origin.unwrap_or(Origin::Unknown));
+        self.last_histogram = None;
         dropped
     }
 }
 
 /// Returns the exclusive end of the rows that [`Track::extend`] can add to a series in `state`.
-pub(super) fn lacking_end(tier: &Tier, class: Class, state: State) -> u64 {
+pub(super) fn staged_end(tier: &Tier, class: Class, state: State) -> u64 {
     match (class, state) {
         (_, State::Stopped) => 0,
         (Class::Histogram, State::Slot(_)) => tier.staged.end - 1,

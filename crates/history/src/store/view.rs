@@ -7,22 +7,22 @@ use crate::reading::Column;
 use crate::store::series::Series;
 use crate::store::staged::{Staged, State};
 use crate::store::tier::Tier;
-use crate::store::track::lacking_end;
+use crate::store::track::staged_end;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum View<'a> {
     Closed(&'a Chunk),
     /// A growing column, and the staged rows that have not been written to it.
-    Open(Option<&'a Head>, Waiting<'a>),
+    Open(Option<&'a Head>, PendingRows<'a>),
 }
 
 /// The rows of one block that have not yet been written to a series' column.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Waiting<'a> {
+pub(crate) struct PendingRows<'a> {
     values: Values<'a>,
     /// The index of the first row in the block.
     start: u16,
-    pub(crate) many: usize,
+    pub(crate) rows: usize,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -31,10 +31,10 @@ enum Values<'a> {
     Staged { staged: &'a Staged, slot: usize, first_row: u64 },
 }
 
-impl Waiting<'_> {
+impl PendingRows<'_> {
     /// The rows, if there are any.
     pub(crate) fn run(self) -> Option<Run> {
-        let (start, len) = (self.start, self.many as u16);
+        let (start, len) = (self.start, self.rows as u16);
         (len > 0).then_some(Run { start, len, origin: Origin::Continues })
     }
 
@@ -55,17 +55,18 @@ impl Series {
         if let Some(chunk) = track.closed(block) {
             return Some(View::Closed(chunk));
         }
-        let (staged, state) = (&tier.staged, tier.staged.state(self.place));
-        let span = tier.span_in(block, track.end..lacking_end(tier, self.class, state));
+        let (staged, state) = (&tier.staged, tier.staged.state(self.id));
+        let span = tier.span_in(block, track.end..staged_end(tier, self.class, state));
         let values = match (state, &span) {
             (State::Slot(slot), Some(span)) => {
                 Values::Staged { staged, slot, first_row: span.rows.start }
             }
             _ => Values::Same(track.value),
         };
-        let (start, many) = span.map_or((0, 0), |span| (span.index, span.len().into()));
+        let (start, rows) = span.map_or((0, 0), |span| (span.index, span.len().into()));
         let head = track.open(block);
-        (head.is_some() || many > 0).then_some(View::Open(head, Waiting { values, start, many }))
+        (head.is_some() || rows > 0)
+            .then_some(View::Open(head, PendingRows { values, start, rows }))
     }
 }
 
@@ -73,9 +74,11 @@ impl Column for View<'_> {
     fn runs(self, block: u32, rows: usize, mut each: impl FnMut(Run)) {
         match self {
             View::Closed(chunk) => chunk.runs(block, rows).for_each(each),
-            View::Open(head, waiting) => {
+            View::Open(head, pending) => {
                 head.into_iter().flat_map(Head::runs).for_each(&mut each);
-                waiting.run().into_iter().for_each(each);
+                if let Some(run) = pending.run() {
+                    each(run);
+                }
             }
         }
     }
@@ -83,9 +86,9 @@ impl Column for View<'_> {
     fn value(self, index: usize) -> u64 {
         match self {
             View::Closed(chunk) => chunk.value(index),
-            View::Open(head, waiting) => match head.filter(|head| index < head.len()) {
+            View::Open(head, pending) => match head.filter(|head| index < head.len()) {
                 Some(head) => head.value(index),
-                None => waiting.value(index - head.map_or(0, Head::len)),
+                None => pending.value(index - head.map_or(0, Head::len)),
             },
         }
     }
