@@ -56,8 +56,8 @@ impl Evaluation<'_> {
         if let Some((value, [bytes, points])) =
             self.trial(node, self.steps, self.notes, UNESTIMATED_BYTES)?
         {
-            self.most_bytes = self.most_bytes.max(bytes);
-            self.most_points = self.most_points.max(points);
+            self.peak_bytes = self.peak_bytes.max(bytes);
+            self.peak_points = self.peak_points.max(points);
             return Ok(value);
         }
         self.sizing = self.estimate(node, response)?;
@@ -83,8 +83,8 @@ impl Evaluation<'_> {
             steps,
             notes,
             sizing: if is_capped { Sizing::Trial } else { Sizing::Unknown },
-            most_bytes: 0,
-            most_points: 0,
+            peak_bytes: 0,
+            peak_points: 0,
             needs: Needs::All,
             quantiles: None,
             request: request.clone(),
@@ -99,7 +99,7 @@ impl Evaluation<'_> {
                 request.rewind(bytes, samples);
                 Ok(None)
             }
-            result => Ok(Some((result?, [trial.most_bytes, trial.most_points]))),
+            result => Ok(Some((result?, [trial.peak_bytes, trial.peak_points]))),
         }
     }
 
@@ -121,7 +121,7 @@ impl Evaluation<'_> {
         let (result, peak) =
             self.request.peak_of(|| self.trial(node, steps, &Annotations::default(), max_bytes));
         self.check_time()?;
-        let Some((value, [most_bytes, points])) = result? else { return Ok(None) };
+        let Some((value, [peak_bytes, points])) = result? else { return Ok(None) };
         self.request.rewind(bytes, samples);
         let length = match (response, value) {
             (Some(response), Value::Vector(vector)) => {
@@ -129,7 +129,7 @@ impl Evaluation<'_> {
             }
             _ => 0,
         };
-        Ok(Some(([most_bytes.saturating_sub(bytes), points, length], peak.saturating_sub(bytes))))
+        Ok(Some(([peak_bytes.saturating_sub(bytes), points, length], peak.saturating_sub(bytes))))
     }
 
     /// Adds up the sizes of the slices, and fails if the total exceeds a limit. Starts with the

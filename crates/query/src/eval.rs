@@ -47,8 +47,8 @@ pub(crate) struct Evaluation<'a> {
     pub(crate) request: Rc<Request>,
     pub(crate) sizing: Sizing,
     /// The most memory that was in use at the end of a node, and the most points in its result.
-    pub(crate) most_bytes: usize,
-    pub(crate) most_points: usize,
+    pub(crate) peak_bytes: usize,
+    pub(crate) peak_points: usize,
     pub(crate) deadline: Duration,
     pub(crate) work: u64,
 }
@@ -79,8 +79,8 @@ impl<'a> Evaluation<'a> {
             quantiles: None,
             request: request.clone(),
             sizing: Sizing::Unknown,
-            most_bytes: 0,
-            most_points: 0,
+            peak_bytes: 0,
+            peak_points: 0,
             deadline: settings.deadline(),
             work: 0,
         }
@@ -167,10 +167,10 @@ impl<'a> Evaluation<'a> {
                 (points + series.points.len(), bytes + series.bytes())
             }),
         };
-        self.most_bytes = self.most_bytes.max(self.request.bytes());
+        self.peak_bytes = self.peak_bytes.max(self.request.bytes());
         self.request.settle(before, bytes)?;
         self.count_work(points)?;
-        self.most_points = self.most_points.max(points);
+        self.peak_points = self.peak_points.max(points);
         if points as u64 > self.settings.max_points {
             return Err(too_many_points(self.settings.max_points));
         }

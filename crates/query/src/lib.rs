@@ -3,7 +3,8 @@
 //! Applications use `tachometer::query`, which has the overview. That module does not re-export
 //! the following items, which are for the other crates of tachometer:
 //!
-//! - [`current`], [`Request`], [`ResponseLimit`] and [`SharedLabel`] are for sources and for the HTTP API.
+//! - [`current`], [`Request`], [`ResponseLimit`] and [`SharedLabel`] are for sources and for the
+//!   HTTP API.
 //! - [`bound`] is for queries that are evaluated repeatedly, such as rules.
 //! - [`syntax`] is for code that analyses queries.
 //! - [`calendar`], [`duration`], [`literal`] and [`number`] parse and format values as Prometheus

@@ -65,17 +65,17 @@ pub struct Bounds {
     pub time: Duration,
 }
 
-const LIMITS: Bounds = Bounds {
+const DEFAULT_BOUNDS: Bounds = Bounds {
     bytes: DEFAULT_QUERY_BYTES,
     samples: DEFAULT_QUERY_SAMPLES,
     time: DEFAULT_QUERY_TIME_LIMIT,
 };
 
-static BOUNDS: Mutex<Bounds> = Mutex::new(LIMITS);
+static BOUNDS: Mutex<Bounds> = Mutex::new(DEFAULT_BOUNDS);
 
 impl Default for Bounds {
     fn default() -> Self {
-        LIMITS
+        DEFAULT_BOUNDS
     }
 }
 

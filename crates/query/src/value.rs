@@ -127,7 +127,7 @@ impl StepSeries {
 pub(crate) struct LabelSetIds<'a, F> {
     keep: F,
     /// The first set that received each ID.
-    firsts: Vec<&'a Labels>,
+    representatives: Vec<&'a Labels>,
     /// Maps a hash to an ID. After a collision, the next free hash is used.
     by_hash: HashMap<u64, usize, foldhash::fast::RandomState>,
     last: usize,
@@ -142,14 +142,14 @@ impl<'a, F: Fn(&str) -> bool> LabelSetIds<'a, F> {
 
     fn uncounted(sets: usize, keep: F) -> Self {
         let by_hash = HashMap::with_capacity_and_hasher(sets / 2, Default::default());
-        LabelSetIds { keep, firsts: Vec::new(), by_hash, last: 0 }
+        LabelSetIds { keep, representatives: Vec::new(), by_hash, last: 0 }
     }
 
     pub(crate) fn id(&mut self, labels: &'a Labels) -> usize {
         // Series are sorted, so the members of a group are often adjacent, and the two sides of an
         // operator in the same order.
         let agrees = |at: &usize| {
-            self.firsts.get(*at).is_some_and(|first| first.agrees_with(labels, &self.keep))
+            self.representatives.get(*at).is_some_and(|first| first.agrees_with(labels, &self.keep))
         };
         if let Some(near) = [self.last + 1, self.last].into_iter().find(agrees) {
             self.last = near;
@@ -157,20 +157,20 @@ impl<'a, F: Fn(&str) -> bool> LabelSetIds<'a, F> {
         }
         let mut hash = labels.filtered_hash(&self.keep);
         self.last = loop {
-            match *self.by_hash.entry(hash).or_insert(self.firsts.len()) {
-                new if new == self.firsts.len() => break new,
+            match *self.by_hash.entry(hash).or_insert(self.representatives.len()) {
+                new if new == self.representatives.len() => break new,
                 known if agrees(&known) => break known,
                 _ => hash = hash.wrapping_add(1),
             }
         };
-        if self.last == self.firsts.len() {
-            self.firsts.push(labels);
+        if self.last == self.representatives.len() {
+            self.representatives.push(labels);
         }
         self.last
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.firsts.len()
+        self.representatives.len()
     }
 }
 

@@ -6,9 +6,9 @@
 //! - pending → inactive: it no longer returns it;
 //! - firing → resolved: it has not returned it for `keep_firing_for`.
 //!
-//! Unlike in Prometheus, an alert ends only if its condition was observed to clear (`seen.rs`), and
-//! a rule at its limit keeps its existing alerts and omits new ones. A resolved alert is retained
-//! for [`RESOLVED_RETENTION`], and may become pending again.
+//! Unlike in Prometheus, an alert ends only if its condition was observed to clear
+//! (`resolution.rs`), and a rule at its limit keeps its existing alerts and omits new ones. A
+//! resolved alert is retained for [`RESOLVED_RETENTION`], and may become pending again.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -93,21 +93,22 @@ impl Alert {
 /// State changes, each with the previous state and the updated alert.
 pub(crate) type Changes = Vec<(AlertState, Alert)>;
 
-/// Updates a rule's alerts from the current result of its expression. `most` limits the number of
-/// active alerts. An alert that is missing from the result ends only if `is_seen` returns `true`
-/// for it. Returns the state changes, and the number of alerts omitted because of the limit.
+/// Updates a rule's alerts from the current result of its expression. `max_alerts` limits the
+/// number of active alerts. An alert that is missing from the result ends only if `has_cleared`
+/// returns `true` for it. Returns the state changes, and the number of alerts omitted because of
+/// the limit.
 pub(crate) fn advance(
     active: &mut BTreeMap<Labels, Alert>,
     now: BTreeMap<Labels, (Labels, f64)>,
     now_ms: i64,
     (wait_ms, keep_firing_ms): (i64, i64),
-    most: usize,
-    is_seen: impl Fn(&Alert) -> bool,
+    max_alerts: usize,
+    has_cleared: impl Fn(&Alert) -> bool,
 ) -> (Changes, usize) {
     let mut changes = Vec::new();
     let retention = RESOLVED_RETENTION.as_millis() as i64;
     active.retain(|labels, alert| {
-        if now.contains_key(labels) || (alert.is_active() && !is_seen(alert)) {
+        if now.contains_key(labels) || (alert.is_active() && !has_cleared(alert)) {
             return true;
         }
         match alert.state {
@@ -138,7 +139,7 @@ pub(crate) fn advance(
         if !active.get(&labels).is_some_and(Alert::is_active) {
             // A resolved alert starts again as a new one.
             active.remove(&labels);
-            if count >= most {
+            if count >= max_alerts {
                 left_out += 1;
                 continue;
             }

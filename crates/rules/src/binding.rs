@@ -1,4 +1,5 @@
-//! The state that each rule keeps about its series between evaluations, and the limit on its memory.
+//! The state that each rule keeps about its series between evaluations, and the limit on its
+//! memory.
 
 use std::sync::{Mutex, MutexGuard};
 use tachometer_engine::resources::{Allowance, within_cgroup};

@@ -6,9 +6,9 @@ use super::evaluate::{Context, millis};
 use super::file::{Group, RuleFile};
 use super::inputs::Inputs;
 use super::missing::Metrics;
-use super::named::{Named, ended};
+use super::output::{OutputLabels, ended};
 use super::recorded::{Layers, Overlay, Recorded};
-use super::replace::Removed;
+use super::replace::RemovedRules;
 use super::resolution::reads_any;
 use super::silence::{Silence, Silences};
 use std::collections::{BTreeMap, HashSet};
@@ -136,7 +136,7 @@ pub struct RuleState {
     /// records.
     pub(crate) previous: Arc<[Labels]>,
     /// The cached output series of a recording rule.
-    pub(crate) named: Named,
+    pub(crate) output_labels: OutputLabels,
     pub(crate) binding: Binding,
     /// The result of the last evaluation.
     pub status: RuleStatus,
@@ -199,16 +199,13 @@ pub struct Rules {
     /// The series that rules have recorded. Clones share the data, so they see later evaluations.
     pub(crate) recorded: Recorded,
     pub(crate) settings: RuleSettings,
-    pub(crate) removed: Removed,
+    pub(crate) removed: RemovedRules,
     budget: BindingBudget,
     /// The total number of rule evaluations, including those of removed rules.
     pub(crate) evaluations: u64,
-    /// The time of the last snapshot, as passed to [`Rules::pass`].
-    #[cfg_attr(
-        not(feature = "history"),
-        allow(dead_code, reason = "only a manager tells the time by itself")
-    )]
-    pub(crate) passed_ms: Option<i64>,
+    /// The time of the last snapshot, as passed to [`Rules::advance_to`].
+    #[cfg_attr(not(feature = "history"), allow(dead_code, reason = "only a manager has a clock"))]
+    pub(crate) last_time_ms: Option<i64>,
     /// The application's registry, if a manager has provided it.
     pub(crate) registry: Option<WeakRegistry>,
 }
@@ -218,7 +215,7 @@ impl Rules {
     /// [`Rules::replace`].
     pub fn new(files: impl IntoIterator<Item = RuleFile>, settings: RuleSettings) -> Rules {
         let groups = GroupState::of(files, &settings);
-        let (silences, recorded, removed, budget, evaluations, passed_ms, registry) =
+        let (silences, recorded, removed, budget, evaluations, last_time_ms, registry) =
             Default::default();
         Rules {
             groups,
@@ -228,7 +225,7 @@ impl Rules {
             removed,
             budget,
             evaluations,
-            passed_ms,
+            last_time_ms,
             registry,
         }
     }
@@ -255,8 +252,9 @@ impl Rules {
         self.evaluate_each(Duration::ZERO, now_ms, (source, None), true)
     }
 
-    /// Like [`Rules::evaluate`], for a caller that evaluates about once per `tick`. Groups whose interval is no longer than
-    /// that are always due. No alert resolves unless the source has new data (`is_fresh`).
+    /// Like [`Rules::evaluate`], for a caller that evaluates about once per `tick`. Groups whose
+    /// interval is no longer than that are always due. No alert resolves unless the source has new
+    /// data (`is_fresh`).
     ///
     /// `bind` binds selectors to the series of `source`. It must be the same in every call.
     pub(crate) fn evaluate_each(
@@ -276,27 +274,27 @@ impl Rules {
         // The series of rules that are failing, or that depend on a failing rule.
         let rules = groups.iter().flat_map(|one| one.group.rules.iter().zip(&one.rules));
         let failing = rules.filter(|(_, state)| state.status.last_error.is_some());
-        let mut missing: HashSet<Labels> = failing.map(|(rule, _)| rule.makes()).collect();
-        for running in &mut *groups {
-            let interval = running.interval;
+        let mut missing: HashSet<Labels> = failing.map(|(rule, _)| rule.known_labels()).collect();
+        for group_state in &mut *groups {
+            let interval = group_state.interval;
             let slot = Some(now_ms.div_euclid(millis(interval).max(1)));
-            if running.slot == slot && interval > tick {
-                for rule in &running.group.rules {
+            if group_state.slot == slot && interval > tick {
+                for rule in &group_state.group.rules {
                     if reads_any(&rule.query, &missing) {
-                        missing.insert(rule.makes());
+                        missing.insert(rule.known_labels());
                     }
                 }
                 continue;
             }
-            running.slot = slot;
+            group_state.slot = slot;
             out.groups += 1;
             let group_began = elapsed();
-            let at_ms = now_ms.saturating_sub(millis(running.group.query_offset()));
-            for (rule, state) in running.group.rules.iter().zip(&mut running.rules) {
-                let limit = running.group.limit;
+            let at_ms = now_ms.saturating_sub(millis(group_state.group.query_offset()));
+            for (rule, state) in group_state.group.rules.iter().zip(&mut group_state.rules) {
+                let limit = group_state.group.limit;
                 let overlay = Overlay { recorded, base: source };
                 if !missing.is_empty() {
-                    missing.remove(&rule.makes());
+                    missing.remove(&rule.known_labels());
                 }
                 let reads_missing = reads_any(&rule.query, &missing);
                 let lacks_input = !is_fresh || reads_missing;
@@ -305,7 +303,7 @@ impl Rules {
                 let source: &dyn Source = if rule.is_alert() { &inputs } else { &overlay };
                 let on_read = |has_data: bool| {
                     if rule.is_alert() {
-                        inputs.note(|| has_data);
+                        inputs.record_read(|| has_data);
                     }
                 };
                 let bound =
@@ -324,19 +322,19 @@ impl Rules {
                 let began = elapsed();
                 let result = match &rule.stored {
                     Some(stored) => {
-                        context.recall(rule, stored, &mut state.alerts);
+                        context.load_stored(rule, stored, &mut state.alerts);
                         Ok(Default::default())
                     }
                     None if rule.is_alert() => context.alert(rule, &mut state.alerts),
                     None => {
-                        let samples = context.record(rule, &mut state.named);
+                        let samples = context.record(rule, &mut state.output_labels);
                         samples.map(|samples| (samples, Vec::new(), 0))
                     }
                 };
                 budget.update(&state.binding, bound_bytes);
                 state.has_no_data = inputs.are_absent();
                 if reads_missing || result.is_err() {
-                    missing.insert(rule.makes());
+                    missing.insert(rule.known_labels());
                 }
                 state.status.duration = elapsed().saturating_sub(began);
                 state.status.evaluations += 1;
@@ -354,19 +352,19 @@ impl Rules {
                 state.status.last_error = None;
                 state.left_out = left_out;
                 if left_out > 0 {
-                    let most = context.max_alerts();
+                    let max_alerts = context.max_alerts();
                     let all =
                         state.alerts.values().filter(|one| one.is_active()).count() + left_out;
                     state.status.failures += 1;
                     state.status.last_error = Some(format!(
-                        "exceeded limit of {most} with {all} alerts: existing alerts are kept, and \
+                        "exceeded limit of {max_alerts} with {all} alerts: existing alerts are kept, and \
                          {left_out} are omitted"
                     ));
                     out.failures += 1;
                 }
                 state.status.series = samples.len();
                 for (from, alert) in changes {
-                    let (group, rule) = (running.group.name.clone(), rule.name.clone());
+                    let (group, rule) = (group_state.group.name.clone(), rule.name.clone());
                     out.changed(now_ms, (group, rule), from, alert, silences);
                 }
                 let ended = ended(&mut state.previous, &samples);
@@ -375,7 +373,7 @@ impl Rules {
                     out.record(recorded, labels, at_ms, sample);
                 }
             }
-            running.last = Some((now_ms, elapsed().saturating_sub(group_began)));
+            group_state.last = Some((now_ms, elapsed().saturating_sub(group_began)));
         }
         for labels in removed.ended(groups) {
             out.record(recorded, labels, now_ms, Sample::Float(STALE));
@@ -394,19 +392,19 @@ impl Rules {
     /// Returns all pending, firing and recently resolved alerts, each with its group name and rule
     /// name.
     pub fn alerts(&self) -> impl Iterator<Item = (&str, &str, &Alert)> {
-        self.groups.iter().flat_map(|running| {
-            let rules = running.group.rules.iter().zip(&running.rules);
+        self.groups.iter().flat_map(|group_state| {
+            let rules = group_state.group.rules.iter().zip(&group_state.rules);
             rules.flat_map(|(rule, state)| {
-                state.alerts.values().map(|alert| (running.group.name(), rule.name(), alert))
+                state.alerts.values().map(|alert| (group_state.group.name(), rule.name(), alert))
             })
         })
     }
 
     /// Returns each group with its file name and the status of its rules, in evaluation order.
     pub fn status(&self) -> impl Iterator<Item = (&str, &Group, Vec<&RuleStatus>)> {
-        self.groups.iter().map(|running| {
-            let rules = running.rules.iter().map(|state| &state.status).collect();
-            (running.file.as_str(), &*running.group, rules)
+        self.groups.iter().map(|group_state| {
+            let rules = group_state.rules.iter().map(|state| &state.status).collect();
+            (group_state.file.as_str(), &*group_state.group, rules)
         })
     }
 
@@ -414,9 +412,9 @@ impl Rules {
     /// rules.
     ///
     /// A sample is dropped if its series would exceed
-    /// [`MAX_RECORDED_SERIES`](tachometer_support::limits::MAX_RECORDED_SERIES) or the memory limit, or if it is not newer than
-    /// the last sample of its series. The latter happens when the clock goes backwards or two rules
-    /// record the same series.
+    /// [`MAX_RECORDED_SERIES`](tachometer_support::limits::MAX_RECORDED_SERIES) or the memory
+    /// limit, or if it is not newer than the last sample of its series. The latter happens when the
+    /// clock goes backwards or two rules record the same series.
     pub fn dropped(&self) -> u64 {
         self.recorded.read().dropped
     }

@@ -4,7 +4,7 @@ use super::alert::{self, Alert, Changes};
 use super::binding::Binding;
 use super::engine::RuleSettings;
 use super::file::Rule;
-use super::named::Named;
+use super::output::OutputLabels;
 use super::resolution::{PresentSeries, restart_hold_ms};
 use super::template::{Data, Template};
 use std::collections::BTreeMap;
@@ -44,21 +44,27 @@ pub(crate) struct Context<'a> {
 pub(crate) type Samples = Vec<(Labels, Sample)>;
 
 impl Context<'_> {
-    pub(crate) fn ask(&self, query: &Query, at_ms: i64) -> Result<Vec<InstantSample>, String> {
+    pub(crate) fn query_at(&self, query: &Query, at_ms: i64) -> Result<Vec<InstantSample>, String> {
         samples_of(query.instant(self.source, at_ms, &self.settings.query))
     }
 
     /// Evaluates the expression of `rule`.
     fn results(&self, rule: &Rule) -> Result<Vec<InstantSample>, String> {
-        let Some((binding, inputs)) = self.bound else { return self.ask(&rule.query, self.at_ms) };
+        let Some((binding, inputs)) = self.bound else {
+            return self.query_at(&rule.query, self.at_ms);
+        };
         samples_of(binding.lock().instant(&rule.query, inputs, self.at_ms, &self.settings.query))
     }
 
-    /// Evaluates a recording rule. `named` has the series of its previous evaluation.
-    pub(crate) fn record(&self, rule: &Rule, named: &mut Named) -> Result<Samples, String> {
+    /// Evaluates a recording rule. `output_labels` has the series of its previous evaluation.
+    pub(crate) fn record(
+        &self,
+        rule: &Rule,
+        output_labels: &mut OutputLabels,
+    ) -> Result<Samples, String> {
         let samples = self.results(rule)?;
         let same = || SAME_LABELS.to_owned() + "rule labels";
-        let series = named.series(rule, &samples).ok_or_else(same)?;
+        let series = output_labels.series(rule, &samples).ok_or_else(same)?;
         if self.limit > 0 && series.len() as u64 > self.limit {
             return Err(format!("exceeded limit of {} with {} series", self.limit, series.len()));
         }
@@ -66,8 +72,8 @@ impl Context<'_> {
         Ok(series.iter().cloned().zip(values).collect())
     }
 
-    /// Evaluates an alerting rule and updates its alerts. Returns the samples to record, the state changes, and the number
-    /// of alerts that exceeded the limit.
+    /// Evaluates an alerting rule and updates its alerts. Returns the samples to record, the state
+    /// changes, and the number of alerts that exceeded the limit.
     pub(crate) fn alert(
         &self,
         rule: &Rule,
@@ -99,16 +105,18 @@ impl Context<'_> {
         let data = (is_new && active.values().any(is_cleared)).then(|| {
             PresentSeries::of(active.values(), &rule.query, self.source, (self.at_ms, lookback_ms))
         });
-        let is_seen = |alert: &Alert| {
+        let has_cleared = |alert: &Alert| {
             !self.lacks_input && data.as_ref().is_none_or(|data| data.has(&alert.labels))
         };
-        let most = self.max_alerts();
-        let (changes, left_out) = alert::advance(active, now, self.now_ms, delays, most, is_seen);
+        let max_alerts = self.max_alerts();
+        let (changes, left_out) =
+            alert::advance(active, now, self.now_ms, delays, max_alerts, has_cleared);
         let mut out = Vec::new();
         for alert in active.values() {
             if alert.is_active() {
                 let since = alert.active_at_ms.div_euclid(1_000) as f64;
-                // As in Prometheus, a label that expanded to nothing has its template as its value in these series.
+                // As in Prometheus, a label that expanded to nothing has its template as its value
+                // in these series.
                 let mut base = alert.labels.clone();
                 for (name, template) in &rule.labels {
                     if base.get(name).is_none() {
@@ -147,7 +155,7 @@ impl Context<'_> {
         let name = &["__alert_", &rule.name].concat();
         let query = |text: &str| {
             let query = Query::parse(text).map_err(|error| error.to_string())?;
-            self.ask(&query, self.now_ms)
+            self.query_at(&query, self.now_ms)
         };
         template.expand(&Data {
             name,

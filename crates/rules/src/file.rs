@@ -145,7 +145,7 @@ impl Rule {
     }
 
     /// The labels that all series produced by the rule are known to have.
-    pub(crate) fn makes(&self) -> Labels {
+    pub(crate) fn known_labels(&self) -> Labels {
         if self.is_alert {
             Labels::new([(METRIC_NAME, "ALERTS"), ("alertname", &self.name)])
         } else {

@@ -27,7 +27,7 @@ impl<'a> Inputs<'a> {
     }
 
     /// Records that a selector was read, and whether it found data.
-    pub(crate) fn note(&self, has_found: impl FnOnce() -> bool) {
+    pub(crate) fn record_read(&self, has_found: impl FnOnce() -> bool) {
         self.has_read.store(true, Ordering::Relaxed);
         if !self.has_found.load(Ordering::Relaxed) && has_found() {
             self.has_found.store(true, Ordering::Relaxed);
@@ -43,7 +43,7 @@ impl Source for Inputs<'_> {
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
         let all = self.source.select(matchers, from_ms, to_ms)?;
-        self.note(|| all.iter().any(|series| is_present(&**series, from_ms, to_ms)));
+        self.record_read(|| all.iter().any(|series| is_present(&**series, from_ms, to_ms)));
         Ok(all)
     }
 
@@ -54,7 +54,7 @@ impl Source for Inputs<'_> {
         to_ms: i64,
     ) -> Result<Option<Vec<InstantSample>>, QueryError> {
         let all = self.source.latest(matchers, from_ms, to_ms)?;
-        Ok(all.inspect(|all| self.note(|| !all.is_empty())))
+        Ok(all.inspect(|all| self.record_read(|| !all.is_empty())))
     }
 
     fn ends(
@@ -64,7 +64,7 @@ impl Source for Inputs<'_> {
         to_ms: i64,
     ) -> Result<Option<Vec<(Labels, Ends)>>, QueryError> {
         let all = self.source.ends(matchers, from_ms, to_ms)?;
-        Ok(all.inspect(|all| self.note(|| !all.is_empty())))
+        Ok(all.inspect(|all| self.record_read(|| !all.is_empty())))
     }
 
     fn evaluate(

@@ -31,7 +31,7 @@ mod manager;
 #[cfg(feature = "rules")]
 mod missing;
 #[cfg(feature = "rules")]
-mod named;
+mod output;
 #[cfg(feature = "rules")]
 mod reach;
 #[cfg(feature = "rules")]

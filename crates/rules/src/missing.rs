@@ -34,11 +34,11 @@ impl Metrics {
     /// Whether a check is due. Checks are frequent at first, because most metrics appear at
     /// startup.
     fn is_check_due(&self, now_ms: i64) -> bool {
-        let is_over = |(first, last): (i64, i64)| {
+        let is_due = |(first, last): (i64, i64)| {
             let passed = now_ms.saturating_sub(last);
             passed < 0 || passed >= last.saturating_sub(first).min(millis(RULE_METRICS_PERIOD))
         };
-        !self.all_exist && self.checked_ms.is_none_or(is_over)
+        !self.all_exist && self.checked_ms.is_none_or(is_due)
     }
 }
 
@@ -106,10 +106,10 @@ impl Rules {
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     pub fn notes(&self) -> impl Iterator<Item = (&str, &str, &str)> {
-        self.groups.iter().flat_map(|running| {
-            let rules = running.group.rules.iter().zip(&running.rules);
+        self.groups.iter().flat_map(|group_state| {
+            let rules = group_state.group.rules.iter().zip(&group_state.rules);
             rules.filter_map(|(rule, state)| {
-                Some((running.group.name(), rule.name(), state.note()?))
+                Some((group_state.group.name(), rule.name(), state.note()?))
             })
         })
     }
@@ -141,8 +141,8 @@ impl Rules {
         let time = (now_ms.saturating_sub(millis(settings.query.lookback)), now_ms);
         let mut known: HashMap<String, Option<bool>> = HashMap::new();
         let mut missing = Vec::new();
-        for running in groups {
-            for (rule, state) in running.group.rules.iter().zip(&mut running.rules) {
+        for group_state in groups {
+            for (rule, state) in group_state.group.rules.iter().zip(&mut group_state.rules) {
                 if !state.metrics.is_check_due(now_ms) {
                     continue;
                 }

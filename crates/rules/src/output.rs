@@ -9,12 +9,12 @@ use tachometer_query::{InstantSample, Labels, METRIC_NAME, Sample, SharedLabel};
 /// The label sets that a recording rule's expression returned, and those of the corresponding
 /// recorded series.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Named {
+pub(crate) struct OutputLabels {
     results: Arc<[Labels]>,
     recorded: Arc<[Labels]>,
 }
 
-impl Named {
+impl OutputLabels {
     /// Returns the recorded labels for each sample, or `None` if two samples would get the same
     /// labels.
     pub(crate) fn series(&mut self, rule: &Rule, of: &[InstantSample]) -> Option<&[Labels]> {
@@ -24,15 +24,15 @@ impl Named {
             let added: Vec<_> =
                 added.map(|(name, value)| SharedLabel::new(name.into(), value.into())).collect();
             let known: HashMap<_, _> = self.results.iter().zip(&*self.recorded).collect();
-            let named = |result: &Labels| match known.get(result) {
+            let output = |result: &Labels| match known.get(result) {
                 Some(&recorded) => recorded.clone(),
                 None => SharedLabel::add_to(result, &added),
             };
-            let recorded: Arc<[Labels]> = results.clone().map(named).collect();
+            let recorded: Arc<[Labels]> = results.clone().map(output).collect();
             if recorded.iter().collect::<HashSet<_>>().len() < recorded.len() {
                 return None;
             }
-            *self = Named { results: results.cloned().collect(), recorded };
+            *self = OutputLabels { results: results.cloned().collect(), recorded };
         }
         Some(&self.recorded)
     }
@@ -73,7 +73,7 @@ mod tests {
 
     #[test]
     fn cached_labels_match_a_fresh_evaluation() {
-        let (rule, mut named) = (rule("labels: {team: a}"), Named::default());
+        let (rule, mut output) = (rule("labels: {team: a}"), OutputLabels::default());
         let rounds: [&[&str]; 7] = [
             &["1", "2"],
             &["1", "2"],
@@ -85,8 +85,8 @@ mod tests {
         ];
         for nodes in rounds {
             let now = results(nodes);
-            let fresh = Named::default().series(&rule, &now).unwrap().to_vec();
-            assert_eq!(named.series(&rule, &now).unwrap(), fresh);
+            let fresh = OutputLabels::default().series(&rule, &now).unwrap().to_vec();
+            assert_eq!(output.series(&rule, &now).unwrap(), fresh);
             let written: Vec<_> = fresh.iter().map(ToString::to_string).collect();
             let wanted = nodes.iter().map(|node| format!("r{{node={node:?}, team=\"a\"}}"));
             assert_eq!(written, wanted.collect::<Vec<_>>());
@@ -95,12 +95,12 @@ mod tests {
 
     #[test]
     fn results_with_duplicate_labels_are_rejected_in_every_evaluation() {
-        let (rule, mut named) = (rule("labels: {node: ''}"), Named::default());
-        assert_eq!(named.series(&rule, &results(&["1"])).unwrap().len(), 1);
+        let (rule, mut output) = (rule("labels: {node: ''}"), OutputLabels::default());
+        assert_eq!(output.series(&rule, &results(&["1"])).unwrap().len(), 1);
         for _ in 0..2 {
-            assert!(named.series(&rule, &results(&["1", "2"])).is_none());
+            assert!(output.series(&rule, &results(&["1", "2"])).is_none());
         }
-        assert_eq!(named.series(&rule, &results(&["2"])).unwrap()[0].to_string(), "r");
+        assert_eq!(output.series(&rule, &results(&["2"])).unwrap()[0].to_string(), "r");
     }
 
     #[test]

@@ -4,7 +4,7 @@
 use super::error::{RuleError, RuleErrors};
 use super::file::{Group, Rule, RuleFile};
 use super::template::Template;
-use super::yaml::{self, Kind, Node, Place};
+use super::yaml::{self, Kind, Node, Position};
 use crate::limits::{MAX_RULE_FILE_EXPANDED_BYTES, MAX_RULE_FILE_REGEX_BYTES};
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
@@ -56,8 +56,8 @@ struct Reader<'a> {
 
 /// An unparsed label or annotation.
 #[derive(Clone)]
-struct Text {
-    at: Place,
+struct RawEntry {
+    at: Position,
     name: String,
     value: String,
 }
@@ -69,14 +69,14 @@ impl Reader<'_> {
     }
 
     /// Counts `bytes` of text. Returns `None` if reading has to stop.
-    fn take(&mut self, at: Place, bytes: usize) -> Option<()> {
+    fn count_text(&mut self, at: Position, bytes: usize) -> Option<()> {
         if !self.has_stopped() && self.texts.take(bytes).is_err() {
             self.report(at, yaml::too_large());
         }
         (!self.has_stopped()).then_some(())
     }
 
-    fn take_regexes(&mut self, at: Place, query: &Query) {
+    fn count_regexes(&mut self, at: Position, query: &Query) {
         if !self.has_stopped() && self.regexes.take(query.regex_bytes()).is_err() {
             let reason = format!(
                 "the file's regular expressions take more than {MAX_RULE_FILE_REGEX_BYTES} bytes; \
@@ -93,13 +93,13 @@ impl Reader<'_> {
         names.map(String::len).sum()
     }
 
-    fn fail(&mut self, at: Place, reason: impl AsRef<str>) {
-        if self.take(at, self.names_bytes() + reason.as_ref().len()).is_some() {
+    fn fail(&mut self, at: Position, reason: impl AsRef<str>) {
+        if self.count_text(at, self.names_bytes() + reason.as_ref().len()).is_some() {
             self.report(at, reason);
         }
     }
 
-    fn report(&mut self, at: Place, reason: impl AsRef<str>) {
+    fn report(&mut self, at: Position, reason: impl AsRef<str>) {
         self.errors.push(RuleError {
             file: self.file.to_owned(),
             line: at.line,
@@ -109,32 +109,38 @@ impl Reader<'_> {
         });
     }
 
-    /// Unwraps `found`. A null node yields the default; any other mismatch also reports that
+    /// Unwraps `parsed`. A null node yields the default; any other mismatch also reports that
     /// `wanted` was expected.
-    fn found<T: Default>(&mut self, node: &Node, found: Option<T>, what: &str, wanted: &str) -> T {
+    fn expect<T: Default>(
+        &mut self,
+        node: &Node,
+        parsed: Option<T>,
+        what: &str,
+        wanted: &str,
+    ) -> T {
         if node.is_null() {
             return T::default();
         }
-        found.unwrap_or_else(|| {
-            self.fail(node.at, format!("{what} is {}, but must be {wanted}", node.what()));
+        parsed.unwrap_or_else(|| {
+            self.fail(node.at, format!("{what} is {}, but must be {wanted}", node.kind_name()));
             T::default()
         })
     }
 
     fn map<'n>(&mut self, node: &'n Node, what: &str) -> &'n [(Node, Node)] {
         let pairs = if let Kind::Map(pairs) = &node.kind { Some(&pairs[..]) } else { None };
-        self.found(node, pairs, what, "a mapping")
+        self.expect(node, pairs, what, "a mapping")
     }
 
     fn list<'n>(&mut self, node: &'n Node, what: &str) -> &'n [Node] {
         let items = if let Kind::List(items) = &node.kind { Some(&items[..]) } else { None };
-        self.found(node, items, what, "a list")
+        self.expect(node, items, what, "a list")
     }
 
     fn text(&mut self, node: &Node, what: &str) -> String {
         let text =
             if let Kind::Scalar(text, _) = &node.kind { Some(text.to_string()) } else { None };
-        self.found(node, text, what, "a text")
+        self.expect(node, text, what, "a text")
     }
 
     /// Returns `None` if the node is null or invalid.
@@ -148,9 +154,9 @@ impl Reader<'_> {
         None
     }
 
-    fn unknown(&mut self, key: &Node, place: &str, known: &str) {
+    fn unknown(&mut self, key: &Node, context: &str, known: &str) {
         let name = key.text();
-        self.fail(key.at, format!("unknown key {name:?} in {place}: expected one of {known}"));
+        self.fail(key.at, format!("unknown key {name:?} in {context}: expected one of {known}"));
     }
 
     fn groups(&mut self, documents: &[Node]) -> Vec<Group> {
@@ -182,21 +188,21 @@ impl Reader<'_> {
         &mut self,
         root: &'n Node,
         what: &str,
-        found: &mut Vec<(bool, &'n (Node, Node))>,
+        parsed: &mut Vec<(bool, &'n (Node, Node))>,
     ) {
         let pairs = self.map(root, what);
         let Some(kind) = value(pairs, "kind") else {
-            return found.extend(pairs.iter().map(|pair| (false, pair)));
+            return parsed.extend(pairs.iter().map(|pair| (false, pair)));
         };
         match (kind.text(), value(pairs, "spec"), value(pairs, "items")) {
             ("PrometheusRule", Some(spec), _) => {
-                found.extend(self.map(spec, "spec").iter().map(|pair| (true, pair)));
+                parsed.extend(self.map(spec, "spec").iter().map(|pair| (true, pair)));
             }
             ("PrometheusRule", None, _) => self.fail(root.at, "a PrometheusRule needs a spec"),
             // The output of `kubectl get prometheusrules -o yaml`.
             ("List" | "PrometheusRuleList", _, Some(items)) => {
                 for item in self.list(items, "items") {
-                    self.document(item, "an item", found);
+                    self.document(item, "an item", parsed);
                 }
             }
             (other, ..) => {
@@ -252,7 +258,7 @@ impl Reader<'_> {
         group
     }
 
-    fn rule(&mut self, node: &Node, number: usize, group_labels: &[Text]) -> Option<Rule> {
+    fn rule(&mut self, node: &Node, number: usize, group_labels: &[RawEntry]) -> Option<Rule> {
         let before = self.errors.len();
         self.rule = Some((number, String::new()));
         let pairs = self.map(node, "a rule");
@@ -261,7 +267,7 @@ impl Reader<'_> {
         let (record, alert, expr) = (text("record"), text("alert"), text("expr"));
         let name = if record.is_empty() { alert.clone() } else { record.clone() };
         self.rule = Some((number, name.clone()));
-        self.take(node.at, self.names_bytes() + EXPRESSION_WEIGHT * expr.len())?;
+        self.count_text(node.at, self.names_bytes() + EXPRESSION_WEIGHT * expr.len())?;
         match (record.is_empty(), alert.is_empty()) {
             (true, true) => self.fail(node.at, "one of record and alert must be set"),
             (false, false) => self.fail(node.at, "only one of record and alert may be set"),
@@ -290,7 +296,7 @@ impl Reader<'_> {
         let query = Query::parse(&expr);
         match &query {
             _ if expr.is_empty() => self.fail(at("expr"), "expr must be set"),
-            Ok(query) => self.take_regexes(at("expr"), query),
+            Ok(query) => self.count_regexes(at("expr"), query),
             Err(error) => self.fail(at("expr"), format!("expr: {error}")),
         }
         if !is_alert && !record.is_empty() {
@@ -317,8 +323,8 @@ impl Reader<'_> {
             }
         }
         let texts = labels.iter().chain(&annotations).chain(group_labels);
-        let bytes = |text: &Text| size_of::<Text>() + text.name.len() + text.value.len();
-        self.take(node.at, texts.map(bytes).sum())?;
+        let bytes = |text: &RawEntry| size_of::<RawEntry>() + text.name.len() + text.value.len();
+        self.count_text(node.at, texts.map(bytes).sum())?;
         let own: HashSet<&str> = labels.iter().map(|label| &*label.name).collect();
         let group_labels: Vec<_> =
             group_labels.iter().filter(|label| !own.contains(&*label.name)).cloned().collect();
@@ -330,7 +336,7 @@ impl Reader<'_> {
     }
 
     /// Reads a mapping of labels or annotations.
-    fn texts(&mut self, node: &Node, what: &str) -> Vec<Text> {
+    fn texts(&mut self, node: &Node, what: &str) -> Vec<RawEntry> {
         let mut out = Vec::new();
         for (key, value) in self.map(node, &format!("{what}s")) {
             let name = key.text();
@@ -340,7 +346,7 @@ impl Reader<'_> {
                 continue;
             }
             let text = self.text(value, &format!("{what} {name:?}"));
-            out.push(Text { at: value.at, name: name.to_owned(), value: text });
+            out.push(RawEntry { at: value.at, name: name.to_owned(), value: text });
         }
         out
     }
@@ -348,12 +354,12 @@ impl Reader<'_> {
     /// Parses templates and sorts them by name. The labels of recording rules are literal text.
     fn templates(
         &mut self,
-        texts: Vec<Text>,
+        texts: Vec<RawEntry>,
         what: &str,
         is_alert: bool,
     ) -> Vec<(String, Template)> {
         let mut out = Vec::with_capacity(texts.len());
-        for Text { at, name, value } in texts {
+        for RawEntry { at, name, value } in texts {
             let template = if is_alert {
                 self.templates.entry(value).or_insert_with_key(|text| Template::parse(text)).clone()
             } else {

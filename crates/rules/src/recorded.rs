@@ -139,7 +139,8 @@ impl RecordedTable {
         match samples.back() {
             Some((last, _)) if *last >= time_ms => self.dropped += 1,
             _ => {
-                // Doubling could exceed the memory limit by far, because all series grow at the same time.
+                // Doubling could exceed the memory limit by far, because all series grow at the
+                // same time.
                 if samples.len() == samples.capacity() {
                     let more = samples.len() / 8 + 2;
                     samples.reserve_exact(more);
@@ -150,10 +151,7 @@ impl RecordedTable {
     }
 
     /// Shifts the timestamps of all samples by the same amount.
-    #[cfg_attr(
-        not(feature = "history"),
-        allow(dead_code, reason = "only a manager tells the time by itself")
-    )]
+    #[cfg_attr(not(feature = "history"), allow(dead_code, reason = "only a manager has a clock"))]
     pub(crate) fn shift(&mut self, by_ms: i64) {
         for series in self.series.values().flat_map(HashMap::values) {
             let mut samples = series.samples.write();
@@ -204,15 +202,15 @@ where
         to_ms: i64,
     ) -> Result<Vec<Arc<dyn Series>>, QueryError> {
         let below = self.base.select(matchers, from_ms, to_ms)?;
-        let kept = self.recorded.borrow().read();
-        let mut recorded: BTreeMap<_, _> = kept.select(matchers).collect();
+        let table = self.recorded.borrow().read();
+        let mut recorded: BTreeMap<_, _> = table.select(matchers).collect();
         if recorded.is_empty() {
             return Ok(below);
         }
         let mut out: Vec<Arc<dyn Series>> = Vec::with_capacity(below.len() + recorded.len());
         for series in below {
             out.push(match recorded.remove(series.labels()) {
-                Some(later) => Arc::new(Joined { earlier: series, later: later.clone() }),
+                Some(later) => Arc::new(MergedSeries { earlier: series, later: later.clone() }),
                 None => series,
             });
         }
@@ -227,10 +225,7 @@ where
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Option<Vec<(Labels, Ends)>>, QueryError> {
-        match self.has(matchers) {
-            true => Ok(None),
-            false => self.base.ends(matchers, from_ms, to_ms),
-        }
+        if self.has(matchers) { Ok(None) } else { self.base.ends(matchers, from_ms, to_ms) }
     }
 
     fn latest(
@@ -242,12 +237,13 @@ where
         let Some(mut latest) = self.base.latest(matchers, from_ms, to_ms)? else {
             return Ok(None);
         };
-        let kept = self.recorded.borrow().read();
-        let mut recorded: Map<_, _> = kept.select(matchers).collect();
+        let table = self.recorded.borrow().read();
+        let mut recorded: Map<_, _> = table.select(matchers).collect();
         if recorded.is_empty() {
             return Ok(Some(latest));
         }
-        // Where both have a series, the recorded samples continue those of the source. Replacing them in place keeps them sorted.
+        // Where both have a series, the recorded samples continue those of the source. Replacing
+        // them in place keeps them sorted.
         latest.retain_mut(|sample| match recorded.remove(&sample.labels) {
             Some(series) => match series.last_until(to_ms) {
                 Some(last) => {
@@ -273,8 +269,8 @@ where
         to_ms: i64,
     ) -> Result<Vec<String>, QueryError> {
         let mut values = self.base.label_values(name, matchers, from_ms, to_ms)?;
-        let kept = self.recorded.borrow().read();
-        let recorded = kept.select(matchers).filter_map(|(labels, _)| labels.get(name));
+        let table = self.recorded.borrow().read();
+        let recorded = table.select(matchers).filter_map(|(labels, _)| labels.get(name));
         values.extend(recorded.map(str::to_owned));
         values.sort_unstable();
         values.dedup();
@@ -313,12 +309,12 @@ where
 }
 
 /// A series that is both in the underlying source and recorded by rules.
-struct Joined {
+struct MergedSeries {
     earlier: Arc<dyn Series>,
     later: Arc<RecordedSeries>,
 }
 
-impl Joined {
+impl MergedSeries {
     /// Reads the source's samples up to the first recorded sample, and then the recorded samples.
     fn read(&self, from_ms: i64, to_ms: i64, mut read: impl FnMut(&dyn Series, i64, i64)) {
         let samples = self.later.samples.read();
@@ -331,7 +327,7 @@ impl Joined {
     }
 }
 
-impl Series for Joined {
+impl Series for MergedSeries {
     fn labels(&self) -> &Labels {
         self.earlier.labels()
     }

@@ -1,8 +1,8 @@
 //! Replaces the rules when files are reloaded, without interrupting their alerts.
 //!
-//! As in Prometheus, a rule with the same file, group, name and labels keeps its alerts and its status, whatever else
-//! changed; several such rules are paired in order. The next evaluation resolves the alerts and ends the series of
-//! removed rules.
+//! As in Prometheus, a rule with the same file, group, name and labels keeps its alerts and its
+//! status, whatever else changed; several such rules are paired in order. The next evaluation
+//! resolves the alerts and ends the series of removed rules.
 
 use super::alert::{Alert, AlertState};
 use super::engine::{Evaluation, GroupState, RuleState, Rules};
@@ -14,7 +14,7 @@ use tachometer_query::Labels;
 
 /// Alerts and series of removed rules, until the next evaluation.
 #[derive(Debug, Default)]
-pub(crate) struct Removed {
+pub(crate) struct RemovedRules {
     /// The pending and firing alerts, each with the names of its group and rule.
     alerts: Vec<(String, String, Alert)>,
     series: HashSet<Labels>,
@@ -28,11 +28,9 @@ fn identity(rule: &Rule) -> Identity {
     (rule.is_alert(), rule.name().to_owned(), labels.collect())
 }
 
-impl Removed {
+impl RemovedRules {
     fn take(&mut self, group: &str, rule: &str, state: RuleState) {
-        let is_active =
-            |alert: &Alert| matches!(alert.state, AlertState::Pending | AlertState::Firing);
-        let alerts = state.alerts.into_values().filter(is_active);
+        let alerts = state.alerts.into_values().filter(Alert::is_active);
         self.alerts.extend(alerts.map(|alert| (group.to_owned(), rule.to_owned(), alert)));
         self.series.extend(state.previous.iter().cloned());
     }
@@ -94,17 +92,17 @@ impl Rules {
             if let Some(new) = &mut new {
                 (new.slot, new.last) = (old.slot, old.last);
             }
-            let mut places: HashMap<Identity, VecDeque<usize>> = HashMap::new();
-            for (place, rule) in new.iter().flat_map(|new| new.group.rules.iter().enumerate()) {
-                places.entry(identity(rule)).or_default().push_back(place);
+            let mut indices: HashMap<Identity, VecDeque<usize>> = HashMap::new();
+            for (index, rule) in new.iter().flat_map(|new| new.group.rules.iter().enumerate()) {
+                indices.entry(identity(rule)).or_default().push_back(index);
             }
             for (rule, state) in old.group.rules.iter().zip(old.rules) {
-                let place = places.get_mut(&identity(rule)).and_then(VecDeque::pop_front);
-                match (place, &mut new) {
+                let index = indices.get_mut(&identity(rule)).and_then(VecDeque::pop_front);
+                match (index, &mut new) {
                     // The expression may have changed.
-                    (Some(place), Some(new)) => {
+                    (Some(index), Some(new)) => {
                         let (metrics, binding) = Default::default();
-                        new.rules[place] = RuleState { metrics, binding, ..state };
+                        new.rules[index] = RuleState { metrics, binding, ..state };
                     }
                     _ => self.removed.take(&old.group.name, &rule.name, state),
                 }

@@ -94,7 +94,8 @@ fn adapt(rule: &mut Rule, interval_ms: i64) {
         }
     };
     extend(&mut rule.keep_firing, min_range_ms);
-    // An event stays in a range for the range's length, so `for` ignores single events only if it outlasts the range.
+    // An event stays in a range for the range's length, so `for` ignores single events only if it
+    // outlasts the range.
     if short_ranges.iter().any(|range_ms| *range_ms < millis(rule.wait)) {
         extend(&mut rule.wait, min_range_ms);
     }

@@ -66,16 +66,16 @@ fn map(labels: &Labels) -> BTreeMap<String, String> {
     labels.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-/// Adjusts an alert for `passed` milliseconds without evaluations, such as a stopped process or a
-/// suspended machine, which do not count towards `for`. A negative value is a clock correction, and
-/// shifts all times so that their ages stay the same.
-fn shift(alert: &mut Alert, passed: i64) {
-    if passed < 0 || alert.state == AlertState::Pending {
-        alert.active_at_ms = alert.active_at_ms.saturating_add(passed);
+/// Adjusts an alert for `elapsed_ms` milliseconds without evaluations, such as a stopped process or
+/// a suspended machine, which do not count towards `for`. A negative value is a clock correction,
+/// and shifts all times so that their ages stay the same.
+fn shift(alert: &mut Alert, elapsed_ms: i64) {
+    if elapsed_ms < 0 || alert.state == AlertState::Pending {
+        alert.active_at_ms = alert.active_at_ms.saturating_add(elapsed_ms);
     }
     let Alert { fired_at_ms, resolved_at_ms, keep_firing_since_ms, .. } = alert;
     for time in [fired_at_ms, resolved_at_ms, keep_firing_since_ms].into_iter().flatten() {
-        *time = time.saturating_add(passed.min(0));
+        *time = time.saturating_add(elapsed_ms.min(0));
     }
 }
 
@@ -129,7 +129,7 @@ impl Rules {
         let downtime_ms = now_ms.saturating_sub(state.saved_at_ms);
         for saved in state.alerts {
             let is_recent = downtime_ms <= millis(RULE_OUTAGE_TOLERANCE);
-            let Some((group, rule)) = self.place_of(&saved).filter(|_| is_recent) else {
+            let Some((group, rule)) = self.find_rule(&saved).filter(|_| is_recent) else {
                 restored.forgotten += 1;
                 continue;
             };
@@ -175,24 +175,22 @@ impl Rules {
     }
 
     /// Advances the time to `now_ms`, and adjusts alerts if it has jumped.
-    #[cfg_attr(
-        not(feature = "history"),
-        allow(dead_code, reason = "only a manager tells the time by itself")
-    )]
-    pub(crate) fn pass(&mut self, now_ms: i64) {
-        let passed = self.passed_ms.replace(now_ms).map_or(0, |last| now_ms.saturating_sub(last));
-        if !(0..=millis(HISTORY_GAP)).contains(&passed) {
+    #[cfg_attr(not(feature = "history"), allow(dead_code, reason = "only a manager has a clock"))]
+    pub(crate) fn advance_to(&mut self, now_ms: i64) {
+        let elapsed_ms =
+            self.last_time_ms.replace(now_ms).map_or(0, |last| now_ms.saturating_sub(last));
+        if !(0..=millis(HISTORY_GAP)).contains(&elapsed_ms) {
             let rules = self.groups.iter_mut().flat_map(|group| &mut group.rules);
             for alert in rules.flat_map(|rule| rule.alerts.values_mut()) {
-                shift(alert, passed);
+                shift(alert, elapsed_ms);
             }
-            self.recorded.write().shift(passed.min(0));
+            self.recorded.write().shift(elapsed_ms.min(0));
         }
     }
 
     /// The indices of the group and rule that an alert belongs to. It prefers a rule with the same
     /// expression and otherwise, as on a reload, takes one with the same name.
-    fn place_of(&self, saved: &SavedAlert) -> Option<(usize, usize)> {
+    fn find_rule(&self, saved: &SavedAlert) -> Option<(usize, usize)> {
         let mut groups = self.groups.iter();
         let group =
             groups.position(|group| group.file == saved.file && group.group.name == saved.group)?;

@@ -79,7 +79,7 @@ pub fn showing(name: &str, alerts: &[StoredAlert], definitions: &[RuleFile]) -> 
 
 impl Context<'_> {
     /// Makes `stored` the alerts of `rule`, the first time that it is evaluated.
-    pub(crate) fn recall(
+    pub(crate) fn load_stored(
         &self,
         rule: &Rule,
         stored: &[StoredAlert],
@@ -92,7 +92,7 @@ impl Context<'_> {
         for one in stored {
             let context = Context { now_ms: one.time_ms, at_ms: one.time_ms, ..*self };
             let results = results.entry(one.time_ms).or_insert_with(|| {
-                let samples = context.ask(&rule.query, one.time_ms).unwrap_or_default();
+                let samples = context.query_at(&rule.query, one.time_ms).unwrap_or_default();
                 samples.into_iter().map(|one| (context.alert_labels(rule, &one), one)).collect()
             });
             // The expression may differ from the one that the process used, so the value can be

@@ -13,21 +13,21 @@ use crate::limits::MAX_RULE_FILE_EXPANDED_BYTES;
 
 /// A position in the text. Lines and columns start at 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct Position {
     pub(crate) line: usize,
     pub(crate) column: usize,
 }
 
-impl From<&Marker> for Place {
-    fn from(marker: &Marker) -> Place {
-        Place { line: marker.line().max(1), column: marker.col() + 1 }
+impl From<&Marker> for Position {
+    fn from(marker: &Marker) -> Position {
+        Position { line: marker.line().max(1), column: marker.col() + 1 }
     }
 }
 
 /// A value of a document.
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
-    pub(crate) at: Place,
+    pub(crate) at: Position,
     pub(crate) kind: Kind,
     /// The number of values in this subtree, including the node itself.
     size: usize,
@@ -62,7 +62,7 @@ impl Node {
     }
 
     /// Describes the kind of node, for errors.
-    pub(crate) fn what(&self) -> &'static str {
+    pub(crate) fn kind_name(&self) -> &'static str {
         match self.kind {
             Kind::Scalar(..) => "a scalar",
             Kind::List(_) => "a list",
@@ -72,29 +72,29 @@ impl Node {
 }
 
 /// A list or mapping whose end has not been reached.
-struct Open {
-    at: Place,
+struct OpenCollection {
+    at: Position,
     anchor: usize,
     is_map: bool,
     items: Vec<Node>,
 }
 
 /// Parses all documents in `text`. An error has its position and reason.
-pub(crate) fn read(text: &str) -> Result<Vec<Node>, (Place, String)> {
-    let fail = |at: Place, reason: String| Err((at, reason));
+pub(crate) fn read(text: &str) -> Result<Vec<Node>, (Position, String)> {
+    let fail = |at: Position, reason: String| Err((at, reason));
     if text.len() > MAX_RULE_FILE_BYTES {
-        let begin = Place { line: 1, column: 1 };
+        let begin = Position { line: 1, column: 1 };
         return fail(begin, format!("the file is larger than {MAX_RULE_FILE_BYTES} bytes"));
     }
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    let mut open: Vec<Open> = Vec::new();
+    let mut open: Vec<OpenCollection> = Vec::new();
     let mut anchors: HashMap<usize, Node> = HashMap::new();
     let mut documents = Vec::new();
     let (mut nodes, mut bytes) = (0, 0);
     for event in Parser::new_from_str(text) {
         let (event, span) = event
             .map_err(|error| (error.marker().into(), format!("invalid YAML: {}", error.info())))?;
-        let at = Place::from(&span.start);
+        let at = Position::from(&span.start);
         let is_alias = matches!(event, Event::Alias(_));
         let (node, anchor) = match event {
             Event::Scalar(text, style, anchor, _) => {
@@ -110,13 +110,13 @@ pub(crate) fn read(text: &str) -> Result<Vec<Node>, (Place, String)> {
                     return fail(at, format!("nested deeper than {MAX_RULE_FILE_DEPTH} levels"));
                 }
                 let is_map = matches!(event, Event::MappingStart(..));
-                open.push(Open { at, anchor, is_map, items: Vec::new() });
+                open.push(OpenCollection { at, anchor, is_map, items: Vec::new() });
                 continue;
             }
             Event::SequenceEnd | Event::MappingEnd => {
                 let Some(open) = open.pop() else { continue };
                 let anchor = open.anchor;
-                (closed(open)?, anchor)
+                (close_collection(open)?, anchor)
             }
             _ => continue,
         };
@@ -151,10 +151,10 @@ pub(crate) fn too_large() -> String {
     )
 }
 
-fn closed(open: Open) -> Result<Node, (Place, String)> {
+fn close_collection(open: OpenCollection) -> Result<Node, (Position, String)> {
     let size = 1 + open.items.iter().map(|node| node.size).sum::<usize>();
     let bytes = open.items.iter().map(|node| node.bytes).sum();
-    let Open { at, is_map, items, .. } = open;
+    let OpenCollection { at, is_map, items, .. } = open;
     if !is_map {
         return Ok(Node { at, kind: Kind::List(items.into()), size, bytes });
     }
@@ -164,7 +164,7 @@ fn closed(open: Open) -> Result<Node, (Place, String)> {
     let mut items = items.into_iter();
     while let (Some(key), Some(value)) = (items.next(), items.next()) {
         let Kind::Scalar(text, is_plain) = &key.kind else {
-            return Err((key.at, format!("a key is {}, but must be a scalar", key.what())));
+            return Err((key.at, format!("a key is {}, but must be a scalar", key.kind_name())));
         };
         if let Some(first) = seen.insert(text.clone(), key.at.line) {
             return Err((key.at, format!("the key {text:?} is already set in line {first}")));
@@ -177,7 +177,7 @@ fn closed(open: Open) -> Result<Node, (Place, String)> {
         _ => vec![value],
     });
     for one in merged.into_iter().flatten() {
-        let what = one.what();
+        let what = one.kind_name();
         let Kind::Map(more) = one.kind else {
             let reason = format!("<< is {what}, but must be a mapping or a list of mappings");
             return Err((one.at, reason));

@@ -1,15 +1,17 @@
-//! Distributions that have two views of their values: exact counts at explicit bounds, and finer buckets that can lack values.
+//! Distributions that have two views of their values: exact counts at explicit bounds, and finer
+//! buckets that can lack values.
 //!
-//! Arithmetic applies to both views. The result shows the fine one if it has all values, and otherwise the explicit one. A range
-//! can therefore be precise even if the histograms at its ends are not, and a sum with a coarse histogram is exactly the sum of the
-//! explicit buckets.
+//! Arithmetic applies to both views. The result shows the fine one if it has all values, and
+//! otherwise the explicit one. A range can therefore be precise even if the histograms at its ends
+//! are not, and a sum with a coarse histogram is exactly the sum of the explicit buckets.
 
 use super::{Bucket, Distribution, Fit, Layout};
 use std::borrow::Cow;
 use std::sync::Arc;
 
-/// Returns the distribution of a float histogram. `counts` has the count of each bucket, including that above the last of the
-/// `bounds`. `detail` has fine buckets for some or all of the same values.
+/// Returns the distribution of a float histogram. `counts` has the count of each bucket, including
+/// that above the last of the `bounds`. `detail` has fine buckets for some or all of the same
+/// values.
 pub fn explicit_distribution(
     bounds: &[f64],
     counts: &[u64],
@@ -45,7 +47,8 @@ impl Distribution {
         if self.layout == Layout::Free { Some(self) } else { self.hidden.as_deref() }
     }
 
-    /// The explicit bounds with which both can be viewed, if one has two views and the other is not exponential.
+    /// The explicit bounds with which both can be viewed, if one has two views and the other is not
+    /// exponential.
     pub(super) fn shared_bounds(&self, other: &Distribution) -> Option<Arc<[f64]>> {
         let is_exponential = |one: &Self| matches!(one.layout, Layout::Exponential { .. });
         match &self.explicit().or(other.explicit())?.layout {
@@ -62,7 +65,8 @@ impl Distribution {
             || self.shared_bounds(other).is_some()
     }
 
-    /// The explicit view. An HDR histogram is counted at `bounds` as in a scrape, where a bound includes the bucket that it is in.
+    /// The explicit view. An HDR histogram is counted at `bounds` as in a scrape, where a bound
+    /// includes the bucket that it is in.
     pub(super) fn at_bounds(&self, bounds: &Arc<[f64]>) -> Cow<'_, Distribution> {
         if self.layout != Layout::Free || self.hidden.is_some() {
             return Cow::Borrowed(self.explicit().unwrap_or(self));
@@ -82,15 +86,16 @@ impl Distribution {
             Layout::Free => (hidden.unwrap_or_else(|| shown.at_bounds(bounds).into_owned()), shown),
             _ => (shown, hidden.unwrap_or_default()),
         };
-        let fit = explicit.merge_shown(&other.at_bounds(bounds), sign);
+        let fit = explicit.merge_visible(&other.at_bounds(bounds), sign);
         if let Some(more) = other.detail() {
-            detail.merge_shown(more, sign);
+            detail.merge_visible(more, sign);
         }
         *self = Distribution::of_views(Distribution { is_gauge, ..explicit }, detail);
         if self.layout == Layout::Free { Fit::Compatible } else { fit }
     }
 
-    /// Limits the number of values below `value`, which the fine buckets estimate as `rank`, to what the explicit buckets allow.
+    /// Limits the number of values below `value`, which the fine buckets estimate as `rank`, to
+    /// what the explicit buckets allow.
     pub(super) fn exact_rank(&self, value: f64, rank: f64) -> f64 {
         let Some(explicit) = self.hidden.as_deref().filter(|_| self.layout == Layout::Free) else {
             return rank;

@@ -158,7 +158,8 @@ impl Distribution {
     }
 
     /// Converts a histogram from a snapshot, scaled to its exported unit (for example, nanoseconds
-    /// become seconds). A float histogram keeps its explicit buckets unless its HDR buckets have all values.
+    /// become seconds). A float histogram keeps its explicit buckets unless its HDR buckets have
+    /// all values.
     pub fn of_snapshot(histogram: &HistogramSnapshot) -> Self {
         let divisor = histogram.unit().divisor() as f64;
         let scaled = |(low, high, count)| Bucket {
@@ -281,11 +282,11 @@ impl Distribution {
             return self.merge_views(other, sign, &bounds);
         }
         self.hidden = None;
-        self.merge_shown(other, sign)
+        self.merge_visible(other, sign)
     }
 
     /// Like [`Distribution::merge`], but ignores hidden views.
-    fn merge_shown(&mut self, other: &Distribution, sign: f64) -> Fit {
+    fn merge_visible(&mut self, other: &Distribution, sign: f64) -> Fit {
         let (fit, others) = layout::reconcile(self, other);
         if fit == Fit::Incompatible {
             return fit;
@@ -328,13 +329,13 @@ impl Distribution {
     /// indicated by a decreased count or finer buckets.
     pub fn is_reset_of(&self, earlier: &Distribution) -> bool {
         match self.shared_bounds(earlier) {
-            Some(bounds) => self.at_bounds(&bounds).has_fallen(&earlier.at_bounds(&bounds)),
-            None => self.has_fallen(earlier),
+            Some(bounds) => self.at_bounds(&bounds).has_decreased(&earlier.at_bounds(&bounds)),
+            None => self.has_decreased(earlier),
         }
     }
 
     /// Like [`Distribution::is_reset_of`], but ignores hidden views.
-    fn has_fallen(&self, earlier: &Distribution) -> bool {
+    fn has_decreased(&self, earlier: &Distribution) -> bool {
         use Layout::{Custom, Exponential};
         if self.count < earlier.count {
             return true;

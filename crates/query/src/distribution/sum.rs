@@ -16,7 +16,8 @@ pub(crate) struct HistogramSum {
     is_gauge: bool,
     /// Present if the result is the mean.
     mean: Option<Scaling>,
-    /// Replaces the other totals from the first float histogram on, because both of its views must be added.
+    /// Replaces the other totals from the first float histogram on, because both of its views must
+    /// be added.
     with_views: Option<Box<Distribution>>,
 }
 

@@ -158,7 +158,7 @@ impl RuleManagerBuilder {
             ));
         }
         let handle = engine.handle();
-        let own = register_own_metrics(engine.registry(), Manager::register)?;
+        let metrics = register_own_metrics(engine.registry(), Manager::register)?;
         let mut rules = Rules::new(self.files, self.settings);
         rules.registry = Some(engine.registry().downgrade());
         let now_ms = millis(handle.now().unix);
@@ -166,12 +166,14 @@ impl RuleManagerBuilder {
             None => None,
             Some(path) => {
                 let mut file = StateFile::new(path, &handle);
-                let (state, damaged) = file.take()?;
+                let (state, damaged) = file.acquire()?;
                 let restored = state.map(|state| rules.restore(state, now_ms)).unwrap_or_default();
                 // Write immediately, so that a problem with the file is detected at startup.
                 let is_written = file.write(&rules.state(now_ms), now_ms);
-                if let (Some(own), true) = (&own, damaged.is_some() || !is_written) {
-                    own.unsaved.inc();
+                if let Some(metrics) = &metrics
+                    && (damaged.is_some() || !is_written)
+                {
+                    metrics.unsaved.inc();
                 }
                 file.found = SavedState { restored, damaged };
                 Some(file)
@@ -188,7 +190,7 @@ impl RuleManagerBuilder {
             followers: Mutex::default(),
             mailbox: Mailbox::new(engine.interval()),
             last: Mutex::default(),
-            own,
+            metrics,
             conditions: Conditions::new(&handle),
             priority: Mutex::default(),
             state,

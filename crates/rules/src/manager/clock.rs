@@ -8,12 +8,12 @@ use crate::evaluate::millis;
 use tachometer_support::limits::HISTORY_GAP;
 
 #[derive(Debug, Default)]
-pub(super) struct Times {
+pub(super) struct EvaluationClock {
     /// The time of the last evaluation, while that is ahead of the snapshots.
     ahead_ms: Option<i64>,
 }
 
-impl Times {
+impl EvaluationClock {
     /// Returns the time of an evaluation that did not wait for a snapshot.
     pub(super) fn without_snapshot(&mut self, now_ms: i64) -> i64 {
         *self.ahead_ms.insert(now_ms)
@@ -34,17 +34,17 @@ mod tests {
 
     #[test]
     fn late_snapshots_do_not_turn_time_back() {
-        let mut times = Times::default();
-        assert_eq!(times.of_snapshot(1_000), 1_000);
-        assert_eq!(times.without_snapshot(5_000), 5_000);
-        let evaluated = [2_000, 4_990, 6_000, 5_900].map(|time| times.of_snapshot(time));
+        let mut clock = EvaluationClock::default();
+        assert_eq!(clock.of_snapshot(1_000), 1_000);
+        assert_eq!(clock.without_snapshot(5_000), 5_000);
+        let evaluated = [2_000, 4_990, 6_000, 5_900].map(|time| clock.of_snapshot(time));
         assert_eq!(evaluated, [5_001, 5_002, 6_000, 5_900]);
     }
 
     #[test]
     fn a_change_of_the_clock_is_followed() {
-        let mut times = Times::default();
-        times.without_snapshot(1_000 + millis(HISTORY_GAP));
-        assert_eq!([1_000, 2_000].map(|time| times.of_snapshot(time)), [1_000, 2_000]);
+        let mut clock = EvaluationClock::default();
+        clock.without_snapshot(1_000 + millis(HISTORY_GAP));
+        assert_eq!([1_000, 2_000].map(|time| clock.of_snapshot(time)), [1_000, 2_000]);
     }
 }

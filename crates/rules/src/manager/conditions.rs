@@ -24,11 +24,11 @@ pub(super) struct Conditions {
     unrecorded: Condition,
     dropped: Condition,
     lateness_ms: i64,
-    last: Mutex<Last>,
+    last: Mutex<LastReport>,
 }
 
 #[derive(Debug, Default)]
-struct Last {
+struct LastReport {
     /// The time of the oldest snapshot that has arrived since an evaluation began.
     waiting_ms: i64,
     /// See [`RecordedTable::losses`](crate::recorded::RecordedTable::losses).
@@ -50,7 +50,7 @@ impl Conditions {
         }
     }
 
-    fn last(&self) -> MutexGuard<'_, Last> {
+    fn last(&self) -> MutexGuard<'_, LastReport> {
         self.last.lock()
     }
 

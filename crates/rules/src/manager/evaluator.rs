@@ -1,11 +1,11 @@
 //! [`Evaluator`], which runs each evaluation and is shared by a manager's thread, handle and
 //! readers.
 
+use super::clock::EvaluationClock;
 use super::conditions::Conditions;
 use super::mailbox::{Mailbox, Message};
 use super::own::Manager;
 use super::state_file::StateFile;
-use super::times::Times;
 use crate::engine::GroupState;
 use crate::evaluate::millis;
 use crate::reach::beyond_retention;
@@ -63,7 +63,7 @@ pub struct Evaluator {
     /// The time of the last snapshot, and the monotonic time at which it arrived.
     pub(super) last: Mutex<Option<(i64, Duration)>>,
     /// None if the engine does not record its own metrics.
-    pub(super) own: Option<Manager>,
+    pub(super) metrics: Option<Manager>,
     pub(super) state: Option<StateFile>,
     pub(super) conditions: Conditions,
     pub(super) priority: Mutex<Option<Priority>>,
@@ -95,9 +95,9 @@ impl Subscriber for Evaluator {
             self.evaluate(Some(snapshot.generation()), now_ms);
             return;
         }
-        let skips = self.mailbox.leave(snapshot.generation(), now_ms);
+        let skips = self.mailbox.post(snapshot.generation(), now_ms);
         if skips {
-            self.count(|own| &own.skipped);
+            self.count(|metrics| &metrics.skipped);
         }
         self.conditions.arrived(now_ms, skips);
     }
@@ -111,7 +111,7 @@ impl Subscriber for Evaluator {
         for observer in &self.observers {
             let finish = || observer.finish(limit.saturating_sub(began.elapsed()));
             if catch_unwind(AssertUnwindSafe(finish)).is_err() {
-                self.count(|own| &own.panics);
+                self.count(|metrics| &metrics.panics);
             }
         }
     }
@@ -142,19 +142,21 @@ impl Evaluator {
     }
 
     fn count(&self, counter: fn(&Manager) -> &Counter) {
-        if let Some(own) = &self.own {
-            counter(own).inc();
+        if let Some(metrics) = &self.metrics {
+            counter(metrics).inc();
         }
     }
 
     fn panicked(&self) {
-        self.count(|own| &own.panics);
+        self.count(|metrics| &metrics.panics);
         self.conditions.panicked();
     }
 
-    /// Takes a snapshot and evaluates all groups for it, waiting at most `limit`. Call this just before the engine stops.
+    /// Takes a snapshot and evaluates all groups for it, waiting at most `limit`. Call this just
+    /// before the engine stops.
     ///
-    /// The history stores the results of rules with the next snapshot, so it never has those of the final one.
+    /// The history stores the results of rules with the next snapshot, so it never has those of the
+    /// final one.
     pub fn flush(&self, limit: Duration) {
         if !self.engine.is_foreign() {
             self.mailbox.close_soon();
@@ -184,15 +186,15 @@ impl Evaluator {
 
     /// The main loop of the manager's thread.
     fn run(&self) {
-        let mut times = Times::default();
+        let mut clock = EvaluationClock::default();
         loop {
             match self.mailbox.take() {
                 Message::Generation(generation, now_ms) => {
-                    self.evaluate(Some(generation), times.of_snapshot(now_ms));
+                    self.evaluate(Some(generation), clock.of_snapshot(now_ms));
                 }
                 Message::Overdue => {
-                    self.count(|own| &own.overdue);
-                    self.evaluate(None, times.without_snapshot(self.clock_ms()));
+                    self.count(|metrics| &metrics.overdue);
+                    self.evaluate(None, clock.without_snapshot(self.clock_ms()));
                 }
                 Message::Stop => return self.save(),
             }
@@ -214,7 +216,7 @@ impl Evaluator {
     fn evaluate(&self, generation: Option<u64>, now_ms: i64) {
         let (began, _working) = (Instant::now(), self.mailbox.pace.begin());
         let mut rules = self.rules();
-        rules.pass(now_ms);
+        rules.advance_to(now_ms);
         let before = rules.evaluations;
         // There may be no later evaluation, so every group is due.
         let tick = if self.mailbox.is_closing() { Duration::MAX } else { self.engine.interval() };
@@ -237,8 +239,8 @@ impl Evaluator {
             }
         }
         self.notify_followers(&Round { generation, now_ms, evaluation: &evaluation });
-        if let Some(own) = &self.own {
-            own.evaluated(&evaluation, &rules, rules.evaluations - before, began.elapsed());
+        if let Some(metrics) = &self.metrics {
+            metrics.evaluated(&evaluation, &rules, rules.evaluations - before, began.elapsed());
         }
         let Some(file) = &self.state else { return };
         if !evaluation.transitions.is_empty() {
@@ -298,13 +300,13 @@ impl Evaluator {
     fn write(&self, file: &StateFile, mut rules: MutexGuard<'_, Rules>, now_ms: i64) {
         // If this process has only now acquired the file, restore the state that the previous owner
         // left in it.
-        if let Ok((Some(state), _)) = file.take() {
+        if let Ok((Some(state), _)) = file.acquire() {
             rules.restore(state, now_ms);
         }
         let state = rules.state(now_ms);
         drop(rules);
         if !file.write(&state, now_ms) {
-            self.count(|own| &own.unsaved);
+            self.count(|metrics| &metrics.unsaved);
         }
         if self.mailbox.is_stopping() {
             file.release();

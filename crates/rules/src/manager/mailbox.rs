@@ -51,7 +51,7 @@ impl Mailbox {
     }
 
     /// Posts a snapshot. Returns `true` if it replaced one that had not been taken.
-    pub(super) fn leave(&self, generation: u64, time_ms: i64) -> bool {
+    pub(super) fn post(&self, generation: u64, time_ms: i64) -> bool {
         self.pace.want();
         let mut inner = self.lock();
         if inner.stopping {
@@ -95,7 +95,7 @@ impl Mailbox {
 
     /// Waits until a snapshot arrives or is overdue, or the thread must stop.
     pub(super) fn take(&self) -> Message {
-        const LONG: Duration = Duration::from_secs(86_400);
+        const MAX_WAIT: Duration = Duration::from_secs(86_400);
         let mut inner = self.lock();
         inner.is_busy = false;
         self.changed.notify_all();
@@ -113,7 +113,7 @@ impl Mailbox {
             let now = Instant::now();
             let left = match inner.due {
                 Some(_) => wait,
-                None => inner.overdue_at.map_or(LONG, |at| at.saturating_duration_since(now)),
+                None => inner.overdue_at.map_or(MAX_WAIT, |at| at.saturating_duration_since(now)),
             };
             if left.is_zero() {
                 inner.overdue_at = now.checked_add(self.interval);
@@ -136,9 +136,9 @@ mod tests {
     #[test]
     fn the_latest_snapshot_wins_and_a_missing_one_becomes_overdue() {
         let mailbox = Mailbox::new(Duration::MAX);
-        assert!(!mailbox.leave(1, 10) && mailbox.leave(2, 20));
+        assert!(!mailbox.post(1, 10) && mailbox.post(2, 20));
         assert_eq!(mailbox.take(), Message::Generation(2, 20));
-        assert!(!mailbox.leave(3, 30), "the last one was taken");
+        assert!(!mailbox.post(3, 30), "the last one was taken");
         assert!(mailbox.stop() && !mailbox.stop() && mailbox.is_stopping());
         assert_eq!([mailbox.take(), mailbox.take()], [Message::Generation(3, 30), Message::Stop]);
         let mailbox = Mailbox::new(Duration::from_millis(1));

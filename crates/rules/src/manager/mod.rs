@@ -6,12 +6,12 @@
 //! takes it.
 
 mod builder;
+mod clock;
 mod conditions;
 mod evaluator;
 mod mailbox;
 mod own;
 mod state_file;
-mod times;
 
 pub use builder::RuleManagerBuilder;
 pub use evaluator::{Evaluator, Follower, Round};
@@ -46,10 +46,11 @@ use tachometer_query::{QueryError, Source};
 /// never wait for it. If several snapshots arrive during an evaluation, the latest is evaluated
 /// next and the others are counted in `tachometer_rule_skipped_generations_total`.
 ///
-/// If no snapshot arrives for [`RULE_OVERDUE_INTERVALS`](tachometer_support::limits::RULE_OVERDUE_INTERVALS)
-/// intervals, because the engine's thread hangs, has died or was stopped, the rules are evaluated
-/// once per interval at the current time so that stale data alerts can fire. For this reason, stop
-/// the manager before the engine.
+/// If no snapshot arrives for
+/// [`RULE_OVERDUE_INTERVALS`](tachometer_support::limits::RULE_OVERDUE_INTERVALS) intervals,
+/// because the engine's thread hangs, has died or was stopped, the rules are evaluated once per
+/// interval at the current time so that stale data alerts can fire. For this reason, stop the
+/// manager before the engine.
 ///
 /// If the engine has a manual clock, there is no such thread.
 /// [`Engine::refresh`](tachometer_engine::Engine::refresh) evaluates the rules before it returns,
@@ -125,9 +126,9 @@ impl RuleManager {
     /// Removes the silence with the given ID, and returns `true` if it existed. Blocks like
     /// [`RuleManager::read`].
     pub fn unsilence(&self, number: u64) -> bool {
-        let was_there = self.evaluator.rules().unsilence(number);
+        let existed = self.evaluator.rules().unsilence(number);
         self.evaluator.changed();
-        was_there
+        existed
     }
 
     /// Replaces all rules with those in `files`; see [`Rules::replace`]. Blocks like

@@ -24,7 +24,7 @@ use tachometer_support::limits::{MAX_RULE_STATE_BYTES, RULE_STATE_PERIOD, RULE_S
 use tachometer_support::sync::{Mutex, MutexGuard};
 
 /// The prefix of every state file.
-const HEAD: &[u8] = br#"{"format":"tachometer-rules","version":"#;
+const PREFIX: &[u8] = br#"{"format":"tachometer-rules","version":"#;
 const VERSION: u32 = 1;
 
 /// The result of loading the state file at startup.
@@ -57,7 +57,7 @@ pub(super) struct StateFile {
     pub(super) found: SavedState,
     pub(super) write_status: Arc<WriteStatus>,
     ownership: Mutex<Ownership>,
-    pace: Mutex<Pace>,
+    schedule: Mutex<WriteSchedule>,
 }
 
 #[derive(Debug, Default)]
@@ -69,7 +69,7 @@ struct Ownership {
 }
 
 #[derive(Debug, Default)]
-struct Pace {
+struct WriteSchedule {
     changed: bool,
     /// The time of the last write attempt.
     written_ms: Option<i64>,
@@ -90,18 +90,18 @@ fn with_advice(error: &io::Error) -> String {
 }
 
 /// The stored state, or a description of the file's damage.
-type Found = (Option<RulesState>, Option<String>);
+type LoadResult = (Option<RulesState>, Option<String>);
 
 /// Why a file could not be loaded.
 enum LoadError {
-    System(io::Error),
+    Io(io::Error),
     /// It is not a state file of a supported version.
-    Foreign(&'static str),
+    Unsupported(&'static str),
 }
 
 impl From<io::Error> for LoadError {
     fn from(error: io::Error) -> LoadError {
-        LoadError::System(error)
+        LoadError::Io(error)
     }
 }
 
@@ -117,8 +117,8 @@ fn bytes(state: &RulesState) -> serde_json::Result<Vec<u8>> {
 impl StateFile {
     pub(super) fn new(path: PathBuf, engine: &EngineHandle) -> StateFile {
         let write_status = WriteStatus::new("the rule state", &path, engine, Part::Rules);
-        let (found, ownership, pace) = Default::default();
-        StateFile { path, found, write_status, ownership, pace }
+        let (found, ownership, schedule) = Default::default();
+        StateFile { path, found, write_status, ownership, schedule }
     }
 
     /// Locks the file unless this process already holds it, and returns its state or a description
@@ -126,7 +126,7 @@ impl StateFile {
     ///
     /// Fails only if it is not a supported state file. Other problems are reported through
     /// [`StateFile::write_status`].
-    pub(super) fn take(&self) -> Result<Found, Error> {
+    pub(super) fn acquire(&self) -> Result<LoadResult, Error> {
         let mut ownership = self.ownership.lock();
         if ownership.owner.is_some() {
             return Ok((None, None));
@@ -146,11 +146,11 @@ impl StateFile {
                 ownership.owner = owner.ok();
                 Ok(found)
             }
-            (Err(LoadError::System(error)), _) => {
+            (Err(LoadError::Io(error)), _) => {
                 self.write_status.set(Some(with_advice(&error)));
                 Ok((None, None))
             }
-            (Err(LoadError::Foreign(what)), _) => {
+            (Err(LoadError::Unsupported(what)), _) => {
                 let reason =
                     format!("{} {what}; choose another file, or move it away", self.path.display());
                 self.write_status.set(Some(reason.clone()));
@@ -166,26 +166,26 @@ impl StateFile {
 
     /// Reads the state. A damaged file is renamed, and the result describes the damage and the new
     /// name.
-    fn load(path: &Path) -> Result<Found, LoadError> {
+    fn load(path: &Path) -> Result<LoadResult, LoadError> {
         // Check the type before opening, because opening a named pipe would block.
         let metadata = match fs::metadata(path) {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok((None, None)),
             metadata => metadata?,
         };
         if !metadata.is_file() {
-            return Err(LoadError::Foreign("is not a regular file"));
+            return Err(LoadError::Unsupported("is not a regular file"));
         }
         let mut bytes = Vec::new();
         File::open(path)?.take(MAX_RULE_STATE_BYTES as u64 + 1).read_to_end(&mut bytes)?;
         let is_too_long = bytes.len() > MAX_RULE_STATE_BYTES;
         let bytes = utf8(&bytes);
-        let is_truncated = HEAD.starts_with(&bytes) || bytes.iter().all(|byte| *byte == 0);
-        if !bytes.starts_with(HEAD) && !is_truncated {
-            return Err(LoadError::Foreign("is not a rule state file"));
+        let is_truncated = PREFIX.starts_with(&bytes) || bytes.iter().all(|byte| *byte == 0);
+        if !bytes.starts_with(PREFIX) && !is_truncated {
+            return Err(LoadError::Unsupported("is not a rule state file"));
         }
         let version = serde_json::from_slice::<Version>(&bytes);
         if version.is_ok_and(|head| head.version != VERSION) {
-            return Err(LoadError::Foreign("has an unsupported format version"));
+            return Err(LoadError::Unsupported("has an unsupported format version"));
         }
         let reason =
             match (!is_too_long).then(|| serde_json::from_slice::<Content<RulesState>>(&bytes)) {
@@ -193,34 +193,35 @@ impl StateFile {
                 Some(Ok(read)) => return Ok((Some(read.state), None)),
                 Some(Err(error)) => error.to_string(),
             };
-        let aside = with_suffix(path, ".damaged");
-        fs::rename(path, &aside)?;
-        Ok((None, Some(format!("{reason}; the file was renamed to {}", aside.display()))))
+        let damaged_path = with_suffix(path, ".damaged");
+        fs::rename(path, &damaged_path)?;
+        Ok((None, Some(format!("{reason}; the file was renamed to {}", damaged_path.display()))))
     }
 
-    fn pace(&self) -> MutexGuard<'_, Pace> {
-        self.pace.lock()
+    fn schedule(&self) -> MutexGuard<'_, WriteSchedule> {
+        self.schedule.lock()
     }
 
     /// Marks the file as out of date.
     pub(super) fn changed(&self) {
-        self.pace().changed = true;
+        self.schedule().changed = true;
     }
 
     /// Whether a write is due. While alerts are `active`, the file is refreshed periodically,
     /// because its timestamp determines the downtime after a restart.
     pub(super) fn is_due(&self, now_ms: i64, active: bool) -> bool {
-        let pace = self.pace();
-        let Some(written) = pace.written_ms else { return true };
+        let schedule = self.schedule();
+        let Some(written) = schedule.written_ms else { return true };
         let passed = now_ms.saturating_sub(written);
         // A clock that steps back must not prevent writes.
-        let is_over = |period| !(0..millis(period)).contains(&passed);
-        (pace.changed && is_over(RULE_STATE_PERIOD)) || (active && is_over(RULE_STATE_REFRESH))
+        let has_elapsed = |period| !(0..millis(period)).contains(&passed);
+        (schedule.changed && has_elapsed(RULE_STATE_PERIOD))
+            || (active && has_elapsed(RULE_STATE_REFRESH))
     }
 
     /// Writes the state, and returns `true` on success. A failure leaves the previous file intact.
     pub(super) fn write(&self, state: &RulesState, now_ms: i64) -> bool {
-        *self.pace() = Pace { changed: false, written_ms: Some(now_ms) };
+        *self.schedule() = WriteSchedule { changed: false, written_ms: Some(now_ms) };
         let ownership = self.ownership.lock();
         let is_written = ownership.owner.is_some() && {
             let written = self.replace(state);
@@ -261,7 +262,7 @@ mod tests {
             !file.is_due(10_999, true) && file.is_due(11_000, false),
             "a failed write is retried"
         );
-        file.pace().changed = false;
+        file.schedule().changed = false;
         assert!(!file.is_due(60_000, false) && !file.is_due(24_999, true));
         assert!(file.is_due(25_000, true) && file.is_due(9_000, true));
     }

@@ -7,7 +7,7 @@ use tachometer_query::{Ends, Labels, Matcher};
 
 impl Bind for Layers<&Recorded, &dyn Bind> {
     fn bind(&self, matchers: &Arc<[Matcher]>) -> Box<dyn Selection> {
-        Box::new(Layered {
+        Box::new(OverlaySelection {
             base: self.base.bind(matchers),
             recorded: self.recorded.clone(),
             matchers: matchers.clone(),
@@ -18,7 +18,7 @@ impl Bind for Layers<&Recorded, &dyn Bind> {
 }
 
 /// The selection of an [`Overlay`](super::Overlay).
-struct Layered {
+struct OverlaySelection {
     base: Box<dyn Selection>,
     recorded: Recorded,
     matchers: Arc<[Matcher]>,
@@ -31,7 +31,7 @@ struct Layered {
 struct Union {
     base: Shape,
     shape: Shape,
-    /// For each series of `shape`, its index in `base` and in [`Layered::selected`].
+    /// For each series of `shape`, its index in `base` and in [`OverlaySelection::selected`].
     indices: Vec<[Option<u32>; 2]>,
 }
 
@@ -45,19 +45,20 @@ impl Union {
         all.extend(recorded.into_iter().map(|(labels, index)| (labels, [None, Some(index)])));
         all.sort_by(|a, b| a.0.cmp(b.0));
         let indices = all.iter().map(|(_, indices)| *indices).collect();
-        let shape = match all.len() == base.len() {
-            true => base.clone(),
-            false => all.iter().map(|(labels, _)| Labels::clone(labels)).collect(),
+        let shape = if all.len() == base.len() {
+            base.clone()
+        } else {
+            all.iter().map(|(labels, _)| Labels::clone(labels)).collect()
         };
         Union { base, shape, indices }
     }
 }
 
-impl Layered {
+impl OverlaySelection {
     /// Updates the list of recorded series, and returns `true` if there are any.
     fn select(&mut self) -> bool {
-        let kept = self.recorded.read();
-        let current = || kept.select(&self.matchers).map(|(_, series)| series);
+        let table = self.recorded.read();
+        let current = || table.select(&self.matchers).map(|(_, series)| series);
         if !current().map(Arc::as_ptr).eq(self.selected.iter().map(Arc::as_ptr)) {
             (self.selected, self.union) = (current().cloned().collect(), None);
         }
@@ -65,7 +66,7 @@ impl Layered {
     }
 }
 
-impl Selection for Layered {
+impl Selection for OverlaySelection {
     fn latest(
         &mut self,
         from_ms: i64,
