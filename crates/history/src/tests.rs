@@ -2,7 +2,7 @@
 
 use crate::History;
 use crate::column::Origin;
-use crate::log::{Directory, LogSettings, OnDisk, Queue};
+use crate::log::{Directory, LogSettings, LogThread, Queue};
 use crate::owner::StoreOwner;
 use crate::reading::Rows;
 use crate::store::Store;
@@ -296,7 +296,7 @@ fn a_directory_that_is_opened_late_does_not_continue_the_previous_process() {
         step();
         let (directory, queue) = (Directory::open(&path).unwrap(), Arc::new(Queue::new(1)));
         let place = LogSettings { path: path.clone(), disk_bytes: 64 << 20, run: start, queue };
-        let _log = OnDisk::start(held.clone(), place, directory).unwrap();
+        let _log = LogThread::start(held.clone(), place, directory).unwrap();
         wait_until("the store has a log", || held.lock().log.is_some());
         for _ in 0..3 {
             step();
