@@ -96,7 +96,9 @@ impl Encoder for CsvEncoder {
             let out = &mut *sink.buffer;
             let begin = |out: &mut Vec<u8>, statistic: &str| {
                 let parts = [&self.time[..], identity, statistic.as_bytes(), b","];
-                parts.into_iter().for_each(|part| out.extend_from_slice(part));
+                for part in parts {
+                    out.extend_from_slice(part);
+                }
             };
             if is_histogram(row.kind) {
                 let histogram = &*snapshot.columns().histograms[row.at];

@@ -100,7 +100,9 @@ impl Encoder for GraphiteEncoder {
             let begin = |out: &mut Vec<u8>, suffix: &str, tag: &str| {
                 let dot = if suffix.is_empty() { "" } else { "." };
                 let parts = [name, dot.as_bytes(), suffix.as_bytes(), labels, tag.as_bytes(), b" "];
-                parts.into_iter().for_each(|part| out.extend_from_slice(part));
+                for part in parts {
+                    out.extend_from_slice(part);
+                }
             };
             if is_histogram(row.kind) {
                 let histogram = &snapshot.columns().histograms[row.at];
@@ -124,9 +126,10 @@ impl Encoder for GraphiteEncoder {
             } else {
                 let from = out.len();
                 begin(out, "", "");
-                match number::finite(out, snapshot.columns().scalars[row.at], row.kind, row.unit) {
-                    true => out.extend_from_slice(&self.end),
-                    false => out.truncate(from),
+                if number::finite(out, snapshot.columns().scalars[row.at], row.kind, row.unit) {
+                    out.extend_from_slice(&self.end);
+                } else {
+                    out.truncate(from);
                 }
             }
             sink.pause()?;

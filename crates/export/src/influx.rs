@@ -154,9 +154,10 @@ impl Encoder for InfluxEncoder {
             let diff = diff.filter(|_| is_histogram(row.kind));
             let earlier = diff.and_then(|diff| diff.earlier_histogram(row.at));
             let keys = &self.bucket_keys[row.family];
-            match Self::fields(&self.quantiles, keys, sink.buffer, snapshot, &row, earlier) {
-                true => sink.buffer.extend_from_slice(&self.end),
-                false => sink.buffer.truncate(from),
+            if Self::fields(&self.quantiles, keys, sink.buffer, snapshot, &row, earlier) {
+                sink.buffer.extend_from_slice(&self.end);
+            } else {
+                sink.buffer.truncate(from);
             }
             sink.pause()?;
         }

@@ -1,7 +1,8 @@
-//! A page without its numbers, rendered once for each [layout](tachometer_engine::columns) and kept.
+//! Output templates, rendered once per [layout](tachometer_engine::columns) and cached.
 //!
-//! Names, escaped labels and bounds stay the same from one snapshot to the next. Encoders keep them as one buffer of fixed
-//! bytes with a mark wherever a value belongs, so that writing a page is copying bytes and formatting numbers.
+//! Names, escaped labels and bounds do not change between snapshots. Encoders keep them in one
+//! buffer of fixed bytes, with a mark wherever a value belongs. Encoding a snapshot then only
+//! copies bytes and formats numbers.
 
 use super::escape::prometheus as escape;
 use super::number;
@@ -11,13 +12,13 @@ use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::columns::{Layout, SeriesLayout};
 use tachometer_engine::{Kind, Snapshot, Unit};
 
-/// Fixed bytes, and a mark of the type `M` at each place that a value belongs to.
+/// Fixed bytes, with a mark of type `M` wherever a value belongs.
 #[derive(Debug)]
 pub(crate) struct Template<M> {
-    /// Id of the layout that this was rendered for; zero for none.
+    /// The ID of the layout that this was rendered for, or zero before the first rendering.
     layout: u64,
     pub(crate) fixed: Vec<u8>,
-    /// Where in `fixed` each mark stands.
+    /// Each mark, with its offset in `fixed`.
     marks: Vec<(usize, M)>,
 }
 
@@ -30,13 +31,13 @@ impl<M> Default for Template<M> {
 impl<M: Copy> Template<M> {
     /// Empties the template unless it is for `layout`. Returns whether it has to be rendered.
     pub(crate) fn begin(&mut self, layout: &Layout) -> bool {
-        let is_other = self.layout != layout.id;
-        if is_other {
+        let is_stale = self.layout != layout.id;
+        if is_stale {
             self.layout = layout.id;
             self.fixed.clear();
             self.marks.clear();
         }
-        is_other
+        is_stale
     }
 
     /// Makes the next [`Template::begin`] start over.
@@ -44,12 +45,12 @@ impl<M: Copy> Template<M> {
         self.layout = u64::MAX;
     }
 
-    /// Puts a mark behind the fixed bytes so far.
+    /// Adds a mark after the current fixed bytes.
     pub(crate) fn mark(&mut self, mark: M) {
         self.marks.push((self.fixed.len(), mark));
     }
 
-    /// The fixed bytes in front of each mark, with the mark.
+    /// Returns each mark with the fixed bytes that precede it.
     #[inline]
     pub(crate) fn parts(&self) -> impl Iterator<Item = (&[u8], M)> {
         let mut from = 0;
@@ -60,17 +61,18 @@ impl<M: Copy> Template<M> {
         })
     }
 
-    /// The fixed bytes behind the last mark.
+    /// Returns the fixed bytes after the last mark.
     pub(crate) fn end(&self) -> &[u8] {
         &self.fixed[self.marks.last().map_or(0, |last| last.0)..]
     }
 }
 
-/// A number on a page of Prometheus text or OpenMetrics.
+/// A number in Prometheus text or OpenMetrics output.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Number {
     Scalar(usize, Kind, Unit),
-    /// The cumulative count of histogram `.0` at bound `.1`; behind the last bound, its count.
+    /// The cumulative count of histogram `.0` at bound `.1`, or its total count past the last
+    /// bound.
     Bucket(usize, usize),
     Count(usize),
     Sum(usize),
@@ -78,22 +80,22 @@ pub(crate) enum Number {
 
 impl Number {
     #[inline]
-    pub(crate) fn write(self, page: &mut Vec<u8>, snapshot: &Snapshot) {
+    pub(crate) fn write(self, out: &mut Vec<u8>, snapshot: &Snapshot) {
         let count = |at: usize| snapshot.columns().histograms[at].count();
         match self {
             Number::Scalar(at, kind, unit) => {
-                number::prometheus(page, snapshot.columns().scalars[at], kind, unit);
+                number::prometheus(out, snapshot.columns().scalars[at], kind, unit);
             }
             Number::Bucket(at, bound) => {
                 let below = snapshot.columns().cumulative(at).get(bound).copied();
-                number::integer(page, below.unwrap_or_else(|| count(at)));
+                number::integer(out, below.unwrap_or_else(|| count(at)));
             }
-            Number::Count(at) => number::integer(page, count(at)),
+            Number::Count(at) => number::integer(out, count(at)),
             Number::Sum(at) => {
                 let histogram = &snapshot.columns().histograms[at];
                 match histogram.explicit() {
-                    Some(explicit) => number::positional(page, explicit.sum()),
-                    None => number::decimal(page, histogram.sum(), histogram.unit().divisor()),
+                    Some(explicit) => number::positional(out, explicit.sum()),
+                    None => number::decimal(out, histogram.sum(), histogram.unit().divisor()),
                 }
             }
         }
@@ -139,18 +141,18 @@ impl Template<Number> {
         self.fixed.push(b' ');
     }
 
-    /// Writes the page of `snapshot`. `behind` is called behind each number.
+    /// Writes the output for `snapshot`, calling `after_number` after each number.
     #[inline]
     pub(crate) fn write(
         &self,
         snapshot: &Snapshot,
         sink: &mut Sink<'_>,
-        behind: impl Fn(&mut Vec<u8>, Number),
+        after_number: impl Fn(&mut Vec<u8>, Number),
     ) -> io::Result<()> {
         for (fixed, number) in self.parts() {
             sink.buffer.extend_from_slice(fixed);
             number.write(sink.buffer, snapshot);
-            behind(sink.buffer, number);
+            after_number(sink.buffer, number);
             sink.pause()?;
         }
         sink.buffer.extend_from_slice(self.end());
@@ -158,16 +160,17 @@ impl Template<Number> {
     }
 }
 
-/// Writes the family of what refused `static` handles recorded, behind its `header`; nothing if there is none.
-pub(crate) fn rejected(page: &mut Vec<u8>, snapshot: &Snapshot, header: std::fmt::Arguments<'_>) {
+/// Writes `header` and the family that counts updates to rejected `static` handles. Writes nothing
+/// if there were no such updates.
+pub(crate) fn rejected(out: &mut Vec<u8>, snapshot: &Snapshot, header: std::fmt::Arguments<'_>) {
     if snapshot.rejected_records().is_empty() {
         return;
     }
     // Writing to a vector does not fail.
-    let _ = writeln!(page, "{header}");
+    let _ = writeln!(out, "{header}");
     for (index, (name, count)) in snapshot.rejected_records().iter().enumerate() {
-        let _ = write!(page, "{REJECTED}{{index=\"{index}\",metric=\"");
-        escape(page, name, true);
-        let _ = writeln!(page, "\"}} {count}");
+        let _ = write!(out, "{REJECTED}{{index=\"{index}\",metric=\"");
+        escape(out, name, true);
+        let _ = writeln!(out, "\"}} {count}");
     }
 }

@@ -7,7 +7,7 @@ use super::rollup::RollUp;
 use super::{Health, METRICS, OTHER, Shared};
 use std::collections::BTreeSet;
 use std::fmt;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::adapter::add_collector_of;
 use tachometer_engine::runtime::EngineExt as _;
@@ -16,6 +16,7 @@ use tachometer_net::caller::Caller;
 use tachometer_support::limits::{
     MAX_HEALTH_CHECKS, MAX_HEALTH_COMPONENTS, MAX_HEALTH_NAME_BYTES, MIN_HEALTH_INTERVAL,
 };
+use tachometer_support::sync::Mutex;
 
 /// A builder for a [`Health`].
 #[must_use = "health is not evaluated until `start` is called"]

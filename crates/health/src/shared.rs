@@ -8,9 +8,10 @@ use super::rollup::{PreparedReport, RollUp};
 use super::vitals::Vitals;
 use super::{METRICS, OTHER};
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::runtime::{EngineHandle, Vital};
+use tachometer_support::sync::Mutex;
 
 pub(super) struct Shared {
     /// Also used to detect a forked child process, where a lock may be held by a thread that no
@@ -27,10 +28,6 @@ pub(super) struct Shared {
 }
 
 impl Shared {
-    pub(super) fn lock(&self) -> MutexGuard<'_, RollUp> {
-        self.rollup.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Reads the engine's current state. Must not be called with a lock held, because it may drop
     /// the engine.
     fn vitals(&self) -> Vitals {
@@ -47,7 +44,7 @@ impl Shared {
             let declared = BTreeSet::from([METRICS.to_owned()]);
             return RollUp::new(declared, Vec::new(), None).prepare(vitals, onset_ms).0;
         }
-        let (prepared, timed_out) = self.lock().prepare(vitals, onset_ms);
+        let (prepared, timed_out) = self.rollup.lock().prepare(vitals, onset_ms);
         for index in timed_out {
             self.metrics.record_timeout(index);
         }
@@ -60,6 +57,7 @@ impl Shared {
         let prepared = self.prepare(&vitals, None);
         let age = |counts: RulesReport| {
             let times = self
+                .rollup
                 .lock()
                 .rule_summary
                 .as_ref()
@@ -123,29 +121,29 @@ impl Shared {
             return;
         }
         let vitals = self.vitals();
-        let declared = self.lock().declared.clone();
-        let mut failing = self.failing.lock().unwrap_or_else(PoisonError::into_inner);
+        let declared = self.rollup.lock().declared.clone();
+        let mut failing = self.failing.lock();
         // The main lock is not held here, because this is slow with thousands of alerts.
         let summary =
             super::alerts::summarize(rules, now_ms, vitals.now.elapsed, &declared, &mut failing);
-        let previous = self.lock().set_rule_summary(summary);
+        let previous = self.rollup.lock().set_rule_summary(summary);
         drop(previous);
         self.prepare(&vitals, Some(now_ms));
     }
 
     pub(super) fn interval_of(&self, index: usize) -> Duration {
-        self.lock().checks.get(index).map_or(Duration::MAX, |check| check.spec.interval)
+        self.rollup.lock().checks.get(index).map_or(Duration::MAX, |check| check.spec.interval)
     }
 
     /// Runs the check at `index` and records its result.
     pub(super) fn run_check(&self, index: usize, call: &mut CheckFn) {
         let now = self.vitals().now;
-        if let Some(check) = self.lock().checks.get_mut(index) {
+        if let Some(check) = self.rollup.lock().checks.get_mut(index) {
             check.begin(now);
         }
         let (outcome, panicked) = call_check(call);
         let vitals = self.vitals();
-        let mut rollup = self.lock();
+        let mut rollup = self.rollup.lock();
         let Some(check) = rollup.checks.get_mut(index) else { return };
         let (took, timed_out) = check.finish(vitals.now, outcome, panicked);
         rollup.invalidate();
@@ -161,7 +159,7 @@ impl Shared {
             return;
         }
         // Return at once if the checks are already running. A check may itself call this method.
-        let Ok(mut calls) = self.calls.try_lock() else { return };
+        let Some(mut calls) = self.calls.try_lock() else { return };
         for (index, call) in calls.iter_mut().enumerate() {
             self.run_check(index, call);
         }

@@ -1,4 +1,4 @@
-//! A histogram as a `Metric` message: its `le` buckets, the native histogram, and the exemplars of both.
+//! Encodes a histogram as a `Metric` message, with `le` buckets, native buckets and exemplars.
 
 use super::{family, metric, timestamp};
 use crate::exemplars::{SPAN_ID, TRACE_ID, ids, of_bucket};
@@ -9,17 +9,17 @@ use tachometer_engine::columns::FamilyLayout;
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{Exemplar, Kind, Snapshot, Unit};
 
-// Fields of `Histogram`, without those that make it native.
+// Fields of `Histogram`, except those of native histograms.
 const COUNT: u32 = 1;
 const SUM: u32 = 2;
 const BUCKET: u32 = 3;
 pub(super) const CREATED: u32 = 15;
 const EXEMPLARS: u32 = 16;
 
-/// Bytes of a double with its tag.
-const DOUBLE: usize = 9;
+/// The encoded length of a double, including its tag.
+const DOUBLE_LEN: usize = 9;
 
-/// Writes histograms. Its buffers are used again.
+/// Writes histograms, reusing its buffers.
 #[derive(Debug, Default)]
 pub(super) struct Writer {
     native: Native,
@@ -29,7 +29,8 @@ pub(super) struct Writer {
 }
 
 impl Writer {
-    /// Writes the histogram at `at` as a `Metric`. `labels` and `created` are rendered.
+    /// Writes the histogram at index `at` as a `Metric`. `labels` and `created` are already
+    /// encoded.
     pub(super) fn write(
         &mut self,
         out: &mut Vec<u8>,
@@ -49,46 +50,50 @@ impl Writer {
         let counts = bounds.iter().zip(snapshot.columns().cumulative(at));
         if exemplars.is_empty() {
             classic.clear();
-            counts.for_each(|(&bound, &count)| bucket(classic, bound, count));
+            for (&bound, &count) in counts {
+                write_bucket(classic, bound, count);
+            }
             body.extend_from_slice(classic.as_slice());
         } else {
-            // The bucket `+Inf` is the count, and there only if it has an exemplar.
+            // The `+Inf` bucket equals the count, so it is written only if it has an exemplar.
             let all = counts.chain([(&f64::INFINITY, &count)]);
-            for (place, (&bound, &count)) in all.enumerate() {
-                let shown = of_bucket(exemplars, &family.bounds, place);
-                if bound.is_finite() || shown.is_some() {
+            for (index, (&bound, &count)) in all.enumerate() {
+                let exemplar = of_bucket(exemplars, &family.bounds, index);
+                if bound.is_finite() || exemplar.is_some() {
                     body.message(BUCKET, |out| {
                         out.uint_always(1, count);
                         out.double(2, bound);
-                        shown.into_iter().for_each(|one| exemplar(out, 3, one, values.unit()));
+                        if let Some(exemplar) = exemplar {
+                            write_exemplar(out, 3, exemplar, values.unit());
+                        }
                     });
                 }
             }
         }
         if family.definition.kind == Kind::Histogram {
             native.write(body, values, &Numbers::EXPOSITION, usize::MAX);
-            for one in exemplars {
-                exemplar(body, EXEMPLARS, one, values.unit());
+            for exemplar in exemplars {
+                write_exemplar(body, EXEMPLARS, exemplar, values.unit());
             }
         }
         body.extend_from_slice(created);
-        let likely = labels.len() + body.len();
-        out.message_like(family::METRIC, likely, |out| {
+        let size_hint = labels.len() + body.len();
+        out.message_like(family::METRIC, size_hint, |out| {
             out.extend_from_slice(labels);
             out.bytes(metric::HISTOGRAM, body);
         });
     }
 }
 
-/// A `Bucket` without an exemplar.
+/// Writes a `Bucket` without an exemplar.
 #[inline]
-fn bucket(out: &mut Scratch, bound: f64, count: u64) {
-    let Ok(count) = u32::try_from(count) else { return long_bucket(out, bound, count) };
+fn write_bucket(out: &mut Scratch, bound: f64, count: u64) {
+    let Ok(count) = u32::try_from(count) else { return write_large_bucket(out, bound, count) };
     let (varint, len) = short_varint(count);
     let mut bytes = [0; 24];
-    // At most five bytes; the mask spares bounds checks.
+    // The length is at most five. The mask lets the compiler remove bounds checks.
     let len = len & 7;
-    bytes[..3].copy_from_slice(&[BUCKET_TAG, (1 + len + DOUBLE) as u8, COUNT_TAG]);
+    bytes[..3].copy_from_slice(&[BUCKET_TAG, (1 + len + DOUBLE_LEN) as u8, COUNT_TAG]);
     bytes[3..11].copy_from_slice(&varint.to_le_bytes());
     bytes[3 + len] = BOUND_TAG;
     bytes[4 + len..12 + len].copy_from_slice(&bound.to_le_bytes());
@@ -96,7 +101,7 @@ fn bucket(out: &mut Scratch, bound: f64, count: u64) {
 }
 
 #[cold]
-fn long_bucket(out: &mut Scratch, bound: f64, count: u64) {
+fn write_large_bucket(out: &mut Scratch, bound: f64, count: u64) {
     let mut bytes = Vec::with_capacity(24);
     bytes.message(BUCKET, |out| {
         out.uint_always(1, count);
@@ -111,8 +116,8 @@ const BUCKET_TAG: u8 = (BUCKET << 3 | 2) as u8;
 const COUNT_TAG: u8 = 1 << 3;
 const BOUND_TAG: u8 = 2 << 3 | 1;
 
-/// Field `number`, an `Exemplar`.
-fn exemplar(out: &mut Vec<u8>, number: u32, exemplar: &Exemplar, unit: Unit) {
+/// Writes an `Exemplar` as field `number`.
+fn write_exemplar(out: &mut Vec<u8>, number: u32, exemplar: &Exemplar, unit: Unit) {
     let (trace, span) = ids(exemplar);
     out.message(number, |out| {
         for (name, value) in [(TRACE_ID, &trace[..]), (SPAN_ID, &span)] {

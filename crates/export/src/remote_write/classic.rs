@@ -21,8 +21,8 @@ pub fn fall_back_to_classic(
 ) -> Option<Vec<u8>> {
     encoder.messages.form.classic = true;
     let (layout, is_v2) = (&encoder.messages.layout, version == RemoteWriteVersion::V2);
-    let unpacked = older::unpacked(body)?;
-    let native = if is_v2 { older::message(&unpacked)? } else { unpacked };
+    let message = older::decompress(body)?;
+    let native = if is_v2 { older::message(&message)? } else { message };
     let (mut out, mut found) = (Vec::with_capacity(native.len() * 2), false);
     for field in Fields::of(&native) {
         let series = field.bytes(1);

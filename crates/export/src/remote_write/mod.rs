@@ -1,8 +1,9 @@
-//! Prometheus remote write, 1.0 and 2.0: the bodies of requests, and what answers to them mean. No network.
+//! Prometheus remote write 1.0 and 2.0: encodes request bodies and classifies responses. This
+//! module does no I/O.
 //!
-//! A `plan` has the series of a layout with everything that is rendered once. A `request` is filled from the plan and a
-//! snapshot, and handed on when it is full; the encoder compresses it. A cursor tells which series have ended; a
-//! `ledger` remembers which exemplars were sent.
+//! A `plan` holds the series of a layout, with their labels already encoded. A `request` is filled
+//! from the plan and a snapshot, and is compressed when it is full. A cursor finds the series that
+//! have ended, and the `ledger` tracks which exemplars were sent.
 
 mod classic;
 mod ends;
@@ -19,9 +20,9 @@ pub use once::SentOnce;
 pub use version::{RemoteWriteAnswer, RemoteWriteVersion};
 
 use ends::Ended;
-use ledger::Ledger;
+use ledger::ExemplarLedger;
 use plan::{Form, SeriesPlan};
-use request::{Frame, Request};
+use request::{Context, Request};
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,11 +35,12 @@ use crate::limits::{
     MAX_REMOTE_WRITE_BYTES,
 };
 
-/// How often 1.0 repeats the metadata of families; 2.0 has it with each series.
+/// How often 1.0 repeats the metadata of families. In 2.0, every series carries its metadata.
 const METADATA_INTERVAL: Duration = Duration::from_secs(60);
 
-/// A snapshot whose time is behind the last request's by less than this is moved after it: clocks are adjusted in small steps.
-const SMALL_STEP_MS: u64 = 1_000;
+/// A timestamp that is behind the previous one by less than this is moved just after it, because
+/// clocks are adjusted in small steps.
+const MAX_CLOCK_STEP_MS: u64 = 1_000;
 
 /// Encodes snapshots as Snappy-compressed bodies of Prometheus remote write requests.
 ///
@@ -88,49 +90,50 @@ const SMALL_STEP_MS: u64 = 1_000;
 /// # Ok::<(), tachometer::Error>(())
 /// ```
 pub struct RemoteWriteEncoder {
-    messages: Messages,
+    messages: MessageEncoder,
     snappy: snap::raw::Encoder,
     bodies: Bodies,
 }
 
 /// Encodes requests, before compression.
 #[derive(Debug)]
-struct Messages {
+struct MessageEncoder {
     form: Form,
     limits: Limits,
     plan: SeriesPlan,
-    ledger: Ledger,
-    /// At the last snapshot.
+    ledger: ExemplarLedger,
+    /// Positioned at the last snapshot.
     cursor: Cursor,
-    /// The series that have ended with the last snapshot, and those that were owed then.
+    /// The series that ended with the last snapshot, plus the markers that were pending then.
     ended: Vec<Ended>,
-    /// That of the last snapshot.
+    /// The layout of the last snapshot.
     layout: Arc<Layout>,
     last: Option<LastRequest>,
-    /// When families were last described.
-    described: Option<Duration>,
-    /// Series whose ends have to be sent again.
+    /// When metadata was last sent.
+    metadata_sent_at: Option<Duration>,
+    /// Series whose staleness markers must be resent.
     pending_markers: Vec<Ended>,
     request: Request,
 }
 
-/// The last requests: layout and generation of their snapshot, its time, and whether they had metadata.
+/// The most recently encoded requests.
 #[derive(Clone, Copy, Debug)]
 struct LastRequest {
+    /// The layout ID and generation of their snapshot.
     snapshot: (u64, u64),
     time: u64,
-    described: bool,
+    has_metadata: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Limits {
     series: usize,
     bytes: usize,
-    /// Of a native histogram.
+    /// The maximum number of buckets in a native histogram.
     buckets: usize,
 }
 
-/// Compressed bodies, one after the other.
+/// Concatenated compressed bodies.
 #[derive(Debug, Default)]
 struct Bodies {
     bytes: Vec<u8>,
@@ -146,16 +149,16 @@ impl RemoteWriteEncoder {
             buckets: DEFAULT_REMOTE_WRITE_BUCKETS,
         };
         RemoteWriteEncoder {
-            messages: Messages {
+            messages: MessageEncoder {
                 form: Form { version, classic: false },
                 limits,
                 plan: SeriesPlan::default(),
-                ledger: Ledger::default(),
+                ledger: ExemplarLedger::default(),
                 cursor: Cursor::new(Tracked::Series),
                 ended: Vec::new(),
                 layout: Arc::default(),
                 last: None,
-                described: None,
+                metadata_sent_at: None,
                 pending_markers: Vec::new(),
                 request: Request::default(),
             },
@@ -218,13 +221,13 @@ impl RemoteWriteEncoder {
     /// Any exemplars that it may have contained are sent again with the next snapshot. Receivers
     /// discard the duplicates.
     pub fn lost(&mut self, generation: u64) {
-        self.messages.ledger.lose(generation);
+        self.messages.ledger.mark_lost(generation);
     }
 
     /// Encodes `snapshot` and returns the compressed request bodies.
     pub fn encode(&mut self, snapshot: &Snapshot) -> RemoteWriteRequests<'_> {
         self.messages.prepare(snapshot);
-        self.compressed(snapshot)
+        self.compress(snapshot)
     }
 
     /// Like [`encode`](RemoteWriteEncoder::encode), but passes each message to `send` uncompressed
@@ -239,16 +242,16 @@ impl RemoteWriteEncoder {
     ///
     /// Send these as the final requests when the process stops. The encoder is reset afterward.
     pub fn end(&mut self, unix_time: Duration) -> RemoteWriteRequests<'_> {
-        // Nothing of it is looked at: no series has a value.
-        let none =
+        // The markers carry no values, so an empty snapshot suffices.
+        let empty =
             Snapshot::none(tachometer_engine::Moment { unix: unix_time, elapsed: Duration::ZERO });
-        self.messages.prepare_end(&none);
-        self.compressed(&none);
+        self.messages.prepare_end(&empty);
+        self.compress(&empty);
         self.messages.plan = SeriesPlan::default();
         self.bodies.iter()
     }
 
-    fn compressed(&mut self, snapshot: &Snapshot) -> RemoteWriteRequests<'_> {
+    fn compress(&mut self, snapshot: &Snapshot) -> RemoteWriteRequests<'_> {
         let RemoteWriteEncoder { messages, snappy, bodies } = self;
         bodies.bytes.clear();
         bodies.ends.clear();
@@ -257,25 +260,26 @@ impl RemoteWriteEncoder {
     }
 }
 
-impl Messages {
+impl MessageEncoder {
     fn prepare(&mut self, snapshot: &Snapshot) {
-        let this = (snapshot.columns().layout.id, snapshot.generation());
-        if self.last.is_none_or(|last| last.snapshot != this) {
+        let key = (snapshot.columns().layout.id, snapshot.generation());
+        if self.last.is_none_or(|last| last.snapshot != key) {
             self.advance(snapshot);
-            if self.last.is_none_or(|last| last.snapshot.0 != this.0) {
+            if self.last.is_none_or(|last| last.snapshot.0 != key.0) {
                 self.request.begin_layout(&snapshot.columns().layout);
             }
             let now = snapshot.unix_time();
-            let due = self.described.is_none_or(|at| at + METADATA_INTERVAL <= now);
-            let described = due || !self.plan.has_families_of(&snapshot.columns().layout);
-            if described {
-                self.described = Some(now);
+            let due = self.metadata_sent_at.is_none_or(|at| at + METADATA_INTERVAL <= now);
+            let has_metadata = due || !self.plan.has_families_of(&snapshot.columns().layout);
+            if has_metadata {
+                self.metadata_sent_at = Some(now);
             }
-            self.last = Some(LastRequest { snapshot: this, time: self.time(now), described });
+            self.last =
+                Some(LastRequest { snapshot: key, time: self.timestamp_ms(now), has_metadata });
             self.layout.clone_from(&snapshot.columns().layout);
         }
-        if !self.plan.fits(&snapshot.columns().layout, self.form) {
-            self.plan = SeriesPlan::of(&snapshot.columns().layout, self.form, &self.ended);
+        if !self.plan.matches(&snapshot.columns().layout, self.form) {
+            self.plan = SeriesPlan::new(&snapshot.columns().layout, self.form, &self.ended);
         }
     }
 
@@ -284,49 +288,52 @@ impl Messages {
         let (diff, sent) = (self.cursor.diff(snapshot), self.plan.form.unwrap_or(self.form));
         self.ended = ends::ended(diff, &snapshot.columns().layout, sent, self.form);
         self.ended.append(&mut self.pending_markers);
-        self.ledger.proceed(snapshot, diff);
+        self.ledger.advance(snapshot, diff);
         self.cursor.advance(snapshot);
-        self.plan.proceed();
+        self.plan.clear_markers_and_resets();
         if !self.ended.is_empty() {
             // The plan needs their markers.
             self.plan.form = None;
         }
     }
 
-    /// Sets a plan that ends all series at the time of the empty snapshot `none`.
-    fn prepare_end(&mut self, none: &Snapshot) {
-        self.advance(none);
+    /// Installs a plan that ends all series at the time of the snapshot `empty`.
+    fn prepare_end(&mut self, empty: &Snapshot) {
+        self.advance(empty);
         self.plan =
-            SeriesPlan::of(&none.columns().layout, self.form, &std::mem::take(&mut self.ended));
-        self.described = None;
-        // No snapshot of an engine is of this layout.
-        let time = self.time(none.unix_time());
-        self.last = Some(LastRequest { snapshot: (0, 0), time, described: false });
+            SeriesPlan::new(&empty.columns().layout, self.form, &std::mem::take(&mut self.ended));
+        self.metadata_sent_at = None;
+        // No real snapshot has layout 0, so the next one is always treated as new.
+        let time = self.timestamp_ms(empty.unix_time());
+        self.last = Some(LastRequest { snapshot: (0, 0), time, has_metadata: false });
     }
 
-    /// The time in ms, moved after that of the last request if needed: a receiver takes one value for each time.
-    fn time(&self, unix_time: Duration) -> u64 {
+    /// Returns the timestamp in milliseconds, moved after that of the last request if necessary,
+    /// because a receiver accepts only one value per timestamp.
+    fn timestamp_ms(&self, unix_time: Duration) -> u64 {
         let time = unix_time.as_millis() as u64;
         match self.last {
-            Some(last) if time <= last.time && last.time - time < SMALL_STEP_MS => last.time + 1,
+            Some(last) if time <= last.time && last.time - time < MAX_CLOCK_STEP_MS => {
+                last.time + 1
+            }
             _ => time,
         }
     }
 
     fn write(&mut self, snapshot: &Snapshot, send: &mut dyn FnMut(&[u8])) {
-        let Some(LastRequest { time, described, .. }) = self.last else { return };
-        let Messages { form, limits, plan, ledger, request, .. } = self;
-        let frame = Frame { plan, ledger, form: *form, time, snapshot, limits: *limits };
+        let Some(LastRequest { time, has_metadata, .. }) = self.last else { return };
+        let MessageEncoder { form, limits, plan, ledger, request, .. } = self;
+        let context = Context { plan, ledger, form: *form, time, snapshot, limits: *limits };
         request.begin(plan);
         for item in &plan.items {
-            request.item(&frame, item, send);
+            request.push_item(&context, item, send);
         }
-        if described && form.version == RemoteWriteVersion::V1 {
+        if has_metadata && form.version == RemoteWriteVersion::V1 {
             for &family in plan.families.iter().filter(|family| !family.is_summary_total) {
-                request.metadata(&frame, family, send);
+                request.push_metadata(&context, family, send);
             }
         }
-        request.finish(&frame, send);
+        request.flush(&context, send);
     }
 }
 
@@ -336,7 +343,7 @@ impl Bodies {
         self.bytes.resize(from + snap::raw::max_compress_len(message.len()), 0);
         let len = snappy
             .compress(message, &mut self.bytes[from..])
-            .expect("a request is far shorter than 4 GiB, and has the room that it may need");
+            .expect("a request is far shorter than 4 GiB, and the buffer fits its worst case");
         self.bytes.truncate(from + len);
         self.ends.push(from + len);
     }

@@ -11,18 +11,18 @@ use std::collections::HashSet;
 
 /// Converts a compressed body. Returns `None` if it is not a valid 2.0 request.
 pub fn body(body: &[u8]) -> Option<Vec<u8>> {
-    snap::raw::Encoder::new().compress_vec(&message(&unpacked(body)?)?).ok()
+    snap::raw::Encoder::new().compress_vec(&message(&decompress(body)?)?).ok()
 }
 
 /// Counts the samples and histograms in the compressed body of a 2.0 request.
 pub fn points(body: &[u8]) -> Option<u64> {
-    let message = unpacked(body)?;
+    let message = decompress(body)?;
     let series = Fields::of(&message).filter_map(|field| field.bytes(5));
     let points = series.flat_map(Fields::of).filter(|field| matches!(field.number, 2 | 3));
     Some(points.count() as u64)
 }
 
-pub(super) fn unpacked(body: &[u8]) -> Option<Vec<u8>> {
+pub(super) fn decompress(body: &[u8]) -> Option<Vec<u8>> {
     // The declared length is untrusted, and no valid request exceeds the limit.
     let len = snap::raw::decompress_len(body).ok()?;
     if len > MAX_REMOTE_WRITE_BYTES {
@@ -171,14 +171,20 @@ mod tests {
             out.message(4, |out| out.extend_from_slice(symbol.as_bytes()));
         }
         out.message(5, |out| {
-            out.message(1, |out| [1, 2].into_iter().for_each(|at| out.varint(at)));
+            out.message(1, |out| {
+                out.varint(1);
+                out.varint(2);
+            });
             out.message(2, |out| {
                 out.double(1, 5.0);
                 out.uint(2, 1_000);
                 out.uint(3, 7);
             });
             out.message(4, |out| {
-                out.message(1, |out| [4, 5].into_iter().for_each(|at| out.varint(at)));
+                out.message(1, |out| {
+                    out.varint(4);
+                    out.varint(5);
+                });
                 out.double(2, 1.0);
                 out.uint(3, 900);
             });
@@ -197,13 +203,18 @@ mod tests {
         // A message that is truncated between fields is still valid.
         let mut ends = vec![0];
         ends.extend(Fields::of(&v2_request).map(|field| field.raw.len()));
-        (1..ends.len()).for_each(|at| ends[at] += ends[at - 1]);
+        for at in 1..ends.len() {
+            ends[at] += ends[at - 1];
+        }
         for end in 0..v2_request.len() {
             assert_eq!(message(&v2_request[..end]).is_some(), ends.contains(&end), "{end}");
         }
         let mut dangling = Vec::new();
         dangling.message(5, |out| {
-            out.message(1, |out| [1, 9].into_iter().for_each(|at| out.varint(at)))
+            out.message(1, |out| {
+                out.varint(1);
+                out.varint(9);
+            })
         });
         assert_eq!(message(&dangling), None, "a reference to a missing symbol");
         assert_eq!(body(b"\xff\xff\xff\xff\x0f"), None, "a length of 4 GiB");

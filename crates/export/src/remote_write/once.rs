@@ -1,4 +1,4 @@
-//! What remote write sends only once, and must therefore repeat if a request is lost.
+//! Data that remote write sends only once, and must therefore repeat if a request is lost.
 
 use super::ends::Ended;
 use super::{RemoteWriteEncoder, RemoteWriteVersion};
@@ -9,27 +9,27 @@ use crate::limits::MAX_REMOTE_WRITE_MARKERS;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SentOnce {
     ended: Vec<Ended>,
-    described: bool,
+    has_metadata: bool,
 }
 
 impl SentOnce {
     /// Returns the data of this kind from the requests that `encoder` encoded most recently.
     pub fn of(encoder: &RemoteWriteEncoder) -> SentOnce {
-        let described = encoder.messages.last.is_some_and(|last| last.described);
-        let described = described && encoder.version() == RemoteWriteVersion::V1;
-        SentOnce { ended: encoder.messages.plan.ended(), described }
+        let has_metadata = encoder.messages.last.is_some_and(|last| last.has_metadata);
+        let has_metadata = has_metadata && encoder.version() == RemoteWriteVersion::V1;
+        SentOnce { ended: encoder.messages.plan.ended(), has_metadata }
     }
 
     /// Returns whether there is nothing to send again.
     pub fn is_empty(&self) -> bool {
-        self.ended.is_empty() && !self.described
+        self.ended.is_empty() && !self.has_metadata
     }
 
     /// Includes this in the next requests of `encoder`, which keeps the latest
     /// [`MAX_REMOTE_WRITE_MARKERS`] staleness markers.
     pub fn send_again(self, encoder: &mut RemoteWriteEncoder) {
-        if self.described {
-            encoder.messages.described = None;
+        if self.has_metadata {
+            encoder.messages.metadata_sent_at = None;
         }
         let pending_markers = &mut encoder.messages.pending_markers;
         pending_markers.extend(self.ended);
@@ -56,13 +56,10 @@ mod tests {
         };
         let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V1);
         let all: Vec<Ended> = (0..MAX_REMOTE_WRITE_MARKERS + 5).map(ended).collect();
-        SentOnce { ended: all[..100].to_vec(), described: false }.send_again(&mut encoder);
-        SentOnce { ended: all[100..].to_vec(), described: false }.send_again(&mut encoder);
-        assert!(
-            encoder.messages.pending_markers == all[5..],
-            "those that ended first are forgotten"
-        );
-        // What is there twice is said once.
+        SentOnce { ended: all[..100].to_vec(), has_metadata: false }.send_again(&mut encoder);
+        SentOnce { ended: all[100..].to_vec(), has_metadata: false }.send_again(&mut encoder);
+        assert!(encoder.messages.pending_markers == all[5..], "the oldest markers are dropped");
+        // A duplicate marker is sent only once.
         encoder.messages.pending_markers.push(all[7].clone());
         let snapshot = Snapshot::none(tachometer_engine::Moment {
             unix: Duration::from_secs(9),
@@ -76,7 +73,7 @@ mod tests {
             series
         };
         assert_eq!(series(&snapshot), MAX_REMOTE_WRITE_MARKERS);
-        assert_eq!(series(&snapshot), MAX_REMOTE_WRITE_MARKERS, "the same snapshot says the same");
+        assert_eq!(series(&snapshot), MAX_REMOTE_WRITE_MARKERS, "encoding is repeatable");
         let clock = tachometer_engine::ManualClock::at(Duration::from_secs(9));
         let registry = tachometer_engine::Registry::new();
         let engine = tachometer_engine::Engine::builder().registry(&registry).manual(&clock);

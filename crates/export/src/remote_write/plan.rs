@@ -1,4 +1,4 @@
-//! What stays the same from one request to the next: series, their labels, and the metadata of families.
+//! The parts of a request that depend only on the layout: series, labels and family metadata.
 
 use super::RemoteWriteVersion;
 use super::ends::Ended;
@@ -12,61 +12,62 @@ use std::ops::Range;
 use tachometer_engine::columns::{FamilyLayout, Layout, SeriesLayout, is_counter, is_histogram};
 use tachometer_engine::{Definition, Kind, Unit};
 
-/// The series to send for one layout, and the ends of those that are gone.
+/// The series to send for one layout, and the staleness markers of removed series.
 #[derive(Debug, Default)]
 pub(super) struct SeriesPlan {
     /// The ID of that layout.
     layout: u64,
-    /// The other input of the plan.
+    /// The form that the plan was built for, or `None` if it must be rebuilt.
     pub(super) form: Option<Form>,
-    /// Every string, once. The first is empty.
+    /// The interned strings. The first is empty.
     pub(super) symbols: SymbolTable,
     pub(super) families: Vec<Family>,
     pub(super) items: Vec<Item>,
-    /// Index of the first item that ends a series: those are the last.
-    live: usize,
+    /// The number of live items. The staleness markers follow them.
+    live_items: usize,
     series: Vec<Series>,
     /// Name and value of each label, as indexes of symbols.
     refs: Vec<u32>,
-    /// All labels as messages of 1.0, which also serve as the key of a series.
+    /// All labels, encoded as 1.0 messages. The encoded labels also identify a series.
     rendered: Vec<u8>,
-    /// Symbols of the names of an exemplar's labels.
+    /// The symbols of an exemplar's label names.
     pub(super) ids: [u32; 2],
-    /// Symbols that could be ids of exemplars too, so that no string is in a request twice.
+    /// Symbols that look like trace or span IDs. Exemplars reuse them, so that no request contains
+    /// a string twice.
     hexadecimal: HashMap<String, u32>,
 }
 
-/// Strings, rendered as fields of a request of 2.0.
+/// Strings, encoded as fields of a 2.0 request.
 #[derive(Debug, Default)]
 pub(super) struct SymbolTable {
-    /// For each string where its field begins, and where the string itself does.
-    at: Vec<(usize, usize)>,
+    /// For each string, the offsets of its field and of its text.
+    offsets: Vec<(usize, usize)>,
     fields: Vec<u8>,
 }
 
 impl SymbolTable {
     pub(super) fn len(&self) -> usize {
-        self.at.len()
+        self.offsets.len()
     }
 
     fn push(&mut self, text: &str) {
         let begin = self.fields.len();
         self.fields.message(SYMBOLS, |out| out.extend_from_slice(text.as_bytes()));
-        self.at.push((begin, self.fields.len() - text.len()));
+        self.offsets.push((begin, self.fields.len() - text.len()));
     }
 
     fn end(&self, symbol: u32) -> usize {
-        self.at.get(symbol as usize + 1).map_or(self.fields.len(), |next| next.0)
+        self.offsets.get(symbol as usize + 1).map_or(self.fields.len(), |next| next.0)
     }
 
-    /// A string behind its tag and length.
+    /// Returns a string with its tag and length prefix.
     pub(super) fn field(&self, symbol: u32) -> &[u8] {
-        &self.fields[self.at[symbol as usize].0..self.end(symbol)]
+        &self.fields[self.offsets[symbol as usize].0..self.end(symbol)]
     }
 
     pub(super) fn text(&self, symbol: u32) -> &str {
-        let text = &self.fields[self.at[symbol as usize].1..self.end(symbol)];
-        std::str::from_utf8(text).expect("pushed as a text")
+        let text = &self.fields[self.offsets[symbol as usize].1..self.end(symbol)];
+        std::str::from_utf8(text).expect("symbols are pushed as strings")
     }
 }
 
@@ -82,29 +83,30 @@ pub(super) struct Family {
     pub(super) name: u32,
     pub(super) help: u32,
     pub(super) unit: u32,
-    pub(super) kind: u64,
-    /// Whether it has the sums or counts of a summary, whose metadata in 1.0 covers them.
+    pub(super) metric_type: u64,
+    /// Whether this family holds the sums or counts of a summary. In 1.0, the summary's metadata
+    /// covers them.
     pub(super) is_summary_total: bool,
 }
 
-/// A scalar or histogram of the snapshot, or a series that is gone.
+/// A scalar or histogram of the snapshot, or a staleness marker.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Item {
     /// Index of its first series.
     pub(super) series: usize,
-    pub(super) item_kind: ItemKind,
+    pub(super) kind: ItemKind,
     /// Index among the snapshot's scalars, or among its histograms.
     pub(super) at: usize,
-    /// Index of its family. Gone series have none.
+    /// Index of its family, or `None` for a staleness marker.
     pub(super) family: Option<usize>,
-    /// When it began, in ms since 1970; zero for a gauge.
+    /// The start time in Unix milliseconds, or zero for a gauge.
     pub(super) created: u64,
 }
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum ItemKind {
     Scalar(Kind, Unit),
-    /// `reset` if it replaces another series with the same labels.
+    /// A native histogram. `reset` is set if it replaces another series with the same labels.
     Native {
         reset: bool,
     },
@@ -112,7 +114,7 @@ pub(super) enum ItemKind {
     Classic {
         bounds: usize,
     },
-    /// The end of a series of samples, or of native histograms.
+    /// A staleness marker for a series of samples or of native histograms.
     Stale {
         native: bool,
     },
@@ -120,13 +122,15 @@ pub(super) enum ItemKind {
 
 impl Form {
     /// The bounds of a metric that is sent as a classic histogram.
-    pub(super) fn classic_bounds(self, of: &Definition) -> Option<&'static [f64]> {
-        let is_classic = is_histogram(of.kind) && (self.classic || of.kind != Kind::Histogram);
-        is_classic.then(|| of.buckets.bounds(of.unit))
+    pub(super) fn classic_bounds(self, definition: &Definition) -> Option<&'static [f64]> {
+        let is_classic =
+            is_histogram(definition.kind) && (self.classic || definition.kind != Kind::Histogram);
+        is_classic.then(|| definition.buckets.bounds(definition.unit))
     }
 }
 
-/// One of the protocol's series for each series of a metric. Only a classic histogram has several.
+/// One of the remote write series that a metric's series is sent as. Only a classic histogram has
+/// more than one.
 pub(super) struct Part {
     name: String,
     le: Option<String>,
@@ -134,11 +138,12 @@ pub(super) struct Part {
 }
 
 impl Part {
-    /// The parts of the metric `of`, in the order in which they are sent.
-    pub(super) fn all(of: &Definition, form: Form) -> Vec<Part> {
-        let part = |suffix, le, native| Part { name: format!("{}{suffix}", of.name), le, native };
-        let Some(bounds) = form.classic_bounds(of) else {
-            return vec![part("", None, is_histogram(of.kind))];
+    /// Returns the parts of a metric, in the order in which they are sent.
+    pub(super) fn all(definition: &Definition, form: Form) -> Vec<Part> {
+        let part =
+            |suffix, le, native| Part { name: format!("{}{suffix}", definition.name), le, native };
+        let Some(bounds) = form.classic_bounds(definition) else {
+            return vec![part("", None, is_histogram(definition.kind))];
         };
         let les = bounds.iter().map(|&bound| canonical(bound)).chain(["+Inf".to_owned()]);
         let buckets = les.map(|le| part("_bucket", Some(le), false));
@@ -147,8 +152,8 @@ impl Part {
 
     /// The labels of this part of `series`, sorted by name and without empty ones.
     pub(super) fn labels<'a>(&'a self, series: &'a SeriesLayout) -> Vec<(&'a str, &'a str)> {
-        let own = series.labels.iter().map(|(k, v)| (k.as_str(), v.as_str()));
-        let mut labels: Vec<_> = own.filter(|label| !label.1.is_empty()).collect();
+        let labels = series.labels.iter().map(|(k, v)| (k.as_str(), v.as_str()));
+        let mut labels: Vec<_> = labels.filter(|label| !label.1.is_empty()).collect();
         labels.push(("__name__", &self.name));
         labels.extend(self.le.as_deref().map(|le| ("le", le)));
         labels.sort_unstable();
@@ -156,7 +161,7 @@ impl Part {
     }
 }
 
-/// A series: where its labels end, in `refs` and in `rendered`.
+/// The end offsets of a series' labels in `refs` and in `rendered`.
 #[derive(Clone, Copy, Debug)]
 struct Series {
     refs: usize,
@@ -166,7 +171,7 @@ struct Series {
 
 impl Item {
     pub(super) fn len(&self) -> usize {
-        match self.item_kind {
+        match self.kind {
             ItemKind::Classic { bounds } => bounds + 3,
             _ => 1,
         }
@@ -175,57 +180,65 @@ impl Item {
 
 impl SeriesPlan {
     /// Whether the plan is for `layout` and `form`.
-    pub(super) fn fits(&self, layout: &Layout, form: Form) -> bool {
+    pub(super) fn matches(&self, layout: &Layout, form: Form) -> bool {
         self.layout == layout.id && self.form == Some(form)
     }
 
-    /// The plan for `layout`. It has a marker for each `ended` series whose labels no live one has.
-    pub(super) fn of(layout: &Layout, form: Form, ended: &[Ended]) -> SeriesPlan {
+    /// Builds the plan for `layout`, with a marker for each `ended` series that no live series with
+    /// the same labels replaces.
+    pub(super) fn new(layout: &Layout, form: Form, ended: &[Ended]) -> SeriesPlan {
         let plan = SeriesPlan { layout: layout.id, form: Some(form), ..SeriesPlan::default() };
         let mut builder = PlanBuilder::new(plan, ended);
         let summaries = Summaries::of(layout);
         for (at, family) in layout.families.iter().enumerate() {
-            builder.family(family, summaries.role(at), form);
+            builder.push_family(family, summaries.role(at), form);
         }
-        builder.plan.live = builder.plan.items.len();
-        let left = std::mem::take(&mut builder.ended);
-        let mut left: Vec<usize> = left.into_iter().flat_map(HashMap::into_values).collect();
-        left.sort_unstable();
-        // A receiver that takes only classic histograms has no native ones to end.
-        let markers = left.into_iter().map(|at| &ended[at]);
-        markers.filter(|it| !(form.classic && it.native)).for_each(|it| builder.marker(it));
+        builder.plan.live_items = builder.plan.items.len();
+        let unreplaced = std::mem::take(&mut builder.ended);
+        let mut unreplaced: Vec<usize> =
+            unreplaced.into_iter().flat_map(HashMap::into_values).collect();
+        unreplaced.sort_unstable();
+        // A receiver that accepts only classic histograms has no native ones to end.
+        let markers = unreplaced.into_iter().map(|at| &ended[at]);
+        for marker in markers.filter(|marker| !(form.classic && marker.native)) {
+            builder.push_marker(marker);
+        }
         builder.plan
     }
 
     /// Whether the plan has the families of `layout`, by name.
     pub(super) fn has_families_of(&self, layout: &Layout) -> bool {
-        let mine = self.families.iter().map(|family| self.symbols.text(family.name));
-        mine.eq(layout.families.iter().map(|family| family.definition.name.as_str()))
+        let names = self.families.iter().map(|family| self.symbols.text(family.name));
+        names.eq(layout.families.iter().map(|family| family.definition.name.as_str()))
     }
 
-    /// Drops what is sent only once, ends and resets: another snapshot follows.
-    pub(super) fn proceed(&mut self) {
-        self.items.truncate(self.live);
+    /// Removes staleness markers and reset hints, which are sent with only one snapshot.
+    pub(super) fn clear_markers_and_resets(&mut self) {
+        self.items.truncate(self.live_items);
         let first_stale = self.items.last().map_or(0, |item| item.series + item.len());
         self.series.truncate(first_stale);
         let (refs, rendered) = self.series.last().map_or((0, 0), |last| (last.refs, last.rendered));
         self.refs.truncate(refs);
         self.rendered.truncate(rendered);
         for item in &mut self.items {
-            if let ItemKind::Native { reset } = &mut item.item_kind {
+            if let ItemKind::Native { reset } = &mut item.kind {
                 *reset = false;
             }
         }
     }
 
-    /// The series that it ends.
+    /// Returns the series for which the plan has staleness markers.
     pub(super) fn ended(&self) -> Vec<Ended> {
-        let gone = self.items[self.live..].iter();
-        gone.map(|item| Ended {
-            labels: self.labels(item.series).map(|(k, v)| (k.to_owned(), v.to_owned())).collect(),
-            native: self.series[item.series].native,
-        })
-        .collect()
+        let markers = self.items[self.live_items..].iter();
+        markers
+            .map(|item| Ended {
+                labels: self
+                    .labels(item.series)
+                    .map(|(k, v)| (k.to_owned(), v.to_owned()))
+                    .collect(),
+                native: self.series[item.series].native,
+            })
+            .collect()
     }
 
     /// Name and value of each label of a series.
@@ -234,7 +247,7 @@ impl SeriesPlan {
         pairs.map(|pair| (self.symbols.text(pair[0]), self.symbols.text(pair[1])))
     }
 
-    /// The symbol of a text of hexadecimal digits, if the plan has it.
+    /// Returns the symbol of a hexadecimal string, if the plan has it.
     pub(super) fn hexadecimal(&self, text: &[u8]) -> Option<u32> {
         if self.hexadecimal.is_empty() {
             return None;
@@ -248,7 +261,7 @@ impl SeriesPlan {
         (refs..self.series[series].refs, rendered..self.series[series].rendered)
     }
 
-    /// The labels of a series as messages of 1.0.
+    /// Returns the labels of a series, encoded as 1.0 messages.
     pub(super) fn rendered(&self, series: usize) -> &[u8] {
         &self.rendered[self.ranges(series).1]
     }
@@ -263,9 +276,9 @@ struct PlanBuilder {
     plan: SeriesPlan,
     symbols: HashMap<String, u32>,
     /// The labels of all series so far.
-    taken: HashSet<Vec<u8>>,
-    /// The indices of the ended series that no live one has replaced, by labels: those of samples, and those of native
-    /// histograms.
+    seen_labels: HashSet<Vec<u8>>,
+    /// Maps labels to the index of an ended series that no live series has replaced. The first map
+    /// is for samples, the second for native histograms.
     ended: [HashMap<Vec<u8>, usize>; 2],
 }
 
@@ -280,8 +293,8 @@ impl PlanBuilder {
             // A marker that is sent again may repeat a series.
             ended[usize::from(*native)].entry(rendered).or_insert(at);
         }
-        let (symbols, taken) = (HashMap::new(), HashSet::new());
-        let mut builder = PlanBuilder { plan, symbols, taken, ended };
+        let (symbols, seen_labels) = (HashMap::new(), HashSet::new());
+        let mut builder = PlanBuilder { plan, symbols, seen_labels, ended };
         builder.symbol("");
         builder.plan.ids = [TRACE_ID, SPAN_ID].map(|name| builder.symbol(name));
         builder
@@ -301,11 +314,11 @@ impl PlanBuilder {
         at
     }
 
-    fn family(&mut self, family: &FamilyLayout, role: Role, form: Form) {
+    fn push_family(&mut self, family: &FamilyLayout, role: Role, form: Form) {
         let definition = &family.definition;
         let parts = Part::all(definition, form);
-        // The numbers of the types in both versions.
-        let (kind, begins) = match (role, definition.kind) {
+        // The metric type numbers are the same in both versions.
+        let (metric_type, has_start_time) = match (role, definition.kind) {
             (Role::Quantiles(_), _) => (5, false),
             (Role::Total(_), _) => (5, true),
             (_, kind) if is_counter(kind) => (1, true),
@@ -319,10 +332,10 @@ impl PlanBuilder {
         let help = self.symbol(&definition.help);
         let unit = self.symbol(definition.unit.suffix().unwrap_or_default());
         let is_summary_total = matches!(role, Role::Total(_));
-        self.plan.families.push(Family { name, help, unit, kind, is_summary_total });
+        self.plan.families.push(Family { name, help, unit, metric_type, is_summary_total });
         for series in &family.series {
             let first = self.plan.series.len();
-            let mut item_kind = match form.classic_bounds(definition) {
+            let mut kind = match form.classic_bounds(definition) {
                 Some(bounds) => ItemKind::Classic { bounds: bounds.len() },
                 None if is_histogram(definition.kind) => ItemKind::Native { reset: false },
                 None => ItemKind::Scalar(definition.kind, definition.unit),
@@ -330,8 +343,8 @@ impl PlanBuilder {
             for part in &parts {
                 self.push_series(part.labels(series).into_iter(), part.native);
             }
-            // Without their empty labels two series may be the same to the receiver: the first is sent.
-            if !self.taken.insert(self.plan.rendered(first).to_vec()) {
+            // Two series may be identical once empty labels are removed. Only the first is sent.
+            if !self.seen_labels.insert(self.plan.rendered(first).to_vec()) {
                 let (refs, rendered) = self.plan.ranges(first);
                 self.plan.refs.truncate(refs.start);
                 self.plan.rendered.truncate(rendered.start);
@@ -341,13 +354,12 @@ impl PlanBuilder {
             for at in first..self.plan.series.len() {
                 let native = self.plan.series[at].native;
                 let replaced = self.ended[usize::from(native)].remove(self.plan.rendered(at));
-                if let ItemKind::Native { reset } = &mut item_kind {
+                if let ItemKind::Native { reset } = &mut kind {
                     *reset = replaced.is_some();
                 }
             }
-            let created = if begins { series.created().as_millis() as u64 } else { 0 };
-            let item =
-                Item { series: first, item_kind, at: series.value, family: Some(index), created };
+            let created = if has_start_time { series.created().as_millis() as u64 } else { 0 };
+            let item = Item { series: first, kind, at: series.value, family: Some(index), created };
             self.plan.items.push(item);
         }
     }
@@ -363,9 +375,9 @@ impl PlanBuilder {
     }
 
     /// Adds a staleness marker.
-    fn marker(&mut self, Ended { labels, native }: &Ended) {
-        let (series, item_kind) = (self.plan.series.len(), ItemKind::Stale { native: *native });
+    fn push_marker(&mut self, Ended { labels, native }: &Ended) {
+        let (series, kind) = (self.plan.series.len(), ItemKind::Stale { native: *native });
         self.push_series(labels.iter().map(|(k, v)| (k.as_str(), v.as_str())), *native);
-        self.plan.items.push(Item { series, item_kind, at: 0, family: None, created: 0 });
+        self.plan.items.push(Item { series, kind, at: 0, family: None, created: 0 });
     }
 }

@@ -1,6 +1,6 @@
-//! Writes one request: its series, and with 2.0 the strings that they use.
+//! Writes one request: its series and, in 2.0, their symbol table.
 
-use super::ledger::{Ledger, SentExemplar};
+use super::ledger::{ExemplarLedger, SentExemplar};
 use super::plan::{Family, Form, Item, ItemKind, SeriesPlan};
 use super::symbols::Symbols;
 use super::{Limits, RemoteWriteVersion};
@@ -42,7 +42,7 @@ mod v2 {
 /// A field of both versions' `TimeSeries`.
 const SAMPLES: u32 = 2;
 
-/// The request that is being written. Keep one: its buffers are used again.
+/// The request being written. Reuse it to avoid allocations.
 #[derive(Debug, Default)]
 pub(super) struct Request {
     /// Everything but the symbols.
@@ -53,40 +53,41 @@ pub(super) struct Request {
     native: Native,
     histogram: Vec<u8>,
     /// Encoded histograms, without their times.
-    kept: HistogramCache,
-    template: Template,
+    cache: HistogramCache,
+    template: SampleTemplate,
     /// The labels of the current series.
     labels: Scratch,
 }
 
-/// What follows the labels of a series with one sample. It is the same for all series of a family that began at the same time,
-/// except for the value.
+/// The bytes after the labels of a series with one sample. Apart from the value, they are the same
+/// for all series of a family that have the same start time.
 #[derive(Debug, Default)]
-struct Template {
-    of: Option<(Option<usize>, u64)>,
+struct SampleTemplate {
+    key: Option<(Option<usize>, u64)>,
     bytes: Vec<u8>,
 }
 
-impl Template {
-    /// The place of the value, behind a tag, a length and another tag.
+impl SampleTemplate {
+    /// The position of the value, after a tag, a length and another tag.
     const VALUE: Range<usize> = 3..11;
 }
 
-/// What all series of a snapshot's requests have in common. The time is in ms since 1970.
+/// The inputs shared by all requests for one snapshot. `time` is in Unix milliseconds.
 #[derive(Debug)]
-pub(super) struct Frame<'a> {
+pub(super) struct Context<'a> {
     pub(super) plan: &'a SeriesPlan,
-    pub(super) ledger: &'a Ledger,
+    pub(super) ledger: &'a ExemplarLedger,
     pub(super) form: Form,
     pub(super) time: u64,
     pub(super) snapshot: &'a Snapshot,
     pub(super) limits: Limits,
 }
 
-impl Frame<'_> {
-    /// When `item` began; zero in 1.0, which has no field for it. Release candidates of 2.0 up to the third have it with the
-    /// series, the fourth with each value: both are sent, and a receiver skips the field that it does not know.
-    fn began(&self, item: &Item) -> u64 {
+impl Context<'_> {
+    /// Returns the start time of `item`, or zero in 1.0, which has no field for it. Release
+    /// candidates 1 to 3 of 2.0 put it in the series, and candidate 4 in each value. Both are sent,
+    /// because a receiver skips unknown fields.
+    fn start_time(&self, item: &Item) -> u64 {
         match self.form.version {
             RemoteWriteVersion::V1 => 0,
             RemoteWriteVersion::V2 => item.created,
@@ -95,50 +96,55 @@ impl Frame<'_> {
 }
 
 impl Request {
-    /// Forgets kept histograms: another layout begins.
+    /// Clears the histogram cache for a new layout.
     pub(super) fn begin_layout(&mut self, layout: &Layout) {
-        self.kept.begin(layout.histograms);
+        self.cache.begin(layout.histograms);
     }
 
     /// Empties the request.
     pub(super) fn begin(&mut self, plan: &SeriesPlan) {
         self.body.clear();
         self.series = 0;
-        self.template.of = None;
+        self.template.key = None;
         self.symbols.clear(plan);
     }
 
-    /// Adds `item`; hands the request on first if it would exceed the limits.
-    pub(super) fn item(&mut self, frame: &Frame<'_>, item: &Item, send: &mut dyn FnMut(&[u8])) {
-        if self.series + item.len() > frame.limits.series {
-            self.finish(frame, send);
+    /// Adds `item`, flushing the request first if it would exceed the limits.
+    pub(super) fn push_item(
+        &mut self,
+        context: &Context<'_>,
+        item: &Item,
+        send: &mut dyn FnMut(&[u8]),
+    ) {
+        if self.series + item.len() > context.limits.series {
+            self.flush(context, send);
         }
-        let (end, begun) = (self.body.len(), self.series > 0);
+        let (end, has_series) = (self.body.len(), self.series > 0);
         let mark = self.symbols.mark();
-        self.write(frame, item);
-        if begun && self.body.len() + self.symbols.bytes() > frame.limits.bytes {
+        self.write(context, item);
+        if has_series && self.body.len() + self.symbols.bytes() > context.limits.bytes {
             self.body.truncate(end);
             self.symbols.undo(mark);
-            self.template.of = None;
+            self.template.key = None;
             self.series -= item.len();
-            self.finish(frame, send);
-            self.write(frame, item);
+            self.flush(context, send);
+            self.write(context, item);
         }
     }
 
-    /// Adds the `MetricMetadata` of a family, which 1.0 has beside the series.
-    pub(super) fn metadata(
+    /// Adds the `MetricMetadata` of a family, which 1.0 sends separately from the series.
+    pub(super) fn push_metadata(
         &mut self,
-        frame: &Frame<'_>,
+        context: &Context<'_>,
         family: Family,
         send: &mut dyn FnMut(&[u8]),
     ) {
-        if self.series >= frame.limits.series || self.body.len() >= frame.limits.bytes {
-            self.finish(frame, send);
+        if self.series >= context.limits.series || self.body.len() >= context.limits.bytes {
+            self.flush(context, send);
         }
-        let text = |symbol: u32| frame.plan.symbols.text(symbol).as_bytes();
+        let text = |symbol: u32| context.plan.symbols.text(symbol).as_bytes();
         self.body.message(v1::METADATA, |out| {
-            out.uint(1, family.kind);
+            out.uint(1, family.metric_type);
             out.bytes(2, text(family.name));
             out.bytes(4, text(family.help));
             out.bytes(5, text(family.unit));
@@ -146,66 +152,67 @@ impl Request {
         self.series += 1;
     }
 
-    /// Hands the request on, unless it is empty, and begins another.
-    pub(super) fn finish(&mut self, frame: &Frame<'_>, send: &mut dyn FnMut(&[u8])) {
+    /// Passes the request to `send` unless it is empty, and starts a new one.
+    pub(super) fn flush(&mut self, context: &Context<'_>, send: &mut dyn FnMut(&[u8])) {
         if self.series > 0 {
-            match frame.form.version {
+            match context.form.version {
                 RemoteWriteVersion::V1 => send(&self.body),
                 RemoteWriteVersion::V2 => {
                     self.message.clear();
-                    self.symbols.write(frame.plan, &mut self.message);
+                    self.symbols.write(context.plan, &mut self.message);
                     self.message.extend_from_slice(&self.body);
                     send(&self.message);
                 }
             }
         }
-        self.begin(frame.plan);
+        self.begin(context.plan);
     }
 
-    fn write(&mut self, frame: &Frame<'_>, item: &Item) {
-        match item.item_kind {
+    fn write(&mut self, context: &Context<'_>, item: &Item) {
+        match item.kind {
             ItemKind::Scalar(kind, unit) => {
-                let value = exported(frame.snapshot.columns().scalars[item.at], kind, unit);
-                self.sample(frame, item, item.series, value, iter::empty());
+                let value = exported(context.snapshot.columns().scalars[item.at], kind, unit);
+                self.sample(context, item, item.series, value, iter::empty());
             }
-            ItemKind::Classic { bounds } => self.classic(frame, item, bounds),
-            ItemKind::Native { reset } => self.native(frame, item, reset),
+            ItemKind::Classic { bounds } => self.classic(context, item, bounds),
+            ItemKind::Native { reset } => self.native(context, item, reset),
             ItemKind::Stale { native: false } => {
-                self.sample(frame, item, item.series, STALE, iter::empty());
+                self.sample(context, item, item.series, STALE, iter::empty());
             }
             ItemKind::Stale { native: true } => {
                 self.histogram.clear();
                 self.histogram.uint_always(1, 0);
                 self.histogram.double(3, STALE);
-                self.end_native(frame, item, iter::empty());
+                self.write_native_series(context, item, iter::empty());
             }
         }
     }
 
-    fn classic(&mut self, frame: &Frame<'_>, item: &Item, bounds: usize) {
-        let columns = frame.snapshot.columns();
+    fn classic(&mut self, context: &Context<'_>, item: &Item, bounds: usize) {
+        let columns = context.snapshot.columns();
         let (mut series, values) = (item.series, &columns.histograms[item.at]);
         let (count, unit) = (values.count(), values.unit());
         let cumulative = columns.cumulative(item.at).iter().take(bounds);
-        let recorded = item.family.map(|family| &*columns.layout.families[family].bounds);
-        let recorded = recorded.unwrap_or_default();
-        for (place, &below) in cumulative.chain([&count]).enumerate() {
-            let above = place.checked_sub(1).map(|before| recorded[before]);
-            let is_in = |value: u64| {
+        let raw_bounds = item.family.map(|family| &*columns.layout.families[family].bounds);
+        let raw_bounds = raw_bounds.unwrap_or_default();
+        for (bucket, &below) in cumulative.chain([&count]).enumerate() {
+            let above = bucket.checked_sub(1).map(|before| raw_bounds[before]);
+            let is_in_bucket = |value: u64| {
                 above.is_none_or(|above| value > above)
-                    && recorded.get(place).is_none_or(|&bound| value <= bound)
+                    && raw_bounds.get(bucket).is_none_or(|&bound| value <= bound)
             };
-            let due = frame.ledger.due(item.at).filter(|entry| is_in(entry.exemplar.value));
-            self.sample(frame, item, series, below as f64, due.map(|entry| (entry, unit)));
+            let due =
+                context.ledger.due(item.at).filter(|entry| is_in_bucket(entry.exemplar.value));
+            self.sample(context, item, series, below as f64, due.map(|entry| (entry, unit)));
             series += 1;
         }
-        self.sample(frame, item, series, normal(values.sum_exported()), iter::empty());
-        self.sample(frame, item, series + 1, count as f64, iter::empty());
+        self.sample(context, item, series, normal(values.sum_exported()), iter::empty());
+        self.sample(context, item, series + 1, count as f64, iter::empty());
     }
 
     fn sample<'a>(
         &mut self,
-        frame: &Frame<'_>,
+        context: &Context<'_>,
         item: &Item,
         series: usize,
         value: f64,
@@ -213,32 +220,33 @@ impl Request {
     ) {
         let mut exemplars = exemplars.peekable();
         if exemplars.peek().is_none() {
-            return self.plain_sample(frame, item, series, value);
+            return self.plain_sample(context, item, series, value);
         }
-        self.series(frame, item, series, 0, exemplars, |out, _| {
-            write_sample(out, value, frame.time, frame.began(item));
+        self.series(context, item, series, 0, exemplars, |out, _| {
+            write_sample(out, value, context.time, context.start_time(item));
         });
     }
 
-    /// A series with one sample and no exemplars, the usual kind, written by way of the [`Template`].
-    fn plain_sample(&mut self, frame: &Frame<'_>, item: &Item, series: usize, value: f64) {
-        let &Frame { plan, form, .. } = frame;
+    /// Writes a series with one sample and no exemplars. This is the common case, so it uses the
+    /// [`SampleTemplate`].
+    fn plain_sample(&mut self, context: &Context<'_>, item: &Item, series: usize, value: f64) {
+        let &Context { plan, form, .. } = context;
         let Request { body, symbols, template, labels, .. } = self;
-        let of = (item.family, item.created);
-        if template.of != Some(of) {
-            template.of = Some(of);
+        let key = (item.family, item.created);
+        if template.key != Some(key) {
+            template.key = Some(key);
             template.bytes.clear();
-            write_sample(&mut template.bytes, 0.0, frame.time, frame.began(item));
+            write_sample(&mut template.bytes, 0.0, context.time, context.start_time(item));
             if form.version == RemoteWriteVersion::V2 {
-                write_end(&mut template.bytes, plan, symbols, item);
+                write_series_tail(&mut template.bytes, plan, symbols, item);
             }
         }
-        template.bytes[Template::VALUE].copy_from_slice(&value.to_le_bytes());
-        let behind = template.bytes.as_slice();
+        template.bytes[SampleTemplate::VALUE].copy_from_slice(&value.to_le_bytes());
+        let suffix = template.bytes.as_slice();
         match form.version {
             RemoteWriteVersion::V1 => {
                 let labels = plan.rendered(series);
-                body.length(v1::TIMESERIES, labels.len() + behind.len());
+                body.length(v1::TIMESERIES, labels.len() + suffix.len());
                 body.extend_from_slice(labels);
             }
             RemoteWriteVersion::V2 => {
@@ -248,55 +256,55 @@ impl Request {
                 }
                 let labels = labels.as_slice();
                 let tag_and_length = 1 + varint_len(labels.len() as u64);
-                body.length(v2::TIMESERIES, tag_and_length + labels.len() + behind.len());
+                body.length(v2::TIMESERIES, tag_and_length + labels.len() + suffix.len());
                 body.length(v2::LABELS, labels.len());
                 body.extend_from_slice(labels);
             }
         }
-        body.extend_from_slice(behind);
+        body.extend_from_slice(suffix);
         self.series += 1;
     }
 
-    fn native(&mut self, frame: &Frame<'_>, item: &Item, reset: bool) {
-        let Request { kept, native, histogram, .. } = self;
-        let values = &*frame.snapshot.columns().histograms[item.at];
+    fn native(&mut self, context: &Context<'_>, item: &Item, reset: bool) {
+        let Request { cache, native, histogram, .. } = self;
+        let values = &*context.snapshot.columns().histograms[item.at];
         histogram.clear();
-        kept.append(frame.snapshot, item.at, histogram, |out| {
+        cache.append(context.snapshot, item.at, histogram, |out| {
             out.uint_always(1, values.count());
             out.double(3, values.sum_exported());
-            native.write(out, values, &Numbers::REMOTE_WRITE, frame.limits.buckets);
+            native.write(out, values, &Numbers::REMOTE_WRITE, context.limits.buckets);
         });
         histogram.uint(14, if reset { RESET_YES } else { 0 });
-        let due = frame.ledger.due(item.at);
-        self.end_native(frame, item, due.map(|entry| (entry, values.unit())));
+        let due = context.ledger.due(item.at);
+        self.write_native_series(context, item, due.map(|entry| (entry, values.unit())));
     }
 
     /// Writes the series of the histogram in `self.histogram`.
-    fn end_native<'a>(
+    fn write_native_series<'a>(
         &mut self,
-        frame: &Frame<'_>,
+        context: &Context<'_>,
         item: &Item,
         exemplars: impl Iterator<Item = (&'a SentExemplar, Unit)>,
     ) {
-        self.histogram.uint(15, frame.time);
-        self.histogram.uint(17, frame.began(item));
-        let field = match frame.form.version {
+        self.histogram.uint(15, context.time);
+        self.histogram.uint(17, context.start_time(item));
+        let field = match context.form.version {
             RemoteWriteVersion::V1 => v1::HISTOGRAMS,
             RemoteWriteVersion::V2 => v2::HISTOGRAMS,
         };
-        let likely = self.histogram.len();
-        self.series(frame, item, item.series, likely, exemplars, |out, histogram| {
+        let size_hint = self.histogram.len();
+        self.series(context, item, item.series, size_hint, exemplars, |out, histogram| {
             out.bytes(field, histogram);
         });
     }
 
-    /// Writes a `TimeSeries` with the values that `write` writes, about `likely` bytes.
+    /// Writes a `TimeSeries`. `write` adds its values, which take about `size_hint` bytes.
     fn series<'a>(
         &mut self,
-        &Frame { plan, form, .. }: &Frame<'_>,
+        &Context { plan, form, .. }: &Context<'_>,
         item: &Item,
         series: usize,
-        likely: usize,
+        size_hint: usize,
         exemplars: impl Iterator<Item = (&'a SentExemplar, Unit)>,
         write: impl FnOnce(&mut Vec<u8>, &[u8]),
     ) {
@@ -304,59 +312,68 @@ impl Request {
         match form.version {
             RemoteWriteVersion::V1 => {
                 let labels = plan.rendered(series);
-                let likely = likely + labels.len();
+                let size_hint = size_hint + labels.len();
                 let mut exemplars = exemplars.peekable();
-                body.message_like(v1::TIMESERIES, likely, |out| {
+                body.message_like(v1::TIMESERIES, size_hint, |out| {
                     out.extend_from_slice(labels);
                     write(out, histogram);
-                    if !matches!(item.item_kind, ItemKind::Native { .. }) {
-                        exemplars.by_ref().for_each(|(entry, unit)| exemplar(out, entry, unit));
+                    if !matches!(item.kind, ItemKind::Native { .. }) {
+                        for (entry, unit) in exemplars.by_ref() {
+                            write_v1_exemplar(out, entry, unit);
+                        }
                     }
                 });
-                // Prometheus 2 reads a series' exemplars before its histograms, and drops exemplars of a series that it does not
-                // know yet. So they follow as a series of their own.
+                // Prometheus 2 reads a series' exemplars before its histograms, and drops the
+                // exemplars of an unknown series. They are therefore sent afterward, in a separate
+                // `TimeSeries`.
                 if exemplars.peek().is_some() {
                     body.message(v1::TIMESERIES, |out| {
                         out.extend_from_slice(labels);
-                        exemplars.for_each(|(entry, unit)| exemplar(out, entry, unit));
+                        for (entry, unit) in exemplars {
+                            write_v1_exemplar(out, entry, unit);
+                        }
                     });
                 }
             }
-            RemoteWriteVersion::V2 => body.message_like(v2::TIMESERIES, likely, |out| {
+            RemoteWriteVersion::V2 => body.message_like(v2::TIMESERIES, size_hint, |out| {
                 out.message(v2::LABELS, |out| {
                     for &symbol in plan.refs(series) {
                         out.varint(symbols.number(plan, symbol));
                     }
                 });
                 write(out, histogram);
-                exemplars.for_each(|(entry, unit)| {
+                for (entry, unit) in exemplars {
                     let labels = symbols.exemplar(plan, &entry.exemplar);
                     out.message(v2::EXEMPLARS, |out| {
-                        out.message(1, |out| labels.iter().for_each(|&label| out.varint(label)));
-                        end_exemplar(out, entry, unit);
+                        out.message(1, |out| {
+                            for label in labels {
+                                out.varint(label);
+                            }
+                        });
+                        write_exemplar_tail(out, entry, unit);
                     });
-                });
-                write_end(out, plan, symbols, item);
+                }
+                write_series_tail(out, plan, symbols, item);
             }),
         }
         self.series += 1;
     }
 }
 
-fn write_sample(out: &mut Vec<u8>, value: f64, time: u64, began: u64) {
+fn write_sample(out: &mut Vec<u8>, value: f64, time: u64, start_time: u64) {
     out.message(SAMPLES, |out| {
         out.double(1, value);
         out.uint(2, time);
-        out.uint(3, began);
+        out.uint(3, start_time);
     });
 }
 
-/// What follows a series' values in 2.0.
-fn write_end(out: &mut Vec<u8>, plan: &SeriesPlan, symbols: &mut Symbols, item: &Item) {
+/// Writes the fields that follow a series' values in 2.0.
+fn write_series_tail(out: &mut Vec<u8>, plan: &SeriesPlan, symbols: &mut Symbols, item: &Item) {
     if let Some(family) = item.family {
         let family = plan.families[family];
         out.message(v2::METADATA, |out| {
-            out.uint(1, family.kind);
+            out.uint(1, family.metric_type);
             out.uint(3, symbols.number(plan, family.help));
             out.uint(4, symbols.number(plan, family.unit));
         });
@@ -364,19 +381,19 @@ fn write_end(out: &mut Vec<u8>, plan: &SeriesPlan, symbols: &mut Symbols, item: 
     out.uint(v2::CREATED, item.created);
 }
 
-/// An exemplar of 1.0.
-fn exemplar(out: &mut Vec<u8>, entry: &SentExemplar, unit: Unit) {
+/// Writes a 1.0 exemplar.
+fn write_v1_exemplar(out: &mut Vec<u8>, entry: &SentExemplar, unit: Unit) {
     let (trace, span) = ids(&entry.exemplar);
     out.message(v1::EXEMPLARS, |out| {
         for (name, value) in [(SPAN_ID, &span[..]), (TRACE_ID, &trace)] {
             out.pair(1, name.as_bytes(), value);
         }
-        end_exemplar(out, entry, unit);
+        write_exemplar_tail(out, entry, unit);
     });
 }
 
-/// What follows an exemplar's labels in both versions.
-fn end_exemplar(out: &mut Vec<u8>, entry: &SentExemplar, unit: Unit) {
+/// Writes the fields that follow an exemplar's labels in both versions.
+fn write_exemplar_tail(out: &mut Vec<u8>, entry: &SentExemplar, unit: Unit) {
     out.double(2, exported(entry.exemplar.value, Kind::Counter, unit));
     out.uint(3, entry.time);
 }

@@ -5,8 +5,9 @@
 
 use super::run::LiveRun;
 use std::panic::{self, PanicHookInfo};
-use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError, TryLockError, Weak};
+use std::sync::{Arc, Once, Weak};
 use std::time::{Duration, Instant};
+use tachometer_support::sync::{Mutex, MutexGuard};
 
 /// How long the hook waits for a lock, which another thread may hold while it writes a file.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(1);
@@ -14,8 +15,8 @@ const LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 static RUNS: Mutex<Vec<Weak<LiveRun>>> = Mutex::new(Vec::new());
 static HOOK: Once = Once::new();
 
-/// Reports panics to `shared` until it is dropped.
-pub(super) fn watch(shared: &Arc<LiveRun>) {
+/// Reports panics to `run` until it is dropped.
+pub(super) fn watch(run: &Arc<LiveRun>) {
     HOOK.call_once(|| {
         let previous_hook = panic::take_hook();
         panic::set_hook(Box::new(move |info| {
@@ -23,9 +24,9 @@ pub(super) fn watch(shared: &Arc<LiveRun>) {
             previous_hook(info);
         }));
     });
-    let mut runs = RUNS.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut runs = RUNS.lock();
     runs.retain(|run| run.strong_count() > 0);
-    runs.push(Arc::downgrade(shared));
+    runs.push(Arc::downgrade(run));
 }
 
 fn report(info: &PanicHookInfo<'_>) {
@@ -48,10 +49,9 @@ pub(super) fn lock_with_timeout<T>(mutex: &Mutex<T>) -> Option<MutexGuard<'_, T>
     let started = Instant::now();
     loop {
         match mutex.try_lock() {
-            Ok(guard) => return Some(guard),
-            Err(TryLockError::Poisoned(poisoned)) => return Some(poisoned.into_inner()),
-            Err(TryLockError::WouldBlock) if started.elapsed() > LOCK_TIMEOUT => return None,
-            Err(TryLockError::WouldBlock) => std::thread::sleep(Duration::from_millis(1)),
+            Some(guard) => return Some(guard),
+            None if started.elapsed() > LOCK_TIMEOUT => return None,
+            None => std::thread::sleep(Duration::from_millis(1)),
         }
     }
 }

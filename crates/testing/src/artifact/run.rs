@@ -12,7 +12,7 @@ use super::{file, panics};
 use crate::ProcessMemory;
 use crossbeam_channel::{Receiver, Sender, bounded, select};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread::ThreadId;
 use std::time::{Duration, Instant};
 use tachometer_engine::diagnostics::Part;
@@ -20,6 +20,7 @@ use tachometer_engine::runtime::{EngineHandle, OwnThread, SystemClock};
 use tachometer_engine::{Clock, Error, Snapshot};
 use tachometer_records::{Keeping, may_pass};
 use tachometer_support::limits::ARTIFACT_PERIOD;
+use tachometer_support::sync::{Mutex, MutexGuard};
 
 /// A run in progress and its report file. See the [module documentation](super) for an example.
 ///
@@ -67,10 +68,6 @@ pub(super) struct LiveRun {
     last_error: Mutex<Option<Error>>,
     /// Logs when writes start to fail and when they recover.
     write_status: Arc<Keeping>,
-}
-
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl ArtifactBuilder {
@@ -199,18 +196,18 @@ impl Artifact {
     /// Returns the number of panics, including caught ones, on the creating thread since the run
     /// started. With [`ArtifactBuilder::watch_process`], this covers all threads.
     pub fn panics(&self) -> u64 {
-        lock(&self.shared.state).panics
+        self.shared.state.lock().panics
     }
 
     /// Returns the duration of the run so far.
     pub fn elapsed(&self) -> Duration {
-        let started = lock(&self.shared.state).started.elapsed;
+        let started = self.shared.state.lock().started.elapsed;
         self.shared.clock.now().elapsed.saturating_sub(started)
     }
 
     /// Returns the error of the last write, if it failed.
     pub fn last_error(&self) -> Option<Error> {
-        lock(&self.shared.last_error).clone()
+        self.shared.last_error.lock().clone()
     }
 
     /// Writes the file immediately.
@@ -267,7 +264,7 @@ impl Drop for Artifact {
         }
         self.stop_writer();
         {
-            let mut state = lock(&self.shared.state);
+            let mut state = self.shared.state.lock();
             if state.status == Status::Running {
                 let reason = if std::thread::panicking() {
                     "the thread that owned the artifact panicked"
@@ -287,7 +284,7 @@ impl LiveRun {
     fn update(&self, apply: impl FnOnce(&mut Contents, Duration)) {
         let now = self.clock.now();
         {
-            let mut state = lock(&self.state);
+            let mut state = self.state.lock();
             let at = now.elapsed.saturating_sub(state.started.elapsed);
             apply(&mut state, at);
         }
@@ -315,8 +312,8 @@ impl LiveRun {
     }
 
     fn write(&self) -> Result<(), Error> {
-        let write_lock = lock(&self.write_lock);
-        let json = lock(&self.state).render(self.clock.now());
+        let write_lock = self.write_lock.lock();
+        let json = self.state.lock().render(self.clock.now());
         self.write_file(&json, write_lock)
     }
 
@@ -325,9 +322,9 @@ impl LiveRun {
         let result =
             result.map_err(|error| file::io_error("write the artifact", &self.path, &error));
         self.write_status.set(result.as_ref().err().map(Error::to_string));
-        *lock(&self.last_error) = result.clone().err();
+        *self.last_error.lock() = result.clone().err();
         if result.is_err() {
-            lock(&self.state).failed_writes += 1;
+            self.state.lock().failed_writes += 1;
         }
         result
     }

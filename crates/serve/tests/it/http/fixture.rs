@@ -1,10 +1,10 @@
 //! The fixture for tests of the HTTP listener.
 
 use std::net::SocketAddr;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tachometer::limits::HTTP_IDLE_TIMEOUT;
 use tachometer::{Counter, Engine, Listener, ListenerBuilder, ManualClock, Registry};
+use tachometer_support::sync::{Mutex, MutexGuard};
 use test_support::http::client::{Answer, Client, get};
 
 /// A scrape request that keeps the connection open.
@@ -64,5 +64,5 @@ impl Fixture {
 /// Serializes the tests that need many file descriptors.
 pub fn many_descriptors() -> MutexGuard<'static, ()> {
     static MANY: Mutex<()> = Mutex::new(());
-    MANY.lock().unwrap_or_else(PoisonError::into_inner)
+    MANY.lock()
 }
