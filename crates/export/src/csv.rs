@@ -28,8 +28,8 @@ use tachometer_engine::{Kind, Snapshot, Unit};
 /// | `value` | A decimal number, exact for all counted values; `NaN`, `+Inf` or `-Inf` for a float that is not finite |
 ///
 /// A float histogram has no extremes, quantiles or `hdr` row if some of its values are known only
-/// by their bucket. An empty histogram has only `count` and `sum`. The `hdr` row contains all buckets, and is
-/// written only if enabled with
+/// by their bucket. An empty histogram has only `count` and `sum`. The `hdr` row contains all
+/// buckets, and is written only if enabled with
 #[cfg_attr(feature = "json", doc = "[`CsvEncoder::with_hdr`].")]
 #[cfg_attr(not(feature = "json"), doc = "`CsvEncoder::with_hdr` (feature `json`).")]
 ///
@@ -108,7 +108,7 @@ impl Encoder for CsvEncoder {
                     out.extend_from_slice(b"\r\n");
                 };
                 write("count", Statistic::count(histogram.count()));
-                self.quantiles.each(histogram, None, &mut write);
+                self.quantiles.write_statistics(histogram, None, &mut write);
                 let counts = snapshot.columns().cumulative(row.at);
                 for (name, &count) in self.bucket_names[row.family].iter().zip(counts) {
                     write(name, Statistic::count(count));

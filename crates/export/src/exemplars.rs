@@ -8,16 +8,16 @@ pub(crate) const TRACE_ID: &str = "trace_id";
 pub(crate) const SPAN_ID: &str = "span_id";
 
 /// Returns the latest exemplar whose value is in `(bounds[at - 1], bounds[at]]`.
-pub(crate) fn of_bucket<'a>(
+pub(crate) fn latest_in_bucket<'a>(
     exemplars: &'a [Exemplar],
     bounds: &[u64],
     at: usize,
 ) -> Option<&'a Exemplar> {
     // Exemplars are sorted by value.
-    let upto = |bound: u64| exemplars.partition_point(|one| one.value <= bound);
-    let from = at.checked_sub(1).map_or(0, |before| upto(bounds[before]));
-    let to = bounds.get(at).map_or(exemplars.len(), |&bound| upto(bound));
-    exemplars[from..to].iter().max_by_key(|one| (one.unix_time, one.value))
+    let count_up_to = |bound: u64| exemplars.partition_point(|exemplar| exemplar.value <= bound);
+    let from = at.checked_sub(1).map_or(0, |before| count_up_to(bounds[before]));
+    let to = bounds.get(at).map_or(exemplars.len(), |&bound| count_up_to(bound));
+    exemplars[from..to].iter().max_by_key(|exemplar| (exemplar.unix_time, exemplar.value))
 }
 
 /// Returns the trace ID and the span ID in hexadecimal.

@@ -68,7 +68,7 @@ pub(crate) struct Cumulative<T> {
     pub(crate) zeros: u64,
     /// Index of the first bucket.
     pub(crate) first: i32,
-    /// The backing storage of [`Cumulative::upto`], with spare capacity at the end.
+    /// The backing storage of [`Cumulative::padded`], with spare capacity at the end.
     sums: Vec<T>,
     buckets: usize,
 }
@@ -76,7 +76,7 @@ pub(crate) struct Cumulative<T> {
 impl<T: Sum> Cumulative<T> {
     /// Returns a zero followed by the cumulative count of each bucket, excluding the zero bucket.
     /// The last count is repeated to pad the number of buckets to a multiple of `block`.
-    pub(crate) fn upto(&mut self, block: usize) -> &[T] {
+    pub(crate) fn padded(&mut self, block: usize) -> &[T] {
         let total = self.sums.get(self.buckets).copied().unwrap_or_default();
         let len = self.buckets.next_multiple_of(block) + 1;
         self.reserve(len);

@@ -1,6 +1,6 @@
 //! Graphite's plaintext protocol with tags (<https://graphite.readthedocs.io/en/latest/tags.html#carbon>).
 
-use super::quantiles::{Previous, Quantiles, Statistic, with_quantiles};
+use super::quantiles::{PreviousPush, Quantiles, Statistic, with_quantiles};
 use super::rows::{Rows, SeriesName, bound_texts, rejected};
 use super::{Encoder, Sink, number};
 use crate::limits::MAX_GRAPHITE_PATH_BYTES;
@@ -53,7 +53,7 @@ use tachometer_engine::{Kind, Snapshot};
 pub struct GraphiteEncoder {
     rows: Rows,
     quantiles: Quantiles,
-    previous: Previous,
+    previous: PreviousPush,
     /// For each family of float histograms, the tags of its buckets, such as `;le=0.5`.
     bucket_tags: Vec<Vec<String>>,
     /// The snapshot's time, as lines end with it.
@@ -115,7 +115,8 @@ impl Encoder for GraphiteEncoder {
                 };
                 write("count", "", Statistic::count(histogram.count()));
                 let earlier = diff.and_then(|diff| diff.earlier_histogram(row.at));
-                self.quantiles.each(histogram, earlier, |name, value| write(name, "", value));
+                self.quantiles
+                    .write_statistics(histogram, earlier, |name, value| write(name, "", value));
                 if row.kind == Kind::FloatHistogram {
                     let counts = snapshot.columns().cumulative(row.at);
                     for (tag, &count) in self.bucket_tags[row.family].iter().zip(counts) {
@@ -148,9 +149,9 @@ impl Encoder for GraphiteEncoder {
 /// `name;label=value`
 fn identity(out: &mut Vec<u8>, named: SeriesName<'_>) {
     out.extend_from_slice(named.name.as_bytes());
-    for (name, value) in named.filled() {
+    for (name, value) in named.non_empty_labels() {
         out.push(b';');
-        out.extend_from_slice(named.free(name, &["name"]).as_bytes());
+        out.extend_from_slice(named.unreserved_name(name, &["name"]).as_bytes());
         out.push(b'=');
         for (at, byte) in value.bytes().enumerate() {
             // Writing to a vector does not fail.

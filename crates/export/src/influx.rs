@@ -1,7 +1,8 @@
-//! The InfluxDB line protocol (<https://docs.influxdata.com/influxdb/v1/write_protocols/line_protocol_reference/>), as
+//! The InfluxDB line protocol
+//! (<https://docs.influxdata.com/influxdb/v1/write_protocols/line_protocol_reference/>), as
 //! InfluxDB 1.x takes it at `/write`, 2.x at `/api/v2/write`, and VictoriaMetrics at both.
 
-use super::quantiles::{Previous, Quantiles, with_quantiles};
+use super::quantiles::{PreviousPush, Quantiles, with_quantiles};
 use super::rows::{Row, Rows, SeriesName, bound_texts, rejected};
 use super::{Encoder, Sink, number};
 use crate::limits::MAX_INFLUX_KEY_BYTES;
@@ -62,7 +63,7 @@ use tachometer_engine::{HistogramSnapshot, Kind, Snapshot};
 pub struct InfluxEncoder {
     rows: Rows,
     quantiles: Quantiles,
-    previous: Previous,
+    previous: PreviousPush,
     buckets: bool,
     /// For each family the keys of its buckets' fields, `,le_0.005=`, if they are wanted.
     bucket_keys: Vec<Vec<String>>,
@@ -103,7 +104,7 @@ impl InfluxEncoder {
         let histogram = &*snapshot.columns().histograms[row.at];
         out.extend_from_slice(b"count=");
         unsigned(out, histogram.count());
-        quantiles.each(histogram, earlier, |name, value| {
+        quantiles.write_statistics(histogram, earlier, |name, value| {
             if value.is_finite() {
                 out.push(b',');
                 out.extend_from_slice(name.as_bytes());
@@ -175,9 +176,9 @@ impl Encoder for InfluxEncoder {
 /// `measurement,tag=value `
 fn identity(out: &mut Vec<u8>, named: SeriesName<'_>) {
     out.extend_from_slice(named.name.as_bytes());
-    for (name, value) in named.filled() {
+    for (name, value) in named.non_empty_labels() {
         out.push(b',');
-        out.extend_from_slice(named.free(name, &RESERVED).as_bytes());
+        out.extend_from_slice(named.unreserved_name(name, &RESERVED).as_bytes());
         out.push(b'=');
         tag(out, value);
     }
@@ -185,20 +186,20 @@ fn identity(out: &mut Vec<u8>, named: SeriesName<'_>) {
 }
 
 fn tag(out: &mut Vec<u8>, value: &str) {
-    let mut hides = false;
+    let mut after_backslash = false;
     for c in value.chars() {
         let special = matches!(c, ',' | ' ' | '=');
-        if special && hides {
+        if special && after_backslash {
             out.push(b'_');
         }
-        hides = c == '\\';
+        after_backslash = c == '\\';
         match c {
             _ if special => out.extend_from_slice(&[b'\\', c as u8]),
             _ if c.is_control() => out.extend(c.escape_default().map(|c| c as u8)),
             _ => out.extend_from_slice(c.encode_utf8(&mut [0; 4]).as_bytes()),
         }
     }
-    if hides {
+    if after_backslash {
         out.push(b'_');
     }
 }

@@ -12,6 +12,7 @@
 
 #![warn(missing_docs)]
 
+mod cache;
 mod csv;
 pub mod escape;
 mod exemplars;
@@ -21,7 +22,6 @@ mod graphite;
 mod influx;
 #[cfg(feature = "json")]
 pub mod json;
-mod kept;
 pub mod limits;
 mod native;
 mod number;
@@ -88,7 +88,7 @@ const REJECTED_HELP: &str =
 /// sink has a writer, that call flushes a full buffer, so memory use depends on the largest series
 /// rather than on the size of the whole output.
 ///
-/// Where an encoder is said not to allocate, that holds for snapshots from `refresh`. A periodic
+/// The guarantees that an encoder does not allocate apply to snapshots from `refresh`. A periodic
 /// snapshot leaves some work on changed histograms to its first reader, which allocates.
 ///
 /// ```

@@ -27,7 +27,7 @@ const BLOCK: usize = u64::BITS as usize;
 
 /// The protobuf field numbers of a native histogram.
 #[derive(Debug)]
-pub(crate) struct Numbers {
+pub(crate) struct FieldNumbers {
     schema: u32,
     zero_threshold: u32,
     zero_count: u32,
@@ -35,19 +35,19 @@ pub(crate) struct Numbers {
     deltas: u32,
 }
 
-impl Numbers {
+impl FieldNumbers {
     /// The fields of `io.prometheus.client.Histogram`.
-    pub(crate) const EXPOSITION: Numbers =
-        Numbers { schema: 5, zero_threshold: 6, zero_count: 7, spans: 12, deltas: 13 };
+    pub(crate) const EXPOSITION: FieldNumbers =
+        FieldNumbers { schema: 5, zero_threshold: 6, zero_count: 7, spans: 12, deltas: 13 };
     /// The fields of `prometheus.Histogram` and `io.prometheus.write.v2.Histogram`.
     #[cfg(feature = "remote-write")]
-    pub(crate) const REMOTE_WRITE: Numbers =
-        Numbers { schema: 4, zero_threshold: 5, zero_count: 6, spans: 11, deltas: 12 };
+    pub(crate) const REMOTE_WRITE: FieldNumbers =
+        FieldNumbers { schema: 4, zero_threshold: 5, zero_count: 6, spans: 11, deltas: 12 };
 }
 
 /// Writes native histograms. Reuse it to avoid allocations.
 #[derive(Debug, Default)]
-pub(crate) struct Native {
+pub(crate) struct NativeWriter {
     small: Cumulative<u32>,
     large: Cumulative<u64>,
     work: Workspace,
@@ -72,17 +72,17 @@ struct Block {
     written: u64,
 }
 
-impl Native {
+impl NativeWriter {
     /// Writes the schema, the zero bucket, the spans of buckets and the deltas between their
     /// counts. The bucket width is doubled until there are at most `limit` buckets.
     pub(crate) fn write(
         &mut self,
         out: &mut Vec<u8>,
         histogram: &HistogramSnapshot,
-        fields: &Numbers,
+        fields: &FieldNumbers,
         limit: usize,
     ) {
-        let Native { small, large, work } = self;
+        let NativeWriter { small, large, work } = self;
         let schema = schema(histogram.precision());
         // Differences of counts below 2^31 are unambiguous modulo 2^32.
         if histogram.count() <= i32::MAX as u64 {
@@ -108,7 +108,7 @@ impl Workspace {
         blocks: impl Fn(&mut Workspace, &[T]),
     ) -> i32 {
         loop {
-            blocks(self, counts.upto(BLOCK));
+            blocks(self, counts.padded(BLOCK));
             close_gaps(&mut self.blocks);
             let written = self.blocks.iter().map(|block| block.written.count_ones() as usize);
             if written.sum::<usize>() <= limit || schema == COARSEST_SCHEMA {
@@ -155,14 +155,14 @@ impl Workspace {
         &mut self,
         out: &mut Vec<u8>,
         schema: i32,
-        fields: &Numbers,
+        fields: &FieldNumbers,
         counts: &mut Cumulative<T>,
     ) {
         out.sint(fields.schema, schema.into());
         out.double(fields.zero_threshold, ZERO_THRESHOLD);
         out.uint_always(fields.zero_count, counts.zeros);
         let first = counts.first;
-        self.write_runs(out, fields, first, counts.upto(BLOCK));
+        self.write_runs(out, fields, first, counts.padded(BLOCK));
         out.bytes(fields.deltas, self.deltas.as_slice());
     }
 
@@ -170,7 +170,7 @@ impl Workspace {
     fn write_runs<T: Sum>(
         &mut self,
         out: &mut Vec<u8>,
-        fields: &Numbers,
+        fields: &FieldNumbers,
         first: i32,
         cumulative: &[T],
     ) {
@@ -227,8 +227,8 @@ fn short_deltas(short: &mut [u16], counts: &[u32], before: &[u32]) -> bool {
         longest |= zigzag;
         // Split into two 7-bit groups and set the continuation bit. The signed comparison is valid
         // because a delta that fits is not negative after zigzag encoding.
-        let two = zigzag.wrapping_add(zigzag & 0x3F80);
-        *short = two | u16::from(zigzag as i16 > 0x7F) << 7;
+        let groups = zigzag.wrapping_add(zigzag & 0x3F80);
+        *short = groups | u16::from(zigzag as i16 > 0x7F) << 7;
     }
     longest < 1 << 14
 }
@@ -241,10 +241,10 @@ fn nonzero_bitmap(counts: &[u32]) -> u64 {
         *flags = u8::from(*count != 0);
     }
     let mut bits = 0;
-    for (at, eight) in flags.as_chunks::<8>().0.iter().enumerate() {
+    for (at, group) in flags.as_chunks::<8>().0.iter().enumerate() {
         // Gather the lowest bit of each byte into the highest byte.
-        let eight = u64::from_le_bytes(*eight).wrapping_mul(0x0102_0408_1020_4080) >> 56;
-        bits |= eight << (8 * at);
+        let group = u64::from_le_bytes(*group).wrapping_mul(0x0102_0408_1020_4080) >> 56;
+        bits |= group << (8 * at);
     }
     bits
 }
@@ -259,10 +259,10 @@ fn close_gaps(blocks: &mut [Block]) {
         block.written = (spread(both, |bits, by| bits | bits << by) >> 64) as u64;
     }
     // Shrinking the last block needs the bits that were extended past its end.
-    let mut following = (spread(before.into(), |bits, by| bits | bits << by) >> 64) as u64;
+    let mut next = (spread(before.into(), |bits, by| bits | bits << by) >> 64) as u64;
     for block in blocks.iter_mut().rev() {
-        let both = u128::from(following) << 64 | u128::from(block.written);
-        following = block.written;
+        let both = u128::from(next) << 64 | u128::from(block.written);
+        next = block.written;
         block.written = spread(both, |bits, by| bits & bits >> by) as u64;
     }
 }

@@ -7,7 +7,7 @@ mod allowed;
 mod names;
 
 use super::escape::{hex, prometheus as escape};
-use super::exemplars::of_bucket;
+use super::exemplars::latest_in_bucket;
 use super::number::{canonical, decimal, seconds};
 use super::summaries::{Role, Scalar, Summaries, Summary};
 use super::template::{Number, Template, rejected};
@@ -133,7 +133,7 @@ impl Encoder for OpenMetricsEncoder {
                 && let Some(family) = self.families[at]
             {
                 let bounds = &layout.families[family].bounds;
-                if let Some(exemplar) = of_bucket(exemplars, bounds, bound) {
+                if let Some(exemplar) = latest_in_bucket(exemplars, bounds, bound) {
                     write_exemplar(out, exemplar, snapshot.columns().histograms[at].unit());
                 }
             }

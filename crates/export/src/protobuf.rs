@@ -9,7 +9,7 @@
 
 mod histogram;
 
-use super::kept::HistogramCache;
+use super::cache::HistogramCache;
 use super::summaries::{Role, Summaries, SummaryPoint};
 use super::template::Template;
 use super::wire::Wire;
@@ -64,8 +64,8 @@ pub struct ProtobufEncoder {
     template: Template<Mark>,
     summaries: Summaries,
     /// The length of each histogram or summary family in the previous output.
-    families: Vec<usize>,
-    kept: HistogramCache,
+    family_lengths: Vec<usize>,
+    cache: HistogramCache,
     writer: Writer,
 }
 
@@ -126,13 +126,15 @@ impl Encoder for ProtobufEncoder {
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         snapshot.columns().demand_buckets();
         let layout = &snapshot.columns().layout;
-        let ProtobufEncoder { template, summaries, families, kept, writer } = self;
+        let ProtobufEncoder { template, summaries, family_lengths, cache, writer } = self;
         if template.begin(layout) {
             *summaries = Summaries::of(layout);
             for (at, family) in layout.families.iter().enumerate() {
                 match summaries.role(at) {
                     Role::Quantiles(summary) => {
-                        template.fixed.extend(head(&family.definition, metric_type::SUMMARY));
+                        template
+                            .fixed
+                            .extend(family_header(&family.definition, metric_type::SUMMARY));
                         template.mark(Mark::Summary(summary));
                     }
                     Role::Total(_) => {}
@@ -142,9 +144,9 @@ impl Encoder for ProtobufEncoder {
                     Role::Independent => scalars(template, family),
                 }
             }
-            kept.begin(layout.histograms);
-            families.clear();
-            families.resize(layout.families.len(), 0);
+            cache.begin(layout.histograms);
+            family_lengths.clear();
+            family_lengths.resize(layout.families.len(), 0);
         }
         let mut parts = template.parts();
         while let Some((fixed, mark)) = parts.next() {
@@ -156,12 +158,12 @@ impl Encoder for ProtobufEncoder {
                 }
                 Mark::Family(at) => {
                     let family = &layout.families[at];
-                    families[at] = sink.buffer.delimited_like(families[at], |out| {
+                    family_lengths[at] = sink.buffer.delimited_like(family_lengths[at], |out| {
                         out.extend_from_slice(fixed);
                         for &SeriesLayout { value, .. } in &family.series {
                             let mut part = || parts.next().map_or(&[][..], |(fixed, _)| fixed);
                             let parts = [part(), part()];
-                            kept.append(snapshot, value, out, |out| {
+                            cache.append(snapshot, value, out, |out| {
                                 writer.write(out, parts, family, value, snapshot);
                             });
                         }
@@ -169,7 +171,7 @@ impl Encoder for ProtobufEncoder {
                 }
                 Mark::Summary(at) => {
                     let (at, points) = (summaries.all[at].family, &summaries.all[at].points);
-                    families[at] = sink.buffer.delimited_like(families[at], |out| {
+                    family_lengths[at] = sink.buffer.delimited_like(family_lengths[at], |out| {
                         out.extend_from_slice(fixed);
                         for point in points {
                             summary(out, point, snapshot);
@@ -189,18 +191,18 @@ impl Encoder for ProtobufEncoder {
 fn scalars(template: &mut Template<Mark>, family: &FamilyLayout) {
     let Definition { kind, unit, .. } = *family.definition;
     let metric_type = if is_counter(kind) { metric_type::COUNTER } else { metric_type::GAUGE };
-    let mut whole = head(&family.definition, metric_type);
+    let mut encoded = family_header(&family.definition, metric_type);
     let mut ends = Vec::with_capacity(family.series.len());
     for series in &family.series {
         let labels = series.labels.iter().map(|(k, v)| (k.as_str(), v.as_str()));
-        scalar(&mut whole, labels, kind, series.created(), 0.0);
-        ends.push(whole.len());
+        scalar(&mut encoded, labels, kind, series.created(), 0.0);
+        ends.push(encoded.len());
     }
-    template.fixed.varint(whole.len() as u64);
+    template.fixed.varint(encoded.len() as u64);
     let mut from = 0;
     for (series, end) in family.series.iter().zip(ends) {
         // Leave out the value, which comes last.
-        template.fixed.extend_from_slice(&whole[from..end - size_of::<f64>()]);
+        template.fixed.extend_from_slice(&encoded[from..end - size_of::<f64>()]);
         template.mark(Mark::Scalar(series.value, kind, unit));
         from = end;
     }
@@ -208,7 +210,7 @@ fn scalars(template: &mut Template<Mark>, family: &FamilyLayout) {
 
 /// Renders the header of a histogram family and the constant fields of each series.
 fn histograms(template: &mut Template<Mark>, at: usize, family: &FamilyLayout) {
-    template.fixed.extend_from_slice(&head(&family.definition, metric_type::HISTOGRAM));
+    template.fixed.extend_from_slice(&family_header(&family.definition, metric_type::HISTOGRAM));
     template.mark(Mark::Family(at));
     for series in &family.series {
         for (key, value) in series.labels.iter() {
@@ -221,7 +223,7 @@ fn histograms(template: &mut Template<Mark>, at: usize, family: &FamilyLayout) {
 }
 
 /// Encodes the fields of a family other than its series.
-fn head(definition: &Definition, metric_type: u64) -> Vec<u8> {
+fn family_header(definition: &Definition, metric_type: u64) -> Vec<u8> {
     let mut out = Vec::new();
     out.bytes(family::NAME, definition.name.as_bytes());
     out.bytes(family::HELP, definition.help.as_bytes());

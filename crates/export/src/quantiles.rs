@@ -69,7 +69,7 @@ impl Quantiles {
     /// Calls `write` with the name and value of the sum, the extremes and the quantiles. Extremes
     /// and quantiles cover the values since `earlier`. They are omitted if there are none, or if
     /// some of them are known only by their explicit bucket.
-    pub(crate) fn each(
+    pub(crate) fn write_statistics(
         &self,
         histogram: &HistogramSnapshot,
         earlier: Option<&HistogramSnapshot>,
@@ -126,9 +126,9 @@ impl Statistic {
 
 /// The histograms of the previous push. There are none unless the encoder is used for pushing.
 #[derive(Debug, Default)]
-pub(crate) struct Previous(Option<Cursor>);
+pub(crate) struct PreviousPush(Option<Cursor>);
 
-impl Previous {
+impl PreviousPush {
     pub(crate) fn enable(&mut self) {
         self.0.get_or_insert_with(|| Cursor::new(Tracked::Histograms));
     }

@@ -57,21 +57,21 @@ impl<'a> SeriesName<'a> {
     }
 
     /// Like [`SeriesName::labels`], but skips empty values, which some formats forbid.
-    pub(super) fn filled(self) -> impl Iterator<Item = (&'a str, &'a str)> {
+    pub(super) fn non_empty_labels(self) -> impl Iterator<Item = (&'a str, &'a str)> {
         self.labels().filter(|(_, value)| !value.is_empty())
     }
 
     /// Returns `name`, with underscores appended if it is `reserved`, until it differs from every
     /// label name.
-    pub(super) fn free(self, name: &str, reserved: &[&str]) -> String {
-        let mut free = name.to_owned();
+    pub(super) fn unreserved_name(self, name: &str, reserved: &[&str]) -> String {
+        let mut candidate = name.to_owned();
         if reserved.contains(&name) {
-            free.push('_');
-            while self.labels.iter().any(|(other, _)| *other == free) {
-                free.push('_');
+            candidate.push('_');
+            while self.labels.iter().any(|(other, _)| *other == candidate) {
+                candidate.push('_');
             }
         }
-        free
+        candidate
     }
 }
 
@@ -88,24 +88,24 @@ impl Rows {
             return false;
         }
         let hasher = foldhash::fast::FixedState::default();
-        let mut taken = HashSet::with_capacity(layout.len());
+        let mut seen = HashSet::with_capacity(layout.len());
         let no_labels = Labels::default();
         for (index, family) in layout.families.iter().enumerate() {
             let definition = &*family.definition;
             for series in &family.series {
                 let from = self.fixed.len();
-                let mut named = SeriesName::of(definition, &series.labels);
-                render(&mut self.fixed, named);
+                let mut series_name = SeriesName::of(definition, &series.labels);
+                render(&mut self.fixed, series_name);
                 let too_long = self.fixed.len() - from > max_bytes;
                 // Compared by hash: a false match only adds a label.
-                if too_long || !taken.insert(hasher.hash_one(&self.fixed[from..])) {
+                if too_long || !seen.insert(hasher.hash_one(&self.fixed[from..])) {
                     self.fixed.truncate(from);
-                    let hash = named.hash();
-                    named.collision = Some(&hash);
+                    let hash = series_name.hash();
+                    series_name.collision = Some(&hash);
                     if too_long {
-                        named.labels = &no_labels;
+                        series_name.labels = &no_labels;
                     }
-                    render(&mut self.fixed, named);
+                    render(&mut self.fixed, series_name);
                 }
                 let Definition { kind, unit, .. } = *definition;
                 self.mark(Row { kind, unit, at: series.value, family: index });
@@ -135,8 +135,8 @@ pub(super) fn rejected(all: &[(String, u64)], mut write: impl FnMut(SeriesName<'
         let labels = [("index", index.to_string()), ("metric", metric.clone())];
         let labels = Labels::from(labels.map(|(name, value)| (name.to_owned(), value)));
         let (kind, unit) = (Kind::Counter, Unit::None);
-        let named =
+        let series_name =
             SeriesName { kind, unit, name: super::REJECTED, labels: &labels, collision: None };
-        write(named, index, *count);
+        write(series_name, index, *count);
     }
 }

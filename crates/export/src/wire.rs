@@ -259,8 +259,8 @@ pub(crate) fn short_varint(value: u32) -> (u64, usize) {
     let groups = at(0) | at(1) | at(2) | at(3) | at(4);
     // Divides the bit length by seven, rounding up. This is exact for up to 35 bits.
     let len = ((64 - (value | 1).leading_zeros()) * 37 + 222) >> 8;
-    let more = 0x8080_8080_8080_8080 & ((1u64 << (8 * (len - 1))) - 1);
-    (groups | more, len as usize)
+    let continuation_bits = 0x8080_8080_8080_8080 & ((1u64 << (8 * (len - 1))) - 1);
+    (groups | continuation_bits, len as usize)
 }
 
 #[cfg(test)]

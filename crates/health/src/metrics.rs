@@ -97,12 +97,12 @@ impl HealthMetrics {
     pub(super) fn record_call(
         &self,
         index: usize,
-        took: Duration,
+        elapsed: Duration,
         timed_out: bool,
         panicked: bool,
     ) {
         if let Some((_, checks)) = &self.metrics {
-            checks[index].duration.record_duration(took);
+            checks[index].duration.record_duration(elapsed);
             checks[index].panics.add(panicked.into());
             checks[index].timeouts.add(timed_out.into());
         }

@@ -145,10 +145,10 @@ impl Shared {
         let vitals = self.vitals();
         let mut rollup = self.rollup.lock();
         let Some(check) = rollup.checks.get_mut(index) else { return };
-        let (took, timed_out) = check.finish(vitals.now, outcome, panicked);
+        let (elapsed, timed_out) = check.finish(vitals.now, outcome, panicked);
         rollup.invalidate();
         // Update the metrics before the result becomes visible.
-        self.metrics.record_call(index, took, timed_out, panicked);
+        self.metrics.record_call(index, elapsed, timed_out, panicked);
         drop(rollup);
         self.prepare(&vitals, None);
     }

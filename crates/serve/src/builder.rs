@@ -103,9 +103,10 @@ impl ListenerBuilder {
     /// `sum without (label)`. Each entry is a metric name, or a prefix followed by `*`. Can be
     /// called multiple times.
     ///
-    /// Gauges, up-down counters, summaries and scraped `le` buckets keep the label. A sum includes the final values of series that
-    /// have ended, so it does not fall when a scope is unregistered. Scrape filters apply to the
-    /// sums. The history, rules, queries and push targets still see the individual series.
+    /// Gauges, up-down counters, summaries and scraped `le` buckets keep the label. A sum includes
+    /// the final values of series that have ended, so it does not fall when a scope is
+    /// unregistered. Scrape filters apply to the sums. The history, rules, queries and push targets
+    /// still see the individual series.
     ///
     /// ```
     /// use tachometer::{Engine, Listener, Registry};
@@ -160,8 +161,8 @@ impl ListenerBuilder {
         /// Sets how many distinct scrape responses (by format, content encoding and filter) are
         /// rendered at a time. Further scrapes wait.
         ///
-        /// Defaults to [`MAX_HTTP_RENDERS`](tachometer_support::limits::MAX_HTTP_RENDERS) and must not
-        /// exceed [`MAX_HTTP_PAGES`](tachometer_support::limits::MAX_HTTP_PAGES).
+        /// Defaults to [`MAX_HTTP_RENDERS`](tachometer_support::limits::MAX_HTTP_RENDERS) and must
+        /// not exceed [`MAX_HTTP_PAGES`](tachometer_support::limits::MAX_HTTP_PAGES).
         concurrent_renders(most: usize) => limits.renders;
     }
 

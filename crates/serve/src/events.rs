@@ -1,7 +1,7 @@
 //! `/api/v1/events`: alert state changes as server-sent events.
 //!
 //! The rule evaluation thread serializes each change once (`api::rules`) and appends it to a ring
-//! buffer. Each stream has a cursor into the ring, and reads on once its client has received the
+//! buffer. Each stream has a cursor into the ring, and continues once its client has received the
 //! previous batch. Only the latest `generation` event is kept, because it supersedes the earlier
 //! ones. The lock is held only to append and copy text, never during I/O.
 //!
@@ -15,7 +15,7 @@ use tachometer_engine::runtime::unix_now;
 use tachometer_support::limits::{
     HTTP_EVENT_BATCH_BYTES, MAX_HTTP_EVENT_STREAMS, MAX_RULE_EVENT_BYTES, MAX_RULE_EVENTS,
 };
-use tachometer_support::sync::{Mutex, MutexGuard};
+use tachometer_support::sync::Mutex;
 
 /// Starts each stream, and makes browsers reconnect after one second.
 pub(super) const PREAMBLE: &[u8] = b"retry: 1000\n\n";
@@ -45,7 +45,7 @@ struct Inner {
     /// The sequence number of the next event. The ring holds the events just before it.
     next: u64,
     /// The value of `next` before the last evaluation.
-    round_start: u64,
+    evaluation_start: u64,
     /// The number of `generation` events so far, and the latest one.
     generation: (u64, Option<LazyEvent>),
     subscribers: Vec<Weak<dyn Subscriber>>,
@@ -76,8 +76,8 @@ impl Events {
 
     /// Appends the events of one evaluation and wakes the subscribers.
     pub(super) fn publish(&self, changes: Vec<String>, generation: Option<LazyEvent>) {
-        let mut inner = self.lock();
-        inner.round_start = inner.next;
+        let mut inner = self.inner.lock();
+        inner.evaluation_start = inner.next;
         for text in changes {
             let number = inner.next;
             inner.push(format!("id: {}-{number}\n{text}", self.run_id));
@@ -95,19 +95,15 @@ impl Events {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Inner> {
-        self.inner.lock()
-    }
-
     /// Wakes `subscriber` after each evaluation, until it is dropped.
     pub(super) fn subscribe(&self, subscriber: Weak<dyn Subscriber>) {
-        self.lock().subscribers.push(subscriber);
+        self.inner.lock().subscribers.push(subscriber);
     }
 
     /// Opens a stream of the events after the ID `last`, or of new events if there is no ID.
     /// Returns `None` if too many streams are open.
     pub(super) fn stream(self: &Arc<Self>, last: Option<&str>) -> Option<EventStream> {
-        let mut inner = self.lock();
+        let mut inner = self.inner.lock();
         if inner.streams >= MAX_HTTP_EVENT_STREAMS {
             return None;
         }
@@ -162,16 +158,16 @@ impl EventStream {
 
     /// Whether the next event was evicted because the client was too slow.
     pub(super) fn is_lagging(&self) -> bool {
-        let inner = self.events.lock();
-        self.next < inner.first() && self.next < inner.round_start
+        let inner = self.events.inner.lock();
+        self.next < inner.first() && self.next < inner.evaluation_start
     }
 
     /// Appends up to one batch of pending events to `out`.
     pub(super) fn take(&mut self, out: &mut Vec<u8>) -> ReadOutcome {
-        let inner = self.events.lock();
+        let inner = self.events.inner.lock();
         let first = inner.first();
         if self.next < first {
-            if self.next < inner.round_start {
+            if self.next < inner.evaluation_start {
                 return ReadOutcome::Lagged;
             }
             self.missed = Some((first - self.next).to_string());
@@ -199,6 +195,6 @@ impl EventStream {
 
 impl Drop for EventStream {
     fn drop(&mut self) {
-        self.events.lock().streams -= 1;
+        self.events.inner.lock().streams -= 1;
     }
 }

@@ -130,9 +130,9 @@ impl fmt::Display for Address {
 ///
 /// The listener adds no cost to recording threads. For each scrape, the listener thread takes a
 /// snapshot (microseconds to milliseconds) and encodes it. Every resource that a client can consume
-/// is limited: see the `HTTP` constants in [`limits`](tachometer_support::limits). The listener thread
-/// waits for gauge callbacks during a scrape, so a callback that blocks delays all clients until it
-/// times out.
+/// is limited: see the `HTTP` constants in [`limits`](tachometer_support::limits). The listener
+/// thread waits for gauge callbacks during a scrape, so a callback that blocks delays all clients
+/// until it times out.
 ///
 /// # Security
 ///

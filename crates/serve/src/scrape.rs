@@ -10,7 +10,7 @@ use tachometer_engine::Snapshot;
 use tachometer_engine::columns::{Gone, LabelSums, Outgoing};
 use tachometer_engine::resources::{Cache, Room, register_cache};
 use tachometer_export::Encoder;
-use tachometer_support::sync::{Mutex, MutexGuard};
+use tachometer_support::sync::Mutex;
 
 /// A snapshot, and the time at which it was taken.
 pub(super) type TimedSnapshot = (Arc<Snapshot>, Instant);
@@ -65,15 +65,13 @@ pub(super) struct ScrapeRenderer {
 
 /// The last response for each format and coding. Cleared when another request needs the memory.
 #[derive(Default)]
-struct ScrapeCache(Mutex<Vec<(usize, Scrape)>>);
+struct ScrapeCache {
+    entries: Mutex<Vec<(usize, Scrape)>>,
+}
 
 impl ScrapeCache {
-    fn lock(&self) -> MutexGuard<'_, Vec<(usize, Scrape)>> {
-        self.0.lock()
-    }
-
     fn get(&self, format: usize, coding: Coding) -> Option<Scrape> {
-        let entries = self.lock();
+        let entries = self.entries.lock();
         entries
             .iter()
             .find(|(f, scrape)| (*f, scrape.coding) == (format, coding))
@@ -81,7 +79,7 @@ impl ScrapeCache {
     }
 
     fn remove(&self, format: usize, coding: Coding) -> Option<Scrape> {
-        let mut entries = self.lock();
+        let mut entries = self.entries.lock();
         let index =
             entries.iter().position(|(f, scrape)| (*f, scrape.coding) == (format, coding))?;
         Some(entries.swap_remove(index).1)
@@ -90,7 +88,7 @@ impl ScrapeCache {
 
 impl Cache for ScrapeCache {
     fn release(&self) {
-        self.lock().clear();
+        self.entries.lock().clear();
     }
 }
 
@@ -152,7 +150,7 @@ impl ScrapeRenderer {
             }
         };
         self.cache.remove(format, coding);
-        self.cache.lock().push((format, scrape.clone()));
+        self.cache.entries.lock().push((format, scrape.clone()));
         scrape
     }
 

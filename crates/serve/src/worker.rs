@@ -57,7 +57,7 @@ pub(super) struct Worker {
     connections: HashMap<usize, Connection<Transport>>,
     next_token: usize,
     /// Connections to step in the next turn without an event.
-    again: Vec<usize>,
+    runnable: Vec<usize>,
     renderer: ScrapeRenderer,
     service: Service,
     stopping: Arc<AtomicBool>,
@@ -95,7 +95,7 @@ impl Worker {
             accept_at: None,
             connections: HashMap::new(),
             next_token: FIRST_CONNECTION,
-            again: Vec::new(),
+            runnable: Vec::new(),
             renderer: ScrapeRenderer::new(&service),
             service,
             stopping: stopping.clone(),
@@ -104,7 +104,8 @@ impl Worker {
         Ok((worker, waker, stopping))
     }
 
-    /// Runs the event loop until the listener is stopped or polling fails, then closes all connections.
+    /// Runs the event loop until the listener is stopped or polling fails, then closes all
+    /// connections.
     pub(super) fn run(mut self) -> io::Result<()> {
         let mut events = Events::with_capacity(1024);
         loop {
@@ -115,7 +116,7 @@ impl Worker {
                 Err(error) => return Err(error),
             }
             let (now, _working) = (Instant::now(), Working::begin(Work::Pages));
-            let mut ready = std::mem::take(&mut self.again);
+            let mut ready = std::mem::take(&mut self.runnable);
             for event in &events {
                 match event.token() {
                     // Acquire pairs with the release in `Listener::stop`.
@@ -137,7 +138,7 @@ impl Worker {
 
     /// Returns how long to wait for events: zero if there is work, or until the next deadline.
     fn poll_timeout(&self) -> Option<Duration> {
-        if !self.again.is_empty() {
+        if !self.runnable.is_empty() {
             return Some(Duration::ZERO);
         }
         let deadlines = self.connections.values().map(Connection::deadline);
@@ -162,7 +163,7 @@ impl Worker {
             });
         }
         pending.retain(|id| self.admit(*id, now));
-        self.evaluate(&mut pending, now);
+        self.dispatch_calls(&mut pending, now);
         self.answer(pending);
         self.tick(now);
         self.expire(now);
@@ -204,9 +205,10 @@ impl Worker {
             };
             // Drop the connection if its TLS session cannot be allocated.
             let Ok(stream) = encrypted else { continue };
-            let mut connection = match free {
-                0 => Connection::extra(stream, self.service.limits, now),
-                _ => Connection::new(stream, self.service.limits, now),
+            let mut connection = if free == 0 {
+                Connection::extra(stream, self.service.limits, now)
+            } else {
+                Connection::new(stream, self.service.limits, now)
             };
             let (socket, id) = (connection.stream().socket(), self.next_token);
             let events = Interest::READABLE | Interest::WRITABLE;
@@ -271,7 +273,7 @@ impl Worker {
     }
 
     /// Delivers the pool's results, and submits the calls among `pending` to it.
-    fn evaluate(&mut self, pending: &mut Vec<usize>, now: Instant) {
+    fn dispatch_calls(&mut self, pending: &mut Vec<usize>, now: Instant) {
         for (Job { connection: id, call, .. }, reply) in
             self.pool.as_ref().map(Pool::take_finished).unwrap_or_default()
         {
@@ -303,7 +305,7 @@ impl Worker {
                     waiting += usize::from(is_query);
                     pool.submit(Job { connection: *id, call, requester });
                     // The client may already have disconnected.
-                    self.again.push(*id);
+                    self.runnable.push(*id);
                 }
             }
             false
@@ -345,7 +347,7 @@ impl Worker {
                         Some(index)
                     }
                     None if keys.len() == self.service.limits.renders => {
-                        self.again.push(id);
+                        self.runnable.push(id);
                         continue;
                     }
                     None => {
@@ -406,11 +408,11 @@ impl Worker {
     fn with_connection(
         &mut self,
         id: usize,
-        act: impl FnOnce(&mut Connection<Transport>, &Service) -> Progress,
+        action: impl FnOnce(&mut Connection<Transport>, &Service) -> Progress,
     ) {
-        match self.connections.get_mut(&id).map(|connection| act(connection, &self.service)) {
+        match self.connections.get_mut(&id).map(|connection| action(connection, &self.service)) {
             None | Some(Progress::Waiting) => {}
-            Some(Progress::Again | Progress::RequestReady) => self.again.push(id),
+            Some(Progress::Again | Progress::RequestReady) => self.runnable.push(id),
             Some(Progress::Ended) => drop(self.connections.remove(&id)),
         }
     }

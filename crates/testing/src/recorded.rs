@@ -14,7 +14,7 @@ use tachometer_engine::{Delta, Kind, SeriesView, Snapshot, Value};
 /// selects every series.
 pub type Labels<'a> = &'a [(&'a str, &'a str)];
 
-/// What was recorded between two snapshots. Get one from [`Collector::cut`](super::Collector::cut),
+/// The updates between two snapshots. Get one from [`Collector::cut`](super::Collector::cut),
 /// or create one from the snapshots of any engine.
 ///
 /// Each assertion takes a metric name and labels that select its series. It checks what was

@@ -21,7 +21,7 @@ fn snapshot(precision: Precision, unit: Unit, values: &[u64]) -> Arc<HistogramSn
 /// Returns the index and count of each non-empty bucket, in ascending order.
 fn buckets<T: Sum>(cumulative: &mut Cumulative<T>, block: usize) -> Vec<(i32, u64)> {
     let first = cumulative.first;
-    let counts = cumulative.upto(block).windows(2).map(|pair| pair[1].minus(pair[0]).count());
+    let counts = cumulative.padded(block).windows(2).map(|pair| pair[1].minus(pair[0]).count());
     (first..).zip(counts).filter(|bucket| bucket.1 > 0).collect()
 }
 
@@ -55,7 +55,7 @@ fn fill_maps_each_cell_to_its_bucket_and_discards_earlier_counts() {
                 large.fill(&histogram);
                 assert_eq!(buckets(&mut small, 64), expected);
                 assert_eq!(buckets(&mut large, 64), expected);
-                assert_eq!(small.upto(64).len() % 64, 1);
+                assert_eq!(small.padded(64).len() % 64, 1);
                 let zeros = values.iter().filter(|value| **value == 0).count() as u64;
                 assert_eq!((small.zeros, large.zeros), (zeros, zeros));
             }

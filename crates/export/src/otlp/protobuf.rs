@@ -18,7 +18,7 @@ use super::messages::{
 use super::plan::{Format, Metric, Point, SummaryMetric, nanoseconds, number};
 use super::walk::{Explicit, HistogramPoint, Number, NumberPoint, PointBuckets};
 use super::{SCOPE_NAME, Settings, Temporality};
-use crate::kept::HistogramCache;
+use crate::cache::HistogramCache;
 use crate::summaries::{Scalar, SummaryPoint};
 use crate::wire::{Wire, varint_len, varints, zigzag};
 use std::ops::Range;
@@ -36,7 +36,7 @@ pub(super) struct Protobuf {
     metrics: Vec<u8>,
     /// The bucket counts of the current point.
     packed: Vec<u8>,
-    kept: HistogramCache,
+    cache: HistogramCache,
 }
 
 /// Returns the one-byte tag of a 64-bit field.
@@ -50,7 +50,7 @@ const PADDED_LEN: usize = 4;
 impl Format for Protobuf {
     fn begin_layout(&mut self, settings: &Settings, layout: &Layout) {
         self.metrics.clear();
-        self.kept.begin(layout.histograms);
+        self.cache.begin(layout.histograms);
         self.resource.clear();
         self.resource.message(field::RESOURCE, |out| {
             attributes(out, field::RESOURCE_ATTRIBUTES, &settings.resource);
@@ -161,7 +161,7 @@ impl Format for Protobuf {
         times: [u64; 2],
     ) -> bool {
         let begin = out.len();
-        if !self.kept.repeat(snapshot, point.value, out) {
+        if !self.cache.append_cached(snapshot, point.value, out) {
             return false;
         }
         // The two timestamps follow the tag, the length and the attributes.
@@ -181,7 +181,7 @@ impl Format for Protobuf {
             PointBuckets::Explicit(buckets) => self.explicit(out, point, buckets),
         }
         if point.is_cumulative {
-            self.kept.keep(point.snapshot, point.at, &out[begin..]);
+            self.cache.insert(point.snapshot, point.at, &out[begin..]);
         }
     }
 
@@ -327,8 +327,8 @@ fn set_length(out: &mut [u8], at: usize) {
     let len = out.len() - at - PADDED_LEN;
     debug_assert!(len < 1 << (7 * PADDED_LEN), "{len} bytes of one part");
     for byte in 0..PADDED_LEN {
-        let more = if byte + 1 < PADDED_LEN { 0x80 } else { 0 };
-        out[at + byte] = (len >> (7 * byte)) as u8 & 0x7F | more;
+        let continuation_bit = if byte + 1 < PADDED_LEN { 0x80 } else { 0 };
+        out[at + byte] = (len >> (7 * byte)) as u8 & 0x7F | continuation_bit;
     }
 }
 

@@ -80,9 +80,12 @@ impl Explicit<'_> {
 
     /// The number of values in each bucket, including the one above the last bound.
     pub(super) fn counts(self) -> impl Iterator<Item = u64> {
-        let upto = (0..self.bounds.len()).map(move |at| self.cumulative.get(at).map_or(0, |n| *n));
+        let cumulative =
+            (0..self.bounds.len()).map(move |at| self.cumulative.get(at).map_or(0, |n| *n));
         let mut below = 0;
-        upto.chain([self.count]).map(move |n| n.saturating_sub(std::mem::replace(&mut below, n)))
+        cumulative
+            .chain([self.count])
+            .map(move |n| n.saturating_sub(std::mem::replace(&mut below, n)))
     }
 }
 

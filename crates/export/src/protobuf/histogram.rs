@@ -1,8 +1,8 @@
 //! Encodes a histogram as a `Metric` message, with `le` buckets, native buckets and exemplars.
 
 use super::{family, metric, timestamp};
-use crate::exemplars::{SPAN_ID, TRACE_ID, ids, of_bucket};
-use crate::native::{Native, Numbers};
+use crate::exemplars::{SPAN_ID, TRACE_ID, ids, latest_in_bucket};
+use crate::native::{FieldNumbers, NativeWriter};
 use crate::number::{exported, normal};
 use crate::wire::{Scratch, Wire, short_varint};
 use tachometer_engine::columns::FamilyLayout;
@@ -22,7 +22,7 @@ const DOUBLE_LEN: usize = 9;
 /// Writes histograms, reusing its buffers.
 #[derive(Debug, Default)]
 pub(super) struct Writer {
-    native: Native,
+    native: NativeWriter,
     classic: Scratch,
     /// The fields of the `Histogram`.
     body: Vec<u8>,
@@ -58,7 +58,7 @@ impl Writer {
             // The `+Inf` bucket equals the count, so it is written only if it has an exemplar.
             let all = counts.chain([(&f64::INFINITY, &count)]);
             for (index, (&bound, &count)) in all.enumerate() {
-                let exemplar = of_bucket(exemplars, &family.bounds, index);
+                let exemplar = latest_in_bucket(exemplars, &family.bounds, index);
                 if bound.is_finite() || exemplar.is_some() {
                     body.message(BUCKET, |out| {
                         out.uint_always(1, count);
@@ -71,7 +71,7 @@ impl Writer {
             }
         }
         if family.definition.kind == Kind::Histogram {
-            native.write(body, values, &Numbers::EXPOSITION, usize::MAX);
+            native.write(body, values, &FieldNumbers::EXPOSITION, usize::MAX);
             for exemplar in exemplars {
                 write_exemplar(body, EXEMPLARS, exemplar, values.unit());
             }

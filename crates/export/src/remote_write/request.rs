@@ -4,9 +4,9 @@ use super::ledger::{ExemplarLedger, SentExemplar};
 use super::plan::{Family, Form, Item, ItemKind, SeriesPlan};
 use super::symbols::Symbols;
 use super::{Limits, RemoteWriteVersion};
+use crate::cache::HistogramCache;
 use crate::exemplars::{SPAN_ID, TRACE_ID, ids};
-use crate::kept::HistogramCache;
-use crate::native::{Native, Numbers};
+use crate::native::{FieldNumbers, NativeWriter};
 use crate::number::{exported, normal};
 use crate::wire::{Scratch, Wire, varint_len};
 use std::iter;
@@ -50,7 +50,7 @@ pub(super) struct Request {
     series: usize,
     symbols: Symbols,
     message: Vec<u8>,
-    native: Native,
+    native: NativeWriter,
     histogram: Vec<u8>,
     /// Encoded histograms, without their times.
     cache: HistogramCache,
@@ -272,7 +272,7 @@ impl Request {
         cache.append(context.snapshot, item.at, histogram, |out| {
             out.uint_always(1, values.count());
             out.double(3, values.sum_exported());
-            native.write(out, values, &Numbers::REMOTE_WRITE, context.limits.buckets);
+            native.write(out, values, &FieldNumbers::REMOTE_WRITE, context.limits.buckets);
         });
         histogram.uint(14, if reset { RESET_YES } else { 0 });
         let due = context.ledger.due(item.at);

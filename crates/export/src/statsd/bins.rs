@@ -42,14 +42,15 @@ pub(super) fn by_rank<'a>(
     let total: u64 = octaves.clone().flat_map(|(_, cells)| cells).sum();
     let lines = total.min(MAX_STATSD_LINES as u64);
     // The number of observations in lines `0..=key`.
-    let upto = |key: usize| (u128::from(total) * (key as u128 + 1) / u128::from(lines)) as u64;
+    let cumulative_count =
+        |key: usize| (u128::from(total) * (key as u128 + 1) / u128::from(lines)) as u64;
     let (mut bin, mut assigned) = (Bin { key: 0, count: 0, sum: 0 }, 0);
     for (_, midpoint, mut count) in midpoints(precision, octaves, extremes) {
         while count > 0 {
-            let taken = count.min(upto(bin.key) - assigned);
+            let taken = count.min(cumulative_count(bin.key) - assigned);
             bin.add(midpoint, taken);
             (count, assigned) = (count - taken, assigned + taken);
-            if assigned == upto(bin.key) {
+            if assigned == cumulative_count(bin.key) {
                 bin.write(&mut line);
                 bin = Bin { key: bin.key + 1, count: 0, sum: 0 };
             }
@@ -122,8 +123,8 @@ fn shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &'a [u6
         for (index, _) in cells.iter().enumerate().filter(|(_, count)| **count > 0) {
             let ordinal = first + index;
             if let Some(last) = last.replace(ordinal) {
-                let differ: usize = last ^ ordinal;
-                boundaries[differ.ilog2() as usize] += 1;
+                let differing_bits: usize = last ^ ordinal;
+                boundaries[differing_bits.ilog2() as usize] += 1;
             }
         }
     }

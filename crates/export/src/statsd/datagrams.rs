@@ -13,8 +13,8 @@ pub struct Datagrams<'a> {
 }
 
 impl<'a> Datagrams<'a> {
-    pub(super) fn new(page: &'a [u8], limit: usize) -> Self {
-        Datagrams { rest: page.strip_suffix(b"\n").unwrap_or(page), limit }
+    pub(super) fn new(lines: &'a [u8], limit: usize) -> Self {
+        Datagrams { rest: lines.strip_suffix(b"\n").unwrap_or(lines), limit }
     }
 }
 
@@ -38,17 +38,18 @@ impl<'a> Iterator for Datagrams<'a> {
 }
 
 /// Returns the end of the last line that ends at or before `limit`, or of the first line if there
-/// is no such line. `page` must be longer than `limit`.
-pub fn end_of_lines(page: &[u8], limit: usize) -> usize {
-    let Some(end) = page[..=limit].iter().rposition(|&byte| byte == b'\n') else {
-        return page.iter().position(|&byte| byte == b'\n').unwrap_or(page.len());
+/// is no such line. `lines` must be longer than `limit`.
+pub fn end_of_lines(lines: &[u8], limit: usize) -> usize {
+    let Some(end) = lines[..=limit].iter().rposition(|&byte| byte == b'\n') else {
+        return lines.iter().position(|&byte| byte == b'\n').unwrap_or(lines.len());
     };
-    let begin = page[..end].iter().rposition(|&byte| byte == b'\n');
-    let last = &page[begin.map_or(0, |at| at + 1)..end];
+    let begin = lines[..end].iter().rposition(|&byte| byte == b'\n');
+    let last = &lines[begin.map_or(0, |at| at + 1)..end];
     // Do not separate `name:0|g`, with or without tags, from a following `name:-`.
     let zeroed = last.windows(4).position(|four| four == b":0|g").map(|at| &last[..=at]);
-    let is_negative_next =
-        |name: &[u8]| page[end + 1..].strip_prefix(name).is_some_and(|rest| rest.starts_with(b"-"));
+    let is_negative_next = |name: &[u8]| {
+        lines[end + 1..].strip_prefix(name).is_some_and(|rest| rest.starts_with(b"-"))
+    };
     match begin {
         Some(begin) if zeroed.is_some_and(is_negative_next) => begin,
         _ => end,
@@ -59,8 +60,8 @@ pub fn end_of_lines(page: &[u8], limit: usize) -> usize {
 mod tests {
     use super::*;
 
-    fn datagrams(page: &str, limit: usize) -> Vec<&str> {
-        let datagrams = Datagrams::new(page.as_bytes(), limit);
+    fn datagrams(lines: &str, limit: usize) -> Vec<&str> {
+        let datagrams = Datagrams::new(lines.as_bytes(), limit);
         datagrams.map(|datagram| std::str::from_utf8(datagram).unwrap()).collect()
     }
 

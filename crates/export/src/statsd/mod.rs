@@ -384,7 +384,7 @@ impl Line<'_> {
 fn tagged(out: &mut Vec<u8>, named: SeriesName<'_>) {
     out.extend(named.name.bytes().map(|byte| if byte == b':' { b'.' } else { byte }));
     let mut separator = &b"|#"[..];
-    for (name, value) in named.filled() {
+    for (name, value) in named.non_empty_labels() {
         out.extend_from_slice(separator);
         out.extend_from_slice(name.as_bytes());
         out.push(b':');
@@ -407,7 +407,7 @@ fn dotted(out: &mut Vec<u8>, named: SeriesName<'_>) {
         _ => b'_',
     };
     out.extend(named.name.bytes().map(plain));
-    for text in named.filled().flat_map(|(name, value)| [name, value]) {
+    for text in named.non_empty_labels().flat_map(|(name, value)| [name, value]) {
         out.push(b'.');
         // Emit one replacement per character, not per byte.
         let is_char_start = |byte: &u8| byte & 0xC0 != 0x80;

@@ -96,7 +96,7 @@ fn a_csv_reader_finds_every_number() {
 }
 
 #[test]
-fn rows_are_as_documented() {
+fn rows_match_the_documented_format() {
     let engine = by_hand(&odd_registry());
     let page = String::from_utf8(page(&mut CsvEncoder::new(), &engine).1).unwrap();
     for row in [

@@ -26,7 +26,9 @@ fn a_warm_request_does_not_allocate() {
         level.set(1.0 / round as f64);
         let values = (0..1_000u64).map(|value| value * value * value * round);
         for value in values {
-            histograms.iter().for_each(|h| h.record(value));
+            for histogram in histograms.iter() {
+                histogram.record(value);
+            }
         }
     };
     let engine = by_hand(&registry);

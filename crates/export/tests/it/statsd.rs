@@ -118,7 +118,7 @@ fn send(encoder: &mut StatsdEncoder, engine: &Engine, receiver: &mut Receiver) -
 }
 
 #[test]
-fn lines_are_as_documented() {
+fn lines_match_the_documented_format() {
     let snapshot = by_hand(&odd_registry()).refresh();
     let page = String::from_utf8(StatsdEncoder::new().to_vec(&snapshot)).unwrap();
     for line in [

@@ -44,8 +44,8 @@ pub(super) fn answer(
             ("metadata", Shape::Object, &["metric", "limit", "limit_per_metric"])
         }
         Endpoint::Exemplars => ("query_exemplars", Shape::List, &["query", "start", "end"]),
-        Endpoint::Status(page) => {
-            owned_path = format!("status/{page}");
+        Endpoint::Status(name) => {
+            owned_path = format!("status/{name}");
             (&*owned_path, Shape::Object, &["limit"])
         }
         Endpoint::Rules => {

@@ -35,9 +35,9 @@
 //! - `stats` reports only timings and the number of samples read.
 //! - `Access-Control-Allow-Origin` is not sent, so pages from other origins cannot read responses.
 //!
-//! Queries run on [`HTTP_QUERY_THREADS`](tachometer_support::limits::HTTP_QUERY_THREADS) dedicated threads,
-//! so they never delay scrapes or probes. `calls` passes each call to this module, `parameters`
-//! parses its form, and `answer` and `write` serialize the result.
+//! Queries run on [`HTTP_QUERY_THREADS`](tachometer_support::limits::HTTP_QUERY_THREADS) dedicated
+//! threads, so they never delay scrapes or probes. `calls` passes each call to this module,
+//! `parameters` parses its form, and `answer` and `write` serialize the result.
 //!
 //! With the `backend` feature, `forward` can send calls to a remote server instead, on
 //! [`HTTP_BACKEND_THREADS`](tachometer_support::limits::HTTP_BACKEND_THREADS) threads. `/metrics/aggregated`
@@ -351,7 +351,7 @@ impl Api {
             Endpoint::Bundles => bundles::data(&self.dashboard.bundles()),
             Endpoint::Heatmap => self.heatmap(context, form),
             Endpoint::Live => self.tick(request, context, form),
-            Endpoint::Status(page) => self.status(page, request, form),
+            Endpoint::Status(name) => self.status(name, request, form),
             other => Err(ApiError::bad_data(format!("{other:?} is served by another handler"))),
         }
     }

@@ -18,8 +18,8 @@ use tachometer_support::limits::HTTP_QUERY_THREADS;
 const DEFAULT_LIMIT: usize = 10;
 
 impl Api {
-    pub(super) fn status(&self, page: &str, request: &Request, form: &Form) -> Data {
-        let status = match page {
+    pub(super) fn status(&self, endpoint: &str, request: &Request, form: &Form) -> Data {
+        let status = match endpoint {
             "config" => self.config(),
             "flags" => self.flags(),
             "runtimeinfo" => self.runtime(),

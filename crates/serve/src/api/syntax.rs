@@ -76,7 +76,7 @@ fn grouping(grouping: &Grouping) -> (bool, &[String]) {
 }
 
 fn matching(Binary { op, matching, .. }: &Binary) -> Value {
-    let card = match matching.side {
+    let cardinality = match matching.side {
         _ if ["and", "or", "unless"].contains(&op.name()) => "many-to-many",
         ManySide::Left => "many-to-one",
         ManySide::Right => "one-to-many",
@@ -84,7 +84,7 @@ fn matching(Binary { op, matching, .. }: &Binary) -> Value {
     };
     let ((on, labels), [lhs, rhs]) = (grouping(&matching.labels), matching.fill);
     json!({
-        "card": card, "on": on, "labels": labels, "include": matching.include, "fillValues": { "lhs": lhs, "rhs": rhs },
+        "card": cardinality, "on": on, "labels": labels, "include": matching.include, "fillValues": { "lhs": lhs, "rhs": rhs },
     })
 }
 

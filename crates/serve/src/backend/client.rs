@@ -161,9 +161,9 @@ fn describe_body(text: &str) -> String {
 }
 
 /// Returns the title of an HTML page, or its start if it has no title.
-fn title(page: &str) -> String {
-    let title = page.split_once("<title>").and_then(|(_, rest)| rest.split_once("</title>"));
-    title.map_or(page, |(title, _)| title).chars().take(EXCERPT_CHARS).collect()
+fn title(html: &str) -> String {
+    let title = html.split_once("<title>").and_then(|(_, rest)| rest.split_once("</title>"));
+    title.map_or(html, |(title, _)| title).chars().take(EXCERPT_CHARS).collect()
 }
 
 /// Formats milliseconds as seconds for the API.

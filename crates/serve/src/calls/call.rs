@@ -12,7 +12,7 @@ pub(crate) enum Endpoint {
     Slowest,
     FormatQuery,
     ParseQuery,
-    /// One of the [`STATUS`] pages.
+    /// One of the [`STATUS_ENDPOINTS`].
     Status(&'static str),
     Aggregated,
     /// A custom endpoint, identified by its path.
@@ -24,8 +24,8 @@ pub(crate) enum Endpoint {
     Live,
 }
 
-/// The pages below `/api/v1/status/`.
-const STATUS: [&str; 5] = ["buildinfo", "config", "flags", "runtimeinfo", "tsdb"];
+/// The endpoints below `/api/v1/status/`.
+const STATUS_ENDPOINTS: [&str; 5] = ["buildinfo", "config", "flags", "runtimeinfo", "tsdb"];
 
 impl Endpoint {
     pub(crate) fn from_path(path: &str) -> Option<Endpoint> {
@@ -48,7 +48,9 @@ impl Endpoint {
             "heatmap" => Endpoint::Heatmap,
             "live" => Endpoint::Live,
             rest => match rest.strip_prefix("status/") {
-                Some(status) => Endpoint::Status(STATUS.into_iter().find(|page| *page == status)?),
+                Some(status) => {
+                    Endpoint::Status(STATUS_ENDPOINTS.into_iter().find(|name| *name == status)?)
+                }
                 None => {
                     let name = rest.strip_prefix("label/")?.strip_suffix("/values")?;
                     Endpoint::LabelValues(name.to_owned())

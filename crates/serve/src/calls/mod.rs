@@ -97,8 +97,8 @@ impl Calls {
             return answer();
         }
         // Relaxed: the count publishes no other data.
-        let others = self.inline_queries.fetch_add(1, Ordering::Relaxed);
-        let reply = if others < MAX_HTTP_QUERIES { answer() } else { too_many_queries() };
+        let in_progress = self.inline_queries.fetch_add(1, Ordering::Relaxed);
+        let reply = if in_progress < MAX_HTTP_QUERIES { answer() } else { too_many_queries() };
         self.inline_queries.fetch_sub(1, Ordering::Relaxed);
         reply
     }

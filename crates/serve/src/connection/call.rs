@@ -42,21 +42,21 @@ impl<S: Stream> Connection<S> {
         }
     }
 
-    /// Takes the waiting call for the pool to handle by `deadline`. The returned reference dies
-    /// when the client stops waiting.
+    /// Takes the waiting call for the pool to handle by `deadline`. The returned reference can be
+    /// upgraded only while the client is waiting.
     pub(crate) fn take_call(&mut self, deadline: Instant) -> Option<(Call, Weak<()>)> {
         let State::RequestReady { request, .. } = &mut self.state else { return None };
         let Route::Api(call) = &mut request.route else { return None };
-        let taken = call.clone();
+        let submitted = call.clone();
         // A stream needs the body to repeat the call.
-        if !taken.is_repeated() {
+        if !submitted.is_repeated() {
             call.body = Vec::new();
         }
         let requester = Arc::new(());
         let weak = Arc::downgrade(&requester);
         self.state = State::Evaluating { request: request.clone(), requester };
         self.deadline = deadline;
-        Some((taken, weak))
+        Some((submitted, weak))
     }
 
     /// Detects a disconnect during a call. Any input is buffered for the next request.

@@ -31,8 +31,8 @@ impl<S: Stream> Connection<S> {
     /// Returns the time since which the connection has been unused, if it may be closed to admit
     /// another.
     ///
-    /// That takes as long as a request may, because a client that has just used its connection is
-    /// likely to use it again.
+    /// The connection must have been idle for the request timeout, because a client that has just
+    /// used its connection is likely to use it again.
     pub(crate) fn replaceable_since(&self, now: Instant) -> Option<Instant> {
         let is_idle = !self.is_extra && self.filled == 0 && matches!(self.state, State::Reading);
         (is_idle && self.idle_since + self.limits.request_time <= now).then_some(self.idle_since)

@@ -25,7 +25,7 @@ fn start_server(router: axum::Router) -> (Runtime, SocketAddr) {
     (runtime, address)
 }
 
-fn ask(address: SocketAddr, method: &str, path: &str, headers: &str) -> (Answer, Vec<u8>) {
+fn send_request(address: SocketAddr, method: &str, path: &str, headers: &str) -> (Answer, Vec<u8>) {
     let mut client = Client::connect(address);
     client.send(format!("{method} {path} HTTP/1.1\r\nHost: test\r\n{headers}\r\n"));
     if method == "HEAD" { (client.bare_answer(), Vec::new()) } else { client.answer_bytes() }
@@ -49,8 +49,8 @@ fn router_matches_the_listener() {
         ("GET", "/health", ""),
         ("GET", "/health/live", ""),
     ] {
-        let (direct, direct_body) = ask(listener.local_addr(), method, path, headers);
-        let (routed, routed_body) = ask(address, method, path, headers);
+        let (direct, direct_body) = send_request(listener.local_addr(), method, path, headers);
+        let (routed, routed_body) = send_request(address, method, path, headers);
         assert_eq!((direct.status, direct_body), (routed.status, routed_body), "{method} {path}");
         for name in compared {
             assert_eq!(direct.header(name), routed.header(name), "{method} {path} {name}");
@@ -70,7 +70,7 @@ fn router_supports_a_prefix_and_credentials() {
     let (_runtime, address) = start_server(builder.router(&engine).unwrap());
     assert_eq!(get(address, "/internal/metrics").status, 401);
     let (response, body) =
-        ask(address, "GET", "/internal/metrics", "Authorization: Bearer t0ken\r\n");
+        send_request(address, "GET", "/internal/metrics", "Authorization: Bearer t0ken\r\n");
     assert_eq!(response.status, 200);
     assert!(String::from_utf8(body).unwrap().ends_with("\nevents_total 7\n"));
     assert_eq!(get(address, "/internal/health").status, 200);

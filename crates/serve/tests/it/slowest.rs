@@ -35,7 +35,9 @@ fn operations_are_selected_by_time_metric_and_labels() {
             });
         };
         run("write", "a", u64::MAX, 500);
-        (1..=30).for_each(|id| run("write", ["a", "b"][id as usize % 2], id, id));
+        for id in 1..=30 {
+            run("write", ["a", "b"][id as usize % 2], id, id);
+        }
         run("read", "c", 31, 250);
 
         let builder = Listener::builder().query(std::sync::Arc::new(history), Settings::default());

@@ -196,7 +196,7 @@ fn incomplete_request_gets_408() {
 }
 
 #[test]
-fn a_request_may_come_byte_by_byte() {
+fn a_request_may_arrive_byte_by_byte() {
     let fixture = Fixture::new();
     let mut client = fixture.connect();
     for byte in SCRAPE.as_bytes() {

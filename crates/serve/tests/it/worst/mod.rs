@@ -119,7 +119,9 @@ fn the_peaks_of_a_summed_gauge_bound_its_sum() {
     let process = Process::start(Worst::new("group", 0));
     for group in ["a", "b"] {
         let queue = process.group(group).metric("queue_bytes", "Queued.").peak_gauge().unwrap();
-        [10.0, -1.0, 7.0].into_iter().for_each(|value| queue.set(value));
+        for value in [10.0, -1.0, 7.0] {
+            queue.set(value);
+        }
     }
     let page = process.scrape_after(1);
     let remainder = |suffix| page[&format!("queue_bytes{suffix}{REMAINDER}")];
@@ -147,7 +149,7 @@ fn counters_rank_by_their_recent_rate_and_histograms_by_their_recent_values() {
 }
 
 #[test]
-fn groups_that_take_turns_at_being_worst_do_not_swap_places() {
+fn alternating_worst_groups_do_not_change_the_selection() {
     let process = Process::start(Worst::new("group", 1).by("lag"));
     let lags = ["a", "b"].map(|name| process.group(name).gauge("lag", "Lag.").unwrap());
     let selected_with = |a, b| {
@@ -176,10 +178,14 @@ fn a_histogram_keeps_its_parts_when_its_first_duration_changes_the_unit() {
             .unwrap()
     });
     for _ in 0..2 {
-        waits.iter().for_each(|wait| wait.record(2));
+        for wait in waits.iter() {
+            wait.record(2);
+        }
         process.scrape_after(1);
     }
-    waits.iter().for_each(|wait| wait.record_duration(Duration::from_millis(500)));
+    for wait in waits.iter() {
+        wait.record_duration(Duration::from_millis(500));
+    }
     let page = process.scrape_after(1);
     assert_eq!(Vec::from_iter(named(&page, "wait_seconds_sum").map(|it| it.1)), [6.5, 2.5]);
 }

@@ -139,12 +139,16 @@ fn run(seed: u64, intervals: &[u64]) {
             let group =
                 live.entry(name.clone()).or_insert_with(|| Group::register(process.group(&name)));
             let increases = group.record(random.magnitude(9));
-            totals.iter_mut().zip(increases).for_each(|(total, more)| *total += more);
+            for (total, more) in totals.iter_mut().zip(increases) {
+                *total += more;
+            }
             match random.below(40) {
                 0 => live.remove(&name).unwrap().scope.unregister(),
                 1..8 => {
                     group.lag = random.magnitude(12) as f64;
-                    group.gauges.iter().for_each(|gauge| gauge.set(group.lag));
+                    for gauge in group.gauges.iter() {
+                        gauge.set(group.lag);
+                    }
                 }
                 _ => continue,
             }
@@ -164,10 +168,14 @@ fn run(seed: u64, intervals: &[u64]) {
 
 #[test]
 fn scrapers_with_intervals_up_to_the_handover_see_every_update_once() {
-    (0..4).for_each(|seed| run(seed, &[1, 7, HANDOVER]));
+    for seed in 0..4 {
+        run(seed, &[1, 7, HANDOVER]);
+    }
 }
 
 #[test]
 fn a_single_scraper_sees_every_update_once_at_any_interval() {
-    (4..8).for_each(|seed| run(seed, &[2 * HANDOVER + 3]));
+    for seed in 4..8 {
+        run(seed, &[2 * HANDOVER + 3]);
+    }
 }

@@ -54,7 +54,9 @@ fn scrapes(worst: Worst) -> Vec<Scrape> {
                 0..3 => (30 - 10 * group, 50),
                 _ => (1, 50),
             };
-            (0..count).for_each(|_| raft.commit_latency.record(millis * 1_000_000));
+            for _ in 0..count {
+                raft.commit_latency.record(millis * 1_000_000);
+            }
             if group % 2 == 0 {
                 peer.last_heartbeat.set(second as f64);
                 peer.lag_seconds.set(0.25 + group as f64 / 64.0);

@@ -10,8 +10,8 @@ fn an_unchanged_histogram_is_encoded_twice_and_then_cached() {
     let clock = ManualClock::at(Duration::from_secs(9));
     let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
     let engine = engine.start().unwrap();
-    let (mut kept, mut encoded) = (HistogramCache::default(), Vec::new());
-    kept.begin(2);
+    let (mut cache, mut encoded) = (HistogramCache::default(), Vec::new());
+    cache.begin(2);
     // Histograms are sorted by name: `still`, then `wait`.
     let mut scrape = |record: bool, trace: u8| {
         match (record, trace) {
@@ -23,7 +23,7 @@ fn an_unchanged_histogram_is_encoded_twice_and_then_cached() {
         let mut out = vec![7];
         encoded.clear();
         for at in 0..2 {
-            kept.append(&now, at, &mut out, |out| {
+            cache.append(&now, at, &mut out, |out| {
                 encoded.push(at);
                 out.extend([at as u8, now.columns().histograms[at].count() as u8]);
             });
@@ -48,12 +48,12 @@ fn a_histogram_that_exceeds_the_cache_is_encoded_every_time() {
     let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
     let now = engine.start().unwrap().refresh();
     for (len, encoded) in [(MAX_KEPT_BYTES / 2, 2), (MAX_KEPT_BYTES / 2 + 1, 5)] {
-        let mut kept = HistogramCache::default();
-        kept.begin(1);
+        let mut cache = HistogramCache::default();
+        cache.begin(1);
         let mut times = 0;
         for _ in 0..5 {
             let mut out = Vec::new();
-            kept.append(&now, 0, &mut out, |out| {
+            cache.append(&now, 0, &mut out, |out| {
                 times += 1;
                 out.resize(len, 1);
             });

@@ -12,13 +12,13 @@ use crate::limits::MAX_KEPT_BYTES;
 #[derive(Debug, Default)]
 pub(crate) struct HistogramCache {
     /// One entry per histogram in the layout.
-    histograms: Vec<Encoded>,
+    histograms: Vec<Entry>,
     /// The total capacity of the entries' buffers, in bytes.
     reserved: usize,
 }
 
 #[derive(Debug, Default)]
-struct Encoded {
+struct Entry {
     /// The version and exemplars that were last encoded.
     version: Option<u64>,
     exemplars: Option<Arc<[Exemplar]>>,
@@ -26,7 +26,7 @@ struct Encoded {
     bytes: Vec<u8>,
 }
 
-impl Encoded {
+impl Entry {
     fn is_current(&self, snapshot: &Snapshot, at: usize) -> bool {
         let same_exemplars = match (&self.exemplars, &snapshot.columns().exemplars[at]) {
             (None, None) => true,
@@ -41,17 +41,17 @@ impl HistogramCache {
     /// Clears the cache and sizes it for a layout with `histograms` histograms.
     pub(crate) fn begin(&mut self, histograms: usize) {
         self.histograms.clear();
-        self.histograms.resize_with(histograms, Encoded::default);
+        self.histograms.resize_with(histograms, Entry::default);
         self.reserved = 0;
     }
 
     /// Appends the cached encoding of histogram `at`. Returns `false` if it is stale or missing.
     #[inline]
-    pub(crate) fn repeat(&self, snapshot: &Snapshot, at: usize, out: &mut Vec<u8>) -> bool {
-        let last = &self.histograms[at];
-        let is_hit = !last.bytes.is_empty() && last.is_current(snapshot, at);
+    pub(crate) fn append_cached(&self, snapshot: &Snapshot, at: usize, out: &mut Vec<u8>) -> bool {
+        let entry = &self.histograms[at];
+        let is_hit = !entry.bytes.is_empty() && entry.is_current(snapshot, at);
         if is_hit {
-            out.extend_from_slice(&last.bytes);
+            out.extend_from_slice(&entry.bytes);
         }
         is_hit
     }
@@ -61,22 +61,22 @@ impl HistogramCache {
     /// The bytes are cached only when the same version is encoded a second time, so a histogram
     /// that always changes is never copied. The memory is reserved the first time, so that a warm
     /// encoder does not allocate.
-    pub(crate) fn keep(&mut self, snapshot: &Snapshot, at: usize, encoded: &[u8]) {
-        let last = &mut self.histograms[at];
-        last.bytes.clear();
-        if last.bytes.capacity() < encoded.len() {
-            let more = 2 * encoded.len() - last.bytes.capacity();
-            if self.reserved + more > MAX_KEPT_BYTES {
+    pub(crate) fn insert(&mut self, snapshot: &Snapshot, at: usize, encoded: &[u8]) {
+        let entry = &mut self.histograms[at];
+        entry.bytes.clear();
+        if entry.bytes.capacity() < encoded.len() {
+            let additional = 2 * encoded.len() - entry.bytes.capacity();
+            if self.reserved + additional > MAX_KEPT_BYTES {
                 return;
             }
-            last.bytes.reserve_exact(2 * encoded.len());
-            self.reserved += more;
+            entry.bytes.reserve_exact(2 * encoded.len());
+            self.reserved += additional;
         }
-        if last.is_current(snapshot, at) {
-            last.bytes.extend_from_slice(encoded);
+        if entry.is_current(snapshot, at) {
+            entry.bytes.extend_from_slice(encoded);
         } else {
-            last.version = Some(snapshot.columns().versions[at]);
-            last.exemplars.clone_from(&snapshot.columns().exemplars[at]);
+            entry.version = Some(snapshot.columns().versions[at]);
+            entry.exemplars.clone_from(&snapshot.columns().exemplars[at]);
         }
     }
 
@@ -89,10 +89,10 @@ impl HistogramCache {
         out: &mut Vec<u8>,
         encode: impl FnOnce(&mut Vec<u8>),
     ) {
-        if !self.repeat(snapshot, at, out) {
+        if !self.append_cached(snapshot, at, out) {
             let from = out.len();
             encode(out);
-            self.keep(snapshot, at, &out[from..]);
+            self.insert(snapshot, at, &out[from..]);
         }
     }
 }
