@@ -87,7 +87,7 @@ fn calls_stay_within_their_memory_limit_and_free_it() {
         let history = Arc::new(history);
         let builder = Listener::builder().query(history.clone(), no_timeout());
         let listener = builder.query_bytes(QUERY_LIMIT).bind(&engine, "127.0.0.1:0").unwrap();
-        let ask = |target: &str| {
+        let send_request = |target: &str| {
             let before = ALLOCATED.load(Relaxed);
             PEAK.store(before, Relaxed);
             let response = get(listener.local_addr(), target);
@@ -99,8 +99,8 @@ fn calls_stay_within_their_memory_limit_and_free_it() {
         let encode =
             |text: &str| text.bytes().map(|byte| format!("%{byte:02x}")).collect::<String>();
         // The first queries fill caches.
-        assert_eq!(ask(&format!("/api/v1/query?query=work_total&time={end}")).status, 200);
-        assert_eq!(ask(&format!("/api/v1/query?query=wait&time={end}")).status, 200);
+        assert_eq!(send_request(&format!("/api/v1/query?query=work_total&time={end}")).status, 200);
+        assert_eq!(send_request(&format!("/api/v1/query?query=wait&time={end}")).status, 200);
         let held = ALLOCATED.load(Relaxed);
         for query in [
             "work_total",
@@ -120,7 +120,8 @@ fn calls_stay_within_their_memory_limit_and_free_it() {
             "max_over_time(work_total[10m:100ms])",
         ] {
             let range = format!("start={START}&end={end}&step=0.1");
-            let response = ask(&format!("/api/v1/query_range?query={}&{range}", encode(query)));
+            let response =
+                send_request(&format!("/api/v1/query_range?query={}&{range}", encode(query)));
             let error = format!("the limit is {QUERY_LIMIT}");
             assert!(
                 response.status == 422 && response.body.contains(&error),
@@ -129,7 +130,7 @@ fn calls_stay_within_their_memory_limit_and_free_it() {
             assert!(response.body.contains("query_bytes"), "{response:?}");
         }
         let selectors = "match[]=%7Bkey!=%22%22%7D&match[]=work_total&".repeat(127);
-        assert_eq!(ask(&format!("/api/v1/series?{selectors}")).status, 200);
+        assert_eq!(send_request(&format!("/api/v1/series?{selectors}")).status, 200);
         let leaked = ALLOCATED.load(Relaxed).saturating_sub(held);
         assert!(leaked < SLACK, "{leaked} bytes are left");
         drop(listener);

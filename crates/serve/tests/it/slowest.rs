@@ -42,20 +42,20 @@ fn operations_are_selected_by_time_metric_and_labels() {
 
         let builder = Listener::builder().query(std::sync::Arc::new(history), Settings::default());
         let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
-        let ask = |query: &str| {
+        let send_request = |query: &str| {
             let response = get(listener.local_addr(), &format!("/api/v1/slowest?{query}"));
             (response.status, serde_json::from_str::<Value>(&response.body).unwrap())
         };
         let ids = |query: &str| -> Vec<u64> {
             let id = |it: &Value| it["id"].as_str().unwrap().parse().unwrap();
-            ask(query).1["data"].as_array().unwrap().iter().map(id).collect()
+            send_request(query).1["data"].as_array().unwrap().iter().map(id).collect()
         };
         let first = json!({
             "metric": "write_seconds", "labels": { "group": "a" }, "id": u64::MAX.to_string(),
             "start": START, "duration": 0.5,
             "stages": [{ "name": "queue", "duration": 0 }, { "name": "disk", "duration": 0.5 }],
         });
-        let answer = ask(&format!("start={START}&limit=1"));
+        let answer = send_request(&format!("start={START}&limit=1"));
         assert_eq!(answer, (200, json!({ "status": "success", "data": [first] })));
         assert_eq!(ids(""), Vec::from_iter((12..=31).rev()));
         // The last five minutes begin just after the start of the second short write.
@@ -66,7 +66,7 @@ fn operations_are_selected_by_time_metric_and_labels() {
         assert_eq!(ids("match[]=read_seconds&match[]=%7Bgroup%3D%22b%22%7D&limit=3"), [31, 29, 27]);
         assert!(ids("metric=other").is_empty());
         for query in ["start=x", "start=2&end=1", "limit=-1", "match[]=1%2B1"] {
-            let (status, answer) = ask(query);
+            let (status, answer) = send_request(query);
             assert_eq!((status, &answer["errorType"]), (400, &json!("bad_data")), "{query}");
         }
     });

@@ -114,13 +114,13 @@ fn slow_client_receives_all_pipelined_responses() {
 fn non_tls_clients_do_not_affect_others() {
     let fixture = fixture("tls-abuse");
     let mut scraper = connect(&fixture);
-    let ask = |client: &mut TlsClient| {
+    let send_request = |client: &mut TlsClient| {
         client.write_all(b"GET /health/live HTTP/1.1\r\nHost: t\r\n\r\n").unwrap();
         let mut response = [0; 4096];
         let len = client.read(&mut response).unwrap();
         assert!(response[..len].starts_with(b"HTTP/1.1 200 OK"));
     };
-    ask(&mut scraper);
+    send_request(&mut scraper);
     let mut open = Vec::new();
     let hello = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03";
     let garbage = vec![0xA5; 100_000];
@@ -130,7 +130,7 @@ fn non_tls_clients_do_not_affect_others() {
         let mut client = Client::connect(fixture.address);
         client.send(bytes);
         open.push(client);
-        ask(&mut scraper);
+        send_request(&mut scraper);
     }
     // A plain HTTP client is disconnected after at most a TLS alert.
     assert!(open[0].drained().len() < 64);
@@ -139,7 +139,7 @@ fn non_tls_clients_do_not_affect_others() {
     leaving.write_all(b"GET /metrics HTTP/1.1\r\nHost: t\r\n\r\n").unwrap();
     leaving.read_exact(&mut [0; 1000]).unwrap();
     drop(leaving);
-    ask(&mut scraper);
+    send_request(&mut scraper);
 }
 
 #[test]

@@ -47,19 +47,19 @@ impl Source for Gate {
 fn slow_queries_do_not_block_scrapes_and_excess_ones_are_rejected() {
     let gate = Gate::default();
     let (_engine, listener, address) = serve(gate.clone(), Settings::default());
-    let ask = |client: &mut Client| {
+    let send_request = |client: &mut Client| {
         client.send("GET /api/v1/query?query=a HTTP/1.1\r\nHost: test\r\n\r\n");
     };
     let mut clients: Vec<_> = (0..MAX_HTTP_QUERIES).map(|_| Client::connect(address)).collect();
     for client in &mut clients {
-        ask(client);
+        send_request(client);
     }
     wait_until("all query threads are busy", || gate.waiting() == HTTP_QUERY_THREADS);
     // Keep adding queries until one is rejected, which happens once all the others have been read.
     let mut late = Vec::new();
     let refused = wait_for("a refusal", || {
         let mut client = Client::connect(address);
-        ask(&mut client);
+        send_request(&mut client);
         client.send("GET /health/live HTTP/1.1\r\nHost: test\r\n\r\n");
         late.push(client);
         let scrape = get(address, "/metrics");
@@ -130,13 +130,13 @@ const SLOW_QUERY: &str = "GET /api/v1/query?query=count(slow) HTTP/1.1\r\nHost: 
 #[test]
 fn disconnecting_cancels_the_query() {
     let (_engine, _listener, address) = serve(SlowSource, long_timeout());
-    let ask = || {
+    let send_request = || {
         let mut client = Client::connect(address);
         client.send(SLOW_QUERY);
         client
     };
     // Use more clients than threads, so that some disconnect while they are queued.
-    let clients: Vec<_> = (0..3 * HTTP_QUERY_THREADS).map(|_| ask()).collect();
+    let clients: Vec<_> = (0..3 * HTTP_QUERY_THREADS).map(|_| send_request()).collect();
     // The listener reads those queries before this probe, which does not need the pool.
     assert_eq!(get(address, "/health/live").status, 200);
     drop(clients);
@@ -146,7 +146,7 @@ fn disconnecting_cancels_the_query() {
     half.send("GET /api/v1/query?query=1 HTTP/1.1\r\nHost: test\r\n\r\n");
     half.hang_up_half();
     assert_eq!(half.answer().status, 200);
-    let mut half = ask();
+    let mut half = send_request();
     half.hang_up_half();
     assert_eq!(error_kind(&half.answer()), (503, "canceled".to_owned()));
     assert_eq!(get(address, "/api/v1/query?query=1").status, 200);

@@ -135,7 +135,7 @@ fn parses_times_and_durations_and_formats_numbers() {
     let (_registry, engine) = engine();
     let builder = ListenerBuilder::default().query(Arc::new(memory()), Settings::default());
     let responder = builder.responder(&engine).unwrap();
-    let ask = |parameter: &str, text: &str| {
+    let send_request = |parameter: &str, text: &str| {
         let text: String = text.bytes().map(|byte| format!("%{byte:02x}")).collect();
         let target = format!("/api/v1/query?query=1&{parameter}={text}");
         let response = responder.respond("GET", &target, []);
@@ -156,7 +156,7 @@ fn parses_times_and_durations_and_formats_numbers() {
         ("-292273086-05-16T16:47:06Z", "-9007199254740.992"),
         ("292277025-08-18T07:12:54.999999999Z", "9007199254740.992"),
     ] {
-        let (status, body) = ask("time", text);
+        let (status, body) = send_request("time", text);
         assert!(status == 200 && body.contains(&format!("[{seconds},")), "{text}: {body}");
     }
     for (number, expected) in [
@@ -194,7 +194,7 @@ fn parses_times_and_durations_and_formats_numbers() {
         "20é3-11-14T22:13:20Z",
         "+023-11-14T22:13:20Z",
     ] {
-        assert_eq!(ask("time", text).0, 400, "{text}");
+        assert_eq!(send_request("time", text).0, 400, "{text}");
     }
     for (text, status) in [
         ("15", 200),
@@ -205,6 +205,6 @@ fn parses_times_and_durations_and_formats_numbers() {
         ("300y", 400),
         ("NaN", 400),
     ] {
-        assert_eq!(ask("timeout", text).0, status, "{text}");
+        assert_eq!(send_request("timeout", text).0, status, "{text}");
     }
 }

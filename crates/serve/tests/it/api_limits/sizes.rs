@@ -18,21 +18,27 @@ use test_support::promql::memory::Memory;
 fn time_samples_and_points_are_bounded() {
     let settings = Settings { max_samples: 100, max_points: 50, ..Settings::default() };
     let (_engine, _listener, address) = serve(memory(), settings);
-    let ask = |target: &str| error_kind(&get(address, target));
-    assert_eq!(ask("/api/v1/query?query=a&time=1700000600"), (422, "execution".to_owned()));
+    let send_request = |target: &str| error_kind(&get(address, target));
     assert_eq!(
-        ask("/metrics/aggregated?window=10m&time=1700000600"),
+        send_request("/api/v1/query?query=a&time=1700000600"),
         (422, "execution".to_owned())
     );
-    assert_eq!(ask("/api/v1/query?query=a&time=1700000600&lookback_delta=10s").0, 200);
-    assert_eq!(ask("/api/v1/query?query=a&lookback_delta=x"), (400, "bad_data".to_owned()));
+    assert_eq!(
+        send_request("/metrics/aggregated?window=10m&time=1700000600"),
+        (422, "execution".to_owned())
+    );
+    assert_eq!(send_request("/api/v1/query?query=a&time=1700000600&lookback_delta=10s").0, 200);
+    assert_eq!(
+        send_request("/api/v1/query?query=a&lookback_delta=x"),
+        (400, "bad_data".to_owned())
+    );
     let range = |points: u64| {
         format!("/api/v1/query_range?query=vector(1)&start=0&end={}&step=1", points - 1)
     };
-    assert_eq!(ask(&range(51)), (422, "execution".to_owned()));
-    assert_eq!(ask(&range(50)).0, 200);
-    assert_eq!(ask("/api/v1/query?query=a&timeout=0"), (503, "timeout".to_owned()));
-    assert_eq!(ask("/api/v1/query?query=a&timeout=-1"), (503, "timeout".to_owned()));
+    assert_eq!(send_request(&range(51)), (422, "execution".to_owned()));
+    assert_eq!(send_request(&range(50)).0, 200);
+    assert_eq!(send_request("/api/v1/query?query=a&timeout=0"), (503, "timeout".to_owned()));
+    assert_eq!(send_request("/api/v1/query?query=a&timeout=-1"), (503, "timeout".to_owned()));
     let (_engine, _listener, address) = serve(memory(), Settings::default());
     assert_eq!(error_kind(&get(address, &range(MAX_QUERY_STEPS))).0, 200);
     let beyond = error_kind(&get(address, &range(MAX_QUERY_STEPS + 1)));
@@ -57,11 +63,11 @@ fn response_size_is_bounded() {
         |query: &str| format!("/api/v1/query_range?query={query}&start=0&end=10999&step=1");
     // Use a responder, so that no write timeout can interrupt the large responses.
     let responder = builder.clone().responder(&engine).unwrap();
-    let ask = |query: &str| {
+    let send_request = |query: &str| {
         let response = responder.respond("GET", &target(query), []);
         (response.status(), String::from_utf8_lossy(response.body()).into_owned())
     };
-    let (status, body) = ask("a");
+    let (status, body) = send_request("a");
     assert_eq!(status, 422);
     assert!(body.contains(r#""errorType":"execution""#), "{body}");
     assert!(body.contains(&MAX_HTTP_QUERY_ANSWER_BYTES.to_string()), "{body}");
@@ -69,7 +75,7 @@ fn response_size_is_bounded() {
         let points = body.matches("\"0.123456789\"").count();
         assert_eq!((status, points, &body[body.len() - 5..]), (200, series * 11_000, "]}]}}"));
     };
-    let (status, body) = ask("topk(100,a)");
+    let (status, body) = send_request("topk(100,a)");
     assert_complete(status, &body, 100);
 
     // A listener streams a response of more than 1 MiB in chunks.
@@ -89,18 +95,18 @@ fn limit_truncates_lists_with_a_warning() {
     let (_engine, _listener, address) = serve(memory, Settings::default());
     let all = "match[]=%7B__name__!=%22%22%7D";
     for path in ["series", "labels", "label/__name__/values"] {
-        let ask = |limit: &str| -> Value {
+        let send_request = |limit: &str| -> Value {
             let response = get(address, &format!("/api/v1/{path}?{all}&limit={limit}"));
             serde_json::from_str(&response.body).unwrap()
         };
-        let truncated = ask("1");
+        let truncated = send_request("1");
         assert_eq!(truncated["data"].as_array().unwrap().len(), 1, "{truncated}");
         assert_eq!(truncated["warnings"][0], "results truncated due to limit");
-        let complete = ask("0");
+        let complete = send_request("0");
         assert!(
             complete["data"].as_array().unwrap().len() >= 2 && complete.get("warnings").is_none()
         );
-        assert_eq!(ask("-1")["errorType"], "bad_data");
+        assert_eq!(send_request("-1")["errorType"], "bad_data");
     }
 }
 
@@ -139,14 +145,14 @@ fn custom_endpoints_need_unreserved_paths_and_bounded_responses() {
     };
     let builder = Listener::builder().endpoint("/huge", huge).endpoint("/echo", echo);
     let responder = builder.responder(&engine).unwrap();
-    let ask = |target: &str| {
+    let send_request = |target: &str| {
         let response = responder.respond("GET", target, []);
         (response.status(), String::from_utf8_lossy(response.body()).into_owned())
     };
-    assert_eq!(ask("/echo?text=a%20b"), (200, "a b".to_owned()));
+    assert_eq!(send_request("/echo?text=a%20b"), (200, "a b".to_owned()));
     for (target, status, kind) in [("/echo", 400, "bad_data"), ("/huge", 422, "execution")] {
-        let response = ask(target);
+        let response = send_request(target);
         assert!(response.0 == status && response.1.contains(kind), "{response:?}");
     }
-    assert_eq!(ask("/nothing").0, 404);
+    assert_eq!(send_request("/nothing").0, 404);
 }
