@@ -148,14 +148,6 @@ impl fmt::Debug for Error {
 
 impl std::error::Error for Error {}
 
-#[doc(hidden)]
-impl From<tachometer_support::worker::SpawnError> for Error {
-    fn from(error: tachometer_support::worker::SpawnError) -> Error {
-        let reason = format!("{}; raise the limit on threads (ulimit -u)", error.cause);
-        Error::Io { attempt: error.attempt, kind: error.cause.kind(), reason }
-    }
-}
-
 impl From<Full> for Error {
     fn from(full: Full) -> Error {
         let advice = "drop registries and families that are no longer used, bound their labels, or let idle series expire";

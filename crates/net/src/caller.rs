@@ -3,6 +3,7 @@
 //! That code may be slow or never return. With its own thread it blocks no other call, and the
 //! owner detaches the thread instead of waiting for it.
 
+use crate::thread::spawn_error;
 use std::time::{Duration, Instant};
 use tachometer_engine::Error;
 use tachometer_support::worker::{Mailbox, Worker};
@@ -41,7 +42,8 @@ impl Caller {
                 wait_for_next_call(mailbox, delay);
             }
         };
-        Ok(Caller { worker: Worker::spawn(name, attempt, Mailbox::default(), run)? })
+        let worker = Worker::spawn(name, attempt, Mailbox::default(), run).map_err(spawn_error)?;
+        Ok(Caller { worker })
     }
 
     /// Schedules the next call to begin within `span`.

@@ -19,6 +19,7 @@ use tachometer_engine::runtime::{EngineHandle, register_own_metrics};
 use tachometer_engine::{Engine, Error, Registry};
 use tachometer_net::client::{Client, Options};
 use tachometer_net::identity::add_instance;
+use tachometer_net::thread::spawn_error;
 use tachometer_query::Labels;
 use tachometer_rules::status::millis;
 use tachometer_support::limits::{DEFAULT_NOTIFY_FLUSH_LIMIT, MAX_NOTIFY_ENDPOINTS};
@@ -194,7 +195,8 @@ impl NotifierBuilder {
                 "start a thread for notifications",
                 queue.state.clone(),
                 run,
-            )?;
+            )
+            .map_err(spawn_error)?;
             notifier.threads.push((queue, thread));
         }
         Ok(notifier)

@@ -122,7 +122,7 @@ impl Notifier {
             queue.begin_flush(deadline);
         }
         for (_, thread) in &self.threads {
-            thread.join_until(deadline);
+            thread.wait_for_exit(deadline);
         }
         for (queue, _) in &self.threads {
             queue.close();

@@ -56,6 +56,7 @@ use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{EngineHandle, Subscriber, register_own_metrics};
 use tachometer_engine::{Engine, Error, Snapshot};
 use tachometer_net::client::Lookup;
+use tachometer_net::thread::spawn_error;
 use tachometer_support::limits::{DEFAULT_PUSH_FLUSH_LIMIT, MAX_PUSH_TARGETS};
 use tachometer_support::sync::Mutex;
 use tachometer_support::worker::{Mailbox, Worker};
@@ -345,10 +346,9 @@ impl PusherBuilder {
             shared: shared.clone(),
             flush_limit: self.flush_limit,
         };
-        let thread =
-            Worker::spawn("tachometer-push", "start the pusher", Mailbox::default(), move |_| {
-                scheduler.run()
-            })?;
+        let run = move |_: &Mailbox| scheduler.run();
+        let thread = Worker::spawn("tachometer-push", "start the pusher", Mailbox::default(), run)
+            .map_err(spawn_error)?;
         let (engine, flush) = (self.engine, OnceLock::new());
         let running = Arc::new(Running { engine, events, shared, thread, flush });
         let subscriber = Arc::downgrade(&running);

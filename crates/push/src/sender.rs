@@ -16,6 +16,7 @@ use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_engine::resources::{Work, Working};
 use tachometer_net::client::{self, Client, Deadline, Dialer, Lookup, Options};
+use tachometer_net::thread::spawn_error;
 use tachometer_support::worker::{Mailbox, Worker};
 
 /// A target's client.
@@ -162,7 +163,8 @@ impl Sender {
             "start the thread of a push target",
             Mailbox::default(),
             run,
-        )?;
+        )
+        .map_err(spawn_error)?;
         Ok(sender)
     }
 

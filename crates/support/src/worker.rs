@@ -236,14 +236,15 @@ impl<S, T> Worker<S, T> {
         result
     }
 
-    /// Like [`join`](Self::join), but leaves the thread running and returns `None` once `deadline`
-    /// has passed. It does not wait for log messages.
-    pub fn join_until(&self, deadline: Instant) -> Option<T> {
+    /// Waits until the thread's function has ended or `deadline` has passed. This does not join
+    /// the thread, because its thread-local destructors could block past the deadline.
+    ///
+    /// Returns at once on the thread itself, and in a forked child.
+    pub fn wait_for_exit(&self, deadline: Instant) {
         if self.is_forked() || self.is_current() {
-            return None;
+            return;
         }
         drop(self.mailbox.wait_while(self.mailbox.lock(), Some(deadline), |_| !self.is_finished()));
-        if self.is_finished() { self.handle.lock().take()?.join().ok() } else { None }
     }
 }
 
@@ -295,6 +296,7 @@ pub fn wait_for_log_threads() {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::cell::Cell;
     use std::sync::mpsc;
 
     fn distant_future() -> Instant {
@@ -323,20 +325,43 @@ mod tests {
     }
 
     #[test]
-    fn join_until_leaves_a_blocked_thread_running() {
+    fn wait_for_exit_leaves_a_blocked_thread_running() {
         let (release, released) = mpsc::channel();
         let run = move |_: &Mailbox| released.recv().unwrap();
         let worker = Worker::spawn("blocked", "start it", Mailbox::default(), run).unwrap();
-        assert_eq!(worker.join_until(Instant::now() + Duration::from_millis(1)), None);
+        worker.wait_for_exit(Instant::now() + Duration::from_millis(1));
+        assert!(!worker.is_finished());
         release.send(7).unwrap();
-        assert_eq!(worker.join_until(distant_future()), Some(7));
+        worker.wait_for_exit(distant_future());
+        assert!(worker.is_finished());
+        assert_eq!(worker.join(), Some(7));
     }
 
     #[test]
-    fn join_until_returns_after_a_panic() {
+    fn wait_for_exit_returns_after_a_panic() {
         let run = |_: &Mailbox| panic!("in a worker");
         let worker: Worker = Worker::spawn("panics", "start it", Mailbox::default(), run).unwrap();
-        assert_eq!(worker.join_until(distant_future()), None);
+        worker.wait_for_exit(distant_future());
         assert!(worker.is_finished());
+        assert_eq!(worker.join(), None);
+    }
+
+    #[test]
+    fn wait_for_exit_does_not_wait_for_thread_local_destructors() {
+        struct BlockOnDrop(mpsc::Receiver<()>);
+        impl Drop for BlockOnDrop {
+            fn drop(&mut self) {
+                let _ = self.0.recv();
+            }
+        }
+        thread_local! {
+            static LOCAL: Cell<Option<BlockOnDrop>> = const { Cell::new(None) };
+        }
+        let (release, released) = mpsc::channel();
+        let run = move |_: &Mailbox| LOCAL.set(Some(BlockOnDrop(released)));
+        let worker = Worker::spawn("local", "start it", Mailbox::default(), run).unwrap();
+        worker.wait_for_exit(distant_future());
+        drop(release);
+        assert_eq!(worker.join(), Some(()));
     }
 }
