@@ -1,7 +1,7 @@
 //! The `[budget]` section. Like [`QueriesConfig`](super::QueriesConfig), it is not a field of
 //! [`Config`].
 
-use super::error::Problem;
+use super::error::KeyError;
 use super::tables::settings;
 use super::{Config, ConfigError};
 use std::path::Path;
@@ -37,8 +37,8 @@ impl BudgetConfig {
         self.budget().apply()
     }
 
-    pub(super) fn check(&self) -> Result<(), Problem> {
-        self.budget().check().map_err(|error| Problem::of(&["budget"], error, &[]))
+    pub(super) fn check(&self) -> Result<(), KeyError> {
+        self.budget().check().map_err(|error| KeyError::for_setting(&["budget"], error, &[]))
     }
 
     fn budget(&self) -> Budget {

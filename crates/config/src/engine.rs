@@ -1,7 +1,7 @@
 //! The `[process]` and `[engine]` sections.
 
 use super::Span;
-use super::error::{Problem, set_if_some};
+use super::error::{KeyError, set_if_some};
 use super::tables::settings;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -71,7 +71,7 @@ impl ProcessConfig {
         settings.apply()
     }
 
-    pub(super) fn check(&self) -> Result<(), Problem> {
+    pub(super) fn check(&self) -> Result<(), KeyError> {
         let min = ProcessSettings::MIN_ARENA_BYTES;
         let settings = [
             ("max_shards", self.max_shards, 0..=MAX_SHARDS),
@@ -81,7 +81,7 @@ impl ProcessConfig {
             if let Some(value) = value.filter(|value| !range.contains(value)) {
                 let (min, max) = range.into_inner();
                 let reason = format!("{value} is outside the range {min} to {max}");
-                return Err(Problem::at(&["process", key], reason));
+                return Err(KeyError::at(&["process", key], reason));
             }
         }
         Ok(())
@@ -98,17 +98,17 @@ impl EngineConfig {
         self.labels.iter().fold(builder, |builder, (name, value)| builder.label(name, value))
     }
 
-    pub(super) fn check(&self) -> Result<(), Problem> {
+    pub(super) fn check(&self) -> Result<(), KeyError> {
         if self.interval.0 < MIN_INTERVAL {
             let reason =
                 format!("{} is too short; expected {} or more", self.interval, Span(MIN_INTERVAL));
-            return Err(Problem::at(&["engine", "interval"], reason));
+            return Err(KeyError::at(&["engine", "interval"], reason));
         }
         for (name, value) in &self.labels {
             // The label is also added to histograms, which reserve the most label names.
             let checked = check_label_name(name, Kind::Histogram);
             let checked = checked.and_then(|()| check_label_value(name, value));
-            checked.map_err(|error| Problem::at_key(&["engine", "labels", name], error))?;
+            checked.map_err(|error| KeyError::at_key(&["engine", "labels", name], error))?;
         }
         Ok(())
     }

@@ -20,14 +20,14 @@ pub struct ConfigError {
 
 /// An error about the value at one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Problem {
+pub(super) struct KeyError {
     pub(super) path: Vec<String>,
     pub(super) reason: String,
 }
 
-impl Problem {
-    pub(super) fn at(path: &[&str], reason: impl Into<String>) -> Problem {
-        Problem { path: path.iter().map(|&key| key.to_owned()).collect(), reason: reason.into() }
+impl KeyError {
+    pub(super) fn at(path: &[&str], reason: impl Into<String>) -> KeyError {
+        KeyError { path: path.iter().map(|&key| key.to_owned()).collect(), reason: reason.into() }
     }
 
     /// Converts to an error without a position, for a configuration that was built in code.
@@ -36,25 +36,25 @@ impl Problem {
     }
 
     /// Attributes a component's error to the key at `path` instead of the builder's setting.
-    pub(super) fn at_key(path: &[&str], error: tachometer_engine::Error) -> Problem {
+    pub(super) fn at_key(path: &[&str], error: tachometer_engine::Error) -> KeyError {
         match error {
-            tachometer_engine::Error::InvalidSetting { reason, .. } => Problem::at(path, reason),
-            other => Problem::at(path, other.to_string()),
+            tachometer_engine::Error::InvalidSetting { reason, .. } => KeyError::at(path, reason),
+            other => KeyError::at(path, other.to_string()),
         }
     }
 
     /// Attributes a component's error to the key of the same name as the setting, in the table at
     /// `path`. `names` maps settings to keys where the two differ.
-    pub(super) fn of(
+    pub(super) fn for_setting(
         path: &[&str],
         error: tachometer_engine::Error,
         names: &[(&str, &str)],
-    ) -> Problem {
+    ) -> KeyError {
         let tachometer_engine::Error::InvalidSetting { setting, reason } = error else {
-            return Problem::at(path, error.to_string());
+            return KeyError::at(path, error.to_string());
         };
         let key = names.iter().find(|(known, _)| *known == setting).map_or(setting, |(_, key)| key);
-        Problem::at(&[path, &[key]].concat(), reason)
+        KeyError::at(&[path, &[key]].concat(), reason)
     }
 
     /// Converts to the error of a function that builds a component from the section `setting`.

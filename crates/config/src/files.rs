@@ -10,9 +10,9 @@ pub(super) fn files(path: &Path) -> Vec<PathBuf> {
         found = match part.to_str().filter(|part| is_pattern(part)) {
             // A file whose name really contains a wildcard takes precedence.
             Some(pattern) if !path.exists() => {
-                found.iter().flat_map(|folder| matching_entries(folder, pattern)).collect()
+                found.iter().flat_map(|directory| matching_entries(directory, pattern)).collect()
             }
-            _ => found.into_iter().map(|folder| folder.join(part)).collect(),
+            _ => found.into_iter().map(|directory| directory.join(part)).collect(),
         };
     }
     found.retain(|path| path.exists());
@@ -20,12 +20,12 @@ pub(super) fn files(path: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// Returns the entries of `folder` that match `pattern`.
-fn matching_entries(folder: &Path, pattern: &str) -> Vec<PathBuf> {
-    let here = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
+/// Returns the entries of `directory` that match `pattern`.
+fn matching_entries(directory: &Path, pattern: &str) -> Vec<PathBuf> {
+    let here = if directory.as_os_str().is_empty() { Path::new(".") } else { directory };
     let entries = std::fs::read_dir(here).into_iter().flatten().flatten();
     let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
-    names.filter(|name| matches_pattern(pattern, name)).map(|name| folder.join(name)).collect()
+    names.filter(|name| matches_pattern(pattern, name)).map(|name| directory.join(name)).collect()
 }
 
 fn matches_pattern(pattern: &str, name: &str) -> bool {
@@ -44,9 +44,9 @@ fn matches_pattern(pattern: &str, name: &str) -> bool {
     }
 }
 
-/// Resolves `path` against the configuration file's `folder`. Returns `None` if nothing exists
+/// Resolves `path` against the configuration file's `directory`. Returns `None` if nothing exists
 /// there, so that the path stays relative to the working directory.
-pub(super) fn resolve_relative(folder: &Path, path: &str) -> Option<String> {
-    let joined = folder.join(path);
+pub(super) fn resolve_relative(directory: &Path, path: &str) -> Option<String> {
+    let joined = directory.join(path);
     (!files(&joined).is_empty()).then(|| joined.to_string_lossy().into_owned())
 }

@@ -1,7 +1,7 @@
 //! The `[history]` section, including the backend that can serve queries instead of the history.
 
-use super::error::Problem;
-use super::http::{ConnectionKeys, Table};
+use super::error::KeyError;
+use super::http::{ConnectionKeys, TableKind};
 use super::tables::{Table as _, settings};
 use super::url::Connection;
 use super::{Secret, Span, TargetUrl};
@@ -14,7 +14,7 @@ use tachometer_support::limits::{
 #[cfg(any(feature = "backend", feature = "history"))]
 use {super::error::set_if_some, tachometer_engine::Error};
 #[cfg(feature = "backend")]
-use {super::secret::Secrets, tachometer_serve::backend::Backend};
+use {super::secret::SecretMode, tachometer_serve::backend::Backend};
 #[cfg(feature = "history")]
 use {
     tachometer_engine::Engine,
@@ -141,22 +141,22 @@ impl HistoryConfig {
     /// Returns an error if a secret cannot be resolved or a setting is invalid.
     #[cfg(feature = "backend")]
     pub fn backend(&self) -> Result<Option<Backend>, Error> {
-        let backend = self.instantiate_backend(Secrets::Resolved);
-        backend.map_err(|problem| problem.into_setting_error("history"))
+        let backend = self.instantiate_backend(SecretMode::Resolved);
+        backend.map_err(|key_error| key_error.into_setting_error("history"))
     }
 
     #[cfg(feature = "backend")]
-    pub(super) fn check_resources(&self) -> Result<(), Problem> {
-        self.instantiate_backend(Secrets::Resolved).map(drop)
+    pub(super) fn check_resources(&self) -> Result<(), KeyError> {
+        self.instantiate_backend(SecretMode::Resolved).map(drop)
     }
 
     #[cfg(feature = "backend")]
-    fn instantiate_backend(&self, secrets: Secrets) -> Result<Option<Backend>, Problem> {
+    fn instantiate_backend(&self, secrets: SecretMode) -> Result<Option<Backend>, KeyError> {
         let Some(url) = &self.backend else { return Ok(None) };
         let builder = Backend::builder(url.reveal());
         let mut builder = self.connection_keys().apply(builder, secrets, &["history"])?;
         set_if_some!(builder: time_limit(self.backend_time_limit.map(|span| span.0)));
-        builder.build().map(Some).map_err(|error| Problem::at_key(&["history", "backend"], error))
+        builder.build().map(Some).map_err(|error| KeyError::at_key(&["history", "backend"], error))
     }
 
     fn connection_keys(&self) -> ConnectionKeys<'_> {
@@ -172,26 +172,29 @@ impl HistoryConfig {
         }
     }
 
-    pub(super) fn check(&self) -> Result<(), Problem> {
-        self.connection_keys().check(Table::Backend, &["history"])?;
+    pub(super) fn check(&self) -> Result<(), KeyError> {
+        self.connection_keys().check(TableKind::Backend, &["history"])?;
         let backend_key = self.set_keys().into_iter().find(|key| key.starts_with("backend_"));
         if let Some(key) = backend_key.filter(|_| self.backend.is_none()) {
-            return Err(Problem::at(&["history", key], "this key requires `backend`"));
+            return Err(KeyError::at(&["history", key], "this key requires `backend`"));
         }
         #[cfg(feature = "backend")]
         {
             // Certificate files are read when the backend is created.
             let backend = self.backend.as_ref().map(|url| TargetUrl::new(url.reveal()));
-            HistoryConfig { backend, ..self.clone() }.instantiate_backend(Secrets::Placeholder)?;
+            HistoryConfig { backend, ..self.clone() }
+                .instantiate_backend(SecretMode::Placeholder)?;
         }
         if self.tiers.is_empty() {
             let reason = "expected at least one tier, such as { step = \"1s\", span = \"15m\" }";
-            return Err(Problem::at(&["history", "tiers"], reason));
+            return Err(KeyError::at(&["history", "tiers"], reason));
         }
         #[cfg(feature = "history")]
         tachometer_history::check(&self.builder()).map_err(|error| match error {
-            Error::InvalidSetting { .. } => Problem::of(&["history"], error, &[("tier", "tiers")]),
-            other => Problem::at(&["history", "tiers"], other.to_string()),
+            Error::InvalidSetting { .. } => {
+                KeyError::for_setting(&["history"], error, &[("tier", "tiers")])
+            }
+            other => KeyError::at(&["history", "tiers"], other.to_string()),
         })?;
         Ok(())
     }

@@ -1,12 +1,12 @@
 //! The connection keys that push targets, sources, notifiers and the query backend share.
 
 use super::Secret;
-use super::error::Problem;
+use super::error::KeyError;
 use super::url::Connection;
 use std::collections::BTreeMap;
 #[cfg(any(feature = "backend", feature = "notify", feature = "push", feature = "source"))]
 use {
-    super::secret::Secrets,
+    super::secret::SecretMode,
     tachometer_net::secret,
     tachometer_net::settings::{HasSettings, Scheme},
 };
@@ -24,7 +24,7 @@ pub(super) struct ConnectionKeys<'a> {
 
 /// The kind of table that has the keys. It determines which credentials conflict.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Table {
+pub(super) enum TableKind {
     /// A push target, which also has the key `token`.
     Target {
         has_token: bool,
@@ -46,8 +46,8 @@ impl ConnectionKeys<'_> {
 
     /// Checks that the table at `path` has at most one kind of credentials, and that paired keys
     /// are set together.
-    pub(super) fn check(&self, table: Table, path: &[&str]) -> Result<(), Problem> {
-        let invalid = |key: &str, reason| Err(Problem::at(&[path, &[key]].concat(), reason));
+    pub(super) fn check(&self, table: TableKind, path: &[&str]) -> Result<(), KeyError> {
+        let invalid = |key: &str, reason| Err(KeyError::at(&[path, &[key]].concat(), reason));
         let Connection { client_certificate, client_key, .. } = &self.connection;
         for (pair, is_complete) in [
             (["user", "password"], self.user.is_some() == self.password.is_some()),
@@ -65,10 +65,10 @@ impl ConnectionKeys<'_> {
             }
         }
         let has_header = self.headers.keys().any(|name| name.eq_ignore_ascii_case("authorization"));
-        let header_conflicts = has_header && (table != Table::Backend || self.user.is_some());
+        let header_conflicts = has_header && (table != TableKind::Backend || self.user.is_some());
         let methods = [
             ("bearer_token", self.bearer_token.is_some()),
-            ("token", table == Table::Target { has_token: true }),
+            ("token", table == TableKind::Target { has_token: true }),
             ("user", self.user.is_some()),
             ("headers", header_conflicts),
         ];
@@ -76,7 +76,7 @@ impl ConnectionKeys<'_> {
         if let (Some((first, _)), Some(_)) = (methods.next(), methods.next()) {
             let [user, password, bearer] =
                 ["user", "password", "bearer_token"].map(|name| self.key(name));
-            let token = if matches!(table, Table::Target { .. }) { " `token`," } else { "" };
+            let token = if matches!(table, TableKind::Target { .. }) { " `token`," } else { "" };
             let reason = format!(
                 "the credentials conflict; expected one of `{user}` with `{password}`, `{bearer}`,{token} or an \
                  Authorization header"
@@ -91,9 +91,9 @@ impl ConnectionKeys<'_> {
     pub(super) fn apply<B: HasSettings>(
         &self,
         mut builder: B,
-        secrets: Secrets,
+        secrets: SecretMode,
         path: &[&str],
-    ) -> Result<B, Problem> {
+    ) -> Result<B, KeyError> {
         let http = builder.http_mut();
         let keys = ["headers", "bearer_token", "password", "proxy"].map(|name| self.key(name));
         let [headers, token, password_key, proxy] = keys.each_ref().map(String::as_str);
@@ -111,11 +111,11 @@ impl ConnectionKeys<'_> {
             self.connection.clone();
         http.ca = ca_file.or(http.ca.take());
         http.identity = client_certificate.zip(client_key).or(http.identity.take());
-        if let Some(url) = url.filter(|_| matches!(secrets, Secrets::Resolved)) {
+        if let Some(url) = url.filter(|_| matches!(secrets, SecretMode::Resolved)) {
             let url = if url == Secret::text("") {
                 String::new()
             } else {
-                url.reveal().map_err(|why| Problem::at(&[path, &[proxy]].concat(), why))?
+                url.reveal().map_err(|why| KeyError::at(&[path, &[proxy]].concat(), why))?
             };
             http.proxy = Some(secret::Secret::new(url));
         }

@@ -112,7 +112,7 @@ pub use target::{
 pub use url::TargetUrl;
 pub use worst::WorstConfig;
 
-use error::Problem;
+use error::KeyError;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -180,7 +180,7 @@ struct ConfigFile {
 }
 
 /// A configuration, and the names of the environment variables that overrode its keys.
-type Loaded = (Config, SharedConfig, Vec<String>);
+type LoadedConfig = (Config, SharedConfig, Vec<String>);
 
 impl ConfigFile {
     /// Reads `text` and checks the types of its values, but not their ranges.
@@ -231,15 +231,15 @@ impl Config {
     /// Parses and validates a TOML configuration.
     ///
     /// Prefer [`Config::load_all`]. A `Config` cannot hold `[budget]`, `[queries]`, `[formats]`,
-    /// `[scrape]`, `[worst]`, `[peaks]` or `[rules.external_labels]`, so this discards those sections, and logs a warning
-    /// if `text` changes one of them.
+    /// `[scrape]`, `[worst]`, `[peaks]` or `[rules.external_labels]`, so this discards those
+    /// sections, and logs a warning if `text` changes one of them.
     ///
     /// # Errors
     /// Returns an error, with the line number, if `text` is not valid TOML or has an unknown key or
     /// an invalid value.
     pub fn parse(text: &str) -> Result<Config, ConfigError> {
         let config = Config::from(ConfigFile::parse(text)?);
-        config.check_all().map_err(|problem| problem.in_text(text))?;
+        config.check_all().map_err(|key_error| key_error.in_text(text))?;
         Ok(config)
     }
 
@@ -249,10 +249,10 @@ impl Config {
     /// # Errors
     /// Returns an error that names the key with an invalid value and what was expected.
     pub fn check(&self) -> Result<(), ConfigError> {
-        self.check_all().map_err(|problem| problem.without_position())
+        self.check_all().map_err(|key_error| key_error.without_position())
     }
 
-    fn check_all(&self) -> Result<(), Problem> {
+    fn check_all(&self) -> Result<(), KeyError> {
         self.process.check()?;
         self.engine.check()?;
         self.recording.check()?;
@@ -260,7 +260,7 @@ impl Config {
         self.listener.check()?;
         self.rules.check()?;
         let alerts = self.alerts.check();
-        alerts.map_err(|(key, reason)| Problem::at(&["alerts", key], reason))?;
+        alerts.map_err(|(key, reason)| KeyError::at(&["alerts", key], reason))?;
         for (section, count, limit) in [
             ("notify", self.notify.len(), MAX_NOTIFY_ENDPOINTS),
             ("sources", self.sources.len(), MAX_SOURCES),
@@ -269,7 +269,7 @@ impl Config {
             if count > limit {
                 let reason =
                     format!("there are {count} of these sections, but the limit is {limit}");
-                return Err(Problem::at(&[section], reason));
+                return Err(KeyError::at(&[section], reason));
             }
         }
         for (name, handler) in &self.notify {
@@ -306,15 +306,15 @@ impl Config {
     fn load_with(
         path: Option<&Path>,
         address: Option<&str>,
-    ) -> Result<(String, Loaded), ConfigError> {
+    ) -> Result<(String, LoadedConfig), ConfigError> {
         let in_file = |error: ConfigError| match path {
             Some(path) => error.in_file(path),
             None => error,
         };
         let text = path.map(read).transpose().map_err(in_file)?.unwrap_or_default();
-        let folder = path.and_then(Path::parent);
+        let directory = path.and_then(Path::parent);
         let loaded = ConfigFile::parse(&text)
-            .and_then(|_| overrides::apply(&text, folder, address, std::env::vars_os()));
+            .and_then(|_| overrides::apply(&text, directory, address, std::env::vars_os()));
         // An error without a position comes from an environment variable, not from the file.
         let loaded = loaded.map_err(|error| match error.place {
             Some(_) => in_file(error),

@@ -1,6 +1,6 @@
 //! The `[listener]` section.
 
-use super::error::Problem;
+use super::error::KeyError;
 use super::tables::settings;
 use super::{Secret, Span};
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,7 @@ use tachometer_support::limits::{
 };
 #[cfg(feature = "http")]
 use {
-    super::secret::Secrets,
+    super::secret::SecretMode,
     tachometer_engine::{Engine, Error},
     tachometer_net::secret::Credential,
     tachometer_serve::{Address, InvalidNetwork, Network},
@@ -83,8 +83,8 @@ impl ListenerConfig {
         !self.users.is_empty() || !self.bearer_tokens.is_empty()
     }
 
-    pub(super) fn check(&self) -> Result<(), Problem> {
-        let invalid = |key: &str, reason: &str| Err(Problem::at(&["listener", key], reason));
+    pub(super) fn check(&self) -> Result<(), KeyError> {
+        let invalid = |key: &str, reason: &str| Err(KeyError::at(&["listener", key], reason));
         let is_port = |port: &str| port.parse::<u16>().is_ok();
         let is_valid = match self.socket() {
             Some(path) => !path.is_empty(),
@@ -113,15 +113,20 @@ impl ListenerConfig {
             return invalid("tls", NO_TLS);
         }
         #[cfg(feature = "http")]
-        configure::check_settings(&self.instantiate(Secrets::Placeholder)?).map_err(problem)?;
+        configure::check_settings(&self.instantiate(SecretMode::Placeholder)?)
+            .map_err(attribute_error)?;
         Ok(())
     }
 }
 
 /// Attributes an error of the builder to its key.
 #[cfg(feature = "http")]
-fn problem(error: Error) -> Problem {
-    Problem::of(&["listener"], error, &[("basic_auth", "users"), ("bearer_token", "bearer_tokens")])
+fn attribute_error(error: Error) -> KeyError {
+    KeyError::for_setting(
+        &["listener"],
+        error,
+        &[("basic_auth", "users"), ("bearer_token", "bearer_tokens")],
+    )
 }
 
 const NO_TLS: &str = "this program was built without TLS; enable the feature `tls` of tachometer, or remove `certificate` and `key`";
@@ -137,8 +142,7 @@ impl ListenerConfig {
     /// Returns an error if a secret cannot be resolved, a network is invalid, or TLS is configured
     /// without the `tls` feature.
     pub fn builder(&self) -> Result<ListenerBuilder, Error> {
-        self.instantiate(Secrets::Resolved)
-            .map_err(|problem| problem.into_setting_error("listener"))
+        self.instantiate(SecretMode::Resolved).map_err(|error| error.into_setting_error("listener"))
     }
 
     /// Starts the configured listener, which serves the snapshots of `engine`. Returns `None` if it
@@ -175,7 +179,7 @@ impl ListenerConfig {
         }
         let builder = self.builder()?;
         configure::check_settings(&builder)
-            .map_err(|error| problem(error).into_setting_error("listener"))?;
+            .map_err(|error| attribute_error(error).into_setting_error("listener"))?;
         self.bind_builder(builder, engine).map(Some)
     }
 
@@ -209,17 +213,17 @@ impl ListenerConfig {
     }
 
     /// Checks that the secrets, certificate and key can be read.
-    pub(super) fn check_resources(&self) -> Result<(), Problem> {
+    pub(super) fn check_resources(&self) -> Result<(), KeyError> {
         if !self.enabled {
             return Ok(());
         }
-        let builder = self.instantiate(Secrets::Resolved)?;
-        configure::check_settings(&builder).map_err(problem)?;
+        let builder = self.instantiate(SecretMode::Resolved)?;
+        configure::check_settings(&builder).map_err(attribute_error)?;
         configure::check_files(&builder)
-            .map_err(|error| Problem::at_key(&["listener", "tls"], error))
+            .map_err(|error| KeyError::at_key(&["listener", "tls"], error))
     }
 
-    fn instantiate(&self, secrets: Secrets) -> Result<ListenerBuilder, Problem> {
+    fn instantiate(&self, secrets: SecretMode) -> Result<ListenerBuilder, KeyError> {
         let mut builder = Listener::builder()
             .prefix(&*self.prefix)
             .socket_mode(self.socket_mode)
@@ -234,7 +238,7 @@ impl ListenerConfig {
         }
         for network in &self.allow {
             let network: Network = network.parse().map_err(|error: InvalidNetwork| {
-                Problem::at(&["listener", "allow"], error.to_string())
+                KeyError::at(&["listener", "allow"], error.to_string())
             })?;
             builder = builder.allow(network);
         }
@@ -256,7 +260,7 @@ impl ListenerConfig {
         }
         #[cfg(not(feature = "tls"))]
         if self.is_encrypted() {
-            return Err(Problem::at(&["listener", "tls"], NO_TLS));
+            return Err(KeyError::at(&["listener", "tls"], NO_TLS));
         }
         Ok(builder)
     }

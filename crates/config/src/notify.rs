@@ -1,7 +1,7 @@
 //! The `[notify.NAME]` sections, which configure alert handlers.
 
-use super::error::Problem;
-use super::http::{ConnectionKeys, Table};
+use super::error::KeyError;
+use super::http::{ConnectionKeys, TableKind};
 use super::tables::{check_type, settings, types};
 use super::url::Connection;
 use super::{Secret, Span, TargetUrl};
@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 #[cfg(feature = "notify")]
 use {
-    super::{Config, error::set_if_some, secret::Secrets},
+    super::{Config, error::set_if_some, secret::SecretMode},
     tachometer_engine::{Engine, Error},
     tachometer_notify::{
         Alertmanager, Handler, Log, Notifier, NotifierBuilder, Webhook, check_files, check_settings,
@@ -99,17 +99,17 @@ impl NotifyConfig {
         ConnectionKeys { prefix: "", headers, user, password, bearer_token, connection }
     }
 
-    pub(super) fn check(&self, name: &str) -> Result<(), Problem> {
+    pub(super) fn check(&self, name: &str) -> Result<(), KeyError> {
         let misplaced =
             |kind: &str, _: &str| format!("a handler of type {kind:?} does not have this key");
         let kind = check_type(&["notify", name], self, self.kind, KEYS, &["urls"], misplaced)?;
         if kind == WebhookType && self.urls.len() > 1 {
             let reason = "a webhook has one URL; add a separate handler for each";
-            return Err(Problem::at(&["notify", name, "urls"], reason));
+            return Err(KeyError::at(&["notify", name, "urls"], reason));
         }
-        self.connection_keys().check(Table::Other, &["notify", name])?;
+        self.connection_keys().check(TableKind::Other, &["notify", name])?;
         #[cfg(feature = "notify")]
-        check_settings(&self.instantiate(name, Secrets::Placeholder)?)
+        check_settings(&self.instantiate(name, SecretMode::Placeholder)?)
             .map_err(|error| attribute_error(name, error))?;
         Ok(())
     }
@@ -126,21 +126,21 @@ impl NotifyConfig {
 }
 
 #[cfg(feature = "notify")]
-fn attribute_error(name: &str, error: Error) -> Problem {
-    Problem::of(&["notify", name], error, &[("url", "urls"), ("header", "headers")])
+fn attribute_error(name: &str, error: Error) -> KeyError {
+    KeyError::for_setting(&["notify", name], error, &[("url", "urls"), ("header", "headers")])
 }
 
 /// Requires the `notify` feature.
 #[cfg(feature = "notify")]
 impl NotifyConfig {
-    pub(super) fn check_resources(&self, name: &str) -> Result<(), Problem> {
-        let handler = self.instantiate(name, Secrets::Resolved)?;
+    pub(super) fn check_resources(&self, name: &str) -> Result<(), KeyError> {
+        let handler = self.instantiate(name, SecretMode::Resolved)?;
         check_settings(&handler)
             .and_then(|()| check_files(&handler))
             .map_err(|error| attribute_error(name, error))
     }
 
-    fn instantiate(&self, name: &str, secrets: Secrets) -> Result<Handler, Problem> {
+    fn instantiate(&self, name: &str, secrets: SecretMode) -> Result<Handler, KeyError> {
         // This is a macro because the HTTP handlers share these setters but no trait.
         macro_rules! over_http {
             ($handler:expr) => {{
@@ -154,7 +154,7 @@ impl NotifyConfig {
         }
         let mut urls = self.urls.iter().map(|url| url.reveal());
         Ok(match self.kind {
-            None => return Err(Problem::at(&["notify", name], "has no `type`")),
+            None => return Err(KeyError::at(&["notify", name], "has no `type`")),
             Some(AlertmanagerType) => {
                 let mut handler = over_http!(Alertmanager::new(urls));
                 set_if_some!(handler: resend_delay(self.resend_delay.map(|span| span.0)));
@@ -194,9 +194,11 @@ impl Config {
         let mut builder = Notifier::builder(engine);
         for (name, handler) in &self.notify {
             let handler =
-                handler.check(name).and_then(|()| handler.instantiate(name, Secrets::Resolved));
-            builder = builder
-                .handler(name, handler.map_err(|problem| problem.into_setting_error("notify"))?);
+                handler.check(name).and_then(|()| handler.instantiate(name, SecretMode::Resolved));
+            builder = builder.handler(
+                name,
+                handler.map_err(|key_error| key_error.into_setting_error("notify"))?,
+            );
         }
         Ok(Some(builder))
     }

@@ -3,10 +3,10 @@
 //! A variable's name separates keys with `_`, which also occurs inside keys. So every possible
 //! split into valid keys is considered, and the most specific one is used.
 
-use super::error::{Problem, redact_value};
+use super::error::{KeyError, redact_value};
 use super::files::resolve_relative;
 use super::keys::{KEYS, Keys};
-use super::{ConfigError, ConfigFile, Loaded};
+use super::{ConfigError, ConfigFile, LoadedConfig};
 use serde::Deserialize as _;
 use std::ffi::OsString;
 use std::path::Path;
@@ -25,17 +25,17 @@ struct Override {
 }
 
 /// Parses `text` and applies the overrides in `environment`. Relative file paths are resolved
-/// against `folder` first. `address` replaces the listener's default address.
+/// against `directory` first. `address` replaces the listener's default address.
 pub(super) fn apply(
     text: &str,
-    folder: Option<&Path>,
+    directory: Option<&Path>,
     address: Option<&str>,
     environment: impl Iterator<Item = (OsString, OsString)>,
-) -> Result<Loaded, ConfigError> {
+) -> Result<LoadedConfig, ConfigError> {
     let mut table: Table = toml::from_str(text).map_err(|error| ConfigError::at(text, &error))?;
-    if let Some(folder) = folder {
+    if let Some(directory) = directory {
         for (key, value) in table.iter_mut() {
-            resolve_paths(folder, key, value);
+            resolve_paths(directory, key, value);
         }
     }
     let mut overrides = Vec::new();
@@ -49,7 +49,7 @@ pub(super) fn apply(
     if let Some(address) = address.filter(|_| !has_address) {
         address.clone_into(&mut config.listener.address);
     }
-    config.check_all().map_err(|problem| attribute_error(&problem, &overrides, text))?;
+    config.check_all().map_err(|key_error| attribute_error(&key_error, &overrides, text))?;
     Ok((config, shared, overrides.into_iter().map(|o| o.name).collect()))
 }
 
@@ -94,21 +94,21 @@ const FILE_KEYS: [&str; 10] = [
 const LABEL_TABLES: [&str; 5] =
     ["external_labels", "grouping", "label_paths", "labels", "resource"];
 
-/// Rewrites each relative path in `value` that exists under `folder`.
-fn resolve_paths(folder: &Path, key: &str, value: &mut Value) {
+/// Rewrites each relative path in `value` that exists under `directory`.
+fn resolve_paths(directory: &Path, key: &str, value: &mut Value) {
     match value {
         Value::Table(table) if !LABEL_TABLES.contains(&key) => {
             for (key, value) in table.iter_mut() {
-                resolve_paths(folder, key, value);
+                resolve_paths(directory, key, value);
             }
         }
         Value::Array(items) => {
             for item in items {
-                resolve_paths(folder, key, item);
+                resolve_paths(directory, key, item);
             }
         }
         Value::String(text) if FILE_KEYS.contains(&key) => {
-            if let Some(found) = resolve_relative(folder, text) {
+            if let Some(found) = resolve_relative(directory, text) {
                 *text = found;
             }
         }
@@ -138,13 +138,13 @@ fn variables(
 }
 
 /// Attributes a problem to the variable that set its key, or else to a line of the text.
-fn attribute_error(problem: &Problem, overrides: &[Override], text: &str) -> ConfigError {
+fn attribute_error(key_error: &KeyError, overrides: &[Override], text: &str) -> ConfigError {
     // One path is a prefix of the other.
-    let is_related = |o: &&Override| o.path.iter().zip(&problem.path).all(|(a, b)| a == b);
-    let in_text = problem.in_text(text);
+    let is_related = |o: &&Override| o.path.iter().zip(&key_error.path).all(|(a, b)| a == b);
+    let in_text = key_error.in_text(text);
     // Blame a variable that set the invalid key. Blame one that only added to the invalid section
     // if the text has no line to point to.
-    let exact = overrides.iter().find(|o| problem.path.starts_with(&o.path));
+    let exact = overrides.iter().find(|o| key_error.path.starts_with(&o.path));
     let related = overrides.iter().find(is_related).filter(|_| in_text.place.is_none());
     match exact.or(related) {
         Some(found) => ConfigError::new(format!("the variable {}: {}", found.name, in_text.reason)),
@@ -167,7 +167,8 @@ fn set(table: &mut Table, name: &str, value: &str) -> Result<Vec<String>, Config
     let mut first_error = None;
     for candidate in literal.into_iter().chain([text]) {
         let mut result = with_value(table, &path, candidate.clone());
-        // A value that starts with a bracket or a brace is mistyped TOML. `{ env = "TOKEN" }` must not become a token.
+        // A value that starts with a bracket or a brace is mistyped TOML. `{ env = "TOKEN" }` must
+        // not become a token.
         let is_item = candidate.is_str() && !value.trim_start().starts_with(['[', '{']);
         if is_item && result.as_ref().is_err_and(|it| it.message().contains("expected a sequence"))
         {

@@ -1,7 +1,7 @@
 //! The `[peaks]` section. Like `[queries]`, it is not a field of [`Config`](super::Config).
 
 use super::Span;
-use super::error::Problem;
+use super::error::KeyError;
 use super::tables::settings;
 use tachometer_engine::naming::check_peaks;
 use tachometer_engine::runtime::{DEFAULT_PEAK_WINDOW, configure_peaks};
@@ -34,7 +34,7 @@ impl PeaksConfig {
         check_peaks(&peaks).map(|()| peaks)
     }
 
-    pub(super) fn check(&self) -> Result<(), Problem> {
-        self.setting().map(drop).map_err(|error| Problem::of(&["peaks"], error, &[]))
+    pub(super) fn check(&self) -> Result<(), KeyError> {
+        self.setting().map(drop).map_err(|error| KeyError::for_setting(&["peaks"], error, &[]))
     }
 }

@@ -1,7 +1,7 @@
 //! Builds push targets from the `[targets.NAME]` sections. Requires the `push` feature.
 
-use super::error::{Problem, set_if_some};
-use super::secret::Secrets;
+use super::error::{KeyError, set_if_some};
+use super::secret::SecretMode;
 use super::{Config, Span, TargetConfig, TargetFormat, TargetTemporality, TargetType};
 use std::path::PathBuf;
 use tachometer_engine::{Engine, Error};
@@ -58,25 +58,25 @@ impl TargetConfig {
     /// Returns an error if a required key is missing, a value is invalid, or a secret cannot be
     /// resolved.
     pub fn target(&self, name: &str) -> Result<Target, Error> {
-        let target = self.check(name).and_then(|()| self.instantiate(name, Secrets::Resolved));
-        target.map_err(|problem| problem.into_setting_error("targets"))
+        let target = self.check(name).and_then(|()| self.instantiate(name, SecretMode::Resolved));
+        target.map_err(|key_error| key_error.into_setting_error("targets"))
     }
 
     /// Checks that the pusher accepts the settings, without reading secrets.
-    pub(super) fn check_target(&self, name: &str) -> Result<(), Problem> {
-        let target = self.instantiate(name, Secrets::Placeholder)?;
+    pub(super) fn check_target(&self, name: &str) -> Result<(), KeyError> {
+        let target = self.instantiate(name, SecretMode::Placeholder)?;
         tachometer_push::check_target(target, name, false)
             .map_err(|error| self.attribute_error(name, error))
     }
 
     /// Checks that the secrets and files can be read and are valid.
-    pub(super) fn check_resources(&self, name: &str) -> Result<(), Problem> {
-        let target = self.instantiate(name, Secrets::Resolved)?;
+    pub(super) fn check_resources(&self, name: &str) -> Result<(), KeyError> {
+        let target = self.instantiate(name, SecretMode::Resolved)?;
         tachometer_push::check_target(target, name, true)
             .map_err(|error| self.attribute_error(name, error))
     }
 
-    fn instantiate(&self, name: &str, secrets: Secrets) -> Result<Target, Problem> {
+    fn instantiate(&self, name: &str, secrets: SecretMode) -> Result<Target, KeyError> {
         let mut target =
             (self.connection_keys().apply(self.base_target(name)?, secrets, &["targets", name])?)
                 .retry(self.retry_first.0, self.retry_longest.0)
@@ -117,12 +117,12 @@ impl TargetConfig {
     }
 
     /// Creates the target without the common settings. `check` has verified its required keys.
-    fn base_target(&self, name: &str) -> Result<Target, Problem> {
+    fn base_target(&self, name: &str) -> Result<Target, KeyError> {
         let text = |key: &'_ Option<String>| key.clone().unwrap_or_default();
         let (url, address) =
             (self.url.as_ref().map_or("", |url| url.reveal()), text(&self.address));
         let Some(kind) = self.kind else {
-            return Err(Problem::at(&["targets", name], "has no `type`"));
+            return Err(KeyError::at(&["targets", name], "has no `type`"));
         };
         Ok(match kind {
             TargetType::Http => self.http_target(name, url)?,
@@ -147,9 +147,9 @@ impl TargetConfig {
         })
     }
 
-    fn http_target(&self, name: &str, url: &str) -> Result<Target, Problem> {
+    fn http_target(&self, name: &str, url: &str) -> Result<Target, KeyError> {
         Ok(match self.format {
-            None => return Err(Problem::at(&["targets", name], "has no `format`")),
+            None => return Err(KeyError::at(&["targets", name], "has no `format`")),
             Some(TargetFormat::Text) => Target::http(url, TextEncoder::new()),
             Some(TargetFormat::Openmetrics) => Target::http(url, OpenMetricsEncoder::new()),
             Some(TargetFormat::Protobuf) => Target::http(url, ProtobufEncoder::new()),
@@ -165,11 +165,11 @@ impl TargetConfig {
 
 /// Returns the error for a value that needs a disabled feature.
 #[cfg(not(all(feature = "grpc", feature = "json", feature = "remote-write")))]
-fn missing_feature(name: &str, key: &str, feature: &str) -> Problem {
+fn missing_feature(name: &str, key: &str, feature: &str) -> KeyError {
     let reason = format!(
         "this program was built without support for this value; enable the feature `{feature}` of tachometer"
     );
-    Problem::at(&["targets", name, key], reason)
+    KeyError::at(&["targets", name, key], reason)
 }
 
 impl TargetConfig {
@@ -188,10 +188,10 @@ impl TargetConfig {
     }
 
     /// Attributes an error of the pusher to a key.
-    fn attribute_error(&self, name: &str, error: Error) -> Problem {
+    fn attribute_error(&self, name: &str, error: Error) -> KeyError {
         let Error::InvalidSetting { setting, reason } = error else {
             let text = error.to_string();
-            return Problem::at(&["targets", name, self.key_of_mentioned_file(&text)], text);
+            return KeyError::at(&["targets", name, self.key_of_mentioned_file(&text)], text);
         };
         let key = match setting {
             "every" => "interval",
@@ -204,6 +204,6 @@ impl TargetConfig {
         let prefix = format!("push target {name:?}: ");
         let reason = reason.strip_prefix(&prefix).unwrap_or(&reason);
         let path = ["targets", name, key];
-        Problem::at(if key == "environment" { &path[..2] } else { &path }, reason)
+        KeyError::at(if key == "environment" { &path[..2] } else { &path }, reason)
     }
 }

@@ -1,6 +1,6 @@
 //! The `[recording]` section: precision, limits and sampling.
 
-use super::error::Problem;
+use super::error::KeyError;
 use super::tables::settings;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -59,24 +59,24 @@ impl RecordingConfig {
         Sampler::one_in(self.sample_every)
     }
 
-    pub(super) fn check(&self) -> Result<(), Problem> {
+    pub(super) fn check(&self) -> Result<(), KeyError> {
         for name in self.precision.keys() {
             check_pattern(name).map_err(|_| {
                 let reason =
                     "expected a metric name, or a prefix followed by *, such as \"raft_*\"";
-                Problem::at(&["recording", "precision", name], reason)
+                KeyError::at(&["recording", "precision", name], reason)
             })?;
         }
         if self.sample_every.get() > MAX_SAMPLE_EVERY {
             let reason =
                 format!("{} is outside the range 1 to {MAX_SAMPLE_EVERY}", self.sample_every);
-            return Err(Problem::at(&["recording", "sample_every"], reason));
+            return Err(KeyError::at(&["recording", "sample_every"], reason));
         }
         let out_of_range = |error: Error| match error {
             Error::InvalidSetting { reason, .. } => {
-                Problem::at(&["recording", "family_limit"], reason)
+                KeyError::at(&["recording", "family_limit"], reason)
             }
-            other => Problem::at(&["recording"], other.to_string()),
+            other => KeyError::at(&["recording"], other.to_string()),
         };
         check_settings(&self.settings()).map_err(out_of_range)
     }

@@ -1,7 +1,7 @@
 //! The `[rules]` section, and the rule manager that is built from it.
 
 use super::Span;
-use super::error::Problem;
+use super::error::KeyError;
 use super::tables::settings;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -44,16 +44,16 @@ settings! {
 }
 
 impl RulesConfig {
-    pub(super) fn check(&self) -> Result<(), Problem> {
+    pub(super) fn check(&self) -> Result<(), KeyError> {
         if self.interval.0.is_zero() {
-            return Err(Problem::at(&["rules", "interval"], "expected more than 0s"));
+            return Err(KeyError::at(&["rules", "interval"], "expected more than 0s"));
         }
         if self.files.len() > MAX_RULE_FILES {
             let reason = format!(
                 "there are {} rule files, but the limit is {MAX_RULE_FILES}",
                 self.files.len()
             );
-            return Err(Problem::at(&["rules", "files"], reason));
+            return Err(KeyError::at(&["rules", "files"], reason));
         }
         Ok(())
     }
@@ -71,8 +71,8 @@ impl RulesConfig {
     }
 
     #[cfg(all(feature = "history", feature = "rules"))]
-    fn read(&self) -> Result<Vec<RuleFile>, Problem> {
-        let invalid = |reason: String| Problem::at(&["rules", "files"], reason);
+    fn read(&self) -> Result<Vec<RuleFile>, KeyError> {
+        let invalid = |reason: String| KeyError::at(&["rules", "files"], reason);
         let read = |path: PathBuf| {
             let name = path.display().to_string();
             // The limit applies to the decoded text, which is twice as long in UTF-16.
@@ -127,7 +127,7 @@ impl RulesConfig {
     /// problem with its line number.
     #[cfg(all(feature = "history", feature = "rules"))]
     pub fn load(&self) -> Result<Vec<RuleFile>, Error> {
-        self.read().map_err(|problem| problem.into_setting_error("rules"))
+        self.read().map_err(|key_error| key_error.into_setting_error("rules"))
     }
 
     /// Returns a manager builder with the settings of this section, but without its files.
@@ -144,7 +144,7 @@ impl RulesConfig {
     }
 
     #[cfg(all(feature = "history", feature = "rules"))]
-    pub(super) fn check_resources(&self) -> Result<(), Problem> {
+    pub(super) fn check_resources(&self) -> Result<(), KeyError> {
         self.read().map(drop)
     }
 }
@@ -196,8 +196,8 @@ impl Config {
         let mut lines = String::new();
         for group in files.iter().flat_map(RuleFile::groups) {
             for rule in group.rules() {
-                if let Some(problem) = beyond_retention(group, rule, retention) {
-                    lines += &format!("warning: rule {}: {problem}\n", rule.name());
+                if let Some(reason) = beyond_retention(group, rule, retention) {
+                    lines += &format!("warning: rule {}: {reason}\n", rule.name());
                 }
             }
         }

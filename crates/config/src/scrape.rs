@@ -1,6 +1,6 @@
 //! The `[scrape]` section. Like `[queries]`, it is not a field of [`Config`](super::Config).
 
-use super::error::Problem;
+use super::error::KeyError;
 use super::tables::settings;
 use std::collections::BTreeMap;
 #[cfg(feature = "http")]
@@ -38,10 +38,10 @@ impl ScrapeConfig {
         self.sum_over.iter().fold(ListenerBuilder::default(), add)
     }
 
-    pub(super) fn check(&self) -> Result<(), Problem> {
+    pub(super) fn check(&self) -> Result<(), KeyError> {
         #[cfg(feature = "http")]
         configure::check_settings(&self.builder())
-            .map_err(|error| Problem::of(&["scrape"], error, &[]))?;
+            .map_err(|error| KeyError::for_setting(&["scrape"], error, &[]))?;
         Ok(())
     }
 }

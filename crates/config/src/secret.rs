@@ -2,7 +2,7 @@
 //! displayed or serialized.
 
 #[cfg(any(feature = "http", feature = "notify", feature = "push", feature = "source"))]
-use super::error::Problem;
+use super::error::KeyError;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 use std::path::PathBuf;
@@ -79,25 +79,25 @@ impl Secret {
 /// Whether secrets are resolved when a component is built from its configuration.
 #[derive(Clone, Copy, Debug)]
 #[cfg(any(feature = "http", feature = "notify", feature = "push", feature = "source"))]
-pub(super) enum Secrets {
+pub(super) enum SecretMode {
     Resolved,
     /// Each secret is replaced by `-`, to validate the other settings without reading anything.
     Placeholder,
 }
 
 #[cfg(any(feature = "http", feature = "notify", feature = "push", feature = "source"))]
-impl Secrets {
+impl SecretMode {
     /// Returns the credential for the key at `path`. A file is checked now, and read again when it
     /// changes.
     pub(super) fn credential(
         self,
         secret: &Secret,
         path: &[&str],
-    ) -> Result<secret::Credential, Problem> {
-        if let Secrets::Placeholder = self {
+    ) -> Result<secret::Credential, KeyError> {
+        if let SecretMode::Placeholder = self {
             return Ok(secret::Credential::text("-"));
         }
-        let text = secret.reveal().map_err(|reason| Problem::at(path, reason))?;
+        let text = secret.reveal().map_err(|reason| KeyError::at(path, reason))?;
         Ok(match &secret.0 {
             // A pipe can be read only once.
             Location::File(file) if file.is_file() => secret::Credential::File(file.clone()),

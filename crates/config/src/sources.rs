@@ -1,7 +1,7 @@
 //! The `[sources.NAME]` sections, which configure external sources to poll.
 
-use super::error::Problem;
-use super::http::{ConnectionKeys, Table};
+use super::error::KeyError;
+use super::http::{ConnectionKeys, TableKind};
 use super::tables::{check_type, settings, types};
 use super::url::Connection;
 use super::{Secret, Span, TargetUrl};
@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 #[cfg(feature = "source")]
 use {
-    super::{Config, error::set_if_some, secret::Secrets},
+    super::{Config, error::set_if_some, secret::SecretMode},
     tachometer_engine::Error,
     tachometer_source::{
         CommandSource, HostSource, JsonSource, Mapping, MetricMapping, PageFormat, PageSource,
@@ -159,22 +159,22 @@ impl SourceConfig {
         ConnectionKeys { prefix: "", headers, user, password, bearer_token, connection }
     }
 
-    pub(super) fn check(&self, name: &str) -> Result<(), Problem> {
+    pub(super) fn check(&self, name: &str) -> Result<(), KeyError> {
         let misplaced =
             |kind: &str, _: &str| format!("a source of type {kind:?} does not have this key");
         let needed = &["url", "command"];
         let kind = check_type(&["sources", name], self, self.kind, KEYS, needed, misplaced)?;
         if kind == Json && self.metrics.is_empty() {
             let reason = "has no `metrics`, which type \"json\" needs";
-            return Err(Problem::at(&["sources", name], reason));
+            return Err(KeyError::at(&["sources", name], reason));
         }
-        self.connection_keys().check(Table::Other, &["sources", name])?;
+        self.connection_keys().check(TableKind::Other, &["sources", name])?;
         #[cfg(feature = "source")]
         {
             // Certificate files are read when the source is created.
             let url = self.url.as_ref().map(|url| TargetUrl::new(url.reveal()));
             let without = SourceConfig { ca_file: None, url, ..self.clone() };
-            without.instantiate(name, Secrets::Placeholder)?;
+            without.instantiate(name, SecretMode::Placeholder)?;
             tachometer_source::check_settings(&self.settings(), name)
                 .map_err(|error| attribute_error(name, error))?;
         }
@@ -195,16 +195,20 @@ impl SourceConfig {
 }
 
 #[cfg(feature = "source")]
-fn attribute_error(name: &str, error: Error) -> Problem {
-    Problem::of(&["sources", name], error, &[("mapping", "metrics"), ("header", "headers")])
+fn attribute_error(name: &str, error: Error) -> KeyError {
+    KeyError::for_setting(
+        &["sources", name],
+        error,
+        &[("mapping", "metrics"), ("header", "headers")],
+    )
 }
 
 /// Requires the `source` feature.
 #[cfg(feature = "source")]
 impl SourceConfig {
     /// Checks that the secrets and files can be read.
-    pub(super) fn check_resources(&self, name: &str) -> Result<(), Problem> {
-        self.instantiate(name, Secrets::Resolved).map(drop)
+    pub(super) fn check_resources(&self, name: &str) -> Result<(), KeyError> {
+        self.instantiate(name, SecretMode::Resolved).map(drop)
     }
 
     /// Creates the source and its poll settings, and resolves its secrets. Use this if the
@@ -222,8 +226,8 @@ impl SourceConfig {
     /// # Errors
     /// Returns an error if a secret cannot be resolved or a setting is invalid.
     pub fn source(&self, name: &str) -> Result<(Box<dyn Source>, PollSettings), Error> {
-        let built = self.check(name).and_then(|()| self.instantiate(name, Secrets::Resolved));
-        Ok((built.map_err(|problem| problem.into_setting_error("sources"))?, self.settings()))
+        let built = self.check(name).and_then(|()| self.instantiate(name, SecretMode::Resolved));
+        Ok((built.map_err(|key_error| key_error.into_setting_error("sources"))?, self.settings()))
     }
 
     fn settings(&self) -> PollSettings {
@@ -239,7 +243,7 @@ impl SourceConfig {
         self.labels.iter().fold(settings, |settings, (name, value)| settings.label(name, value))
     }
 
-    fn instantiate(&self, name: &str, secrets: Secrets) -> Result<Box<dyn Source>, Problem> {
+    fn instantiate(&self, name: &str, secrets: SecretMode) -> Result<Box<dyn Source>, KeyError> {
         let attribute_error = |error| attribute_error(name, error);
         let (connection_keys, path) = (self.connection_keys(), ["sources", name]);
         let url = self.url.as_ref().map(|url| url.reveal()).unwrap_or_default();
@@ -274,7 +278,7 @@ impl SourceConfig {
                 }
             }
             // `check` reports both cases with a better message.
-            _ => return Err(Problem::at(&["sources", name], "has no `type` or `command`")),
+            _ => return Err(KeyError::at(&["sources", name], "has no `type` or `command`")),
         })
     }
 

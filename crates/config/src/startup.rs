@@ -1,9 +1,9 @@
 //! The checks that precede startup. `tacho config check` and `tachometer::start` share them, so
 //! they accept the same files.
 
-use super::error::Problem;
+use super::error::KeyError;
 use super::tables::Table as _;
-use super::{Config, ConfigError, Loaded, SharedConfig};
+use super::{Config, ConfigError, LoadedConfig, SharedConfig};
 use std::path::Path;
 use tachometer_engine::Kind;
 use tachometer_engine::naming::checked_labels;
@@ -46,26 +46,29 @@ impl Config {
     /// or a section needs the history while that is disabled.
     pub fn check_for_startup(&self, shared: &SharedConfig) -> Result<(), ConfigError> {
         self.check()?;
-        self.check_startup(shared).map_err(|problem| problem.without_position())
+        self.check_startup(shared).map_err(|key_error| key_error.without_position())
     }
 
-    fn load_for_startup(path: Option<&Path>, address: Option<&str>) -> Result<Loaded, ConfigError> {
+    fn load_for_startup(
+        path: Option<&Path>,
+        address: Option<&str>,
+    ) -> Result<LoadedConfig, ConfigError> {
         let (text, (config, shared, variables)) = Config::load_with(path, address)?;
-        config.check_startup(&shared).map_err(|problem| match path {
-            Some(path) => problem.in_text(&text).in_file(path),
-            None => problem.without_position(),
+        config.check_startup(&shared).map_err(|key_error| match path {
+            Some(path) => key_error.in_text(&text).in_file(path),
+            None => key_error.without_position(),
         })?;
         Ok((config, shared, variables))
     }
 
-    fn check_startup(&self, shared: &SharedConfig) -> Result<(), Problem> {
+    fn check_startup(&self, shared: &SharedConfig) -> Result<(), KeyError> {
         shared.budget.check()?;
         shared.scrape.check()?;
         shared.worst.check()?;
         shared.peaks.check()?;
         let labels = shared.external_labels.clone().into_iter().collect();
         checked_labels(labels, Kind::Gauge)
-            .map_err(|error| Problem::at_key(&["rules", "external_labels"], error))?;
+            .map_err(|error| KeyError::at_key(&["rules", "external_labels"], error))?;
         self.check_history()?;
         #[cfg(feature = "http")]
         self.listener.check_resources()?;
@@ -88,12 +91,12 @@ impl Config {
         Ok(())
     }
 
-    fn check_history(&self) -> Result<(), Problem> {
+    fn check_history(&self) -> Result<(), KeyError> {
         if self.history.enabled {
             let file = self.history.directory.as_ref().filter(|path| path.is_file());
             return file.map_or(Ok(()), |file| {
                 let reason = format!("{} is a file; expected a directory", file.display());
-                Err(Problem::at(&["history", "directory"], reason))
+                Err(KeyError::at(&["history", "directory"], reason))
             });
         }
         let dependents = [
@@ -104,6 +107,6 @@ impl Config {
         let reason = "rules are evaluated over the history, but `history.enabled` is false; enable the history or remove \
                       this section";
         let dependent = dependents.into_iter().find(|(_, is_set)| *is_set);
-        dependent.map_or(Ok(()), |(section, _)| Err(Problem::at(&[section], reason)))
+        dependent.map_or(Ok(()), |(section, _)| Err(KeyError::at(&[section], reason)))
     }
 }

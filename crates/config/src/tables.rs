@@ -1,7 +1,7 @@
 //! Macros that declare a table's keys together with their defaults, and the check for keys that
 //! depend on the table's `type`.
 
-use super::error::Problem;
+use super::error::KeyError;
 
 /// Declares a table of settings. A key without an explicit default uses `Default::default()`.
 macro_rules! settings {
@@ -112,14 +112,14 @@ pub(super) fn check_type<T: Type>(
     specific_keys: &[(&[T], &[&str])],
     required: &[&str],
     misplaced: impl Fn(&str, &str) -> String,
-) -> Result<T, Problem> {
+) -> Result<T, KeyError> {
     let names = |include: &dyn Fn(&T) -> bool| {
         let all = T::ALL.iter().filter(|(candidate, _)| include(candidate));
         all.map(|(_, name)| format!("{name:?}")).collect::<Vec<_>>().join(", ")
     };
     let Some((kind, name)) = T::ALL.iter().find(|(candidate, _)| Some(*candidate) == kind) else {
         let reason = format!("has no `type`; expected one of {}", names(&|_| true));
-        return Err(Problem::at(path, reason));
+        return Err(KeyError::at(path, reason));
     };
     let (set, keys) = (table.set_keys(), || {
         specific_keys.iter().flat_map(|(types, keys)| keys.iter().map(move |key| (*key, *types)))
@@ -129,14 +129,14 @@ pub(super) fn check_type<T: Type>(
         keys().find(|(key, types)| set.contains(key) && !types.contains(kind))
     {
         let reason = misplaced(name, &names(&|candidate| types.contains(candidate)));
-        return Err(Problem::at(&[path, &[key]].concat(), reason));
+        return Err(KeyError::at(&[path, &[key]].concat(), reason));
     }
     let is_missing = |key: &str| required.contains(&key) && !set.contains(&key);
     match keys().find(|(key, types)| is_missing(key) && types.contains(kind)) {
         None => Ok(*kind),
         Some((key, _)) => {
             let reason = format!("has no `{key}`, which type {name:?} needs");
-            Err(Problem::at(path, reason))
+            Err(KeyError::at(path, reason))
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The `[push]` and `[targets.NAME]` sections, and the keys that each target type accepts.
 
-use super::error::Problem;
-use super::http::{ConnectionKeys, Table};
+use super::error::KeyError;
+use super::http::{ConnectionKeys, TableKind};
 use super::tables::{check_type, settings, types};
 use super::url::Connection;
 use super::{Secret, Span, TargetUrl};
@@ -231,7 +231,7 @@ impl TargetConfig {
         ConnectionKeys { prefix: "", headers, user, password, bearer_token, connection }
     }
 
-    pub(super) fn check(&self, name: &str) -> Result<(), Problem> {
+    pub(super) fn check(&self, name: &str) -> Result<(), KeyError> {
         let misplaced = |kind: &str, others: &str| {
             format!("{kind} targets do not have this key; it is for {others}")
         };
@@ -240,7 +240,7 @@ impl TargetConfig {
             if matches!(self.kind, Some(Otlp | OtlpJson | OtlpGrpc)) { &[] } else { REQUIRED_KEYS };
         check_type(&["targets", name], self, self.kind, KEYS, required, misplaced)?;
         self.connection_keys()
-            .check(Table::Target { has_token: self.token.is_some() }, &["targets", name])?;
+            .check(TableKind::Target { has_token: self.token.is_some() }, &["targets", name])?;
         #[cfg(feature = "push")]
         self.check_target(name)?;
         Ok(())

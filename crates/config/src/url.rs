@@ -7,8 +7,8 @@ use std::path::PathBuf;
 
 /// A URL that is displayed without its credentials and query string, which may contain secrets.
 ///
-/// A URL that was read from a file also carries the connection keys of its section for
-/// which the section's type has no field.
+/// A URL that was read from a file also carries those connection keys of its section that have no
+/// field in the section's type.
 #[derive(Clone, PartialEq, Eq)]
 pub struct TargetUrl(String, Box<Connection>);
 

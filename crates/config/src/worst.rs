@@ -1,7 +1,7 @@
 //! The `[worst]` section. Like `[queries]`, it is not a field of [`Config`](super::Config).
 
 use super::Span;
-use super::error::Problem;
+use super::error::KeyError;
 use super::tables::{Table as _, settings};
 use std::collections::BTreeMap;
 use tachometer_engine::naming::check_worst;
@@ -77,7 +77,7 @@ impl WorstConfig {
         check_worst(&worst).map(|()| Some(worst))
     }
 
-    pub(super) fn check(&self) -> Result<(), Problem> {
-        self.setting().map(drop).map_err(|error| Problem::of(&["worst"], error, &[]))
+    pub(super) fn check(&self) -> Result<(), KeyError> {
+        self.setting().map(drop).map_err(|error| KeyError::for_setting(&["worst"], error, &[]))
     }
 }

@@ -21,7 +21,7 @@ use tachometer_support::sync::Mutex;
 
 /// The rules, handlers and observers that the application adds to the configured ones.
 #[derive(Default)]
-pub(crate) struct Additions {
+pub(crate) struct AlertingOptions {
     pub(crate) files: Vec<RuleFile>,
     /// `None` selects the rules of the registry's bundles.
     pub(crate) defaults: Option<Vec<RuleFile>>,
@@ -29,7 +29,7 @@ pub(crate) struct Additions {
     pub(crate) observers: Vec<Arc<dyn RuleObserver>>,
 }
 
-impl Additions {
+impl AlertingOptions {
     /// Returns an error if the application has rules but the history is disabled.
     pub(crate) fn check(&self, config: &Config) -> Result<(), StartError> {
         if config.history.enabled || self.files.is_empty() {
@@ -53,12 +53,12 @@ impl Alerting {
     pub(crate) fn start(
         config: &Config,
         external_labels: &BTreeMap<String, String>,
-        additions: Additions,
+        options: AlertingOptions,
         engine: &Engine,
         history: History,
         health: &Health,
     ) -> Result<Alerting, StartError> {
-        let Additions { files, defaults, mut handlers, mut observers } = additions;
+        let AlertingOptions { files, defaults, mut handlers, mut observers } = options;
         if config.notify.is_empty() && handlers.is_empty() && observers.is_empty() {
             handlers.push(("log".to_owned(), Log::new().into()));
         }
@@ -122,7 +122,8 @@ impl Alerting {
         Ok(Alerting { rules, notifier, history, bundles, _files: file_watch })
     }
 
-    /// Loads the rules of bundles that were registered since the last snapshot, waiting at most `limit`.
+    /// Loads the rules of bundles that were registered since the last snapshot, waiting at most
+    /// `limit`.
     pub(crate) fn load_new_bundles(&self, limit: Duration) {
         let Some(watch) = &self.bundles else { return };
         watch.reload_if_changed(true);
@@ -221,7 +222,8 @@ impl Reload {
 }
 
 impl BundleWatch {
-    /// Reloads the rules if the bundles have changed. `in_background` avoids waiting for the evaluation in progress.
+    /// Reloads the rules if the bundles have changed. `in_background` avoids waiting for the
+    /// evaluation in progress.
     fn reload_if_changed(&self, in_background: bool) {
         let mut seen = self.seen.lock();
         let current = registrations(&self.reload.registry);

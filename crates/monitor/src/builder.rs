@@ -1,6 +1,6 @@
 //! The monitor's builder, which starts the components in dependency order.
 
-use crate::alerting::{Additions, Alerting};
+use crate::alerting::{Alerting, AlertingOptions};
 use crate::error::{StartError, in_section};
 use crate::monitor::Monitor;
 use std::collections::BTreeMap;
@@ -18,8 +18,8 @@ use tachometer_rules::{RuleFile, RuleObserver};
 /// The source of the settings.
 enum ConfigSource {
     /// Read from the environment, and from a file if one is given.
-    Loaded(Option<PathBuf>),
-    Given(Box<(Config, SharedConfig)>),
+    Environment(Option<PathBuf>),
+    Explicit(Box<(Config, SharedConfig)>),
 }
 
 /// Configures a [`Monitor`].
@@ -57,7 +57,7 @@ pub struct MonitorBuilder {
     peaks: Peaks,
     process_metrics: bool,
     health: Box<dyn FnOnce(HealthBuilder) -> HealthBuilder + Send>,
-    alerting: Additions,
+    alerting: AlertingOptions,
 }
 
 tachometer_engine::debug! { MonitorBuilder {} }
@@ -65,7 +65,7 @@ tachometer_engine::debug! { MonitorBuilder {} }
 impl MonitorBuilder {
     pub(crate) fn new() -> Self {
         MonitorBuilder {
-            config_source: ConfigSource::Loaded(None),
+            config_source: ConfigSource::Environment(None),
             address: None,
             registry: Registry::global().clone(),
             labels: BTreeMap::new(),
@@ -74,14 +74,14 @@ impl MonitorBuilder {
             peaks: Peaks::new(),
             process_metrics: cfg!(unix),
             health: Box::new(|builder| builder),
-            alerting: Additions::default(),
+            alerting: AlertingOptions::default(),
         }
     }
 
     /// Reads the settings from this file and the environment. Replaces an earlier
     /// [`config`](Self::config).
     pub fn config_file(mut self, path: impl Into<PathBuf>) -> Self {
-        self.config_source = ConfigSource::Loaded(Some(path.into()));
+        self.config_source = ConfigSource::Environment(Some(path.into()));
         self
     }
 
@@ -89,7 +89,7 @@ impl MonitorBuilder {
     /// have changed them. The environment is not read. Replaces an earlier
     /// [`config_file`](Self::config_file).
     pub fn config(mut self, config: Config, shared: SharedConfig) -> Self {
-        self.config_source = ConfigSource::Given(Box::new((config, shared)));
+        self.config_source = ConfigSource::Explicit(Box::new((config, shared)));
         self
     }
 
@@ -278,10 +278,10 @@ fn load(
     address: Option<String>,
 ) -> Result<(Config, SharedConfig), StartError> {
     match config_source {
-        ConfigSource::Loaded(path) => {
+        ConfigSource::Environment(path) => {
             Ok(Config::load_checked(path.as_deref(), address.as_deref())?)
         }
-        ConfigSource::Given(given) => {
+        ConfigSource::Explicit(given) => {
             let (mut config, shared) = *given;
             config.listener.address = address.unwrap_or(config.listener.address);
             config.check_for_startup(&shared)?;
@@ -306,7 +306,7 @@ fn check_features(config: &Config) -> Result<(), StartError> {
 }
 
 /// Applies the sections that outlive the monitor. Defaults are skipped, because they would undo
-/// what the application has set.
+/// the application's own settings.
 fn apply_to_process(
     config: &Config,
     shared: &SharedConfig,

@@ -93,7 +93,7 @@ impl Monitor {
         self.config.listener.bind_builder(customize(builder), &self.engine)
     }
 
-    /// Logs the location of the dashboard or, if there is none, of the metrics.
+    /// Logs the location of the dashboard if it is served, and otherwise of the metrics.
     pub(crate) fn log_location(&self) {
         let Some(listener) = &self.listener else { return };
         let Config { listener: settings, history, .. } = &self.config;

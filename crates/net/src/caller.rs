@@ -11,7 +11,7 @@ use tachometer_support::worker::{Mailbox, Worker};
 /// A delay that is effectively infinite but cannot overflow an `Instant`.
 const MAX_DELAY: Duration = Duration::from_secs(1 << 31);
 
-/// The handle of a calling thread. Dropping it [ends](Caller::end) the calls.
+/// The handle of a calling thread. Dropping it [stops](Caller::stop) the calls.
 #[derive(Debug)]
 pub struct Caller {
     worker: Worker<State>,
@@ -46,9 +46,9 @@ impl Caller {
         Ok(Caller { worker })
     }
 
-    /// Schedules the next call to begin within `span`.
-    pub fn call_within(&self, span: Duration) {
-        let at = Instant::now() + span.min(MAX_DELAY);
+    /// Schedules the next call to begin within `delay`.
+    pub fn call_within(&self, delay: Duration) {
+        let at = Instant::now() + delay.min(MAX_DELAY);
         let mut state = self.worker.mailbox().lock();
         if state.due.is_none_or(|due| due > at) {
             state.due = Some(at);
@@ -58,7 +58,7 @@ impl Caller {
 
     /// Stops the thread. Joins it if it is idle, but does not wait for a call in progress. Does
     /// nothing in a forked child.
-    pub fn end(&self) {
+    pub fn stop(&self) {
         if self.worker.is_forked() {
             return;
         }
@@ -72,7 +72,7 @@ impl Caller {
 
 impl Drop for Caller {
     fn drop(&mut self) {
-        self.end();
+        self.stop();
     }
 }
 

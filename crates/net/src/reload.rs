@@ -2,11 +2,11 @@
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 use tachometer_engine::Error;
 use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_support::input::read_file;
+use tachometer_support::sync::Mutex;
 
 use crate::limits::MAX_PEM_BYTES;
 
@@ -61,7 +61,7 @@ impl<T: Clone> Reloading<T> {
     }
 
     fn get_with(&self, stamps: Vec<Option<Stamp>>, now: impl Fn() -> Instant) -> T {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.lock();
         if state.stamps != stamps {
             (state.stamps, state.unsettled_since) = (stamps, Some(now()));
         }
@@ -173,17 +173,17 @@ mod tests {
     fn settle(value: &Reloading<String>) {
         value.get();
         value.get_with(stamps(&value.paths), || Instant::now() + 2 * TIMESTAMP_RESOLUTION);
-        assert_eq!(value.state.lock().unwrap().unsettled_since, None);
+        assert_eq!(value.state.lock().unsettled_since, None);
     }
 
     #[test]
     fn contents_are_read_only_until_the_metadata_has_settled() {
         let (directory, value) = token("settled");
-        let start = value.state.lock().unwrap().unsettled_since.unwrap();
+        let start = value.state.lock().unsettled_since.unwrap();
         // Simulates a write that leaves the metadata unchanged.
         let rewrite = |text: &str, now: Instant| {
             fs::write(directory.join("token"), text).unwrap();
-            value.state.lock().unwrap().stamps = stamps(&value.paths);
+            value.state.lock().stamps = stamps(&value.paths);
             value.get_with(stamps(&value.paths), || now)
         };
         assert_eq!(rewrite("two", start), "two");

@@ -4,7 +4,7 @@
 mod client;
 
 #[cfg(feature = "client")]
-pub use client::{TlsClient, explain};
+pub use client::{TlsClient, describe_error};
 
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::{self, PemObject as _};

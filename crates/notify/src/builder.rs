@@ -10,7 +10,7 @@ use super::queue::Queue;
 use super::tracker::{Subscriptions, Tracker};
 use super::webhook::{self, Webhook};
 use super::worker::{self, Deliver};
-use super::{Notifier, Payload, Route};
+use super::{NotificationKind, Notifier, Route};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_engine::naming::checked_labels;
@@ -169,11 +169,11 @@ impl NotifierBuilder {
         };
         let (mut routes, mut endpoints) = (Vec::new(), Vec::new());
         for (name, handler) in self.handlers {
-            let (payload, added) =
+            let (notification_kind, added) =
                 prepare(&self.engine, &self.registry, &name, handler, &mut subscriptions)
                     .map_err(|error| with_handler_name(error, &name))?;
             let queues = added.iter().map(|endpoint| endpoint.queue.clone()).collect();
-            routes.push(Route { payload, queues });
+            routes.push(Route { notification_kind, queues });
             endpoints.extend(added);
         }
         if endpoints.len() > MAX_NOTIFY_ENDPOINTS {
@@ -224,7 +224,7 @@ fn prepare(
     name: &str,
     Handler { kind, delivery }: Handler,
     subscriptions: &mut Subscriptions,
-) -> Result<(Payload, Vec<Endpoint>), Error> {
+) -> Result<(NotificationKind, Vec<Endpoint>), Error> {
     delivery.check()?;
     let endpoint = |address: &str, deliver: Box<dyn Deliver>| {
         let scope = [("handler", name), ("endpoint", address)];
@@ -235,7 +235,7 @@ fn prepare(
         Ok::<_, Error>(Endpoint { queue, deliver, delivery: delivery.clone() })
     };
     subscriptions.pending |= delivery.pending;
-    let notices = Payload::Notices { pending: delivery.pending };
+    let notices = NotificationKind::Notices { pending: delivery.pending };
     match kind {
         Kind::Log(log) => Ok((notices, vec![endpoint("log", Box::new(log))?])),
         Kind::Callback(callback) => Ok((
@@ -256,7 +256,7 @@ fn prepare(
                 origins.push(origin);
             }
             subscriptions.resend_delays_ms.push(millis(handler.checked_resend_delay()?));
-            Ok((Payload::Alerts(subscriptions.resend_delays_ms.len() - 1), endpoints))
+            Ok((NotificationKind::Alerts(subscriptions.resend_delays_ms.len() - 1), endpoints))
         }
         Kind::Webhook(handler) => {
             subscriptions.groups = true;
@@ -265,7 +265,7 @@ fn prepare(
             options.secrets.add_query(url.query.as_deref().unwrap_or_default());
             let client = Client::new(&url, &handler.http, options)?;
             let deliver = Box::new(webhook::Sender { client, receiver: name.to_owned() });
-            Ok((Payload::Groups, vec![endpoint(&url.origin(), deliver)?]))
+            Ok((NotificationKind::Groups, vec![endpoint(&url.origin(), deliver)?]))
         }
     }
 }

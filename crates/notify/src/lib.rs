@@ -40,7 +40,7 @@ use tachometer_engine::runtime::EngineHandle;
 use tachometer_rules::{AlertState, Evaluation, RuleObserver, Rules};
 use tachometer_support::sync::Mutex;
 use tachometer_support::worker::Worker;
-use tracker::{Due, Tracker};
+use tracker::{DueNotifications, Tracker};
 
 /// Delivers alerts to handlers. See the documentation of `tachometer::notify`.
 ///
@@ -66,19 +66,19 @@ pub struct Notifier {
     routes: Vec<Route>,
     threads: Vec<(Arc<Queue>, Worker<queue::State>)>,
     flush_limit: Duration,
-    /// Used to detect a forked child process, which has none of the threads.
+    /// Used to detect a forked child process, in which the threads do not exist.
     engine: EngineHandle,
 }
 
 /// The kind of notification that a handler receives, and the queues of its endpoints.
 #[derive(Debug)]
 struct Route {
-    payload: Payload,
+    notification_kind: NotificationKind,
     queues: Vec<Arc<Queue>>,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Payload {
+enum NotificationKind {
     /// Individual alerts, for the Alertmanager handler at this index.
     Alerts(usize),
     /// One message per rule group that changed.
@@ -130,23 +130,23 @@ impl Notifier {
         Flush { handlers: self.status() }
     }
 
-    fn dispatch(&self, due: Due) {
-        let Due { postable_alerts, notices, changes } = due;
+    fn dispatch(&self, due: DueNotifications) {
+        let DueNotifications { postable_alerts, notices, changes } = due;
         let changes: Vec<_> = changes.into_iter().map(Arc::new).collect();
-        for Route { payload, queues } in &self.routes {
+        for Route { notification_kind, queues } in &self.routes {
             for queue in queues {
-                match *payload {
-                    Payload::Alerts(index) => {
+                match *notification_kind {
+                    NotificationKind::Alerts(index) => {
                         let alerts = postable_alerts.get(index).into_iter().flatten();
                         queue.push_all(alerts.cloned().map(Notification::Alert));
                     }
-                    Payload::Groups => {
+                    NotificationKind::Groups => {
                         let messages = changes.iter().flat_map(|change| {
                             webhook::messages(change, queue.capacity).map(Arc::new)
                         });
                         queue.push_all(messages.map(Notification::Group));
                     }
-                    Payload::Notices { pending } => {
+                    NotificationKind::Notices { pending } => {
                         let is_wanted = |notice: &&Arc<Notice>| {
                             pending
                                 || matches!(notice.to, AlertState::Firing | AlertState::Resolved)

@@ -30,7 +30,7 @@ pub(super) struct Subscriptions {
 
 /// The notifications that are due after one evaluation.
 #[derive(Debug, Default)]
-pub(super) struct Due {
+pub(super) struct DueNotifications {
     /// The alerts for each Alertmanager, in the order of [`Subscriptions::resend_delays_ms`].
     pub(super) postable_alerts: Vec<Vec<Arc<PostableAlert>>>,
     pub(super) notices: Vec<Arc<Notice>>,
@@ -82,9 +82,9 @@ impl Tracker {
         evaluation: &Evaluation,
         rules: &Rules,
         missed: &HashSet<Labels>,
-    ) -> Due {
+    ) -> DueNotifications {
         self.evaluations += 1;
-        let mut due = Due::default();
+        let mut due = DueNotifications::default();
         due.postable_alerts.resize_with(self.subscriptions.resend_delays_ms.len(), Vec::new);
         if self.subscriptions.pending {
             due.notices.extend(pending_notices(evaluation, rules));
@@ -144,7 +144,7 @@ impl Tracker {
     /// Removes the alerts that are absent from this evaluation. If one was reported as firing, its
     /// rule has been removed. It is reported as inactive rather than resolved, because its
     /// condition may still hold.
-    fn remove_absent(&mut self, now_ms: i64, rules: &Rules, due: &mut Due) {
+    fn remove_absent(&mut self, now_ms: i64, rules: &Rules, due: &mut DueNotifications) {
         self.alerts.retain(|rule_id, alerts| {
             alerts.retain(|_, tracked| {
                 if tracked.last_seen == self.evaluations {
@@ -220,7 +220,7 @@ impl RuleContext<'_> {
         subscriptions: &Subscriptions,
         tracked: &mut HashMap<Labels, TrackedAlert>,
         alert: &Alert,
-        due: &mut Due,
+        due: &mut DueNotifications,
         changed: &mut ChangesByGroup,
     ) {
         let is_firing = match alert.state {

@@ -54,7 +54,7 @@ pub(super) fn run(queue: &Arc<Queue>, mut deliver: Box<dyn Deliver>, delivery: &
             Ok(Outcome::Failed { reason, message, retry_after }) => {
                 queue.failed(reason, message);
                 let requested = retry_after.unwrap_or_default().min(MAX_NOTIFY_RETRY_AFTER);
-                let delay = backoff.pause();
+                let delay = backoff.next_delay();
                 queue.back_off(requested.max(delay), requested > delay);
             }
             Ok(Outcome::Refused { message, split }) => {

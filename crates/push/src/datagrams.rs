@@ -1,7 +1,7 @@
 //! Sends lines over UDP, in datagrams of whole lines.
 
+use super::metrics;
 use super::outcome::Outcome;
-use super::own;
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use tachometer_export::end_of_lines;
@@ -20,7 +20,7 @@ pub(super) fn send(
     let mut sent = 0;
     let mut send_all = || {
         loop {
-            socket.set_write_timeout(Some(deadline.left()?))?;
+            socket.set_write_timeout(Some(deadline.remaining()?))?;
             for _ in 0..PUSH_DATAGRAMS_AT_ONCE {
                 if dialer.is_aborted() {
                     return Err(ErrorKind::ConnectionAborted.into());
@@ -40,7 +40,7 @@ pub(super) fn send(
     let failure = Failure::of_io(&error, "while sending datagrams");
     let outcome = match failure.why {
         _ if sent == 0 => return Err(failure),
-        Why::Closed => Outcome::Failed(own::Failure::Partial, failure.said),
+        Why::Closed => Outcome::Failed(metrics::Failure::Partial, failure.said),
         _ => failure.into(),
     };
     Ok(Outcome::PartlySent(sent, Box::new(outcome)))

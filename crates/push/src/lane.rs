@@ -1,15 +1,15 @@
 //! The state of one target: its schedule, spool, attempt in progress and results.
 //!
-//! The worker drives each lane and passes in the current time. A lane never blocks and is
+//! The scheduler drives each lane and passes in the current time. A lane never blocks and is
 //! independent of the others.
 
-mod answers;
 mod conditions;
+mod responses;
 
 use super::checked::CheckedTarget;
 use super::gzip;
+use super::metrics::{self, DropReason, Failure};
 use super::outcome::Outcome;
-use super::own::{self, Failure, Loss};
 use super::protocol::{Part, Payload, Protocol};
 use super::sender::Sender;
 use super::spool::Spool;
@@ -26,30 +26,31 @@ use tachometer_engine::runtime::{EngineHandle, unix_now};
 use tachometer_net::retry::{Backoff, retry_after};
 use tachometer_support::limits::{MAX_PUSH_GONE_SERIES, MAX_PUSH_RETRY_AFTER};
 
+/// The schedule, spool and delivery state of one target.
 pub(super) struct Lane {
     sender: Sender,
     target: CheckedTarget,
     spool: Spool,
     /// `None` if the engine does not record its own metrics.
-    metrics: Option<own::TargetMetrics>,
+    metrics: Option<metrics::TargetMetrics>,
     backoff: Backoff,
     /// When to prepare the next snapshot. `None` after the final one.
     due: Option<Instant>,
     /// A snapshot to prepare once the earlier payloads are settled.
-    deferred: Option<Offer>,
+    deferred: Option<DueSnapshot>,
     /// The final snapshot, until it has been passed to [`Protocol::finish`].
-    last: Option<Offer>,
+    last: Option<DueSnapshot>,
     /// Set if only the worst groups are exported.
     sums: Option<LabelSums>,
     outgoing: Outgoing,
     /// Ended series to include in the next payloads.
-    gone: Gone,
-    /// The limit of `gone`, which grows with the snapshots.
-    gone_limit: usize,
+    ended: Gone,
+    /// The limit of `ended`, which grows with the snapshots.
+    ended_limit: usize,
     /// The position of the last prepared snapshot. It is reset when a payload is lost.
     sent: Cursor,
     /// Ended series in payloads that await a response, with one entry per prepared snapshot.
-    gone_in_flight: VecDeque<Gone>,
+    ended_in_flight: VecDeque<Gone>,
     /// Whether the last prepared snapshot deferred a series to the next one.
     has_deferred_series: bool,
     /// The generation of the last prepared snapshot, or initially of the engine's latest.
@@ -70,7 +71,7 @@ pub(super) struct Lane {
 
 /// A snapshot that is due to be pushed.
 #[derive(Clone)]
-pub(super) struct Offer {
+pub(super) struct DueSnapshot {
     pub(super) snapshot: Arc<Snapshot>,
     /// The same snapshot with the series that ended before it, if only the worst groups are
     /// exported.
@@ -79,7 +80,7 @@ pub(super) struct Offer {
 
 /// The state of the engine when the pusher starts.
 #[derive(Clone, Copy)]
-pub(super) struct Start<'a> {
+pub(super) struct StartContext<'a> {
     pub(super) engine: &'a EngineHandle,
     /// The labels that the engine adds to every series.
     pub(super) labels: &'a Labels,
@@ -94,10 +95,10 @@ impl Lane {
         sender: Sender,
         target: CheckedTarget,
         spool: Spool,
-        metrics: Option<own::TargetMetrics>,
-        start: Start<'_>,
+        metrics: Option<metrics::TargetMetrics>,
+        start: StartContext<'_>,
     ) -> Lane {
-        let Start { engine, labels, generation: prepared, follower, now } = start;
+        let StartContext { engine, labels, generation: prepared, follower, now } = start;
         let outgoing = Outgoing::new(target.labels(labels));
         let backoff = Backoff::new(target.settings.retry.0, target.settings.retry.1);
         let due = now.checked_add(target.settings.interval);
@@ -114,10 +115,10 @@ impl Lane {
             last: None,
             sums: follower.cloned().map(LabelSums::with_follower),
             outgoing,
-            gone: Gone::default(),
-            gone_limit: MAX_PUSH_GONE_SERIES,
+            ended: Gone::default(),
+            ended_limit: MAX_PUSH_GONE_SERIES,
             sent: Cursor::new(Tracked::Scalars),
-            gone_in_flight: VecDeque::new(),
+            ended_in_flight: VecDeque::new(),
             has_deferred_series: false,
             prepared,
             parts: 0,
@@ -153,7 +154,7 @@ impl Lane {
 
     /// If a push is due, prepares the `latest` snapshot and the series that ended since the
     /// previous one.
-    pub(super) fn tick(&mut self, now: Instant, latest: impl FnOnce() -> (Offer, Gone)) {
+    pub(super) fn tick(&mut self, now: Instant, latest: impl FnOnce() -> (DueSnapshot, Gone)) {
         let Some(due) = self.due.filter(|due| *due <= now) else { return };
         // Missed ticks are skipped.
         let missed = now.saturating_duration_since(due).as_nanos()
@@ -161,19 +162,19 @@ impl Lane {
         let steps = u32::try_from(missed).unwrap_or(u32::MAX).saturating_add(1);
         self.due =
             self.target.settings.interval.checked_mul(steps).and_then(|by| due.checked_add(by));
-        let (offer, gone) = latest();
-        self.offer(offer, gone);
+        let (offer, ended) = latest();
+        self.offer(offer, ended);
     }
 
     /// Queues the final snapshot. Cancels the current backoff, unless the server requested it.
-    pub(super) fn finish(&mut self, last: Offer, gone: Gone) {
+    pub(super) fn finish(&mut self, last: DueSnapshot, ended: Gone) {
         self.due = None;
         self.backoff.reset();
         if !self.has_retry_after {
             self.retry_at = None;
         }
         self.last = Some(last.clone());
-        self.offer(last, gone);
+        self.offer(last, ended);
         self.prepare_deferred();
     }
 
@@ -194,20 +195,20 @@ impl Lane {
 
     /// Returns the series to export. The selection of the worst groups advances only here, so that
     /// the target receives the first and last value of each group's series.
-    fn exported(&mut self, offer: &Offer) -> Arc<Snapshot> {
+    fn exported(&mut self, offer: &DueSnapshot) -> Arc<Snapshot> {
         match (&mut self.sums, &offer.seen) {
             (Some(sums), Some(seen)) => sums.of_seen(seen),
             _ => offer.snapshot.clone(),
         }
     }
 
-    fn offer(&mut self, offer: Offer, gone: Gone) {
+    fn offer(&mut self, offer: DueSnapshot, ended: Gone) {
         let snapshot = &offer.snapshot;
-        self.gone_limit = self.gone_limit.max(snapshot.len()).max(gone.required_limit());
-        self.gone.join(gone, self.gone_limit);
-        let left_out = std::mem::take(&mut self.gone.left_out);
+        self.ended_limit = self.ended_limit.max(snapshot.len()).max(ended.required_limit());
+        self.ended.join(ended, self.ended_limit);
+        let left_out = std::mem::take(&mut self.ended.left_out);
         for _ in 0..left_out {
-            self.count_drop(Loss::Gone);
+            self.count_drop(DropReason::TooManyEnded);
         }
         if snapshot.generation() <= self.prepared && !self.has_deferred_series {
             return;
@@ -219,7 +220,7 @@ impl Lane {
         }
     }
 
-    fn prepare(&mut self, offer: &Offer) {
+    fn prepare(&mut self, offer: &DueSnapshot) {
         let snapshot = &self.exported(offer);
         self.prepared = snapshot.generation();
         self.parts = 0;
@@ -227,20 +228,20 @@ impl Lane {
         // A superseding payload replaces those that are not in flight, so it takes over their ended
         // series. For other targets, all earlier entries are already settled.
         let in_flight = usize::from(supersedes && self.spool.is_sending_local_entry());
-        let superseded = self.gone_in_flight.split_off(in_flight.min(self.gone_in_flight.len()));
+        let superseded = self.ended_in_flight.split_off(in_flight.min(self.ended_in_flight.len()));
         if supersedes {
-            for gone in superseded.into_iter().rev() {
-                self.requeue_gone(gone);
+            for ended in superseded.into_iter().rev() {
+                self.requeue_ended(ended);
             }
         }
-        let (mut gone, end) = (std::mem::take(&mut self.gone), self.last.is_some());
-        gone.omit_sent(&self.sent);
+        let (mut ended, end) = (std::mem::take(&mut self.ended), self.last.is_some());
+        ended.omit_sent(&self.sent);
         self.sent.advance(snapshot);
-        let (snapshot, has_deferred_series) = self.outgoing.of(snapshot, &gone, end);
+        let (snapshot, has_deferred_series) = self.outgoing.of(snapshot, &ended, end);
         self.has_deferred_series = has_deferred_series;
         // Other protocols send ended series only once, with the time of this snapshot.
         if self.target.protocol.waits() || supersedes {
-            self.gone_in_flight.push_back(gone);
+            self.ended_in_flight.push_back(ended);
         }
         self.enqueue_payloads(|protocol, payloads| protocol.prepare(&snapshot, payloads));
     }
@@ -260,8 +261,8 @@ impl Lane {
             let part = Part { generation: self.prepared, index: self.parts };
             self.parts += 1;
             for (part, reason) in self.spool.push(payload, part) {
-                if reason == Loss::Full && self.target.settings.supersedes {
-                    self.count_drop(Loss::Superseded);
+                if reason == DropReason::Full && self.target.settings.supersedes {
+                    self.count_drop(DropReason::Superseded);
                 } else {
                     self.discard(part, reason);
                 }
@@ -302,7 +303,7 @@ impl Lane {
                 self.record_refusal(reason);
                 // The server is reachable.
                 self.backoff.reset();
-                self.discard_first(Loss::Refused);
+                self.discard_first(DropReason::Refused);
             }
             Outcome::PartlySent(sent, failure) => {
                 // Datagrams that the operating system accepted must not be sent twice.
@@ -322,40 +323,40 @@ impl Lane {
     /// Schedules a retry after the backoff, or after the server's `requested` delay if that is
     /// longer.
     fn back_off(&mut self, requested: Option<Duration>, now: Instant) {
-        let backoff = self.backoff.pause();
+        let backoff = self.backoff.next_delay();
         self.has_retry_after = requested.is_some();
         let delay = requested.map_or(backoff, |delay| delay.min(MAX_PUSH_RETRY_AFTER).max(backoff));
         self.retry_at = now.checked_add(delay);
     }
 
-    fn discard_first(&mut self, reason: Loss) {
+    fn discard_first(&mut self, reason: DropReason) {
         if let Some(entry) = self.spool.pop() {
             self.discard(entry.part, reason);
         }
     }
 
     /// Accounts for a lost payload. `part` is `None` if an earlier process prepared it.
-    fn discard(&mut self, part: Option<Part>, reason: Loss) {
+    fn discard(&mut self, part: Option<Part>, reason: DropReason) {
         self.count_drop(reason);
         let Some(part) = part else { return };
         self.sent = Cursor::new(Tracked::Scalars);
         // Requeue all of the snapshot's ended series. Parts that were already delivered add
         // nothing to the next payload.
-        let lost = self.gone_in_flight.pop_front().unwrap_or_default();
-        self.requeue_gone(lost);
+        let lost = self.ended_in_flight.pop_front().unwrap_or_default();
+        self.requeue_ended(lost);
         let protocol = &mut self.target.protocol;
         if catch_unwind(AssertUnwindSafe(|| protocol.lost(part))).is_err() {
             self.record_failure(Failure::Panic, "its protocol panicked".to_owned());
         }
     }
 
-    /// Queues `gone` for the next payloads, ahead of the series that have ended since.
-    fn requeue_gone(&mut self, gone: Gone) {
-        let since = std::mem::replace(&mut self.gone, gone);
-        self.gone.join(since, self.gone_limit);
+    /// Queues `ended` for the next payloads, ahead of the series that have ended since.
+    fn requeue_ended(&mut self, ended: Gone) {
+        let since = std::mem::replace(&mut self.ended, ended);
+        self.ended.join(since, self.ended_limit);
     }
 
-    fn count_drop(&mut self, reason: Loss) {
+    fn count_drop(&mut self, reason: DropReason) {
         self.status.dropped += 1;
         self.conditions.dropped(reason);
         if let Some(metrics) = &self.metrics {
@@ -384,7 +385,7 @@ impl Lane {
     /// Copies the spool's state to the status and the metrics.
     fn update_status(&mut self) {
         if std::mem::take(&mut self.spool.is_damaged) {
-            self.count_drop(Loss::Damaged);
+            self.count_drop(DropReason::Damaged);
         }
         self.status.spool_error = self.spool.file_error();
         let failures = std::mem::take(&mut self.spool.file_failures);
@@ -407,10 +408,10 @@ impl Lane {
         let waiting = (self.spool.len() + usize::from(self.deferred.is_some()), self.spool.bytes());
         self.spool.sending = false;
         for entry in self.spool.close() {
-            self.discard(entry.part, Loss::Shutdown);
+            self.discard(entry.part, DropReason::Shutdown);
         }
         if self.deferred.take().is_some() {
-            self.count_drop(Loss::Shutdown);
+            self.count_drop(DropReason::Shutdown);
         }
         self.update_status();
         (self.status.waiting, self.status.waiting_bytes) = waiting;

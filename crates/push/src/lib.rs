@@ -18,31 +18,32 @@ mod kinds;
 mod lane;
 pub mod limits;
 mod lines;
+mod metrics;
 mod order;
 mod otlp;
 mod outcome;
-mod own;
 mod protocol;
 mod pushgateway;
 #[cfg(feature = "remote-write")]
 mod remote_write;
 pub mod response;
+mod scheduler;
 mod sender;
 mod spool;
 mod statsd;
 mod status;
 mod target;
-mod worker;
 
 pub use checked::check_target;
+pub use metrics::own_declarations;
 pub use otlp::OtlpProtocol;
-pub use own::own_declarations;
 pub use protocol::{Answer, Page, Part, Payload, Protocol, Verdict};
 pub use spool::record as spool_format;
 pub use status::{Flush, TargetStatus};
 pub use target::{Method, Target};
 
-use lane::{Lane, Start};
+use lane::{Lane, StartContext};
+use scheduler::{Event, Pending, Scheduler, Shared};
 use sender::Sender;
 use spool::Spool;
 use std::collections::HashMap;
@@ -60,7 +61,6 @@ use tachometer_net::thread::spawn_error;
 use tachometer_support::limits::{DEFAULT_PUSH_FLUSH_LIMIT, MAX_PUSH_TARGETS};
 use tachometer_support::sync::Mutex;
 use tachometer_support::worker::{Mailbox, Worker};
-use worker::{Event, Pending, Scheduler, Shared};
 
 /// Pushes an engine's snapshots to targets in the background. Requires the `push` feature.
 ///
@@ -135,10 +135,10 @@ use worker::{Event, Pending, Scheduler, Shared};
 /// ```
 #[derive(Debug)]
 #[must_use = "pushing stops when the pusher is dropped"]
-pub struct Pusher(Arc<Running>);
+pub struct Pusher(Arc<Inner>);
 
 #[derive(Debug)]
-struct Running {
+struct Inner {
     engine: EngineHandle,
     events: mpsc::Sender<Event>,
     shared: Arc<Shared>,
@@ -188,7 +188,7 @@ impl Pusher {
     }
 }
 
-impl Running {
+impl Inner {
     /// See [`Pusher::stop`].
     fn stop(&self) -> Flush {
         if self.thread.is_forked() || self.thread.is_current() {
@@ -206,7 +206,7 @@ impl Running {
     }
 }
 
-impl Subscriber for Running {
+impl Subscriber for Inner {
     fn published(&self, _: &Snapshot) {
         self.shared.offer(self.engine.latest());
     }
@@ -297,7 +297,7 @@ impl PusherBuilder {
         let (latest, labels) = (self.engine.latest(), self.engine.labels());
         let part = tachometer_engine::diagnostics::Part::Push;
         let follower = Follower::new(&self.engine, latest.clone(), &SumOver::new(), part);
-        let start = Start {
+        let start = StartContext {
             engine: &self.engine,
             labels: &labels,
             generation: latest.generation(),
@@ -324,7 +324,7 @@ impl PusherBuilder {
                 }
             };
             let metrics = register_own_metrics(&self.registry, |registry| {
-                own::TargetMetrics::register(&registry.scope([("target", &*name)])?)
+                metrics::TargetMetrics::register(&registry.scope([("target", &*name)])?)
             })?;
             let order = match &target.destination.route {
                 checked::Route::Http(_, url) => {
@@ -350,7 +350,7 @@ impl PusherBuilder {
         let thread = Worker::spawn("tachometer-push", "start the pusher", Mailbox::default(), run)
             .map_err(spawn_error)?;
         let (engine, flush) = (self.engine, OnceLock::new());
-        let running = Arc::new(Running { engine, events, shared, thread, flush });
+        let running = Arc::new(Inner { engine, events, shared, thread, flush });
         let subscriber = Arc::downgrade(&running);
         running.engine.finish_with(subscriber);
         // Pick up a snapshot that was published before the subscription began.

@@ -1,6 +1,6 @@
 //! The result of one attempt to deliver a payload.
 
-use super::own::Failure;
+use super::metrics::Failure;
 use super::protocol::Answer;
 use std::time::Duration;
 use tachometer_net::client::{self, Why};

@@ -1,5 +1,5 @@
-//! Prometheus remote write: the requests for a snapshot in their order, what their answers mean, and what has to be
-//! said again when they are given up.
+//! The Prometheus remote write protocol: encodes snapshots as requests, interprets the responses,
+//! and resends the one-time content of dropped requests.
 
 use super::protocol::{Answer, Part, Payload, Protocol, Verdict};
 use std::collections::VecDeque;
@@ -8,35 +8,35 @@ use tachometer_engine::Snapshot;
 use tachometer_export::remote_write::{SentOnce, fall_back_to_classic, older};
 use tachometer_export::{RemoteWriteAnswer, RemoteWriteEncoder, RemoteWriteVersion};
 
-/// Each snapshot at its time, as it was encoded then; a retry sends the very same bytes.
+/// Encodes each snapshot once, with its own timestamp. A retry sends the same bytes.
 ///
-/// What a request says and later ones do not, the ends of series, exemplars and (1.0) what families are, is remembered until
-/// the receiver has it: if a request of the snapshot is given up, the next snapshot says it again. A series may so be ended
-/// twice, and never not at all.
+/// Staleness markers, exemplars and (in 1.0) metadata are normally sent only once, so they are kept
+/// until the receiver has acknowledged them. If a request is dropped, they are sent again with the
+/// next snapshot. A series may therefore get two staleness markers, but always gets at least one.
 #[derive(Debug)]
 pub(super) struct RemoteWrite {
     encoder: RemoteWriteEncoder,
     /// Whether all series are ended when the pusher stops.
-    ends: bool,
-    /// By generation, what is not known to be the receiver's.
+    end_series: bool,
+    /// The snapshots whose one-time content is not yet acknowledged, oldest first.
     pending: VecDeque<Pending>,
 }
 
 #[derive(Debug)]
 struct Pending {
     generation: u64,
-    /// Requests that were neither answered nor given up.
-    open: usize,
-    said: SentOnce,
+    /// The number of requests that were neither acknowledged nor dropped.
+    unacknowledged: usize,
+    sent_once: SentOnce,
 }
 
 impl RemoteWrite {
-    pub(super) fn new(encoder: RemoteWriteEncoder, ends: bool) -> RemoteWrite {
-        RemoteWrite { encoder, ends, pending: VecDeque::new() }
+    pub(super) fn new(encoder: RemoteWriteEncoder, end_series: bool) -> RemoteWrite {
+        RemoteWrite { encoder, end_series, pending: VecDeque::new() }
     }
 
-    /// What waits to be known about a generation.
-    fn find(&mut self, generation: u64) -> Option<usize> {
+    /// Returns the index of `generation` in `pending`.
+    fn position(&mut self, generation: u64) -> Option<usize> {
         self.pending.iter().position(|pending| pending.generation == generation)
     }
 }
@@ -72,16 +72,20 @@ impl Protocol for RemoteWrite {
         let (version, from) = (self.encoder.version(), payloads.len());
         let bodies = self.encoder.encode(snapshot);
         payloads.extend(bodies.map(|body| payload(version, body.to_vec())));
-        let (said, open) = (SentOnce::of(&self.encoder), payloads.len() - from);
-        if !said.is_empty() && open > 0 {
-            self.pending.push_back(Pending { generation: snapshot.generation(), open, said });
+        let (sent_once, unacknowledged) = (SentOnce::of(&self.encoder), payloads.len() - from);
+        if !sent_once.is_empty() && unacknowledged > 0 {
+            self.pending.push_back(Pending {
+                generation: snapshot.generation(),
+                unacknowledged,
+                sent_once,
+            });
         }
     }
 
     fn acknowledged(&mut self, part: Part, _answer: &[u8]) {
-        if let Some(at) = self.find(part.generation) {
-            self.pending[at].open -= 1;
-            if self.pending[at].open == 0 {
+        if let Some(at) = self.position(part.generation) {
+            self.pending[at].unacknowledged -= 1;
+            if self.pending[at].unacknowledged == 0 {
                 self.pending.remove(at);
             }
         }
@@ -99,13 +103,15 @@ impl Protocol for RemoteWrite {
             RemoteWriteAnswer::FallBack => {
                 self.encoder.set_version(RemoteWriteVersion::V1);
                 let older = older::body(&payload.body);
-                let instead = older.map(|body| self::payload(RemoteWriteVersion::V1, body));
-                instead.map_or(Verdict::Refused, Verdict::Instead)
+                let fallback = older.map(|body| self::payload(RemoteWriteVersion::V1, body));
+                fallback.map_or(Verdict::Refused, Verdict::Instead)
             }
             RemoteWriteAnswer::Refused | RemoteWriteAnswer::TryAgain => {
                 let Some(rejected) = rejected(payload, answer) else { return Verdict::Refused };
-                // Whether the ends of series are among what was written it does not say.
-                part.into_iter().for_each(|part| self.lost(part));
+                // The response does not show whether the staleness markers were written.
+                if let Some(part) = part {
+                    self.lost(part);
+                }
                 let message = String::from_utf8_lossy(answer.body).into_owned();
                 Verdict::Partly { rejected, message }
             }
@@ -126,7 +132,7 @@ impl Protocol for RemoteWrite {
     }
 
     fn finish(&mut self, last: &Arc<Snapshot>, payloads: &mut Vec<Payload>) {
-        if self.ends {
+        if self.end_series {
             let version = self.encoder.version();
             let bodies = self.encoder.end(last.unix_time());
             payloads.extend(bodies.map(|body| payload(version, body.to_vec())));
@@ -135,8 +141,9 @@ impl Protocol for RemoteWrite {
 
     fn lost(&mut self, part: Part) {
         self.encoder.lost(part.generation);
-        if let Some(pending) = self.find(part.generation).and_then(|at| self.pending.remove(at)) {
-            pending.said.send_again(&mut self.encoder);
+        if let Some(pending) = self.position(part.generation).and_then(|at| self.pending.remove(at))
+        {
+            pending.sent_once.send_again(&mut self.encoder);
         }
     }
 }

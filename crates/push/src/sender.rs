@@ -3,12 +3,12 @@
 use super::checked::{Destination, Route};
 #[cfg(feature = "grpc")]
 use super::grpc;
+use super::metrics::Failure;
 use super::order::{Order, Ticket};
 use super::outcome::{Outcome, Response};
-use super::own::Failure;
 use super::protocol::Payload;
+use super::scheduler::Event;
 use super::target::Method;
-use super::worker::Event;
 use super::{datagrams, lines};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, mpsc};

@@ -44,7 +44,7 @@ pub enum SourceError {
     Malformed {
         /// The line number, starting at 1, if the data is text.
         line: Option<usize>,
-        /// What was found and what was expected. For JSON, this includes the path.
+        /// The input that was found and what was expected. For JSON, this includes the path.
         reason: String,
     },
     /// A command exited with an error, or a custom source reported a failure.

@@ -4,10 +4,10 @@ use super::flat::valid_name;
 use super::format::{PageFormat, read};
 use super::{Sample, SampleFamily, SampleKind, SampleValue, Samples};
 use std::fmt::Display;
-use std::sync::{Mutex, TryLockError};
 use tachometer_engine::Registry;
 use tachometer_engine::diagnostics::{Level, Part, registry_condition};
 use tachometer_engine::external::{CollectedFamily, CollectedValue, Publisher};
+use tachometer_support::sync::Mutex;
 
 /// Includes the metrics of another library in each snapshot of `registry`.
 ///
@@ -51,17 +51,15 @@ pub fn include<E: Display>(
     let condition = registry_condition(registry, Part::Source, recovery);
     let encoder = Mutex::new((encode, String::new()));
     registry.before_snapshots(move || {
-        let mut encoder = match encoder.try_lock() {
-            Ok(encoder) => encoder,
-            Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
+        let Some(mut encoder) = encoder.try_lock() else {
             // An earlier call has not returned. It never will if it began before this process was
             // forked.
-            Err(TryLockError::WouldBlock) => return publisher.interrupt(),
+            return publisher.interrupt();
         };
-        let (encode, page) = &mut *encoder;
-        page.clear();
-        let encoded = encode(page).map_err(|error| error.to_string());
-        let problem = match encoded.and_then(|()| parse(page)) {
+        let (encode, text) = &mut *encoder;
+        text.clear();
+        let encoded = encode(text).map_err(|error| error.to_string());
+        let problem = match encoded.and_then(|()| parse(text)) {
             Ok(samples) => {
                 let malformed = samples.malformed().next().map(ToString::to_string);
                 publisher.publish(&samples.families.into_iter().map(family).collect::<Vec<_>>());
@@ -82,10 +80,10 @@ pub fn include<E: Display>(
     });
 }
 
-fn parse(page: &str) -> Result<Samples, String> {
-    let is_open_metrics = page.trim_end().lines().next_back() == Some("# EOF");
+fn parse(text: &str) -> Result<Samples, String> {
+    let is_open_metrics = text.trim_end().lines().next_back() == Some("# EOF");
     let format = if is_open_metrics { PageFormat::OpenMetrics } else { PageFormat::Text };
-    read(format, page.as_bytes(), None).map_err(|error| error.to_string())
+    read(format, text.as_bytes(), None).map_err(|error| error.to_string())
 }
 
 fn family(SampleFamily { name, kind, help, series, .. }: SampleFamily) -> CollectedFamily {

@@ -20,7 +20,7 @@ mod include;
 mod json;
 pub mod limits;
 mod mapping;
-mod own;
+mod metrics;
 mod page;
 mod polled;
 mod samples;
@@ -36,7 +36,7 @@ pub use host::HostSource;
 pub use include::include;
 pub use json::{JsonSource, JsonSourceBuilder};
 pub use mapping::{Mapping, MetricMapping};
-pub use own::own_declarations;
+pub use metrics::own_declarations;
 pub use page::{PageSource, PageSourceBuilder};
 pub use samples::{
     ClassicHistogram, NativeHistogram, Sample, SampleFamily, SampleKind, SampleValue, Samples,

@@ -6,8 +6,8 @@
 //! poll fails and its late result is discarded. These three methods hold the state lock, so each
 //! poll is reported exactly once.
 
-use super::own::{SourceMetrics, Sources};
-use super::series::{DropReason, LeftOut, SourceSeries};
+use super::metrics::{SourceMetrics, Sources};
+use super::series::{DropReason, DroppedSeries, SourceSeries};
 use super::{PollSettings, Samples, Source, SourceError, SourceStatus};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -43,7 +43,7 @@ struct State {
     /// When the next poll is due, on the engine's monotonic clock.
     due: Duration,
     /// The source of the random offset of the schedule.
-    jitter: Backoff,
+    backoff: Backoff,
     series: Option<SourceSeries>,
     /// The `up` series, if the other series outlive a failed poll.
     separate_up: Option<SourceSeries>,
@@ -93,7 +93,7 @@ impl PolledSource {
             last_good: None,
             status: SourceStatus { name: name.clone(), stale: true, ..SourceStatus::default() },
             due: engine.now().elapsed,
-            jitter: Backoff::new(interval, interval),
+            backoff: Backoff::new(interval, interval),
             separate_up: series.as_ref().filter(|_| is_separate).map(SourceSeries::for_up),
             series,
             condition: reports
@@ -263,7 +263,7 @@ impl State {
         let next = self.due.saturating_add(interval);
         self.due = if self.status.polls == 0 && !no_jitter {
             // Spreads out sources that started together.
-            started.saturating_add(self.jitter.part_of(interval))
+            started.saturating_add(self.backoff.with_jitter(interval))
         } else if (self.due..next).contains(&started) {
             next
         } else {
@@ -295,13 +295,13 @@ impl State {
         samples: &Samples,
         oversized: u64,
         settings: &PollSettings,
-    ) -> LeftOut {
+    ) -> DroppedSeries {
         let mut up = settings.up_metric.then_some(true);
         if let Some(separate) = &mut self.separate_up {
             separate.update(started.unix, &Samples::new(), up.take());
         }
         let update = |series: &mut SourceSeries| series.update(started.unix, samples, up);
-        let mut left_out = self.series.as_mut().map_or_else(LeftOut::default, update);
+        let mut left_out = self.series.as_mut().map_or_else(DroppedSeries::default, update);
         let too_long = || "a name or label is too long, or there are too many labels".to_owned();
         left_out.add(DropReason::Invalid, oversized, too_long);
         for error in samples.malformed() {

@@ -353,7 +353,7 @@ impl SampleValue {
 
 /// Converts a tachometer JSON snapshot, preserving its histograms exactly.
 impl From<tachometer_export::JsonSnapshot> for Samples {
-    fn from(page: tachometer_export::JsonSnapshot) -> Samples {
+    fn from(snapshot: tachometer_export::JsonSnapshot) -> Samples {
         use tachometer_engine::{Kind, Unit};
         use tachometer_export::JsonValue;
         let family = |family: tachometer_export::JsonFamily| {
@@ -387,6 +387,6 @@ impl From<tachometer_export::JsonSnapshot> for Samples {
             let (name, help) = (family.name, family.help);
             SampleFamily { name, kind, unit: unit.to_owned(), help, series: series.collect() }
         };
-        Samples { families: page.families.into_iter().map(family).collect() }
+        Samples { families: snapshot.families.into_iter().map(family).collect() }
     }
 }

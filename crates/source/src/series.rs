@@ -22,17 +22,17 @@ tachometer_engine::labels! {
         /// Its part of the response could not be parsed.
         Malformed = "malformed",
         /// The source reported it twice.
-        Twice = "twice",
+        Duplicate = "twice",
     }
 }
 
 /// The number of dropped series and the first error, for each reason.
 #[derive(Clone, Debug, Default)]
-pub(super) struct LeftOut {
+pub(super) struct DroppedSeries {
     pub(super) counts: [(u64, Option<String>); DropReason::VALUES.len()],
 }
 
-impl LeftOut {
+impl DroppedSeries {
     /// Counts series that were left out.
     pub(super) fn add(
         &mut self,
@@ -59,14 +59,14 @@ const TIME: SeriesKey<'static> = SeriesKey { suffix: "\0", ..SeriesKey::new(SCRA
 #[derive(Debug)]
 pub(super) struct SourceSeries {
     table: Table,
-    target: Target,
+    info: SourceInfo,
     /// Whether the last update was given a value for `up`.
     has_up: bool,
 }
 
-/// A source's state apart from its samples.
+/// A source's name, labels and poll time.
 #[derive(Debug)]
-struct Target {
+struct SourceInfo {
     registry: Registry,
     name: String,
     /// The labels added to each series.
@@ -90,15 +90,20 @@ impl SourceSeries {
             added.push((SOURCE.to_owned(), name.to_owned()));
         }
         let (table, name) = (Table::new(registry, Origin::Scraped), name.to_owned());
-        let target =
-            Target { registry: registry.clone(), name, added, time_ms: None, needs_time: false };
-        SourceSeries { table, target, has_up: false }
+        let info = SourceInfo {
+            registry: registry.clone(),
+            name,
+            added,
+            time_ms: None,
+            needs_time: false,
+        };
+        SourceSeries { table, info, has_up: false }
     }
 
     /// Returns an empty set with the same labels, for an `up` that changes while these series do
     /// not.
     pub(super) fn for_up(&self) -> SourceSeries {
-        let Target { registry, name, added, .. } = &self.target;
+        let SourceInfo { registry, name, added, .. } = &self.info;
         let settings = PollSettings { labels: added.clone(), ..PollSettings::new() };
         SourceSeries::new(registry, &format!("{name}/{}", UP.name), &settings, true)
     }
@@ -116,27 +121,27 @@ impl SourceSeries {
         time: Duration,
         samples: &Samples,
         up: Option<bool>,
-    ) -> LeftOut {
-        self.target.begin_poll(time);
+    ) -> DroppedSeries {
+        self.info.begin_poll(time);
         self.has_up = up.is_some();
         let refusals = self.table.update(|update| {
-            self.target.set_status(update, up);
+            self.info.set_status(update, up);
             flatten(samples, |flat| {
-                let describe = || (flat.definition(), self.target.labels(&flat));
+                let describe = || (flat.definition(), self.info.labels(&flat));
                 update.set(flat.key(), flat.kind, flat.value, describe);
             });
         });
         // If the poll time is rejected, the history falls back to snapshot times, so no series is
         // lost.
-        let mut lacks_time = self.target.needs_time && !self.table.contains(TIME);
-        let mut left_out = LeftOut::default();
+        let mut lacks_time = self.info.needs_time && !self.table.contains(TIME);
+        let mut left_out = DroppedSeries::default();
         for Refusal { name, cause, error } in refusals {
             if name == SCRAPE_TIME && std::mem::take(&mut lacks_time) {
                 continue;
             }
             let reason = match cause {
                 Cause::Conflict | Cause::Bounds | Cause::Shape => DropReason::Conflict,
-                Cause::Duplicate => DropReason::Twice,
+                Cause::Duplicate => DropReason::Duplicate,
                 Cause::Invalid => DropReason::Invalid,
             };
             left_out.add(reason, 1, || format!("{name}: {error}"));
@@ -147,9 +152,9 @@ impl SourceSeries {
     /// Publishes the failure of the poll that began at `time`. The next successful one resumes the
     /// series.
     pub(super) fn fail(&mut self, time: Duration, up: Option<bool>) {
-        self.target.begin_poll(time);
+        self.info.begin_poll(time);
         self.has_up = up.is_some();
-        self.table.interrupt(|update| self.target.set_status(update, up));
+        self.table.interrupt(|update| self.info.set_status(update, up));
     }
 
     /// Removes all series. The next successful poll resumes them.
@@ -163,13 +168,13 @@ impl SourceSeries {
     }
 }
 
-impl Target {
+impl SourceInfo {
     fn begin_poll(&mut self, time: Duration) {
         let now = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         // The history identifies polls by their times, so keep them increasing. A step back of a
         // second or more is treated as a clock adjustment.
-        let is_taken = |last: &u64| last.checked_sub(now).is_some_and(|behind| behind < 1_000);
-        self.time_ms = Some(self.time_ms.filter(is_taken).map_or(now, |last| last + 1));
+        let is_used = |last: &u64| last.checked_sub(now).is_some_and(|behind| behind < 1_000);
+        self.time_ms = Some(self.time_ms.filter(is_used).map_or(now, |last| last + 1));
         self.needs_time = self.needs_time || needs_scrape_times(&self.registry);
     }
 

@@ -1,7 +1,7 @@
 //! A set of sources. Each is polled on its own thread, and a watchdog thread detects timeouts and
 //! stale series. With a manual clock there are no threads, and the caller does both.
 
-use super::own::{self, RECEIVER};
+use super::metrics::{self, RECEIVER};
 use super::polled::{CompletedPoll, PolledSource};
 use super::{PollSettings, Polled, Receiver, Source, SourceError, SourceStatus};
 use std::fmt;
@@ -46,7 +46,7 @@ pub(super) struct SourceSet {
     receivers: Vec<Arc<dyn Receiver>>,
     caller_reports: bool,
     /// `None` if the engine does not record its own metrics.
-    own: Option<own::Sources>,
+    metrics: Option<metrics::Sources>,
     /// The thread that detects timeouts and stale series.
     watchdog: OnceLock<Caller>,
 }
@@ -98,7 +98,7 @@ impl SourcesBuilder {
             entries: Mutex::default(),
             receivers: self.receivers,
             caller_reports: self.caller_reports,
-            own: register_own_metrics(engine.registry(), own::Sources::register)?,
+            metrics: register_own_metrics(engine.registry(), metrics::Sources::register)?,
             watchdog: OnceLock::new(),
         });
         let guard = Arc::new(StopGuard { shared: shared.clone(), workers: Mutex::default() });
@@ -165,7 +165,7 @@ impl Sources {
                 source,
                 settings,
                 &shared.registry,
-                shared.own.as_ref(),
+                shared.metrics.as_ref(),
                 &shared.engine,
                 !shared.caller_reports,
             ));
@@ -380,7 +380,7 @@ impl Drop for StopGuard {
             }
         }
         if let Some(watchdog) = self.shared.watchdog.get() {
-            watchdog.end();
+            watchdog.stop();
         }
     }
 }

@@ -98,7 +98,7 @@ fn the_listener_can_be_disabled_or_use_a_unix_socket() {
 
 #[test]
 #[ignore = "needs IPv6 on the loopback interface"]
-fn it_listens_on_an_ipv6_address() {
+fn the_listener_binds_an_ipv6_address() {
     let config = Config::parse("[listener]\naddress = \"[::1]:0\"").unwrap();
     let address = config.listener.bind(&engine()).unwrap().expect("enabled").local_addr();
     assert!(address.is_ipv6() && address.port() != 0, "{address}");

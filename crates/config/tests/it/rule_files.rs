@@ -1,4 +1,4 @@
-//! The limit on what all rule files of a configuration expand to.
+//! The limit on the total expanded size of a configuration's rule files.
 
 use tachometer::config::Config;
 use test_support::http::tools::folder;

@@ -1,4 +1,4 @@
-//! What a monitor logs when it starts and when it is dropped.
+//! The messages that a monitor logs when it starts and when it is dropped.
 
 use super::{body, config_file, manual};
 use tachometer::{Monitor, Registry};

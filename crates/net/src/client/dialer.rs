@@ -11,8 +11,9 @@ use crate::url::{Authority, Url};
 use std::io::{self, ErrorKind};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, Weak, mpsc};
+use std::sync::{Arc, Weak, mpsc};
 use tachometer_engine::Error;
+use tachometer_support::sync::Mutex;
 
 /// Connects to one server.
 pub struct Dialer {
@@ -133,10 +134,12 @@ impl Dialer {
         for (tried, address) in addresses.iter().enumerate() {
             // Each address gets only part of the time, so that an unresponsive one leaves time for
             // the rest.
-            let share = deadline.left().map(|left| left / (addresses.len() - tried).min(2) as u32);
+            let share = deadline
+                .remaining()
+                .map(|remaining| remaining / (addresses.len() - tried).min(2) as u32);
             match share.and_then(|share| TcpStream::connect_timeout(address, share)) {
                 Ok(stream) => return self.prepare(stream, deadline),
-                Err(_) if deadline.left().is_err() => {
+                Err(_) if deadline.remaining().is_err() => {
                     return Err(Failure::of_io(&ErrorKind::TimedOut.into(), "while connecting"));
                 }
                 Err(error) => last_error = format!("{address}: {error}"),
@@ -148,7 +151,7 @@ impl Dialer {
 
     /// Replaces the sender that is dropped as soon as the next TCP connection is established.
     pub fn drop_on_connect(&self, sender: Option<mpsc::Sender<()>>) {
-        *self.on_connect.lock().unwrap_or_else(PoisonError::into_inner) = sender;
+        *self.on_connect.lock() = sender;
     }
 
     fn prepare(&self, stream: TcpStream, deadline: Deadline) -> Result<Socket, Failure> {
@@ -156,7 +159,7 @@ impl Dialer {
         // Ignore a failure, which only adds latency.
         let _ = stream.set_nodelay(true);
         let stream = Arc::new(stream);
-        *self.latest.lock().unwrap_or_else(PoisonError::into_inner) = Arc::downgrade(&stream);
+        *self.latest.lock() = Arc::downgrade(&stream);
         if self.is_aborted() {
             let error = io::Error::from(ErrorKind::ConnectionAborted);
             return Err(Failure::of_io(&error, "while connecting"));
@@ -187,7 +190,7 @@ impl Dialer {
     pub fn abort(&self) {
         // The lock orders this flag with the registration of a connection in `prepare`.
         self.is_aborted.store(true, Ordering::Relaxed);
-        if let Some(stream) = self.latest.lock().unwrap_or_else(PoisonError::into_inner).upgrade() {
+        if let Some(stream) = self.latest.lock().upgrade() {
             let _ = stream.shutdown(Shutdown::Both);
         }
     }

@@ -47,7 +47,7 @@ impl Failure {
         }
         #[cfg(feature = "tls")]
         if let Some(error) = inner.and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
-            return Failure::new(Why::Tls, crate::tls::explain(error));
+            return Failure::new(Why::Tls, crate::tls::describe_error(error));
         }
         match error.kind() {
             ErrorKind::TimedOut | ErrorKind::WouldBlock => {
@@ -67,7 +67,8 @@ impl Failure {
             ureq::Error::Timeout(_) => Failure::of_io(&ErrorKind::TimedOut.into(), DURING),
             ureq::Error::Io(error) => Failure::of_io(error, DURING),
             ureq::Error::Protocol(error) => {
-                let message = format!("the response is not HTTP: {}", shown(&error.to_string()));
+                let message =
+                    format!("the response is not HTTP: {}", sanitize_message(&error.to_string()));
                 Failure::new(Why::Malformed, message)
             }
             ureq::Error::LargeResponseHeader(_, limit) => {
@@ -88,7 +89,7 @@ impl fmt::Display for Failure {
 impl std::error::Error for Failure {}
 
 /// Shortens and escapes a server's text so that it fits on one line of a log.
-pub fn shown(text: &str) -> String {
+pub fn sanitize_message(text: &str) -> String {
     truncate(text.trim(), MAX_NOTIFY_MESSAGE_BYTES).escape_debug().to_string()
 }
 
@@ -98,8 +99,8 @@ mod tests {
 
     #[test]
     fn a_long_message_is_cut_at_a_character_boundary() {
-        assert_eq!(shown(" no\nsuch tenant "), "no\\nsuch tenant");
+        assert_eq!(sanitize_message(" no\nsuch tenant "), "no\\nsuch tenant");
         let long = format!("x{}", "é".repeat(MAX_NOTIFY_MESSAGE_BYTES));
-        assert_eq!(shown(&long), long[..MAX_NOTIFY_MESSAGE_BYTES - 1]);
+        assert_eq!(sanitize_message(&long), long[..MAX_NOTIFY_MESSAGE_BYTES - 1]);
     }
 }

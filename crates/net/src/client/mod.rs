@@ -12,7 +12,7 @@ mod socket;
 mod transport;
 
 pub use dialer::{Dialer, Protocol};
-pub use failure::{Failure, Why, shown};
+pub use failure::{Failure, Why, sanitize_message};
 pub use headers::Headers;
 pub use http::Method;
 pub use resolve::Lookup;
@@ -160,7 +160,7 @@ impl Client {
         headers: &[(&str, &str)],
         body: &[u8],
         timeout: Duration,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<ClientResponse, Failure> {
         let mut request = Request::new(());
         let uri = Uri::try_from(format!("{}{rest}", self.base));
         *request.uri_mut() =
@@ -177,7 +177,7 @@ impl Client {
             let timed_out = result.as_ref().is_err_and(|failure| failure.why == Why::Timeout);
             self.dialer().inspect(|dialer| dialer.failed(timed_out));
         }
-        Ok(Answer { response: result?, redactor, can_change: self.headers.can_change() })
+        Ok(ClientResponse { response: result?, redactor, can_change: self.headers.can_change() })
     }
 
     fn fill_headers(&self, map: &mut HeaderMap, headers: &[(&str, &str)]) -> Redactor {
@@ -203,7 +203,7 @@ impl Client {
         body: &[u8],
         deadline: Deadline,
     ) -> Result<Response<Body>, ureq::Error> {
-        let (agent, timeout) = (&self.agent, Some(deadline.left()?));
+        let (agent, timeout) = (&self.agent, Some(deadline.remaining()?));
         if head.method() == Method::GET {
             agent.run(agent.configure_request(head).timeout_global(timeout).build())
         } else {
@@ -221,13 +221,13 @@ fn is_closed(error: &ureq::Error) -> bool {
 
 /// A response with any status, whose body has not been read yet.
 #[derive(Debug)]
-pub struct Answer {
+pub struct ClientResponse {
     response: Response<Body>,
     redactor: Redactor,
     can_change: bool,
 }
 
-impl Answer {
+impl ClientResponse {
     /// Returns the status code.
     pub fn status(&self) -> u16 {
         self.response.status().as_u16()
@@ -277,6 +277,6 @@ impl Answer {
     /// Returns the start of the body as one line without secrets, for an error message.
     pub fn message(&mut self) -> String {
         let body = self.partial_body();
-        shown(&self.redactor.redact(&String::from_utf8_lossy(&body)))
+        sanitize_message(&self.redactor.redact(&String::from_utf8_lossy(&body)))
     }
 }

@@ -8,9 +8,10 @@ use crate::url::Authority;
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tachometer_engine::runtime::spawn_thread;
+use tachometer_support::sync::{Condvar, Mutex};
 
 /// How long addresses are cached if nothing fails. UDP reports no failure when a host moves.
 const MAX_AGE: Duration = Duration::from_secs(30);
@@ -22,7 +23,13 @@ pub(super) struct Resolver {
     authority: Authority,
     /// `None` for the system resolver.
     lookup: Option<Arc<Lookup>>,
-    shared: Arc<(Mutex<State>, Condvar)>,
+    shared: Arc<Shared>,
+}
+
+struct Shared {
+    state: Mutex<State>,
+    /// Notified when a lookup ends.
+    resolved: Condvar,
 }
 
 struct State {
@@ -34,14 +41,11 @@ struct State {
     first: usize,
 }
 
-fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {
-    state.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Resolver {
     pub(super) fn new(authority: Authority, lookup: Option<Arc<Lookup>>) -> Resolver {
         let state = State { result: Ok(Vec::new()), expires: None, is_running: false, first: 0 };
-        Resolver { authority, lookup, shared: Arc::new((Mutex::new(state), Condvar::new())) }
+        let shared = Arc::new(Shared { state: Mutex::new(state), resolved: Condvar::new() });
+        Resolver { authority, lookup, shared }
     }
 
     /// Returns at least one address, in the order in which to try them.
@@ -52,15 +56,15 @@ impl Resolver {
         let failed = |why: &dyn std::fmt::Display| {
             Failure::new(Why::Resolve, format!("the hostname could not be resolved: {why}"))
         };
-        let mut state = lock(&self.shared.0);
+        let mut state = self.shared.state.lock();
         if state.expires.is_none_or(|expires| expires <= Instant::now()) {
             if !state.is_running {
                 self.spawn().map_err(|error| failed(&error))?;
                 state.is_running = true;
             }
-            let left = deadline.left().unwrap_or_default();
-            let waited = self.shared.1.wait_timeout_while(state, left, |state| state.is_running);
-            state = waited.unwrap_or_else(PoisonError::into_inner).0;
+            let remaining = deadline.remaining().unwrap_or_default();
+            state =
+                self.shared.resolved.wait_timeout_while(state, remaining, |state| state.is_running);
             if state.is_running {
                 return Err(failed(&"the timeout expired"));
             }
@@ -74,7 +78,7 @@ impl Resolver {
     /// Makes the next connection resolve the name again. After a timeout, it also starts with
     /// another address, so that an unresponsive one does not hide the others.
     pub(super) fn forget(&self, timed_out: bool) {
-        let mut state = lock(&self.shared.0);
+        let mut state = self.shared.state.lock();
         state.expires = None;
         state.first += usize::from(timed_out);
     }
@@ -90,10 +94,10 @@ impl Resolver {
             let result = catch_unwind(AssertUnwindSafe(lookup))
                 .unwrap_or_else(|_| Err(io::Error::other("the resolver panicked")));
             let is_usable = result.as_ref().is_ok_and(|found| !found.is_empty());
-            let mut state = lock(&shared.0);
+            let mut state = shared.state.lock();
             state.expires = is_usable.then(|| Instant::now() + MAX_AGE);
             (state.result, state.is_running) = (result.map_err(|error| error.to_string()), false);
-            shared.1.notify_all();
+            shared.resolved.notify_all();
         };
         spawn_thread("tachometer-dns", resolve).map(drop)
     }

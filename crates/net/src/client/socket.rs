@@ -22,9 +22,9 @@ impl Deadline {
     ///
     /// # Errors
     /// Returns [`ErrorKind::TimedOut`] if the deadline has passed.
-    pub fn left(self) -> io::Result<Duration> {
-        let left = self.0.saturating_duration_since(Instant::now());
-        if left.is_zero() { Err(ErrorKind::TimedOut.into()) } else { Ok(left) }
+    pub fn remaining(self) -> io::Result<Duration> {
+        let remaining = self.0.saturating_duration_since(Instant::now());
+        if remaining.is_zero() { Err(ErrorKind::TimedOut.into()) } else { Ok(remaining) }
     }
 }
 
@@ -86,7 +86,7 @@ impl Socket {
     ) -> io::Result<usize> {
         use ErrorKind::{Interrupted, WouldBlock};
         loop {
-            match operation(Some(self.deadline.left()?)) {
+            match operation(Some(self.deadline.remaining()?)) {
                 Err(error) if matches!(error.kind(), Interrupted | WouldBlock) => {}
                 result => return result,
             }
@@ -98,9 +98,9 @@ impl Socket {
 // connection, and the socket then cannot block.
 impl Read for Socket {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.until_deadline(|left| {
+        self.until_deadline(|remaining| {
             either!(self, |stream| {
-                let _ = stream.set_read_timeout(left);
+                let _ = stream.set_read_timeout(remaining);
                 stream.read(buffer)
             })
         })
@@ -109,9 +109,9 @@ impl Read for Socket {
 
 impl Write for Socket {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.until_deadline(|left| {
+        self.until_deadline(|remaining| {
             either!(self, |stream| {
-                let _ = stream.set_write_timeout(left);
+                let _ = stream.set_write_timeout(remaining);
                 stream.write(bytes)
             })
         })

@@ -23,20 +23,20 @@ impl Backoff {
     }
 
     /// Records a failure and returns the delay before the next attempt, without jitter.
-    pub fn whole_pause(&mut self) -> Duration {
+    fn next_max_delay(&mut self) -> Duration {
         let doubled = self.first.saturating_mul(1 << self.failures.min(30));
         self.failures = self.failures.saturating_add(1);
         doubled.min(self.longest)
     }
 
     /// Records a failure and returns the delay before the next attempt, with jitter.
-    pub fn pause(&mut self) -> Duration {
-        let max = self.whole_pause();
-        self.part_of(max)
+    pub fn next_delay(&mut self) -> Duration {
+        let max = self.next_max_delay();
+        self.with_jitter(max)
     }
 
     /// Returns a random duration between half of `max` and `max`.
-    pub fn part_of(&mut self, max: Duration) -> Duration {
+    pub fn with_jitter(&mut self, max: Duration) -> Duration {
         self.random ^= self.random << 13;
         self.random ^= self.random >> 7;
         self.random ^= self.random << 17;
@@ -58,21 +58,21 @@ mod tests {
     fn the_delay_doubles_up_to_the_maximum_and_resets() {
         let mut backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(1));
         for max in [100, 200, 400, 800, 1000, 1000] {
-            let pause = backoff.pause();
+            let delay = backoff.next_delay();
             let max = Duration::from_millis(max);
-            assert!(max / 2 <= pause && pause <= max, "{pause:?} {max:?}");
+            assert!(max / 2 <= delay && delay <= max, "{delay:?} {max:?}");
         }
         for _ in 0..100 {
-            assert!(backoff.pause() <= Duration::from_secs(1));
+            assert!(backoff.next_delay() <= Duration::from_secs(1));
         }
         backoff.reset();
-        assert!(backoff.pause() <= Duration::from_millis(100));
+        assert!(backoff.next_delay() <= Duration::from_millis(100));
     }
 
     #[test]
     fn jitter_differs_between_instances() {
         let mut delays: Vec<Duration> = (0..20)
-            .map(|_| Backoff::new(Duration::from_secs(1), Duration::from_secs(9)).pause())
+            .map(|_| Backoff::new(Duration::from_secs(1), Duration::from_secs(9)).next_delay())
             .collect();
         delays.sort();
         delays.dedup();

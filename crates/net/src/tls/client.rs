@@ -52,7 +52,7 @@ impl TlsClient {
     ) -> Result<StreamOwned<ClientConnection, Socket>, Failure> {
         let (config, server) = self.current();
         let mut session = ClientConnection::new(config, server)
-            .map_err(|error| Failure::new(Why::Tls, explain(&error)))?;
+            .map_err(|error| Failure::new(Why::Tls, describe_error(&error)))?;
         while session.is_handshaking() {
             session.complete_io(&mut socket).map_err(|error| Self::handshake_failure(&error))?;
         }
@@ -184,24 +184,24 @@ impl ServerCertVerifier for Verifier {
 const NOT_TLS: &str = "check that the server uses TLS on this port, or use http://";
 
 /// Describes a TLS error and what to do about it.
-pub fn explain(error: &rustls::Error) -> String {
+pub fn describe_error(error: &rustls::Error) -> String {
     use AlertDescription as Alert;
-    use CertificateError as Bad;
+    use CertificateError as Certificate;
     use rustls::Error::{self as Tls, AlertReceived, InvalidCertificate};
     let advice = match error {
         _ if is_authority(error) => "to trust this self-signed certificate, add it to `ca_file`",
-        InvalidCertificate(Bad::UnknownIssuer | Bad::BadSignature) => {
+        InvalidCertificate(Certificate::UnknownIssuer | Certificate::BadSignature) => {
             "no trusted authority signed the certificate; set `ca_file` to the certificate of its issuer"
         }
-        InvalidCertificate(Bad::Expired | Bad::ExpiredContext { .. }) => {
+        InvalidCertificate(Certificate::Expired | Certificate::ExpiredContext { .. }) => {
             "the server needs a new certificate"
         }
-        InvalidCertificate(Bad::NotValidYet | Bad::NotValidYetContext { .. }) => {
+        InvalidCertificate(Certificate::NotValidYet | Certificate::NotValidYetContext { .. }) => {
             "check the clocks of both machines"
         }
-        InvalidCertificate(Bad::NotValidForName | Bad::NotValidForNameContext { .. }) => {
-            "use a name in the URL that the certificate lists as a subject alternative name"
-        }
+        InvalidCertificate(
+            Certificate::NotValidForName | Certificate::NotValidForNameContext { .. },
+        ) => "use a name in the URL that the certificate lists as a subject alternative name",
         InvalidCertificate(_) => "the server needs a different certificate",
         Tls::InvalidMessage(_) | Tls::InappropriateMessage { .. } => NOT_TLS,
         AlertReceived(Alert::CertificateRequired) => {

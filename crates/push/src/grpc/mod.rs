@@ -6,11 +6,11 @@
 //! and the stored part of the message and both flow-control windows by [`MAX_PUSH_RESPONSE_BYTES`].
 //! `h2` itself closes connections that flood it with frames.
 
-mod answer;
 pub(crate) mod details;
+mod status;
 
+use super::metrics::Failure;
 use super::outcome::{Outcome, Response};
-use super::own::Failure;
 use super::protocol::Payload;
 use bytes::Bytes;
 use h2::client::{Builder, SendRequest};
@@ -92,7 +92,7 @@ impl Client {
         let socket = self.dialer.connect(deadline)?;
         let run = || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-            let remaining = deadline.left()?;
+            let remaining = deadline.remaining()?;
             let call = async {
                 tokio::time::timeout(remaining, self.call(&socket, payload, remaining)).await
             };
@@ -229,7 +229,7 @@ async fn send_request(
     stream.send_data(Bytes::from_owner(Body(payload)), true)?;
 
     let (head, mut body) = response.await?.into_parts();
-    if let Some(outcome) = answer::outcome(&head.headers, &[], &call) {
+    if let Some(outcome) = status::outcome(&head.headers, &[], &call) {
         return Ok(outcome);
     }
     let status = head.status.as_u16();
@@ -262,7 +262,7 @@ async fn send_request(
         message.extend_from_slice(&chunk[..chunk.len().min(capacity)]);
     }
     let trailers = body.trailers().await?.unwrap_or_default();
-    match answer::outcome(&trailers, &message, &call) {
+    match status::outcome(&trailers, &message, &call) {
         Some(outcome) => Ok(outcome),
         None => malformed("the response ends without a grpc-status".to_owned()),
     }

@@ -1,6 +1,6 @@
 //! Reports a target's problems as degraded monitoring.
 
-use crate::own::Loss;
+use crate::metrics::DropReason;
 use std::fmt::Display;
 use tachometer_engine::diagnostics::{Condition, Level, Part};
 use tachometer_engine::runtime::EngineHandle;
@@ -37,15 +37,15 @@ impl Conditions {
             .occurred(Level::Error, format_args!("{}: data is dropped: {reason}", self.target));
     }
 
-    pub(super) fn dropped(&self, reason: Loss) {
+    pub(super) fn dropped(&self, reason: DropReason) {
         self.lost(match reason {
             // A later payload has the same data, and a refusal is reported with the response.
-            Loss::Superseded | Loss::Refused => return,
-            Loss::Full => "its spool is full; restore the target or raise the spool's limits",
-            Loss::TooLarge => "a payload is larger than its spool; raise the spool's size",
-            Loss::Shutdown => "the pusher stopped before everything was delivered",
-            Loss::Gone => "too many series ended between two deliveries",
-            Loss::Damaged => "part of its spool file is damaged",
+            DropReason::Superseded | DropReason::Refused => return,
+            DropReason::Full => "its spool is full; restore the target or raise the spool's limits",
+            DropReason::TooLarge => "a payload is larger than its spool; raise the spool's size",
+            DropReason::Shutdown => "the pusher stopped before everything was delivered",
+            DropReason::TooManyEnded => "too many series ended between two deliveries",
+            DropReason::Damaged => "part of its spool file is damaged",
         });
     }
 }

@@ -64,8 +64,9 @@ impl Target {
     ///   `DEFAULT_HISTOGRAM_AGGREGATION`.
     ///
     /// A variable that starts with `OTEL_EXPORTER_OTLP_METRICS_` takes precedence over the general
-    /// one. As the specification requires, enum values are case-insensitive, and an invalid value is
-    /// ignored with a warning. An unusable endpoint or TLS file is an error that names its variable.
+    /// one. As the specification requires, enum values are case-insensitive, and an invalid value
+    /// is ignored with a warning. An unusable endpoint or TLS file is an error that names its
+    /// variable.
     pub fn otlp_from_env() -> Target {
         let known = |name: &str| {
             ["grpc", "http/json", "http/protobuf"]
@@ -181,7 +182,7 @@ fn exporter_variable(key: &str) -> String {
     variable(&specific).map_or_else(|| format!("OTEL_EXPORTER_OTLP_{key}"), |_| specific)
 }
 
-/// The warning omits the value, which may be secret.
+/// Logs that a variable is invalid. The warning omits the value, which may be secret.
 fn warn_invalid(name: &str) {
     tell(Level::Warn, format_args!("{name} has an invalid value and is ignored"));
 }

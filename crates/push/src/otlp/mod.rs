@@ -136,7 +136,7 @@ fn parse_protobuf(answer: &[u8]) -> Option<(u64, String)> {
             }
         }
     }
-    is_present.then(|| (at_least_zero(rejected as i64), message))
+    is_present.then(|| (clamp_to_zero(rejected as i64), message))
 }
 
 /// Like [`parse_protobuf`], but for a JSON response.
@@ -153,10 +153,10 @@ fn parse_json(answer: &[u8]) -> Option<(u64, String)> {
         None => 0,
     };
     let message = partial.get("errorMessage").and_then(Json::as_str).unwrap_or_default();
-    Some((at_least_zero(rejected), message.to_owned()))
+    Some((clamp_to_zero(rejected), message.to_owned()))
 }
 
-fn at_least_zero(number: i64) -> u64 {
+fn clamp_to_zero(number: i64) -> u64 {
     u64::try_from(number).unwrap_or(0)
 }
 

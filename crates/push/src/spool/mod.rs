@@ -12,7 +12,7 @@
 mod file;
 pub mod record;
 
-use super::own::Loss;
+use super::metrics::DropReason;
 use super::protocol::{Part, Payload};
 use file::SpoolFile;
 use std::collections::VecDeque;
@@ -85,8 +85,8 @@ impl Spool {
     /// Returns an error if the file is not a spool file.
     pub(super) fn in_file(bounds: Bounds, path: &Path, engine: &EngineHandle) -> io::Result<Spool> {
         let mut spool = Spool::in_memory(bounds);
-        let keeping = Keeping::new("the push spool", path, engine, diagnostics::Part::Push);
-        spool.location = Some((path.to_owned(), keeping));
+        let write_status = Keeping::new("the push spool", path, engine, diagnostics::Part::Push);
+        spool.location = Some((path.to_owned(), write_status));
         match spool.open() {
             Err(error) if error.kind() == ErrorKind::InvalidData => Err(error),
             _ => Ok(spool),
@@ -96,14 +96,14 @@ impl Spool {
     /// Opens the file if it is configured but not yet open, and writes the entries that are only in
     /// memory.
     fn open(&mut self) -> io::Result<()> {
-        if let Some((path, keeping)) = self.location.as_ref().filter(|_| self.file.is_none()) {
+        if let Some((path, write_status)) = self.location.as_ref().filter(|_| self.file.is_none()) {
             let (file, contents, is_damaged) = SpoolFile::open(path).inspect_err(|error| {
                 let is_missing = error.kind() == ErrorKind::NotFound;
                 let advice = if is_missing { "; create its directory first" } else { "" };
-                keeping.set(Some(format!("{error}{advice}")));
+                write_status.set(Some(format!("{error}{advice}")));
                 self.file_failures += 1;
             })?;
-            keeping.set(None);
+            write_status.set(None);
             self.is_damaged |= is_damaged;
             self.next = contents.next;
             // Renumber the entries in memory, because the file may already use their numbers.
@@ -132,11 +132,11 @@ impl Spool {
 
     /// Writes a payload to the file, if there is one.
     fn write(&mut self, number: u64, payload: &Payload) -> io::Result<()> {
-        let Some((file, (_, keeping))) = self.file.as_mut().zip(self.location.as_ref()) else {
+        let Some((file, (_, write_status))) = self.file.as_mut().zip(self.location.as_ref()) else {
             return Err(ErrorKind::NotFound.into());
         };
         let written = file.append_entry(number, payload);
-        keeping.set(written.as_ref().err().map(io::Error::to_string));
+        write_status.set(written.as_ref().err().map(io::Error::to_string));
         self.file_failures += u64::from(written.is_err());
         written
     }
@@ -175,9 +175,9 @@ impl Spool {
     }
 
     /// Appends a payload. Returns the payloads that were dropped, with the reasons.
-    pub(super) fn push(&mut self, payload: Payload, part: Part) -> Vec<(Option<Part>, Loss)> {
+    pub(super) fn push(&mut self, payload: Payload, part: Part) -> Vec<(Option<Part>, DropReason)> {
         if record::entry_bytes(&payload) > self.max_bytes() {
-            return vec![(Some(part), Loss::TooLarge)];
+            return vec![(Some(part), DropReason::TooLarge)];
         }
         // If the file cannot be opened, the payload is still queued in memory.
         let _ = self.open();
@@ -196,7 +196,7 @@ impl Spool {
     }
 
     /// Drops the oldest entries until the rest fit.
-    pub(super) fn shrink(&mut self) -> Vec<(Option<Part>, Loss)> {
+    pub(super) fn shrink(&mut self) -> Vec<(Option<Part>, DropReason)> {
         let mut dropped = Vec::new();
         let in_flight = usize::from(self.sending);
         let in_flight_bytes = if self.sending { self.entries[0].bytes } else { 0 };
@@ -205,7 +205,7 @@ impl Spool {
         {
             let Some(entry) = self.entries.remove(in_flight) else { break };
             self.settle(&entry);
-            dropped.push((entry.part, Loss::Full));
+            dropped.push((entry.part, DropReason::Full));
         }
         self.claim.hold(self.bytes);
         dropped

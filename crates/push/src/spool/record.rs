@@ -1,4 +1,5 @@
-//! The format of a spool file: a magic number, then records in the frames of [`tachometer_records`].
+//! The format of a spool file: a magic number, then records in the frames of
+//! [`tachometer_records`].
 //!
 //! A record starts with its kind and the payload's number in little-endian order. A payload is
 //! queued from its `ENTRY` record until a `SETTLED` record with the same number.

@@ -1,4 +1,4 @@
-//! Tests of server responses: which are retried, which drop the payload, and that targets do not
+//! Tests that a server's response causes a retry or drops the payload, and that targets do not
 //! delay each other.
 
 use crate::node::{Huge, Node, OK, SOON, TIMEOUT, eager, quick, start};

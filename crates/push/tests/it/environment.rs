@@ -8,11 +8,16 @@ use test_support::push::fake::{Fake, wait_until};
 
 /// Calls `create` while the variables are set. They are read when a target is created.
 fn with_variables<T>(variables: &[(&str, &str)], create: impl FnOnce() -> T) -> T {
-    // SAFETY: each test has its own process, whose other threads read variables only through `std`.
-    variables.iter().for_each(|(name, value)| unsafe { std::env::set_var(name, value) });
+    for (name, value) in variables {
+        // SAFETY: each test has its own process, whose other threads read variables only through
+        // `std`.
+        unsafe { std::env::set_var(name, value) };
+    }
     let created = create();
-    // SAFETY: as above.
-    variables.iter().for_each(|(name, _)| unsafe { std::env::remove_var(name) });
+    for (name, _) in variables {
+        // SAFETY: as above.
+        unsafe { std::env::remove_var(name) };
+    }
     created
 }
 

@@ -152,7 +152,7 @@ fn explicit_point(request: &Request) -> Option<HistogramDataPoint> {
 }
 
 #[test]
-fn otlp_falls_back_to_explicit_buckets_and_converts_what_is_queued() {
+fn otlp_falls_back_to_explicit_buckets_and_converts_queued_payloads() {
     for (json, gzip) in [(false, false), (false, true), (true, false)] {
         let node = Node::new();
         let size = node.engine.registry().metric("size", "Size.").label("a", "b");

@@ -31,23 +31,24 @@ impl Child {
             name
         }))?;
         let ((stdout, out), (stderr, err)) = (io::pipe()?, io::pipe()?);
-        // A duplicate's descriptor is above 2, so setting up one standard stream cannot close another.
+        // A duplicate's descriptor is above 2, so setting up one standard stream cannot close
+        // another.
         let (out, err) = (out.try_clone()?, err.try_clone()?);
         let (mut actions, mut attributes) = (MaybeUninit::uninit(), MaybeUninit::uninit());
         let (actions, attributes) = (actions.as_mut_ptr(), attributes.as_mut_ptr());
         let mut id = 0;
-        // SAFETY: each structure is initialized before it is used, and is not moved. The strings and
-        // both arrays are null-terminated, and outlive the call that reads them.
+        // SAFETY: each structure is initialized before it is used, and is not moved. The strings
+        // and both arrays are null-terminated, and outlive the call that reads them.
         unsafe {
             check(libc::posix_spawn_file_actions_init(actions))?;
-            let _actions = Destroy(actions, libc::posix_spawn_file_actions_destroy);
+            let _actions = DestroyGuard(actions, libc::posix_spawn_file_actions_destroy);
             let null = c"/dev/null".as_ptr();
             check(libc::posix_spawn_file_actions_addopen(actions, 0, null, libc::O_RDONLY, 0))?;
             check(libc::posix_spawn_file_actions_adddup2(actions, out.as_raw_fd(), 1))?;
             check(libc::posix_spawn_file_actions_adddup2(actions, err.as_raw_fd(), 2))?;
 
             check(libc::posix_spawnattr_init(attributes))?;
-            let _attributes = Destroy(attributes, libc::posix_spawnattr_destroy);
+            let _attributes = DestroyGuard(attributes, libc::posix_spawnattr_destroy);
             let mut signals = std::mem::zeroed();
             libc::sigemptyset(&mut signals);
             check(libc::posix_spawnattr_setsigmask(attributes, &signals))?;
@@ -83,9 +84,9 @@ impl Child {
 }
 
 /// Calls the destructor of an initialized C structure when it is dropped.
-struct Destroy<T>(*mut T, unsafe extern "C" fn(*mut T) -> libc::c_int);
+struct DestroyGuard<T>(*mut T, unsafe extern "C" fn(*mut T) -> libc::c_int);
 
-impl<T> Drop for Destroy<T> {
+impl<T> Drop for DestroyGuard<T> {
     fn drop(&mut self) {
         // SAFETY: `Child::spawn` creates one guard for each structure that it has initialized.
         unsafe { self.1(self.0) };

@@ -9,7 +9,7 @@ use std::io::Read;
 use std::os::fd::{AsFd as _, BorrowedFd};
 use std::path::Path;
 use std::time::{Duration, Instant};
-use tachometer_net::client::shown;
+use tachometer_net::client::sanitize_message;
 use tachometer_support::limits::MAX_SOURCE_MESSAGE_BYTES;
 
 /// Runs a program, and returns its output.
@@ -37,7 +37,7 @@ pub(super) fn run(
     if !status.success() {
         let stderr_tail = String::from_utf8_lossy(&stderr_tail);
         let line = stderr_tail.lines().rfind(|line| !line.trim().is_empty());
-        let line = line.map_or(String::new(), |line| format!(": {}", shown(line)));
+        let line = line.map_or(String::new(), |line| format!(": {}", sanitize_message(line)));
         return Err(SourceError::failed(format!("the command ended with {status}{line}")));
     }
     Ok(stdout)

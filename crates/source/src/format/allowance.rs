@@ -5,14 +5,14 @@ use crate::{PollLimits, SourceError};
 use tachometer_support::input::limits::MAX_DECODED_BYTES;
 use tachometer_support::input::{Allowance, Exceeded};
 
-/// Returns the memory allowance for parsing `page`. `limits` is `None` outside a poll, where the
+/// Returns the memory allowance for parsing `input`. `limits` is `None` outside a poll, where the
 /// number of series is not limited.
-pub(crate) fn allowance(page: &[u8], limits: Option<&PollLimits>) -> Allowance {
+pub(crate) fn allowance(input: &[u8], limits: Option<&PollLimits>) -> Allowance {
     let extra = match limits {
         Some(limits) => limits.series.saturating_mul(SOURCE_SERIES_BYTES),
         None => MAX_DECODED_BYTES / 4,
     };
-    Allowance::for_input(page.len(), extra)
+    Allowance::for_input(input.len(), extra)
 }
 
 /// Returns the error for a response that exceeds its allowance.

@@ -15,8 +15,8 @@ pub(super) struct Families {
     open_metrics: bool,
     /// The first type declared for each name, anywhere in the input.
     declared_kinds: HashMap<String, SampleKind>,
-    drafts: Vec<Draft>,
-    /// Indexes into `drafts`, by the name in a `# TYPE` line or a sample.
+    builders: Vec<FamilyBuilder>,
+    /// Indexes into `builders`, by the name in a `# TYPE` line or a sample.
     by_name: HashMap<String, usize>,
     /// The family of the previous sample. The next sample usually belongs to it too.
     last: usize,
@@ -24,7 +24,7 @@ pub(super) struct Families {
 
 /// A family that is not complete yet.
 #[derive(Debug, Default)]
-struct Draft {
+struct FamilyBuilder {
     family: SampleFamily,
     /// The samples whose name adds `_total` or `_info` to the family's, as in OpenMetrics.
     suffixed: Vec<Sample>,
@@ -42,7 +42,7 @@ impl Families {
 
     /// Returns the size of the families, excluding their series and strings.
     pub(super) fn bytes(&self) -> usize {
-        self.drafts.len() * (size_of::<Draft>() + size_of::<(String, usize)>())
+        self.builders.len() * (size_of::<FamilyBuilder>() + size_of::<(String, usize)>())
     }
 
     /// Returns the index of the family `name`, adding it if necessary.
@@ -54,11 +54,11 @@ impl Families {
     }
 
     fn add(&mut self, name: &str) -> usize {
-        self.by_name.insert(name.to_owned(), self.drafts.len());
+        self.by_name.insert(name.to_owned(), self.builders.len());
         let kind = self.declared_kinds.get(name).copied().unwrap_or_default();
         let family = SampleFamily { name: name.to_owned(), kind, ..SampleFamily::default() };
-        self.drafts.push(Draft { family, ..Draft::default() });
-        self.drafts.len() - 1
+        self.builders.push(FamilyBuilder { family, ..FamilyBuilder::default() });
+        self.builders.len() - 1
     }
 
     /// Records a type before the samples are parsed. As in Prometheus, it also applies to samples
@@ -70,11 +70,11 @@ impl Families {
     /// Sets the type of the following samples. Earlier samples with the same name keep their type.
     pub(super) fn set_kind(&mut self, name: &str, kind: SampleKind) {
         self.last = self.family(name);
-        let Draft { family, suffixed, .. } = &self.drafts[self.last];
+        let FamilyBuilder { family, suffixed, .. } = &self.builders[self.last];
         if !(family.series.is_empty() && suffixed.is_empty()) && family.kind != kind {
             self.last = self.add(name);
         }
-        self.drafts[self.last].family.kind = kind;
+        self.builders[self.last].family.kind = kind;
     }
 
     /// Marks the family of `name` as malformed because one of its lines is invalid.
@@ -82,20 +82,20 @@ impl Families {
         let at = self.find_family(Some(name)).or_else(|| {
             let stems = SUFFIXES.iter().filter_map(|suffix| name.strip_suffix(suffix));
             let mut stems = stems.filter_map(|stem| self.by_name.get(stem).copied());
-            stems.find(|&at| self.open_metrics || self.drafts[at].family.kind.has_parts())
+            stems.find(|&at| self.open_metrics || self.builders[at].family.kind.has_parts())
         });
         let at = at.unwrap_or_else(|| self.add(name));
-        self.drafts[at].malformed.get_or_insert(error);
+        self.builders[at].malformed.get_or_insert(error);
     }
 
     pub(super) fn help(&mut self, name: &str, help: String) {
         let at = self.family(name);
-        self.drafts[at].family.help = help;
+        self.builders[at].family.help = help;
     }
 
     pub(super) fn unit(&mut self, name: &str, unit: &str) {
         let at = self.family(name);
-        self.drafts[at].family.unit = unit.to_owned();
+        self.builders[at].family.unit = unit.to_owned();
     }
 
     pub(super) fn sample(&mut self, mut line: Line<'_>) -> Result<(), String> {
@@ -104,10 +104,11 @@ impl Families {
         for suffix in [None, Some("")].into_iter().chain(SUFFIXES.map(Some)) {
             let stem = suffix.and_then(|suffix| line.name.strip_suffix(suffix));
             let at = if suffix.is_none() { Some(self.last) } else { self.find_family(stem) };
-            let Some((at, draft)) = at.and_then(|at| Some((at, self.drafts.get_mut(at)?))) else {
+            let Some((at, builder)) = at.and_then(|at| Some((at, self.builders.get_mut(at)?)))
+            else {
                 continue;
             };
-            match draft.try_add(line, self.open_metrics)? {
+            match builder.try_add(line, self.open_metrics)? {
                 Some(other) => line = other,
                 None => {
                     self.last = at;
@@ -118,14 +119,14 @@ impl Families {
         // A histogram or summary cannot hold a plain sample with its own name, so such a sample
         // starts an untyped family.
         self.last = match self.find_family(Some(&line.name)) {
-            Some(at) if !self.drafts[at].family.kind.has_parts() => at,
+            Some(at) if !self.builders[at].family.kind.has_parts() => at,
             _ => {
                 let at = self.add(&line.name);
-                self.drafts[at].family.kind = SampleKind::Unknown;
+                self.builders[at].family.kind = SampleKind::Unknown;
                 at
             }
         };
-        self.drafts[self.last].try_add(line, self.open_metrics).map(drop)
+        self.builders[self.last].try_add(line, self.open_metrics).map(drop)
     }
 
     fn find_family(&mut self, name: Option<&str>) -> Option<usize> {
@@ -135,8 +136,8 @@ impl Families {
     }
 
     pub(super) fn finish(self) -> Samples {
-        let drafts = self.drafts.into_iter().flat_map(Draft::finish).flatten();
-        Samples { families: drafts.filter(|family| !family.series.is_empty()).collect() }
+        let builders = self.builders.into_iter().flat_map(FamilyBuilder::finish).flatten();
+        Samples { families: builders.filter(|family| !family.series.is_empty()).collect() }
     }
 }
 
@@ -150,7 +151,7 @@ impl SampleKind {
     }
 }
 
-impl Draft {
+impl FamilyBuilder {
     /// Adds a line, or returns it if it belongs to another family.
     fn try_add<'a>(
         &mut self,
@@ -235,7 +236,7 @@ impl Draft {
 
     /// Returns a family for each name that its samples have.
     fn finish(self) -> [Option<SampleFamily>; 2] {
-        let Draft { mut family, mut suffixed, created, malformed, .. } = self;
+        let FamilyBuilder { mut family, mut suffixed, created, malformed, .. } = self;
         if let Some(error) = malformed {
             let malformed = SampleFamily::malformed(&family.name, error);
             return [Some(SampleFamily { kind: family.kind, ..malformed }), None];

@@ -24,14 +24,14 @@ use super::{PollLimits, Samples, SourceError};
 /// families, or exceeds its memory allowance.
 pub(super) fn read(
     format: PageFormat,
-    page: &[u8],
+    input: &[u8],
     limits: Option<&PollLimits>,
 ) -> Result<Samples, SourceError> {
     let mut samples = match format {
-        PageFormat::Text => text::parse(page, false, limits)?,
-        PageFormat::OpenMetrics => text::parse(page, true, limits)?,
-        PageFormat::Protobuf => protobuf::parse(page, &allowance(page, limits))?,
-        PageFormat::Json => tachometer_export::JsonSnapshot::parse(page)
+        PageFormat::Text => text::parse(input, false, limits)?,
+        PageFormat::OpenMetrics => text::parse(input, true, limits)?,
+        PageFormat::Protobuf => protobuf::parse(input, &allowance(input, limits))?,
+        PageFormat::Json => tachometer_export::JsonSnapshot::parse(input)
             .map(Samples::from)
             .map_err(|error| SourceError::malformed(error.to_string()))?,
     };
@@ -130,8 +130,8 @@ impl Samples {
     /// formats. Sources are more lenient, and keep the valid families of such a response.
     ///
     /// Returns `Failed` if the samples would use far more memory than the input itself.
-    pub fn parse(format: PageFormat, page: &[u8]) -> Result<Samples, SourceError> {
-        let samples = read(format, page, None)?;
+    pub fn parse(format: PageFormat, input: &[u8]) -> Result<Samples, SourceError> {
+        let samples = read(format, input, None)?;
         let error = samples.malformed().next().cloned();
         error.map_or(Ok(samples), Err)
     }

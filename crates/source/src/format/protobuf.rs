@@ -14,13 +14,13 @@ use tachometer_support::input::Allowance;
 /// a delta and then a bucket.
 const BUCKET_EXPANSION: usize = 24;
 
-pub(super) fn parse(mut page: &[u8], allowance: &Allowance) -> Result<Samples, SourceError> {
+pub(super) fn parse(mut input: &[u8], allowance: &Allowance) -> Result<Samples, SourceError> {
     let mut samples = Samples::new();
-    while !page.is_empty() {
+    while !input.is_empty() {
         let number = samples.families.len() + 1;
         let malformed_error =
             |reason: String| SourceError::malformed(format!("metric family {number}: {reason}"));
-        let family = family(delimited(&mut page).map_err(malformed_error)?, allowance);
+        let family = family(delimited(&mut input).map_err(malformed_error)?, allowance);
         // If the family exceeded the allowance, this fails too and stops the parse.
         allowance.take(size_of::<SampleFamily>() + size_of::<Sample>()).map_err(exceeded)?;
         let family =

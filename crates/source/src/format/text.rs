@@ -11,7 +11,7 @@ const BLANK: [char; 2] = [' ', '\t'];
 
 /// Parses a text response. OpenMetrics must end with `# EOF`, which detects truncation.
 pub(super) fn parse(
-    page: &[u8],
+    input: &[u8],
     open_metrics: bool,
     limits: Option<&PollLimits>,
 ) -> Result<Samples, SourceError> {
@@ -19,12 +19,12 @@ pub(super) fn parse(
         line: Some(line),
         reason: reason.to_owned(),
     };
-    let page = utf8(page);
-    let text = String::from_utf8_lossy(&page);
+    let input = utf8(input);
+    let text = String::from_utf8_lossy(&input);
     let is_utf8 = matches!(text, Cow::Borrowed(_));
     let lines =
         || text.split('\n').map(|line| line.trim_end_matches('\r').trim_start_matches(BLANK));
-    let allowance = allowance(&page, limits);
+    let allowance = allowance(&input, limits);
     let too_large = |error| {
         let series = lines().filter(|line| !line.is_empty() && !line.starts_with('#')).count();
         match limits.map(|limits| limits.series) {

@@ -182,21 +182,21 @@ impl Mapping {
     ///
     /// Returns an error with the line and column if the input is not valid JSON. Returns an error
     /// with the path if a required value is missing or a value has the wrong type.
-    pub fn read(&self, page: &[u8]) -> Result<Samples, SourceError> {
-        self.read_within(page, None)
+    pub fn read(&self, input: &[u8]) -> Result<Samples, SourceError> {
+        self.read_within(input, None)
     }
 
     /// Like [`Mapping::read`], but applies the `limits` of a poll.
     pub(super) fn read_within(
         &self,
-        page: &[u8],
+        input: &[u8],
         limits: Option<&PollLimits>,
     ) -> Result<Samples, SourceError> {
-        let document = Document::parse(page).map_err(|error| SourceError::Malformed {
+        let document = Document::parse(input).map_err(|error| SourceError::Malformed {
             line: Some(error.line),
             reason: format!("column {}: invalid JSON: {}", error.column, error.reason),
         })?;
-        let allowance = allowance(page, limits);
+        let allowance = allowance(input, limits);
         let families = self.metrics.iter().map(|metric| metric.read(document.root(), &allowance));
         let families = families.collect::<Result<_, _>>();
         allowance.take(0).map_err(exceeded)?;
@@ -217,7 +217,9 @@ impl CompiledMetric {
             for ((name, path), last) in self.labels.iter().zip(&mut lookups) {
                 labels.extend(label(root, path, matches, last)?.map(|text| (name.clone(), text)));
             }
-            labels.iter().try_for_each(|(name, value)| allowance.take_label(name, value))?;
+            for (name, value) in &labels {
+                allowance.take_label(name, value)?;
+            }
             family.series.push(Sample::new(labels, value));
             Ok(())
         })?;
@@ -247,7 +249,7 @@ fn label<'a>(
             return Ok(match &wildcard.step {
                 Step::Key(key) => Some(key.clone()),
                 Step::Index(index) => Some(index.to_string()),
-                Step::Each => None,
+                Step::Wildcard => None,
             });
         }
         Some(wildcard) => wildcard.value,

@@ -9,7 +9,7 @@ pub(super) enum Step {
     Key(String),
     Index(usize),
     /// Each element of an array, or each member of an object.
-    Each,
+    Wildcard,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,7 +44,7 @@ impl Path {
                     .ok_or_else(|| syntax_error("'[' has no matching ']'"))?;
                 let number = |_| syntax_error("expected an index, '*' or a quoted name inside []");
                 match index {
-                    "*" => (Step::Each, remainder),
+                    "*" => (Step::Wildcard, remainder),
                     index => (Step::Index(index.parse().map_err(number)?), remainder),
                 }
             } else {
@@ -60,7 +60,7 @@ impl Path {
                     let reason = "expected a name; write a name with special characters as [\"…\"]";
                     return Err(syntax_error(reason));
                 }
-                let step = if name == "*" { Step::Each } else { Step::Key(name.to_owned()) };
+                let step = if name == "*" { Step::Wildcard } else { Step::Key(name.to_owned()) };
                 (step, remainder)
             };
             steps.push(step);
@@ -72,12 +72,12 @@ impl Path {
     }
 
     pub(super) fn wildcard_count(&self) -> usize {
-        self.0.iter().filter(|step| **step == Step::Each).count()
+        self.0.iter().filter(|step| **step == Step::Wildcard).count()
     }
 
     /// Splits the steps after the last `[*]`.
     pub(super) fn split(&self) -> (&[Step], &[Step]) {
-        let last = self.0.iter().rposition(|step| *step == Step::Each);
+        let last = self.0.iter().rposition(|step| *step == Step::Wildcard);
         self.0.split_at(last.map_or(0, |at| at + 1))
     }
 
@@ -86,7 +86,7 @@ impl Path {
         let mut out = String::new();
         let mut matches = matches.iter();
         for step in &self.0 {
-            let matched = if *step == Step::Each { matches.next() } else { None };
+            let matched = if *step == Step::Wildcard { matches.next() } else { None };
             // Writing to a string does not fail.
             let _ = write!(out, "{}", matched.map_or(step, |matched| &matched.step));
         }
@@ -106,7 +106,7 @@ pub(super) fn walk<'a>(
     on_match: &mut impl FnMut(Json<'a>, &[Match<'a>]) -> Result<(), String>,
 ) -> Result<(), String> {
     let Some((step, rest)) = steps.split_first() else { return on_match(value, matches) };
-    if *step != Step::Each {
+    if *step != Step::Wildcard {
         return child(value, step).map_or(Ok(()), |value| walk(rest, value, matches, on_match));
     }
     let mut visit = |step, value| {
@@ -130,7 +130,7 @@ fn child<'a>(value: Json<'a>, step: &Step) -> Option<Json<'a>> {
     match step {
         Step::Key(key) => value.get(key),
         Step::Index(index) => value.as_array()?.nth(*index),
-        Step::Each => None,
+        Step::Wildcard => None,
     }
 }
 
@@ -147,7 +147,7 @@ impl fmt::Display for Step {
             }
             Step::Key(key) => write!(f, ".{key}"),
             Step::Index(index) => write!(f, "[{index}]"),
-            Step::Each => write!(f, "[*]"),
+            Step::Wildcard => write!(f, "[*]"),
         }
     }
 }
@@ -164,9 +164,9 @@ mod tests {
             ("$", vec![]),
             ("a", vec![key("a")]),
             ("$.a.b", vec![key("a"), key("b")]),
-            ("nodes[*].cpu", vec![key("nodes"), Step::Each, key("cpu")]),
+            ("nodes[*].cpu", vec![key("nodes"), Step::Wildcard, key("cpu")]),
             ("[2][\"a.b\"].c", vec![Step::Index(2), key("a.b"), key("c")]),
-            ("peers.*.rtt", vec![key("peers"), Step::Each, key("rtt")]),
+            ("peers.*.rtt", vec![key("peers"), Step::Wildcard, key("rtt")]),
         ] {
             assert_eq!(Path::parse(text), Ok(Path(steps)), "{text}");
         }

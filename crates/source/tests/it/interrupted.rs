@@ -157,7 +157,7 @@ fn resumed_included_counter_has_no_increase() {
 }
 
 #[test]
-fn windows_and_deltas_have_what_was_counted_during_a_failure() {
+fn windows_and_deltas_include_increases_during_a_failure() {
     let counts = [Some(100), Some(102), None, None, Some(110), None, Some(130), Some(132)];
     for is_polled in [false, true] {
         let fixture = Fixture::new(false);

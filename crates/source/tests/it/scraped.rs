@@ -144,7 +144,7 @@ fn a_rare_scrape_stays_within_the_lookback() {
 }
 
 #[test]
-fn series_end_and_up_falls_at_the_first_failed_scrape() {
+fn the_first_failed_scrape_ends_the_series_and_sets_up_to_zero() {
     let fixture = Fixture::new(false);
     let history = History::builder().start(&fixture.engine).unwrap();
     let settings = |job| every(5).label("job", job).up_metric(true);

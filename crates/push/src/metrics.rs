@@ -34,7 +34,7 @@ tachometer_engine::labels! {
 
 tachometer_engine::labels! {
     /// Why a payload was dropped.
-    pub(super) enum Loss("reason") {
+    pub(super) enum DropReason("reason") {
         /// It was the oldest in a full spool.
         Full = "full",
         /// A later payload with the same series replaced it.
@@ -46,7 +46,7 @@ tachometer_engine::labels! {
         /// The pusher stopped before it was delivered, and the spool is in memory.
         Shutdown = "shutdown",
         /// Too many series ended while the target was unavailable, so a final value was dropped.
-        Gone = "gone",
+        TooManyEnded = "gone",
         /// It was in a corrupt part of the spool file. This is counted once per file.
         Damaged = "damaged",
     }
@@ -61,7 +61,7 @@ tachometer_engine::bundle! {
         /// Failed push attempts, by reason.
         pub(super) failures: EnumFamily<Counter, Failure> = "failures_total";
         /// Dropped payloads, by reason.
-        pub(super) dropped: EnumFamily<Counter, Loss> = "dropped_total";
+        pub(super) dropped: EnumFamily<Counter, DropReason> = "dropped_total";
         /// Points that the target rejected from otherwise accepted payloads.
         pub(super) rejected_points: Counter = "rejected_points_total";
         /// Payloads queued in the spool.

@@ -1,7 +1,7 @@
 //! The pusher's thread: encodes snapshots, maintains the spools, and hands payloads to the targets'
 //! senders. It never waits for the network.
 
-use super::lane::{Lane, Offer};
+use super::lane::{DueSnapshot, Lane};
 use super::outcome::Outcome;
 use super::status::{Flush, TargetStatus};
 use std::sync::Arc;
@@ -24,7 +24,7 @@ pub(super) struct Shared {
 #[derive(Debug)]
 pub(super) struct Pending {
     latest: Arc<Snapshot>,
-    gone: Vec<Gone>,
+    ended: Vec<Gone>,
     /// The limit of each [`Gone`]. It grows with the snapshots, so that all series can end at once.
     limit: usize,
     /// Set if only the worst groups are exported.
@@ -37,19 +37,19 @@ impl Pending {
         latest: Arc<Snapshot>,
         follower: Option<Arc<Follower>>,
     ) -> Pending {
-        let gone = vec![Gone::default(); targets];
-        Pending { latest, gone, limit: MAX_PUSH_GONE_SERIES, follower }
+        let ended = vec![Gone::default(); targets];
+        Pending { latest, ended, limit: MAX_PUSH_GONE_SERIES, follower }
     }
 }
 
 impl Shared {
     /// Records a snapshot, unless it is not newer than the latest.
     pub(super) fn offer(&self, snapshot: Arc<Snapshot>) {
-        let Pending { latest, gone, limit, follower } = &mut *self.pending.lock();
+        let Pending { latest, ended, limit, follower } = &mut *self.pending.lock();
         if snapshot.generation() > latest.generation() {
             *limit = latest.len().max(*limit);
-            for gone in gone {
-                gone.add_except(latest, &snapshot, *limit, |layout, family, series| {
+            for ended in ended.iter_mut() {
+                ended.add_except(latest, &snapshot, *limit, |layout, family, series| {
                     follower.as_ref().is_some_and(|it| it.combines(layout, family, series))
                 });
             }
@@ -61,10 +61,10 @@ impl Shared {
     }
 
     /// Returns the latest snapshot, and the series that ended since the last call for this target.
-    fn take(&self, target: usize) -> (Offer, Gone) {
-        let Pending { latest, gone, follower, .. } = &mut *self.pending.lock();
+    fn take(&self, target: usize) -> (DueSnapshot, Gone) {
+        let Pending { latest, ended, follower, .. } = &mut *self.pending.lock();
         let seen = follower.as_ref().map(|follower| follower.see(latest.clone()));
-        (Offer { snapshot: latest.clone(), seen }, std::mem::take(&mut gone[target]))
+        (DueSnapshot { snapshot: latest.clone(), seen }, std::mem::take(&mut ended[target]))
     }
 }
 
@@ -73,10 +73,11 @@ impl Shared {
 pub(super) enum Event {
     /// An attempt of the target with this index has ended.
     Finished(usize, Outcome),
-    /// The last snapshot has been handed over, so the thread flushes and ends.
+    /// The final snapshot has been recorded, so the thread flushes and exits.
     Stop,
 }
 
+/// Drives all lanes on the pusher's thread.
 pub(super) struct Scheduler {
     pub(super) events: Receiver<Event>,
     pub(super) lanes: Vec<Lane>,
@@ -94,8 +95,8 @@ impl Scheduler {
                 Some(Event::Stop) => {
                     (stop_at, is_stopping) = (now.checked_add(self.flush_limit), true);
                     for (number, lane) in self.lanes.iter_mut().enumerate() {
-                        let (last, gone) = self.shared.take(number);
-                        lane.finish(last, gone);
+                        let (last, ended) = self.shared.take(number);
+                        lane.finish(last, ended);
                     }
                 }
                 None => {}

@@ -2,13 +2,13 @@
 
 use super::SourceError;
 use super::series::DropReason;
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tachometer_engine::declare::Bundle;
 use tachometer_engine::limits::MAX_LABEL_VALUE_BYTES;
 use tachometer_engine::{Counter, Family, Gauge, Histogram, LabelEnum as _, Precision, Unit};
 use tachometer_support::input::text::truncate;
 use tachometer_support::limits::{MAX_SOURCES, SOURCE_SERIES_IDLE};
+use tachometer_support::sync::Mutex;
 
 /// The series limit for a family with one series per source. It is doubled because the series of
 /// removed sources take a while to expire.
@@ -118,7 +118,7 @@ impl SourceMetrics {
     /// Sets or clears the current problem.
     pub(super) fn set_problem(&self, message: Option<&str>) {
         let Some(metrics) = &self.0 else { return };
-        let mut problem = metrics.problem.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut problem = metrics.problem.lock();
         if problem.as_ref().map(|(current, _)| current.as_str()) != message {
             *problem = message.map(|message| {
                 let short = truncate(message, MAX_LABEL_VALUE_BYTES);

@@ -2,8 +2,8 @@
 
 use super::{Lane, unix_now};
 use crate::gzip;
+use crate::metrics::{DropReason, Failure};
 use crate::outcome::Response;
-use crate::own::{Failure, Loss};
 use crate::protocol::Verdict;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use tachometer_engine::diagnostics::{Level, tell};
@@ -48,7 +48,7 @@ impl Lane {
                 }
                 self.spool.replace(payload);
             }
-            Ok(Verdict::Refused) => self.discard_first(Loss::Refused),
+            Ok(Verdict::Refused) => self.discard_first(DropReason::Refused),
             Ok(Verdict::Taken) => self.delivered(),
             Ok(Verdict::Partly { rejected, message }) => {
                 self.delivered();
@@ -66,7 +66,7 @@ impl Lane {
                 if answer.is_success() {
                     self.delivered();
                 } else {
-                    self.discard_first(Loss::Refused);
+                    self.discard_first(DropReason::Refused);
                 }
                 if verdict.is_err() {
                     self.record_failure(Failure::Panic, "its protocol panicked".to_owned());
@@ -108,7 +108,7 @@ impl Lane {
         }
         let is_local = self.spool.pop().is_some_and(|entry| entry.part.is_some());
         if is_local && self.target.settings.supersedes {
-            self.gone_in_flight.pop_front();
+            self.ended_in_flight.pop_front();
         }
     }
 }

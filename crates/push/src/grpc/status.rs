@@ -1,8 +1,8 @@
 //! Maps a gRPC status to an outcome, as the OTLP specification requires
 //! (<https://opentelemetry.io/docs/specs/otlp/#failures>).
 
+use super::super::metrics::Failure;
 use super::super::outcome::{Outcome, Response};
-use super::super::own::Failure;
 use super::{Call, details};
 use http::HeaderMap;
 
