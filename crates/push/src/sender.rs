@@ -3,12 +3,12 @@
 use super::checked::{Destination, Route};
 #[cfg(feature = "grpc")]
 use super::grpc;
+use super::metrics::Failure;
 use super::order::{Order, Ticket};
 use super::outcome::{Outcome, Response};
-use super::own::Failure;
 use super::protocol::Payload;
+use super::scheduler::Event;
 use super::target::Method;
-use super::worker::Event;
 use super::{datagrams, lines};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, mpsc};
@@ -16,6 +16,7 @@ use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_engine::resources::{Work, Working};
 use tachometer_net::client::{self, Client, Deadline, Dialer, Lookup, Options};
+use tachometer_net::thread::spawn_error;
 use tachometer_support::worker::{Mailbox, Worker};
 
 /// A target's client.
@@ -162,7 +163,8 @@ impl Sender {
             "start the thread of a push target",
             Mailbox::default(),
             run,
-        )?;
+        )
+        .map_err(spawn_error)?;
         Ok(sender)
     }
 
