@@ -12,13 +12,13 @@ use tachometer::config::Secret;
 use crate::terminal::escape;
 
 /// The environment variable that holds the bearer token.
-pub const TOKEN: &str = "TACHO_TOKEN";
+pub const TOKEN_VARIABLE: &str = "TACHO_TOKEN";
 
 /// The default address of `tacho raft`.
 pub const DEFAULT_URL: &str = "http://127.0.0.1:9464";
 
 /// The maximum size of a response, in bytes.
-const MAX_BYTES: usize = 256 << 20;
+const MAX_RESPONSE_BYTES: usize = 256 << 20;
 
 #[derive(Clone, Debug, Args)]
 pub struct Access {
@@ -44,13 +44,14 @@ impl Access {
     ///
     /// Fails if the token or CA file cannot be read, or the URL is invalid.
     pub fn backend(&self, url: &str) -> anyhow::Result<Backend> {
-        let mut builder = Backend::builder(url).time_limit(self.timeout).max_bytes(MAX_BYTES);
+        let mut builder =
+            Backend::builder(url).time_limit(self.timeout).max_bytes(MAX_RESPONSE_BYTES);
         if let Some(path) = &self.ca_file {
             builder = builder.ca_file(path);
         }
         let token = match &self.token_file {
             Some(path) => Some(Secret::file(path).reveal().map_err(anyhow::Error::msg)?),
-            None => Secret::env(TOKEN).reveal().ok(),
+            None => Secret::env(TOKEN_VARIABLE).reveal().ok(),
         };
         if let Some(token) = token.as_deref().map(str::trim).filter(|token| !token.is_empty()) {
             builder = builder.bearer_token(token);
@@ -86,7 +87,7 @@ pub fn explain_error(url: &str, error: &BackendError) -> anyhow::Error {
 /// The error for a process that requires credentials.
 pub fn denied(url: &str) -> anyhow::Error {
     anyhow!(
-        "{url} requires credentials\nProvide a bearer token with --token-file or the variable {TOKEN}."
+        "{url} requires credentials\nProvide a bearer token with --token-file or the variable {TOKEN_VARIABLE}."
     )
 }
 
@@ -131,7 +132,7 @@ pub fn url(text: &str) -> Result<String, String> {
 /// Parses a duration of at least a millisecond, the resolution of the query API.
 pub fn duration(text: &str) -> Result<Duration, String> {
     match crate::text::duration(text)? {
-        short if short.as_millis() == 0 => {
+        duration if duration.as_millis() == 0 => {
             Err("the value must be at least a millisecond".to_owned())
         }
         duration => Ok(duration),

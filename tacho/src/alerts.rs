@@ -89,8 +89,8 @@ impl RuleObserver for Alerts {
             }
         }
         buffer.missing = missing;
-        let fits = MAX_EVENTS.saturating_sub(buffer.events.len());
-        buffer.events.extend(changes.chain(warnings).take(fits));
+        let capacity = MAX_EVENTS.saturating_sub(buffer.events.len());
+        buffer.events.extend(changes.chain(warnings).take(capacity));
     }
 }
 
@@ -108,14 +108,15 @@ fn to_change(change: &Transition) -> Option<AlertChange> {
 pub fn alert_change(state: &'static str, rule: &str, alert: &Alert) -> AlertChange {
     let Alert { labels, annotations, .. } = alert;
     let text = |value: Option<&str>| value.unwrap_or_default().to_owned();
-    let is_own = |name: &str| !["alertname", "severity", "component", "cluster"].contains(&name);
-    let shown = labels.iter().filter(|(name, _)| is_own(name));
-    let shown: Vec<String> = shown.map(|(name, value)| format!("{name}={value:?}")).collect();
+    let is_identifying =
+        |name: &str| !["alertname", "severity", "component", "cluster"].contains(&name);
+    let pairs = labels.iter().filter(|(name, _)| is_identifying(name));
+    let pairs: Vec<String> = pairs.map(|(name, value)| format!("{name}={value:?}")).collect();
     AlertChange {
         state,
         name: rule.to_owned(),
         severity: text(labels.get("severity")),
-        labels: shown.join(","),
+        labels: pairs.join(","),
         summary: text(annotations.get("summary")),
     }
 }
@@ -157,8 +158,8 @@ mod tests {
 
     #[test]
     fn a_missing_metric_is_reported_once_after_a_grace_period() {
-        struct Nothing;
-        impl Source for Nothing {
+        struct EmptySource;
+        impl Source for EmptySource {
             fn select(
                 &self,
                 _: &[Matcher],
@@ -173,7 +174,7 @@ mod tests {
         let (mut rules, alerts) = (Rules::new([file], RuleSettings::default()), Alerts::default());
         let mut reported = Vec::new();
         for second in 0..40 {
-            let evaluation = rules.evaluate(second * 1_000, &Nothing);
+            let evaluation = rules.evaluate(second * 1_000, &EmptySource);
             alerts.evaluated(second * 1_000, &evaluation, &rules);
             reported.extend(alerts.take().iter().map(|one| (second, one.to_string())));
         }

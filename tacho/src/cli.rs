@@ -150,12 +150,12 @@ pub struct RunArgs {
 }
 
 impl RunArgs {
-    /// The flags for a comparison of `rounds` rounds, whose trials each last `leg`.
-    pub fn comparison(clients: usize, rounds: u32, leg: Duration) -> Self {
+    /// The flags for a comparison of `rounds` rounds, whose trials each last `trial_duration`.
+    pub fn comparison(clients: usize, rounds: u32, trial_duration: Duration) -> Self {
         Self {
             clients,
             rate: None,
-            duration: Some(leg),
+            duration: Some(trial_duration),
             listen: Some(Listen::Off),
             config: None,
             rules: Vec::new(),
@@ -221,9 +221,9 @@ pub struct RaftArgs {
 
 impl RaftArgs {
     /// The flags of a comparison of an in-memory cluster with and without metrics.
-    pub fn comparison(clients: usize, rounds: u32, leg: Duration) -> Self {
+    pub fn comparison(clients: usize, rounds: u32, trial_duration: Duration) -> Self {
         Self {
-            run: RunArgs::comparison(clients, rounds, leg),
+            run: RunArgs::comparison(clients, rounds, trial_duration),
             groups: 1,
             log: LogKind::Memory,
             folder: None,
@@ -280,21 +280,21 @@ pub struct HotStuffArgs {
 }
 
 /// More clients than this would only queue behind each other.
-const CLIENTS_LIMIT: usize = 100_000;
+const MAX_CLIENTS: usize = 100_000;
 
 fn clients(text: &str) -> Result<usize, String> {
     match text.parse() {
-        Ok(clients @ 1..=CLIENTS_LIMIT) => Ok(clients),
-        _ => Err(format!("must be a whole number from 1 to {CLIENTS_LIMIT}")),
+        Ok(clients @ 1..=MAX_CLIENTS) => Ok(clients),
+        _ => Err(format!("must be a whole number from 1 to {MAX_CLIENTS}")),
     }
 }
 
 /// The clients' timer cannot resolve a higher rate.
-const RATE_LIMIT: u32 = 10_000_000;
+const MAX_RATE: u32 = 10_000_000;
 
 fn rate(text: &str) -> Result<NonZeroU32, String> {
-    let number = text.parse().ok().filter(|number: &NonZeroU32| number.get() <= RATE_LIMIT);
-    number.ok_or_else(|| format!("must be a whole number from 1 to {RATE_LIMIT}"))
+    let number = text.parse().ok().filter(|number: &NonZeroU32| number.get() <= MAX_RATE);
+    number.ok_or_else(|| format!("must be a whole number from 1 to {MAX_RATE}"))
 }
 
 fn kill_interval(text: &str) -> Result<Duration, String> {

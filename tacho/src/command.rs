@@ -18,12 +18,12 @@ use crate::{
 /// Runs one subcommand.
 pub fn run(command: &Command) -> anyhow::Result<()> {
     match command {
-        Command::Raft(args) if args.groups > 1 => drive::<raft::groups::Groups>(args),
-        Command::Raft(args) => drive::<raft::cluster::Cluster>(args),
-        Command::HotStuff(args) => drive::<hotstuff::cluster::Cluster>(args),
+        Command::Raft(args) if args.groups > 1 => run_system::<raft::groups::Groups>(args),
+        Command::Raft(args) => run_system::<raft::cluster::Cluster>(args),
+        Command::HotStuff(args) => run_system::<hotstuff::cluster::Cluster>(args),
         Command::Bench(args) => print(&bench::run(args)?, args.json),
-        Command::Query(args) => terminal::print(&query::ask(args)?),
-        Command::Slowest(args) => terminal::print(&slowest::ask(args)?),
+        Command::Query(args) => terminal::print(&query::run(args)?),
+        Command::Slowest(args) => terminal::print(&slowest::run(args)?),
         Command::Generate(command) => terminal::print(&generate::run(command)?),
         Command::Fleet(args) => fleet::run(args),
         Command::Top(args) => top::run(args),
@@ -33,8 +33,8 @@ pub fn run(command: &Command) -> anyhow::Result<()> {
         Command::Config(ConfigCommand::Example) => terminal::print(EXAMPLE),
         Command::Config(ConfigCommand::Check { file }) => {
             let checked = Config::check_file(file);
-            let (_, description) =
-                checked.map_err(|error| anyhow!("{}", query::in_files(&error.to_string())))?;
+            let (_, description) = checked
+                .map_err(|error| anyhow!("{}", query::annotate_file_errors(&error.to_string())))?;
             terminal::print(&format!("{} is valid\n{description}", file.display()))
         }
     }
@@ -51,7 +51,7 @@ fn soak(args: &SoakArgs) -> anyhow::Result<()> {
 }
 
 /// Runs a system, or measures the cost of its metrics.
-fn drive<S: System>(args: &S::Args) -> anyhow::Result<()> {
+fn run_system<S: System>(args: &S::Args) -> anyhow::Result<()> {
     let flags = args.run();
     let runtime = run::runtime(flags.workers)?;
     if flags.compare {

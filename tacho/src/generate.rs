@@ -69,7 +69,7 @@ pub struct PrometheusFiles {
 pub fn run(command: &GenerateCommand) -> anyhow::Result<String> {
     match command {
         GenerateCommand::Grafana(files) => {
-            let dashboards = generate::grafana(&files.chosen()?);
+            let dashboards = generate::grafana(&files.selected_bundles()?);
             let texts = dashboards.iter().map(|dashboard| -> anyhow::Result<(String, String)> {
                 Ok((
                     dashboard.file_name(),
@@ -79,10 +79,10 @@ pub fn run(command: &GenerateCommand) -> anyhow::Result<String> {
             write_all(&files.out, texts.collect::<anyhow::Result<_>>()?)
         }
         GenerateCommand::Rules(RuleFiles { files, interval }) => {
-            write_all(&files.out, rule_files(&files.chosen()?, *interval, "")?)
+            write_all(&files.out, rule_files(&files.selected_bundles()?, *interval, "")?)
         }
         GenerateCommand::Prometheus(PrometheusFiles { files, targets, interval, honor_labels }) => {
-            let mut texts = rule_files(&files.chosen()?, *interval, "rules/")?;
+            let mut texts = rule_files(&files.selected_bundles()?, *interval, "rules/")?;
             let scrape =
                 Scrape::new(targets.clone()).interval(*interval).honor_labels(*honor_labels);
             let scrape =
@@ -96,14 +96,14 @@ pub fn run(command: &GenerateCommand) -> anyhow::Result<String> {
 fn rule_files(
     bundles: &[Bundle],
     interval: Duration,
-    folder: &str,
+    directory: &str,
 ) -> anyhow::Result<Vec<(String, String)>> {
     let files = generate::rules(bundles)?.into_iter().map(|file| file.sampled_every(interval));
-    Ok(files.map(|file| (format!("{folder}{}", file.name()), file.to_yaml())).collect())
+    Ok(files.map(|file| (format!("{directory}{}", file.name()), file.to_yaml())).collect())
 }
 
 impl Files {
-    fn chosen(&self) -> anyhow::Result<Vec<Bundle>> {
+    fn selected_bundles(&self) -> anyhow::Result<Vec<Bundle>> {
         let all = catalogue::declarations();
         let has_prefix =
             |bundle: &Bundle, name: &str| bundle.id().starts_with(&name.to_ascii_lowercase());
@@ -117,7 +117,7 @@ impl Files {
             // No application uses every bundle, so absent metrics must not raise alerts.
             return Ok(all.into_iter().map(Bundle::where_present).collect());
         }
-        let is_chosen = |bundle: &Bundle| {
+        let is_selected = |bundle: &Bundle| {
             // An exact name selects only that bundle, even if it is a prefix of others.
             let is_exact = |name: &String| all.iter().any(|other| other.id() == *name);
             let selects = |name: &String| {
@@ -125,12 +125,13 @@ impl Files {
             };
             self.bundles.iter().any(selects)
         };
-        Ok(all.iter().filter(|bundle| is_chosen(bundle)).cloned().collect())
+        Ok(all.iter().filter(|bundle| is_selected(bundle)).cloned().collect())
     }
 }
 
-fn write_all(folder: &Path, texts: Vec<(String, String)>) -> anyhow::Result<String> {
-    let files: Vec<_> = texts.into_iter().map(|(name, text)| (folder.join(name), text)).collect();
+fn write_all(directory: &Path, texts: Vec<(String, String)>) -> anyhow::Result<String> {
+    let files: Vec<_> =
+        texts.into_iter().map(|(name, text)| (directory.join(name), text)).collect();
     output::write_all(&files)?;
     Ok(files.iter().map(|(path, _)| format!("{}\n", path.display())).collect())
 }

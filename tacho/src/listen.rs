@@ -50,12 +50,12 @@ pub fn settings(listen: Option<Listen>, configured: &ListenerConfig) -> Listener
     settings
 }
 
-/// Starts the listener of `monitor`, if it is enabled, with the endpoints that `more` adds.
+/// Starts the listener of `monitor`, if it is enabled, with the endpoints that `add_endpoints` adds.
 pub fn serve(
     monitor: &mut Monitor,
-    more: impl FnOnce(ListenerBuilder) -> ListenerBuilder,
+    add_endpoints: impl FnOnce(ListenerBuilder) -> ListenerBuilder,
 ) -> anyhow::Result<()> {
-    monitor.listen(more).map_err(|error| match error {
+    monitor.listen(add_endpoints).map_err(|error| match error {
         StartError::Component { error, .. } => {
             explain(error, &monitor.config().listener, ", or --listen off")
         }
@@ -63,14 +63,14 @@ pub fn serve(
     })
 }
 
-/// Adds advice to an error from binding a listener. `otherwise` names an alternative to choosing
+/// Adds advice to an error from binding a listener. `alternative` names an alternative to choosing
 /// another address.
-pub fn explain(error: Error, settings: &ListenerConfig, otherwise: &str) -> anyhow::Error {
+pub fn explain(error: Error, settings: &ListenerConfig, alternative: &str) -> anyhow::Error {
     if !matches!(error, Error::Io { .. }) {
         return error.into();
     }
     anyhow::Error::new(error).context(format!(
-        "metrics cannot be served at {}; choose another address with --listen ADDRESS:PORT{otherwise}",
+        "metrics cannot be served at {}; choose another address with --listen ADDRESS:PORT{alternative}",
         settings.address
     ))
 }
@@ -94,7 +94,9 @@ mod tests {
         let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let registry = tachometer::Registry::new();
         let builder = Monitor::builder().registry(&registry).listen(taken.local_addr().unwrap());
-        let error = serve(&mut builder.start_without_listener().unwrap(), |more| more).unwrap_err();
+        let error =
+            serve(&mut builder.start_without_listener().unwrap(), |add_endpoints| add_endpoints)
+                .unwrap_err();
         assert!(error.to_string().contains("--listen off"), "{error}");
     }
 }

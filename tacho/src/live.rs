@@ -5,9 +5,9 @@
 use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
-use crate::system::Words;
+use crate::system::Descriptor;
 use crate::terminal::escape;
-use crate::text::{grouped, short};
+use crate::text::{format_duration, format_integer};
 use crate::timeline::TimedEvent;
 
 /// The values in one status line.
@@ -15,25 +15,26 @@ use crate::timeline::TimedEvent;
 pub struct Reading {
     pub elapsed: Duration,
     pub per_second: f64,
-    /// The p99 of the latency in [`Words`] over the last second, or `None` without metrics.
+    /// The p99 of the latency in [`Descriptor`] over the last second, or `None` without metrics.
     pub p99: Option<Duration>,
     /// The state of the cluster.
-    pub standing: String,
+    pub cluster_state: String,
     pub retried: u64,
     pub failed: u64,
 }
 
 /// Formats a status line.
-pub fn line(words: &Words, reading: &Reading) -> String {
+pub fn line(descriptor: &Descriptor, reading: &Reading) -> String {
     let seconds = reading.elapsed.as_secs();
-    let rate = grouped(reading.per_second as u64);
-    let mut line = format!("{seconds:>5}s {rate:>9} {}/s  {}", words.operations, reading.standing);
+    let rate = format_integer(reading.per_second as u64);
+    let mut line =
+        format!("{seconds:>5}s {rate:>9} {}/s  {}", descriptor.operations, reading.cluster_state);
     if let Some(p99) = reading.p99 {
-        line += &format!("  {} p99 {:>7}", words.latency.0, short(p99));
+        line += &format!("  {} p99 {:>7}", descriptor.latency.0, format_duration(p99));
     }
     for (count, name) in [(reading.retried, "retried"), (reading.failed, "failed")] {
         if count > 0 {
-            line += &format!("  {} {name}", grouped(count));
+            line += &format!("  {} {name}", format_integer(count));
         }
     }
     line
@@ -41,18 +42,18 @@ pub fn line(words: &Words, reading: &Reading) -> String {
 
 /// Prints status lines to standard error.
 #[derive(Debug)]
-pub struct Display {
+pub struct StatusPrinter {
     is_terminal: bool,
 }
 
-impl Display {
-    pub fn on_standard_error() -> Self {
+impl StatusPrinter {
+    pub fn stderr() -> Self {
         Self { is_terminal: io::stderr().is_terminal() }
     }
 
     /// Prints new events, followed by the status line.
-    pub fn show(&self, words: &Words, events: &[TimedEvent], reading: &Reading) {
-        self.show_line(events, &line(words, reading));
+    pub fn show(&self, descriptor: &Descriptor, events: &[TimedEvent], reading: &Reading) {
+        self.show_line(events, &line(descriptor, reading));
     }
 
     /// Returns whether each line replaces the previous one.
@@ -60,11 +61,11 @@ impl Display {
         self.is_terminal
     }
 
-    /// Like [`Display::show`], with a preformatted line.
+    /// Like [`StatusPrinter::show`], with a preformatted line.
     pub fn show_line(&self, events: &[TimedEvent], line: &str) {
         let (mut text, line) = (String::new(), escape(line));
         for entry in events {
-            text += &self.finished(&escape(&entry.to_string()));
+            text += &self.permanent_line(&escape(&entry.to_string()));
         }
         text += &if self.is_terminal { format!("\r{line}\x1b[K") } else { format!("{line}\n") };
         print(&text);
@@ -77,7 +78,7 @@ impl Display {
         }
     }
 
-    fn finished(&self, text: &str) -> String {
+    fn permanent_line(&self, text: &str) -> String {
         if self.is_terminal { format!("\r{text}\x1b[K\n") } else { format!("{text}\n") }
     }
 }
@@ -92,7 +93,8 @@ fn print(text: &str) {
 mod tests {
     use super::*;
 
-    const WORDS: Words = <crate::raft::cluster::Cluster as crate::system::System>::WORDS;
+    const DESCRIPTOR: Descriptor =
+        <crate::raft::cluster::Cluster as crate::system::System>::DESCRIPTOR;
 
     #[test]
     fn line_shows_rate_and_cluster_state() {
@@ -100,17 +102,17 @@ mod tests {
             elapsed: Duration::from_secs(12),
             per_second: 412_345.6,
             p99: Some(Duration::from_micros(412)),
-            standing: "leader 2     term 4    lag 1:1,250 3:-".to_owned(),
+            cluster_state: "leader 2     term 4    lag 1:1,250 3:-".to_owned(),
             retried: 64,
             failed: 0,
         };
         let expected = "   12s   412,345 writes/s  leader 2     term 4    lag 1:1,250 3:-  \
                         commit p99  412 µs  64 retried";
-        assert_eq!(line(&WORDS, &reading), expected);
+        assert_eq!(line(&DESCRIPTOR, &reading), expected);
     }
 
     #[test]
     fn a_line_without_metrics_leaves_the_latency_out() {
-        assert_eq!(line(&WORDS, &Reading::default()), "    0s         0 writes/s  ");
+        assert_eq!(line(&DESCRIPTOR, &Reading::default()), "    0s         0 writes/s  ");
     }
 }

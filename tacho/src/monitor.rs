@@ -12,7 +12,7 @@ use tachometer::{Listener, Registry, Snapshot};
 use crate::alerts::Alerts;
 use crate::listen::{self, Listen};
 use crate::report::{self, Row};
-use crate::settings::{self, Shipped};
+use crate::settings::{self, RuleLoader};
 use crate::summary::{Distribution, Fact};
 use crate::usage::engine_time;
 
@@ -29,14 +29,14 @@ pub struct Monitor {
 
 /// The results of a run, from the engine's last snapshot.
 #[derive(Debug, Default)]
-pub struct Measured {
+pub struct Measurements {
     pub distributions: Vec<Distribution>,
     pub engine: Vec<Fact>,
 }
 
 impl Monitor {
     /// Starts the engine with the `shipped` rules, and serves it at `listen`.
-    pub fn start(listen: Listen, shipped: Shipped) -> anyhow::Result<Self> {
+    pub fn start(listen: Listen, shipped: RuleLoader) -> anyhow::Result<Self> {
         Self::configured(&Config::default(), Some(listen), None, shipped)
     }
 
@@ -46,7 +46,7 @@ impl Monitor {
         config: &Config,
         listen: Option<Listen>,
         rules: Option<Vec<RuleFile>>,
-        shipped: Shipped,
+        shipped: RuleLoader,
     ) -> anyhow::Result<Self> {
         let config =
             Config { listener: listen::settings(listen, &config.listener), ..config.clone() };
@@ -59,10 +59,10 @@ impl Monitor {
             settings::start(builder.observer(alerts.clone()), config, rules, shipped)?;
         listen::serve(&mut running, |builder| builder)?;
         let Config { listener: settings, history, .. } = running.config();
-        let place = |path| running.listener().map(|listener| settings.location(listener, path));
-        let metrics = place("/metrics");
-        let page =
-            place("/").filter(|_| settings.page && (history.enabled || history.backend.is_some()));
+        let location = |path| running.listener().map(|listener| settings.location(listener, path));
+        let metrics = location("/metrics");
+        let page = location("/")
+            .filter(|_| settings.page && (history.enabled || history.backend.is_some()));
         Ok(Self { running, alerts, metrics, page, started: Instant::now() })
     }
 
@@ -97,12 +97,12 @@ impl Monitor {
     }
 
     /// Stops the engine and summarizes the histograms in `rows`. Recording must have finished.
-    pub fn finish(self, rows: &[Row]) -> Measured {
-        let cost = Cost { cpu_time: engine_time(), wall: self.started.elapsed() };
+    pub fn finish(self, rows: &[Row]) -> Measurements {
+        let usage = EngineUsage { cpu_time: engine_time(), wall: self.started.elapsed() };
         let running = self.running;
         running.stop();
         let last = running.engine().stop();
-        let mut engine = report::facts(&last, cost);
+        let mut engine = report::facts(&last, usage);
         if let Some((history, rules)) = running.history().zip(running.rules()) {
             engine.extend(report::history_facts(history, rules));
         }
@@ -111,13 +111,13 @@ impl Monitor {
         if let Some(pusher) = running.pusher() {
             engine.extend(report::push_facts(&pusher.stop()));
         }
-        Measured { distributions: report::distributions(&last, rows), engine }
+        Measurements { distributions: report::distributions(&last, rows), engine }
     }
 }
 
 /// The time used by the threads of the engine and its components.
 #[derive(Clone, Copy, Debug)]
-pub struct Cost {
+pub struct EngineUsage {
     /// Their CPU time, if the operating system reports it.
     pub cpu_time: Option<Duration>,
     /// How long they ran.

@@ -14,22 +14,22 @@ pub(crate) fn stage(path: &Path) -> io::Result<StagedFile> {
 
 /// Writes several files. None is replaced before all are written.
 pub(crate) fn write_all(files: &[(PathBuf, String)]) -> anyhow::Result<()> {
-    let cannot = |path: &Path| format!("cannot write {}", path.display());
+    let write_error = |path: &Path| format!("cannot write {}", path.display());
     let mut staged = Vec::new();
     for (path, text) in files {
         if let Some(parent) = path.parent() {
             fs::create_dir_all(parent)
                 .with_context(|| format!("cannot create the directory {}", parent.display()))?;
         }
-        staged.push(written(path, text).with_context(|| cannot(path))?);
+        staged.push(stage_with_contents(path, text).with_context(|| write_error(path))?);
     }
     for ((path, _), file) in files.iter().zip(staged) {
-        file.commit().with_context(|| cannot(path))?;
+        file.commit().with_context(|| write_error(path))?;
     }
     Ok(())
 }
 
-fn written(path: &Path, text: &str) -> io::Result<StagedFile> {
+fn stage_with_contents(path: &Path, text: &str) -> io::Result<StagedFile> {
     if path.is_file() {
         // A rename would replace a write-protected file.
         File::options().write(true).open(path)?;

@@ -9,9 +9,9 @@ use tachometer::rules::RuleManager;
 use tachometer::testing::ProcessMemory;
 use tachometer::{History, Snapshot, Unit, Value};
 
-use crate::monitor::Cost;
+use crate::monitor::EngineUsage;
 use crate::summary::{Distribution, Fact};
-use crate::text::{grouped, mebibytes, short};
+use crate::text::{format_duration, format_integer, format_mebibytes};
 
 /// A row's title, its histogram's name, and the labels that select its series.
 pub type Row = (&'static str, &'static str, &'static [(&'static str, &'static str)]);
@@ -51,53 +51,55 @@ pub fn p99(earlier: &Snapshot, later: &Snapshot, histogram: &str) -> Option<Dura
 }
 
 /// Summarizes the engine's self-monitoring metrics.
-pub fn facts(last: &Snapshot, cost: Cost) -> Vec<Fact> {
-    let counter = |name: &str| grouped(last.counter(name).unwrap_or(0));
+pub fn facts(last: &Snapshot, usage: EngineUsage) -> Vec<Fact> {
+    let counter = |name: &str| format_integer(last.counter(name).unwrap_or(0));
     let gauge = |name: &str| last.gauge(name).unwrap_or(0.0) as u64;
     let p99 = |name: &str| {
         let found = last.histogram(name).ok().and_then(|found| found.quantile_duration(0.99));
-        found.map_or("none".to_owned(), short)
+        found.map_or("none".to_owned(), format_duration)
     };
     let mut facts = vec![
-        ("values in histograms", grouped(values(last))),
-        ("series", grouped(last.len() as u64)),
+        ("values in histograms", format_integer(count_histogram_values(last))),
+        ("series", format_integer(last.len() as u64)),
         ("cuts", counter("tachometer_generations_total")),
         ("incomplete cuts", counter("tachometer_incomplete_cuts_total")),
         ("cut wait, p99", p99("tachometer_cut_wait_seconds")),
         ("generation, p99", p99("tachometer_generation_seconds")),
-        ("processor time", cpu_share(last, cost)),
-        ("shards", grouped(gauge("tachometer_shards"))),
-        ("address space reserved", mebibytes(gauge("tachometer_arena_bytes"))),
+        ("processor time", cpu_share(last, usage)),
+        ("shards", format_integer(gauge("tachometer_shards"))),
+        ("address space reserved", format_mebibytes(gauge("tachometer_arena_bytes"))),
         ("overflow records", counter("tachometer_overflow_records_total")),
     ];
     if let Some(memory) = ProcessMemory::read() {
-        facts.push(("process memory", mebibytes(memory.resident_bytes)));
+        facts.push(("process memory", format_mebibytes(memory.resident_bytes)));
     }
     facts.into_iter().map(|(name, value)| Fact { name: name.to_owned(), value }).collect()
 }
 
 /// Summarizes the size of the history and the number of rule evaluations.
 pub fn history_facts(history: &History, rules: &RuleManager) -> [Fact; 2] {
-    let (bytes, series) = (mebibytes(history.bytes() as u64), grouped(history.series() as u64));
+    let (bytes, series) =
+        (format_mebibytes(history.bytes() as u64), format_integer(history.series() as u64));
     let (evaluations, failures) = rules.read(|rules| {
         let all = rules.status().flat_map(|(_, _, rules)| rules);
         all.fold((0, 0), |(all, failed), one| (all + one.evaluations, failed + one.failures))
     });
-    let rules = format!("{} evaluations, {} failed", grouped(evaluations), grouped(failures));
+    let rules =
+        format!("{} evaluations, {} failed", format_integer(evaluations), format_integer(failures));
     let fact = |name: &str, value| Fact { name: name.to_owned(), value };
     [fact("history", format!("{bytes}, {series} series")), fact("rules", rules)]
 }
 
 /// Summarizes the notifications sent to one alert handler.
 pub fn handler_fact(handler: &HandlerStatus) -> Fact {
-    let value = delivered(handler.sent, handler.dropped, handler.waiting);
+    let value = format_deliveries(handler.sent, handler.dropped, handler.waiting);
     Fact { name: format!("alerts to {}", handler.handler), value }
 }
 
 /// Summarizes the deliveries to each push target.
 pub fn push_facts(flush: &Flush) -> impl Iterator<Item = Fact> {
     flush.targets.iter().map(|target| {
-        let mut value = delivered(target.sent, target.dropped, target.waiting);
+        let mut value = format_deliveries(target.sent, target.dropped, target.waiting);
         if let Some(error) = &target.last_error {
             value += &format!("; {error}");
         }
@@ -106,18 +108,18 @@ pub fn push_facts(flush: &Flush) -> impl Iterator<Item = Fact> {
 }
 
 /// Formats the counts of sent, dropped and pending messages.
-fn delivered(sent: u64, dropped: u64, waiting: usize) -> String {
-    let mut text = format!("{} sent", grouped(sent));
+fn format_deliveries(sent: u64, dropped: u64, waiting: usize) -> String {
+    let mut text = format!("{} sent", format_integer(sent));
     for (count, outcome) in [(dropped, "given up"), (waiting as u64, "left")] {
         if count > 0 {
-            text += &format!(", {} {outcome}", grouped(count));
+            text += &format!(", {} {outcome}", format_integer(count));
         }
     }
     text
 }
 
 /// Counts the values in all histograms of the run.
-fn values(last: &Snapshot) -> u64 {
+fn count_histogram_values(last: &Snapshot) -> u64 {
     let count = |value| match value {
         Value::Histogram(histogram) => histogram.count(),
         _ => 0,
@@ -127,24 +129,24 @@ fn values(last: &Snapshot) -> u64 {
 
 /// Formats the share of one core that the engine and its components used. Without CPU times from
 /// the operating system, only the time spent taking snapshots is known.
-fn cpu_share(last: &Snapshot, cost: Cost) -> String {
-    let (seconds, scope) = match cost.cpu_time {
+fn cpu_share(last: &Snapshot, usage: EngineUsage) -> String {
+    let (seconds, scope) = match usage.cpu_time {
         Some(time) => (time.as_secs_f64(), ""),
         None => {
             let found = last.histogram("tachometer_generation_seconds");
             (found.map_or(0.0, |found| found.sum_exported()), ", snapshots only")
         }
     };
-    format!("{:.3} % of one core{scope}", 100.0 * seconds / cost.wall.as_secs_f64())
+    format!("{:.3} % of one core{scope}", 100.0 * seconds / usage.wall.as_secs_f64())
 }
 
 /// Formats a value in a readable form for its unit.
-pub fn shown(value: u64, unit: Unit) -> String {
+pub fn format_value(value: u64, unit: Unit) -> String {
     match unit {
-        Unit::Nanoseconds => short(Duration::from_nanos(value)),
+        Unit::Nanoseconds => format_duration(Duration::from_nanos(value)),
         Unit::Bytes => format!("{:.1} KiB", value as f64 / 1024.0),
         Unit::Billionths => (value as f64 / 1e9).to_string(),
-        _ => grouped(value),
+        _ => format_integer(value),
     }
 }
 
@@ -154,7 +156,7 @@ mod tests {
 
     #[test]
     fn values_are_formatted_by_unit() {
-        assert_eq!(shown(1_500, Unit::None), "1,500");
-        assert_eq!(shown(400_000_000, Unit::Billionths), "0.4");
+        assert_eq!(format_value(1_500, Unit::None), "1,500");
+        assert_eq!(format_value(400_000_000, Unit::Billionths), "0.4");
     }
 }

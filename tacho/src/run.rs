@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 
 use crate::alerts;
-use crate::live::{Display, Reading};
+use crate::live::{Reading, StatusPrinter};
 use crate::load::{Load, Totals};
 use crate::monitor::Monitor;
 use crate::report;
@@ -26,7 +26,7 @@ use crate::text::rate;
 use crate::timeline::Timeline;
 
 /// The interval between status lines.
-const REFRESH: Duration = Duration::from_secs(1);
+const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Builds the runtime for the clients and the cluster.
 pub fn runtime(workers: u16) -> anyhow::Result<Runtime> {
@@ -43,7 +43,7 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     // there is nothing to serve.
     let mut config = settings::load(flags.config.as_deref())?;
     let rules = alerts::configure_rules(&mut config, &flags.rules)?;
-    let start = || Monitor::configured(&config, flags.listen.clone(), rules, S::WORDS.rules);
+    let start = || Monitor::configured(&config, flags.listen.clone(), rules, S::DESCRIPTOR.rules);
     let monitor = metrics.then(start).transpose()?;
     if let Some(page) = monitor.as_ref().and_then(Monitor::page) {
         terminal::note_line(format_args!("dashboard at {page}"));
@@ -55,7 +55,7 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     let system = Arc::new(S::start(args, registry, config.recording.sample_every).await?);
     let timeline = Arc::new(Timeline::begin());
     let (stop, stopped) = watch::channel(false);
-    let mut tasks = system.disturb(args, &RunContext { timeline: timeline.clone(), stopped });
+    let mut tasks = system.start_faults(args, &RunContext { timeline: timeline.clone(), stopped });
     let load = Load::paced(&*system, flags.clients, flags.rate);
 
     let line = StatusLine::new(monitor.as_ref());
@@ -65,14 +65,15 @@ pub async fn run<S: System>(args: &S::Args) -> anyhow::Result<Summary> {
     load.stop().await;
     // Sending only fails if all tasks have already exited.
     let _ = stop.send(true);
-    let ended = end(system, tasks).await;
+    let ended = shut_down(system, tasks).await;
     watched.and(ended)?;
     if totals.acknowledged == 0 {
-        let operation = S::WORDS.operation;
+        let operation = S::DESCRIPTOR.operation;
         bail!("no {operation} was acknowledged in {duration:.1?}; increase --for");
     }
     collect_alerts(monitor.as_ref(), &timeline);
-    let mut measured = monitor.map(|monitor| monitor.finish(S::WORDS.rows)).unwrap_or_default();
+    let mut measured =
+        monitor.map(|monitor| monitor.finish(S::DESCRIPTOR.rows)).unwrap_or_default();
     let sampled = S::sampled(config.recording.sample_every);
     for row in &mut measured.distributions {
         if let Some(latency) = sampled.iter().find(|latency| latency.row == Some(row.name.as_str()))
@@ -100,26 +101,26 @@ async fn watch_run<S: System>(
     timeline: &Timeline,
     tasks: &mut Tasks,
 ) -> anyhow::Result<()> {
-    let display = Display::on_standard_error();
-    let end = ended(duration);
+    let printer = StatusPrinter::stderr();
+    let end = wait_for_stop(duration);
     tokio::pin!(end);
-    let mut ticks = tokio::time::interval(REFRESH);
+    let mut ticks = tokio::time::interval(REFRESH_INTERVAL);
     // Give the line after a late one a full second.
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     ticks.tick().await;
     let result = loop {
         tokio::select! {
             ended = &mut end => break ended.map(drop),
-            Some(task) = tasks.join_next() => break flatten(task),
+            Some(task) = tasks.join_next() => break task_result(task),
             _ = ticks.tick() => {
                 if let Err(error) = system.check().await {
                     break Err(error);
                 }
-                line.refresh(&display, system, load, timeline).await;
+                line.refresh(&printer, system, load, timeline).await;
             }
         }
     };
-    display.finish();
+    printer.finish();
     result
 }
 
@@ -161,7 +162,7 @@ impl<'a> StatusLine<'a> {
 
     async fn refresh<S: System>(
         &mut self,
-        display: &Display,
+        printer: &StatusPrinter,
         system: &S,
         load: &Load,
         timeline: &Timeline,
@@ -173,12 +174,12 @@ impl<'a> StatusLine<'a> {
         let reading = Reading {
             elapsed,
             per_second: rate(done, elapsed - self.elapsed),
-            p99: self.p99(S::WORDS.latency.1),
-            standing: system.standing().await,
+            p99: self.p99(S::DESCRIPTOR.latency.1),
+            cluster_state: system.cluster_state().await,
             retried: totals.retried - self.totals.retried,
             failed: totals.failed - self.totals.failed,
         };
-        display.show(&S::WORDS, &events, &reading);
+        printer.show(&S::DESCRIPTOR, &events, &reading);
         self.events += events.len();
         (self.totals, self.elapsed) = (totals, elapsed);
     }
@@ -186,23 +187,23 @@ impl<'a> StatusLine<'a> {
 
 /// Why a run ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
+pub enum StopReason {
     /// Its duration has elapsed.
-    Over,
+    Elapsed,
     /// Ctrl-C, or a request to terminate.
-    Asked,
+    Interrupted,
 }
 
 /// Receives Ctrl-C and termination signals, including those that arrive between waits.
 #[derive(Debug)]
-pub struct Requests {
+pub struct StopSignals {
     #[cfg(unix)]
     signals: (Signal, Signal),
     #[cfg(windows)]
     signals: (CtrlC, CtrlBreak),
 }
 
-impl Requests {
+impl StopSignals {
     /// Installs the signal handlers. From now on, these signals no longer end the process.
     pub fn listen() -> anyhow::Result<Self> {
         #[cfg(unix)]
@@ -215,7 +216,7 @@ impl Requests {
     }
 
     /// Waits for a signal, or until `duration` has elapsed if one is given.
-    pub async fn ended(&mut self, duration: Option<Duration>) -> End {
+    pub async fn wait(&mut self, duration: Option<Duration>) -> StopReason {
         let over = async {
             match duration {
                 Some(duration) => tokio::time::sleep(duration).await,
@@ -223,29 +224,29 @@ impl Requests {
             }
         };
         tokio::select! {
-            () = over => End::Over,
-            _ = self.signals.0.recv() => End::Asked,
-            _ = self.signals.1.recv() => End::Asked,
+            () = over => StopReason::Elapsed,
+            _ = self.signals.0.recv() => StopReason::Interrupted,
+            _ = self.signals.1.recv() => StopReason::Interrupted,
         }
     }
 }
 
-/// Installs the signal handlers and calls [`Requests::ended`].
-pub async fn ended(duration: Option<Duration>) -> anyhow::Result<End> {
-    Ok(Requests::listen()?.ended(duration).await)
+/// Installs the signal handlers and calls [`StopSignals::wait`].
+pub async fn wait_for_stop(duration: Option<Duration>) -> anyhow::Result<StopReason> {
+    Ok(StopSignals::listen()?.wait(duration).await)
 }
 
 /// Waits for `tasks`, which must already have been signalled to stop, and then stops `system`.
-pub(crate) async fn end<S: System>(system: Arc<S>, mut tasks: Tasks) -> anyhow::Result<()> {
+pub(crate) async fn shut_down<S: System>(system: Arc<S>, mut tasks: Tasks) -> anyhow::Result<()> {
     let mut result = Ok(());
     while let Some(task) = tasks.join_next().await {
-        result = result.and(flatten(task));
+        result = result.and(task_result(task));
     }
     let system = Arc::into_inner(system).context("the cluster is still in use")?;
     result.and(system.shutdown().await)
 }
 
-pub(crate) fn flatten(
+pub(crate) fn task_result(
     task: Result<anyhow::Result<()>, tokio::task::JoinError>,
 ) -> anyhow::Result<()> {
     task.context("a task of the run panicked")?

@@ -16,7 +16,7 @@ use crate::terminal;
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Returns the rules that tachometer ships for a system.
-pub type Shipped = fn() -> anyhow::Result<Vec<RuleFile>>;
+pub type RuleLoader = fn() -> anyhow::Result<Vec<RuleFile>>;
 
 /// Loads `file` or the defaults, with the environment's overrides, and applies the process-wide
 /// sections.

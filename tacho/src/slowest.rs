@@ -12,7 +12,7 @@ use serde_json::Value;
 use crate::access::{self, Access, DEFAULT_URL, duration, url};
 use crate::query;
 use crate::terminal::escape;
-use crate::text::short;
+use crate::text::format_duration;
 
 #[derive(Clone, Debug, Args)]
 pub struct SlowestArgs {
@@ -69,7 +69,7 @@ struct Stage {
 /// # Errors
 ///
 /// Fails with advice if the process does not respond or rejects the request.
-pub fn ask(args: &SlowestArgs) -> anyhow::Result<String> {
+pub fn run(args: &SlowestArgs) -> anyhow::Result<String> {
     let (url, backend) = (&args.url, args.access.backend(&args.url)?);
     let failed = |error| access::explain_error(url, &error);
     let end_ms = args.at.map_or_else(|| query::now(&backend), Ok).map_err(failed)?;
@@ -121,11 +121,12 @@ fn describe(operation: &Operation) -> String {
     let Operation { metric, labels, id, start, duration, stages } = operation;
     let labels: Vec<_> = labels.iter().map(|(name, value)| format!("{name}={value:?}")).collect();
     let start = timestamp(*start);
-    let (total, series) = (short(span(*duration)), format!("{metric}{{{}}}", labels.join(", ")));
+    let (total, series) =
+        (format_duration(span(*duration)), format!("{metric}{{{}}}", labels.join(", ")));
     let mut text = format!("{total:>8}  {start}  {}  id {}\n", escape(&series), escape(id));
     for (at, Stage { name, duration }) in stages.iter().enumerate() {
         let separator = if at == 0 { "          " } else { ", " };
-        let _ = write!(text, "{separator}{} {}", escape(name), short(span(*duration)));
+        let _ = write!(text, "{separator}{} {}", escape(name), format_duration(span(*duration)));
     }
     text + "\n"
 }

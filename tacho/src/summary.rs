@@ -10,9 +10,9 @@ use tachometer::Unit;
 
 use crate::load::Totals;
 use crate::raft::config::LogKind;
-use crate::report::shown;
-use crate::system::Words;
-use crate::text::{grouped, rate, short};
+use crate::report::format_value;
+use crate::system::Descriptor;
+use crate::text::{format_duration, format_integer, rate};
 use crate::timeline::{TimedEvent, as_seconds};
 
 /// One distribution over the whole run, with values in the recorded unit.
@@ -80,14 +80,14 @@ pub struct Setup {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rate: Option<NonZeroU32>,
     #[serde(skip)]
-    pub words: Words,
+    pub descriptor: Descriptor,
 }
 
 impl fmt::Display for Setup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} clients, {}", grouped(self.clients as u64), self.text)?;
+        write!(f, "{} clients, {}", format_integer(self.clients as u64), self.text)?;
         let Some(rate) = self.rate else { return Ok(()) };
-        write!(f, ", target {} {}/s", grouped(rate.get().into()), self.words.operations)
+        write!(f, ", target {} {}/s", format_integer(rate.get().into()), self.descriptor.operations)
     }
 }
 
@@ -135,13 +135,13 @@ impl fmt::Display for Summary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let metrics = if self.metrics { "with metrics" } else { "without metrics" };
         writeln!(f, "{}, {metrics}", self.setup)?;
-        let operations = self.setup.words.operations;
+        let operations = self.setup.descriptor.operations;
         let rows = [
-            ("duration".to_owned(), short(self.duration)),
-            (format!("{operations} acknowledged"), grouped(self.acknowledged)),
-            (format!("{operations} per second"), grouped(self.per_second as u64)),
-            (format!("{operations} failed"), grouped(self.failed)),
-            ("retries".to_owned(), grouped(self.retried)),
+            ("duration".to_owned(), format_duration(self.duration)),
+            (format!("{operations} acknowledged"), format_integer(self.acknowledged)),
+            (format!("{operations} per second"), format_integer(self.per_second as u64)),
+            (format!("{operations} failed"), format_integer(self.failed)),
+            ("retries".to_owned(), format_integer(self.retried)),
         ];
         write_facts(f, rows)?;
         write_distributions(f, &self.distributions)?;
@@ -158,7 +158,10 @@ pub fn write_facts(
     f: &mut fmt::Formatter<'_>,
     facts: impl IntoIterator<Item = (impl fmt::Display, impl fmt::Display)>,
 ) -> fmt::Result {
-    facts.into_iter().try_for_each(|(name, value)| writeln!(f, "  {name:<28}{value:>14}"))
+    for (name, value) in facts {
+        writeln!(f, "  {name:<28}{value:>14}")?;
+    }
+    Ok(())
 }
 
 /// Writes the events, if any, and the number that were dropped.
@@ -170,10 +173,12 @@ pub fn write_events(
     if !events.is_empty() {
         writeln!(f, "\nevents")?;
     }
-    events.iter().try_for_each(|entry| writeln!(f, "{entry}"))?;
+    for entry in events {
+        writeln!(f, "{entry}")?;
+    }
     match dropped {
         0 => Ok(()),
-        more => writeln!(f, "  and {} more", grouped(more)),
+        more => writeln!(f, "  and {} more", format_integer(more)),
     }
 }
 
@@ -188,9 +193,9 @@ pub fn write_distributions(f: &mut fmt::Formatter<'_>, rows: &[Distribution]) ->
     }
     writeln!(f)?;
     for row in rows {
-        write!(f, "  {:<28}{:>11}", row.title(), grouped(row.count))?;
+        write!(f, "  {:<28}{:>11}", row.title(), format_integer(row.count))?;
         for quantile in [row.p50, row.p90, row.p99, row.p999, row.max] {
-            write!(f, "{:>11}", shown(quantile, row.unit))?;
+            write!(f, "{:>11}", format_value(quantile, row.unit))?;
         }
         writeln!(f)?;
     }

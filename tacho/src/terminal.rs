@@ -1,7 +1,7 @@
 //! Everything that `tacho` prints goes through here, so that control characters in labels, files
 //! and responses are escaped.
 //!
-//! [`print`] and [`note`] keep line feeds and tabs. Foreign text that has to stay on one line goes
+//! [`print`] and [`note`] keep line feeds and tabs. External text that has to stay on one line goes
 //! through [`escape`] first.
 
 use std::fmt::Display;

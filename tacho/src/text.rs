@@ -5,7 +5,7 @@ use std::time::Duration;
 use tachometer::config::Span;
 
 /// `1234567` as `1,234,567`.
-pub fn grouped(number: u64) -> String {
+pub fn format_integer(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::with_capacity(digits.len() + digits.len() / 3);
     for (position, digit) in digits.char_indices() {
@@ -18,7 +18,7 @@ pub fn grouped(number: u64) -> String {
 }
 
 /// A duration with three significant figures: `412 µs`, `1.23 ms`, `12.5 s`.
-pub fn short(duration: Duration) -> String {
+pub fn format_duration(duration: Duration) -> String {
     let seconds = duration.as_secs_f64();
     let (value, unit) = match duration.as_nanos() {
         0..1_000 => return format!("{} ns", duration.as_nanos()),
@@ -31,7 +31,7 @@ pub fn short(duration: Duration) -> String {
 }
 
 /// Bytes as `12.5 MiB`.
-pub fn mebibytes(bytes: u64) -> String {
+pub fn format_mebibytes(bytes: u64) -> String {
     format!("{:.1} MiB", bytes as f64 / f64::from(1 << 20))
 }
 
@@ -65,14 +65,14 @@ mod tests {
 
     #[test]
     fn digits_are_grouped_by_three() {
-        let texts = [0, 12, 999, 1_000, 123_456, 1_234_567].map(grouped);
+        let texts = [0, 12, 999, 1_000, 123_456, 1_234_567].map(format_integer);
         assert_eq!(texts, ["0", "12", "999", "1,000", "123,456", "1,234,567"]);
     }
 
     #[test]
     fn durations_have_three_figures_and_a_fitting_unit() {
         let texts = [7, 1_234, 45_678, 999_000, 1_234_000, 56_789_000, 2_500_000_000]
-            .map(|ns| short(Duration::from_nanos(ns)));
+            .map(|ns| format_duration(Duration::from_nanos(ns)));
         let expected = ["7 ns", "1.23 µs", "45.7 µs", "999 µs", "1.23 ms", "56.8 ms", "2.50 s"];
         assert_eq!(texts, expected);
     }

@@ -24,7 +24,7 @@ pub struct CpuTime {
 }
 
 impl CpuTime {
-    pub fn so_far() -> Self {
+    pub fn now() -> Self {
         Self {
             process: process_time(),
             polling: polling_time(),
@@ -44,7 +44,7 @@ impl CpuTime {
     }
 
     /// The CPU time of the process, excluding busy polling.
-    pub fn needed(self) -> Duration {
+    pub fn without_polling(self) -> Duration {
         (self.process + self.useful_polling).saturating_sub(self.polling)
     }
 }

@@ -10,9 +10,9 @@ use tachometer::testing::artifact::Run;
 use tachometer::{HistogramSnapshot, Unit};
 
 use super::flat::{Row, quantile, rows};
-use super::show::{format_fact, levels, signed, verdict};
+use super::show::{format_fact, format_range, format_signed, verdict};
 use crate::terminal::escape;
-use crate::text::{grouped, mebibytes, short};
+use crate::text::{format_duration, format_integer, format_mebibytes};
 
 const NAME_WIDTH: usize = 48;
 
@@ -34,7 +34,7 @@ fn write_headings(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
             "{name:<8}{}, {}, {}",
             escape(&run.name),
             escape(&run.run_id),
-            short(run.duration)
+            format_duration(run.duration)
         )?;
         writeln!(out, "        {}", verdict(run))?;
     }
@@ -43,8 +43,8 @@ fn write_headings(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
 
 fn write_facts(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt::Result {
     let seed = |run: &Run| run.seed.map(|seed| seed.to_string());
-    let events = |run: &Run| Some(grouped(run.events.len() as u64 + run.dropped_events));
-    let panics = |run: &Run| Some(grouped(run.panics));
+    let events = |run: &Run| Some(format_integer(run.events.len() as u64 + run.dropped_events));
+    let panics = |run: &Run| Some(format_integer(run.panics));
     let mut rows = vec![
         ("seed".to_owned(), seed(before), seed(after)),
         ("events".to_owned(), events(before), events(after)),
@@ -68,24 +68,24 @@ fn write_facts(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt::R
 }
 
 fn write_memory(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
-    type Of = fn(&Run) -> Option<u64>;
-    let of: [(&str, Of); 4] = [
+    type Accessor = fn(&Run) -> Option<u64>;
+    let accessors: [(&str, Accessor); 4] = [
         ("resident, first", |run| Some(run.memory.first()?.memory.resident_bytes)),
         ("resident, last", |run| Some(run.memory.last()?.memory.resident_bytes)),
         ("resident, highest", |run| run.memory.iter().map(|one| one.memory.resident_bytes).max()),
         ("virtual, last", |run| Some(run.memory.last()?.memory.virtual_bytes)),
     ];
     header(out, "memory")?;
-    for (name, of) in of {
+    for (name, read) in accessors {
         row(
             out,
             name,
-            [of(before), of(after)].map(|bytes| bytes.map(|bytes| bytes as f64)),
-            |bytes| mebibytes(bytes as u64),
+            [read(before), read(after)].map(|bytes| bytes.map(|bytes| bytes as f64)),
+            |bytes| format_mebibytes(bytes as u64),
         )?;
     }
     let threads = [before, after].map(|run| run.memory.last().map(|one| one.memory.threads as f64));
-    row(out, "threads, last", threads, |threads| grouped(threads as u64))
+    row(out, "threads, last", threads, |threads| format_integer(threads as u64))
 }
 
 fn header(out: &mut String, title: &str) -> fmt::Result {
@@ -127,7 +127,7 @@ fn write_metrics(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt:
             _ => None,
         });
         let level = found.map(|found| match found {
-            Some((_, Row::Level(least, most))) => Some((*least, *most)),
+            Some((_, Row::Level(min_value, max_value))) => Some((*min_value, *max_value)),
             _ => None,
         });
         let histogram = found.map(|found| match found {
@@ -138,8 +138,11 @@ fn write_metrics(out: &mut String, before: &Run, after: &Run, all: bool) -> fmt:
             row(&mut rates, name, counter, |rate| format!("{rate:.1}"))?;
         }
         if level != [None; 2] && (all || level[0] != level[1]) {
-            let level = level
-                .map(|level| level.map_or("-".to_owned(), |(least, most)| levels(least, most)));
+            let level = level.map(|level| {
+                level.map_or("-".to_owned(), |(min_value, max_value)| {
+                    format_range(min_value, max_value)
+                })
+            });
             writeln!(gauges, "  {name:<46}{:>18}{:>18}", level[0], level[1])?;
         }
         if histogram.iter().flatten().any(|histogram| all || !histogram.is_empty()) {
@@ -162,7 +165,7 @@ fn write_distribution(
     unit: Unit,
 ) -> fmt::Result {
     let counts = found.map(|histogram| histogram.map(|one| one.count() as f64));
-    row(out, &format!("{name}, count"), counts, |count| grouped(count as u64))?;
+    row(out, &format!("{name}, count"), counts, |count| format_integer(count as u64))?;
     // The runs may have different units, for example if only one of them recorded durations.
     let units = found.into_iter().flatten().map(HistogramSnapshot::unit);
     let unit = units.max_by_key(|unit| unit.divisor()).unwrap_or(unit);
@@ -172,7 +175,7 @@ fn write_distribution(
     };
     for (title, q) in [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)] {
         let title = format!("{:>width$}", title, width = name.chars().count().min(38) + 7);
-        row(out, &title, figure(&|one| quantile(one, q)), |value| signed(value, unit))?;
+        row(out, &title, figure(&|one| quantile(one, q)), |value| format_signed(value, unit))?;
     }
     Ok(())
 }

@@ -70,8 +70,8 @@ fn add(existing: &mut Row<'_>, row: Row<'_>) {
     match (existing, row) {
         (Row::Counter(all), Row::Counter(one)) => *all = all.saturating_add(one),
         (Row::FloatCounter(all), Row::FloatCounter(one)) => *all += one,
-        (Row::Level(least, most), Row::Level(low, high)) => {
-            (*least, *most) = (least.min(low), most.max(high));
+        (Row::Level(min_value, max_value), Row::Level(low, high)) => {
+            (*min_value, *max_value) = (min_value.min(low), max_value.max(high));
         }
         (Row::Histogram(all), Row::Histogram(one)) => {
             // Precisions only differ in a file that was edited. The first series then wins.

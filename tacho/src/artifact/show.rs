@@ -6,12 +6,12 @@ use tachometer::Unit;
 use tachometer::testing::artifact::{Fact, Run, Status};
 
 use super::flat::{Row, quantile, rows};
-use crate::report::shown;
+use crate::report::format_value;
 use crate::terminal::escape;
-use crate::text::{grouped, mebibytes, short};
+use crate::text::{format_duration, format_integer, format_mebibytes};
 
 /// The number of events shown from each end of a run, without `--all`.
-const EVENTS: usize = 20;
+const EVENTS_PER_END: usize = 20;
 
 /// Formats the results of a run.
 pub fn show(run: &Run, all: bool) -> String {
@@ -51,7 +51,7 @@ fn write_heading(out: &mut String, run: &Run) -> std::fmt::Result {
         row("seed", &seed.to_string())?;
     }
     row("started", &started)?;
-    row("duration", &short(run.duration))?;
+    row("duration", &format_duration(run.duration))?;
     for (name, fact) in &run.facts {
         row(&escape(name), &format_fact(fact))?;
     }
@@ -62,20 +62,27 @@ fn write_heading(out: &mut String, run: &Run) -> std::fmt::Result {
         (run.dropped_facts, "dropped facts"),
     ];
     for (count, name) in counts.into_iter().filter(|(count, _)| *count > 0) {
-        row(name, &grouped(count))?;
+        row(name, &format_integer(count))?;
     }
     Ok(())
 }
 
 fn write_memory(out: &mut String, run: &Run) -> std::fmt::Result {
     let (Some(first), Some(last)) = (run.memory.first(), run.memory.last()) else { return Ok(()) };
-    let highest = run.memory.iter().max_by_key(|one| one.memory.resident_bytes).unwrap_or(last);
+    let highest =
+        run.memory.iter().max_by_key(|reading| reading.memory.resident_bytes).unwrap_or(last);
     writeln!(out, "\n{:<12}{:>14}{:>14}{:>10}", "memory", "resident", "virtual", "threads")?;
-    for (name, one) in [("first", first), ("highest", highest), ("last", last)] {
-        let (resident, address) =
-            (mebibytes(one.memory.resident_bytes), mebibytes(one.memory.virtual_bytes));
-        let at = format!("at {}", short(one.at));
-        writeln!(out, "  {name:<10}{resident:>14}{address:>14}{:>10}  {at}", one.memory.threads)?;
+    for (name, reading) in [("first", first), ("highest", highest), ("last", last)] {
+        let (resident, virtual_size) = (
+            format_mebibytes(reading.memory.resident_bytes),
+            format_mebibytes(reading.memory.virtual_bytes),
+        );
+        let at = format!("at {}", format_duration(reading.at));
+        writeln!(
+            out,
+            "  {name:<10}{resident:>14}{virtual_size:>14}{:>10}  {at}",
+            reading.memory.threads
+        )?;
     }
     Ok(())
 }
@@ -96,9 +103,11 @@ fn write_metrics(out: &mut String, run: &Run, all: bool) -> std::fmt::Result {
             }
             Row::FloatCounter(total) => {
                 let rate = total / run.duration.as_secs_f64().max(1e-9);
-                writeln!(out, "  {name:<46}{:>16}{rate:>14.1}", figure(*total))?;
+                writeln!(out, "  {name:<46}{:>16}{rate:>14.1}", format_number(*total))?;
             }
-            Row::Level(least, most) => writeln!(out, "  {name:<46}{:>16}", levels(*least, *most))?,
+            Row::Level(min_value, max_value) => {
+                writeln!(out, "  {name:<46}{:>16}", format_range(*min_value, *max_value))?
+            }
             Row::Histogram(_) => {}
         }
     }
@@ -112,9 +121,10 @@ fn write_metrics(out: &mut String, run: &Run, all: bool) -> std::fmt::Result {
         if histogram.is_empty() && !all {
             continue;
         }
-        write!(out, "  {name:<46}{:>11}", grouped(histogram.count()))?;
+        write!(out, "  {name:<46}{:>11}", format_integer(histogram.count()))?;
         for q in [0.5, 0.9, 0.99, 0.999, 1.0] {
-            let value = quantile(histogram, q).map_or("-".to_owned(), |value| signed(value, *unit));
+            let value =
+                quantile(histogram, q).map_or("-".to_owned(), |value| format_signed(value, *unit));
             write!(out, "{value:>11}")?;
         }
         writeln!(out)?;
@@ -123,37 +133,45 @@ fn write_metrics(out: &mut String, run: &Run, all: bool) -> std::fmt::Result {
 }
 
 /// A value of `unit` that may be negative.
-pub fn signed(value: f64, unit: Unit) -> String {
-    format!("{}{}", if value < 0.0 { "-" } else { "" }, shown(value.abs().round() as u64, unit))
+pub fn format_signed(value: f64, unit: Unit) -> String {
+    format!(
+        "{}{}",
+        if value < 0.0 { "-" } else { "" },
+        format_value(value.abs().round() as u64, unit)
+    )
 }
 
 /// Formats the value of a fact.
 pub fn format_fact(fact: &Fact) -> String {
     match fact {
-        Fact::Number(number) => figure(*number),
+        Fact::Number(number) => format_number(*number),
         other => escape(&other.to_string()).into_owned(),
     }
 }
 
 /// Formats a number with thousands separators, or with three decimals if it is fractional.
-pub fn figure(number: f64) -> String {
+pub fn format_number(number: f64) -> String {
     match number {
         _ if number.is_finite() && number.fract() != 0.0 => format!("{number:.3}"),
-        _ if (0.0..1e15).contains(&number) => grouped(number as u64),
+        _ if (0.0..1e15).contains(&number) => format_integer(number as u64),
         _ => number.to_string(),
     }
 }
 
 /// Formats the range of a gauge across its series.
-pub fn levels(least: f64, most: f64) -> String {
-    if least == most { figure(least) } else { format!("{} to {}", figure(least), figure(most)) }
+pub fn format_range(min_value: f64, max_value: f64) -> String {
+    if min_value == max_value {
+        format_number(min_value)
+    } else {
+        format!("{} to {}", format_number(min_value), format_number(max_value))
+    }
 }
 
 /// Formats a count, in seconds if its unit is nanoseconds.
 pub fn format_count(count: u64, unit: Unit) -> String {
     match unit {
         Unit::Nanoseconds => format!("{:.3} s", count as f64 / 1e9),
-        _ => grouped(count),
+        _ => format_integer(count),
     }
 }
 
@@ -163,11 +181,11 @@ fn write_events(out: &mut String, run: &Run, all: bool) -> std::fmt::Result {
     }
     writeln!(out, "\nevents")?;
     let count = run.events.len();
-    let omitted = if all { 0 } else { count.saturating_sub(2 * EVENTS) };
+    let omitted = if all { 0 } else { count.saturating_sub(2 * EVENTS_PER_END) };
     for (index, event) in run.events.iter().enumerate() {
-        if omitted > 0 && (EVENTS..count - EVENTS).contains(&index) {
-            if index == EVENTS {
-                writeln!(out, "  … {} more (--all) …", grouped(omitted as u64))?;
+        if omitted > 0 && (EVENTS_PER_END..count - EVENTS_PER_END).contains(&index) {
+            if index == EVENTS_PER_END {
+                writeln!(out, "  … {} more (--all) …", format_integer(omitted as u64))?;
             }
             continue;
         }
@@ -194,16 +212,19 @@ mod tests {
         let clock = tachometer::ManualClock::at(std::time::Duration::ZERO);
         let engine = tachometer::Engine::builder().registry(&registry).manual(&clock).start();
         let scores = engine.unwrap().refresh().histogram("score").unwrap();
-        let text = |q| quantile(&scores, q).map(|value| signed(value, scores.unit()));
+        let text = |q| quantile(&scores, q).map(|value| format_signed(value, scores.unit()));
         assert_eq!((text(0.25).as_deref(), text(1.0)), (Some("-1.5"), None));
     }
 
     #[test]
     fn numbers_are_formatted_for_reading() {
-        let shown = [0.0, 46_228.0, 1_977.660_89, -3.0, f64::NAN, 1e300].map(figure);
+        let shown = [0.0, 46_228.0, 1_977.660_89, -3.0, f64::NAN, 1e300].map(format_number);
         assert_eq!(shown[..4], ["0", "46,228", "1977.661", "-3"]);
         assert_eq!((&*shown[4], shown[5].len()), ("NaN", 301));
-        assert_eq!((levels(2.0, 2.0), levels(-1.0, 1.5)), ("2".into(), "-1 to 1.500".into()));
+        assert_eq!(
+            (format_range(2.0, 2.0), format_range(-1.0, 1.5)),
+            ("2".into(), "-1 to 1.500".into())
+        );
         assert_eq!(format_fact(&Fact::Text("12s".into())), "12s");
     }
 }

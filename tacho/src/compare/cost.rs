@@ -7,8 +7,8 @@ use serde::Serialize;
 
 use super::estimate::Estimate;
 use super::median;
-use crate::system::Words;
-use crate::text::grouped;
+use crate::system::Descriptor;
+use crate::text::format_integer;
 
 /// One round's throughput, in operations per second, with metrics and for the baseline.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize)]
@@ -29,7 +29,7 @@ impl Round {
     }
 
     /// CPU time per operation with metrics divided by the baseline's.
-    pub fn processor_ratio(&self) -> f64 {
+    pub fn cpu_ratio(&self) -> f64 {
         self.with_metrics_ns / self.without_metrics_ns
     }
 
@@ -49,7 +49,7 @@ impl Round {
 
 /// The share of one core that metrics use at a given rate.
 #[derive(Clone, Copy, Debug, Serialize)]
-pub struct Stated {
+pub struct CoreShare {
     pub per_second: f64,
     /// The extra CPU time per operation, multiplied by the rate.
     pub extra_share: f64,
@@ -75,7 +75,7 @@ pub struct Cost {
     /// The share of one core used by the engine's threads, if the operating system reports it.
     pub median_engine_share: Option<f64>,
     /// `None` if the system has busy-polling threads, whose CPU time does not scale with the rate.
-    pub stated: Option<Stated>,
+    pub stated: Option<CoreShare>,
 }
 
 impl Cost {
@@ -83,35 +83,35 @@ impl Cost {
         if rounds.is_empty() {
             bail!("ended before the first round was complete; nothing to compare");
         }
-        let of = |figure: fn(&Round) -> f64| median(rounds.iter().map(figure).collect());
-        let known = |figure: &dyn Fn(&Round) -> Option<f64>| {
+        let median_of = |figure: fn(&Round) -> f64| median(rounds.iter().map(figure).collect());
+        let median_if_known = |figure: &dyn Fn(&Round) -> Option<f64>| {
             rounds.iter().map(figure).collect::<Option<_>>().map(median)
         };
         let ratios = || rounds.iter().map(Round::ratio);
-        let median_extra_ns = of(Round::extra_ns);
-        let stated = stated_rate.map(|rate| Stated {
+        let median_extra_ns = median_of(Round::extra_ns);
+        let stated = stated_rate.map(|rate| CoreShare {
             per_second: rate,
             extra_share: median_extra_ns * rate / 1e9,
-            median_share: known(&|round| round.share_at(rate)),
+            median_share: median_if_known(&|round| round.share_at(rate)),
         });
         Ok(Self {
             throughput: Estimate::of(ratios()),
-            processor: Estimate::of(rounds.iter().map(Round::processor_ratio)),
-            median_ratio: of(Round::ratio),
+            processor: Estimate::of(rounds.iter().map(Round::cpu_ratio)),
+            median_ratio: median_of(Round::ratio),
             least_ratio: ratios().fold(f64::INFINITY, f64::min),
             greatest_ratio: ratios().fold(f64::NEG_INFINITY, f64::max),
-            median_with_metrics_ns: of(|round| round.with_metrics_ns),
-            median_without_metrics_ns: of(|round| round.without_metrics_ns),
+            median_with_metrics_ns: median_of(|round| round.with_metrics_ns),
+            median_without_metrics_ns: median_of(|round| round.without_metrics_ns),
             median_extra_ns,
-            median_engine_share: known(&|round| round.engine_share),
+            median_engine_share: median_if_known(&|round| round.engine_share),
             stated,
             rounds,
         })
     }
 
     /// Writes the estimates as indented lines.
-    pub(super) fn write(&self, f: &mut fmt::Formatter<'_>, words: &Words) -> fmt::Result {
-        let Words { operation, operations, .. } = words;
+    pub(super) fn write(&self, f: &mut fmt::Formatter<'_>, descriptor: &Descriptor) -> fmt::Result {
+        let Descriptor { operation, operations, .. } = descriptor;
         let Self { median_ratio, least_ratio, greatest_ratio, median_extra_ns, .. } = self;
         writeln!(f, "  throughput ratio: {}", self.throughput)?;
         writeln!(
@@ -126,7 +126,7 @@ impl Cost {
              (medians {with:.1} with, {without:.1} without)"
         )?;
         let Some(stated) = self.stated else { return Ok(()) };
-        let (rate, extra) = (grouped(stated.per_second as u64), 100.0 * stated.extra_share);
+        let (rate, extra) = (format_integer(stated.per_second as u64), 100.0 * stated.extra_share);
         write!(f, "  at {rate} {operations}/s: {extra:+.4} % of one core")?;
         if let Some(all) = stated.median_share {
             write!(f, ", or {:+.4} % with the engine's threads as a fixed cost", 100.0 * all)?;

@@ -45,17 +45,17 @@ impl Estimate {
 /// For values that are symmetric about zero, each rank by magnitude is positive with probability
 /// one half. The number of positive means equals the sum of the positive ranks.
 fn means_outside(count: usize) -> Option<usize> {
-    let mut chances = vec![0.0; count * (count + 1) / 2 + 1];
-    chances[0] = 1.0;
+    let mut probabilities = vec![0.0; count * (count + 1) / 2 + 1];
+    probabilities[0] = 1.0;
     for rank in 1..=count {
-        for sum in (0..chances.len()).rev() {
-            let with = sum.checked_sub(rank).map_or(0.0, |without| chances[without]);
-            chances[sum] = f64::midpoint(chances[sum], with);
+        for sum in (0..probabilities.len()).rev() {
+            let with = sum.checked_sub(rank).map_or(0.0, |without| probabilities[without]);
+            probabilities[sum] = f64::midpoint(probabilities[sum], with);
         }
     }
     let mut at_most = 0.0;
-    let unlikely = chances.iter().take_while(|chance| {
-        at_most += **chance;
+    let unlikely = probabilities.iter().take_while(|probability| {
+        at_most += **probability;
         at_most <= TAIL_PROBABILITY
     });
     unlikely.count().checked_sub(1)

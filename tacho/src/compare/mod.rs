@@ -6,26 +6,26 @@
 //!   but it leaves out the cost of the hooks and only estimates that of the engine's threads.
 //!
 //! Each round yields one ratio per baseline, and [`Estimate`](estimate::Estimate) combines the
-//! rounds. The `legs` module describes the schedule.
+//! rounds. The `schedule` module describes the schedule.
 
 mod cost;
 pub mod estimate;
-mod leg;
-mod legs;
 mod profile;
+mod schedule;
+mod trial;
 
 use std::fmt;
 
 use serde::Serialize;
 
-pub use self::cost::{Cost, Round, Stated};
-pub use self::legs::Stalled;
-pub(crate) use self::legs::start_warm;
-use self::legs::{Legs, Rounds};
+pub use self::cost::{CoreShare, Cost, Round};
 pub use self::profile::Build;
+pub use self::schedule::StallCounts;
+pub(crate) use self::schedule::start_warm;
+use self::schedule::{Rounds, TrialRunner};
 use crate::summary::Setup;
-use crate::system::{Flags, Sampled, System, Words};
-use crate::text::grouped;
+use crate::system::{Descriptor, Flags, Sampled, System};
+use crate::text::format_integer;
 pub use tacho_bench::median;
 
 /// The result of `--compare`.
@@ -36,7 +36,7 @@ pub struct Comparison {
     pub build: Build,
     /// The latencies that are sampled.
     pub sampled: Vec<Sampled>,
-    pub stalled: Stalled,
+    pub stalled: StallCounts,
     /// The cost relative to the same cluster with its probe paused.
     #[serde(flatten)]
     pub paused: Cost,
@@ -47,8 +47,8 @@ pub struct Comparison {
 impl Comparison {
     fn new(setup: Setup, sampled: Vec<Sampled>, rounds: Rounds) -> anyhow::Result<Self> {
         Ok(Self {
-            paused: Cost::new(rounds.paused, setup.words.stated_rate)?,
-            no_probe: Cost::new(rounds.no_probe, setup.words.stated_rate)?,
+            paused: Cost::new(rounds.paused, setup.descriptor.stated_rate)?,
+            no_probe: Cost::new(rounds.no_probe, setup.descriptor.stated_rate)?,
             stalled: rounds.stalled,
             build: Build::CURRENT,
             sampled,
@@ -57,14 +57,14 @@ impl Comparison {
     }
 
     fn write_rounds(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Words { operation, operations, .. } = self.setup.words;
+        let Descriptor { operation, operations, .. } = self.setup.descriptor;
         let (per_second, cpu) = (format!("{operations}/s"), format!("CPU ns per {operation}"));
         writeln!(f, "{:5}{per_second:>54}{cpu:>36}", "")?;
         writeln!(
             f,
             "round     metrics    no probe    ratio      paused    ratio     metrics    no probe      paused"
         )?;
-        let rate = |per_second: f64| grouped(per_second as u64);
+        let rate = |per_second: f64| format_integer(per_second as u64);
         let rounds = self.no_probe.rounds.iter().zip(&self.paused.rounds);
         for (number, (no_probe, paused)) in (1..).zip(rounds) {
             write!(f, "{number:>5}{:>12}", rate(paused.with_metrics))?;
@@ -78,8 +78,8 @@ impl Comparison {
                 no_probe.without_metrics_ns, paused.without_metrics_ns
             )?;
         }
-        if self.stalled != Stalled::default() {
-            let Stalled { with_metrics, without_metrics, no_probe } = self.stalled;
+        if self.stalled != StallCounts::default() {
+            let StallCounts { with_metrics, without_metrics, no_probe } = self.stalled;
             writeln!(
                 f,
                 "rounds were repeated because some trials acknowledged no {operation}: \
@@ -98,9 +98,9 @@ impl fmt::Display for Comparison {
             f,
             "with metrics ÷ no probe (a separate cluster, no instrumentation, no engine):"
         )?;
-        self.no_probe.write(f, &self.setup.words)?;
+        self.no_probe.write(f, &self.setup.descriptor)?;
         writeln!(f, "with metrics ÷ paused probe (the same cluster, engine CPU time subtracted):")?;
-        self.paused.write(f, &self.setup.words)?;
+        self.paused.write(f, &self.setup.descriptor)?;
         if let Some(engine) = self.paused.median_engine_share {
             writeln!(f, "the engine's threads use {:.4} % of one core", 100.0 * engine)?;
         }
@@ -114,9 +114,9 @@ impl fmt::Display for Comparison {
 
 /// Runs all rounds. If the process is interrupted, reports the rounds that are complete.
 pub async fn compare<S: System>(args: &S::Args) -> anyhow::Result<Comparison> {
-    let legs = Legs::<S>::new(args)?;
-    let sampled = S::sampled(legs.sample_every());
-    Comparison::new(args.setup(), sampled, legs.run().await?)
+    let runner = TrialRunner::<S>::new(args)?;
+    let sampled = S::sampled(runner.sample_every());
+    Comparison::new(args.setup(), sampled, runner.run().await?)
 }
 
 #[cfg(test)]
@@ -145,7 +145,7 @@ mod tests {
         Comparison::new(
             Cli::parse_from(["tacho"]).raft.setup(),
             Cluster::sampled(NonZeroU32::new(4).unwrap()),
-            Rounds { paused, no_probe, stalled: Stalled::default() },
+            Rounds { paused, no_probe, stalled: StallCounts::default() },
         )
     }
 

@@ -115,8 +115,8 @@ impl Dashboard {
         let end = now_ms() / step_ms * step_ms;
         let start = end - i64::try_from(range.as_millis()).unwrap_or(i64::MAX);
         let full = series.full_name();
-        let fitting = rate_window(&*self.source, full, (start, end), step);
-        let w = seconds(fitting.max(self.window()));
+        let min_window = rate_window(&*self.source, full, (start, end), step);
+        let w = seconds(min_window.max(self.window()));
         let p95 = self.quantile(series.name(), &w);
         let (query, shows) = match series.kind() {
             Kind::Counter => (format!("sum(rate({full}[{w}]))"), "rate"),

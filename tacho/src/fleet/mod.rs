@@ -4,17 +4,17 @@
 //! `targets` keeps the set of sources in sync with the configuration. The engine, history, rules
 //! and listener are an ordinary [`Monitor`], whose series come from those sources. Every second,
 //! the `watch` thread reloads a changed configuration, records the state of targets and peers
-//! (`own`, `peers`), and declares the bundles whose series have appeared. `dashboard` serves the
+//! (`recorder`, `peers`), and declares the bundles whose series have appeared. `dashboard` serves the
 //! event store endpoints.
 
 pub mod args;
 pub mod dashboard;
-pub mod known;
 mod left_out;
-mod own;
 pub mod peers;
+mod recorder;
 mod serve;
 pub mod targets;
+pub mod type_check;
 mod watch;
 
 pub use args::FleetArgs;
@@ -39,7 +39,7 @@ use crate::listen;
 use crate::settings;
 use crate::terminal;
 use dashboard::{Dashboard, Node};
-use own::FleetRecorder;
+use recorder::FleetRecorder;
 use targets::{Target, TargetConfigs};
 use watch::Watch;
 
@@ -58,7 +58,7 @@ pub fn run(args: &FleetArgs) -> anyhow::Result<()> {
         .enable_all()
         .build()
         .context("cannot listen for signals")?;
-    runtime.block_on(crate::run::ended(None))?;
+    runtime.block_on(crate::run::wait_for_stop(None))?;
     fleet.stop();
     Ok(())
 }
@@ -88,7 +88,7 @@ struct WatchContext {
     targets: Vec<Target>,
     interval: Duration,
     active: TargetConfigs,
-    own: FleetRecorder,
+    recorder: FleetRecorder,
     monitor: Arc<Monitor>,
     /// Whether the user gave no rules, so that those of the targets' bundles are evaluated.
     uses_shipped_rules: bool,
@@ -97,8 +97,8 @@ struct WatchContext {
 impl Fleet {
     /// Starts scraping and serving.
     pub fn start(args: &FleetArgs) -> anyhow::Result<Self> {
-        let mut config = configured(args)?;
-        let wanted = targets::wanted(&args.targets, &config, args.interval)?;
+        let mut config = load_config(args)?;
+        let wanted = targets::merge(&args.targets, &config, args.interval)?;
         anyhow::ensure!(
             !wanted.is_empty() || args.config.is_some(),
             "no targets; pass --target URL, or a --config file with [sources.NAME]"
@@ -108,8 +108,8 @@ impl Fleet {
         // The fleet manages its sources itself, so that it can reload them.
         let listener = listen::settings(args.listen.clone(), &config.listener);
         let fixed = Config { sources: TargetConfigs::new(), listener, ..config };
-        let own_rules = || rules_of([FleetMetrics::declaration()], args.interval);
-        let mut monitor = settings::start(Monitor::builder(), fixed, rules, own_rules)?;
+        let fleet_rules = || rules_of([FleetMetrics::declaration()], args.interval);
+        let mut monitor = settings::start(Monitor::builder(), fixed, rules, fleet_rules)?;
         let registry = monitor.engine().registry().clone();
         let local = monitor.rules().map(RuleManager::source);
         let source: Arc<dyn Source> = match (monitor.config().history.backend()?, local) {
@@ -119,10 +119,10 @@ impl Fleet {
                 anyhow::bail!("a fleet needs a history or --backend URL; enable one of them")
             }
         };
-        let own = FleetRecorder::register(&registry, &args.event_store_prefix)?;
+        let recorder = FleetRecorder::register(&registry, &args.event_store_prefix)?;
         let sources = tachometer_source::unreported_sources().start(monitor.engine())?;
         let mut active = TargetConfigs::new();
-        targets::follow(&sources, &mut active, &wanted, |source| own.checked(source))?;
+        targets::sync_sources(&sources, &mut active, &wanted, |source| recorder.checked(source))?;
         let shared = Arc::new(Shared {
             sources: sources.clone(),
             registry: registry.clone(),
@@ -131,21 +131,21 @@ impl Fleet {
         });
         let dashboard = Dashboard::new(source, &args.event_store_prefix, args.interval);
         listen::serve(&mut monitor, |builder| {
-            serve::add(builder, dashboard, shared.clone(), own.control_plane())
+            serve::add(builder, dashboard, shared.clone(), recorder.control_plane())
         })?;
         let monitor = Arc::new(monitor);
-        let place = |listener| monitor.config().listener.location(listener, "/");
-        let page = monitor.listener().map(place);
-        let watch_context = WatchContext {
+        let location = |listener| monitor.config().listener.location(listener, "/");
+        let page = monitor.listener().map(location);
+        let context = WatchContext {
             config_file: args.config.clone(),
             targets: args.targets.clone(),
             interval: args.interval,
             active,
-            own,
+            recorder,
             monitor: monitor.clone(),
             uses_shipped_rules,
         };
-        Ok(Self { watch: Watch::start(shared, watch_context)?, page, sources, monitor })
+        Ok(Self { watch: Watch::start(shared, context)?, page, sources, monitor })
     }
 
     /// Returns the dashboard's location, for display.
@@ -180,7 +180,7 @@ fn has_rules(config: &Config) -> bool {
 }
 
 /// Loads the configuration and applies the command line's overrides.
-fn configured(args: &FleetArgs) -> anyhow::Result<Config> {
+fn load_config(args: &FleetArgs) -> anyhow::Result<Config> {
     let mut config = settings::load(args.config.as_deref())?;
     if config.engine.interval == EngineConfig::default().interval {
         // Rules are evaluated with each snapshot. A source takes an extra one if its scrape would
@@ -209,8 +209,8 @@ fn rules_of(
     interval: Duration,
 ) -> anyhow::Result<Vec<RuleFile>> {
     // The fleet updates its own series every second, whatever the scrape interval.
-    let (own, scraped): (Vec<_>, Vec<_>) = (bundles.into_iter().map(Bundle::where_present))
+    let (internal, scraped): (Vec<_>, Vec<_>) = (bundles.into_iter().map(Bundle::where_present))
         .partition(|bundle| bundle.id() == FleetMetrics::declaration().id());
     let scraped = generate::rules(&scraped)?.into_iter().map(|file| file.sampled_every(interval));
-    Ok(scraped.chain(generate::rules(&own)?).collect())
+    Ok(scraped.chain(generate::rules(&internal)?).collect())
 }

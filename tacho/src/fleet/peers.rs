@@ -72,8 +72,8 @@ pub fn rank(
             let peer = measure.peer.iter().map(|name| label(name)).find(|peer| !peer.is_empty());
             let value = sample.value.as_float().filter(|value| value.is_finite());
             if let (Some(peer), Some(value)) = (peer, value) {
-                let own = format!("{}\0{}", label("instance"), label("node"));
-                let group = if measure.per_instance { own } else { String::new() };
+                let reporter = format!("{}\0{}", label("instance"), label("node"));
+                let group = if measure.per_instance { reporter } else { String::new() };
                 let member = (label("instance").to_owned(), peer.to_owned(), value);
                 groups.entry(group).or_default().push(member);
             }

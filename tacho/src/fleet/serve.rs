@@ -19,21 +19,21 @@ pub(super) fn add(
     control_plane: ControlPlaneMetrics,
 ) -> ListenerBuilder {
     let dashboard = Arc::new(dashboard);
-    let of = |name: &'static str| (format!("/api/v1/dashboard/{name}"), dashboard.clone());
-    let (path, answers) = of("overview");
+    let route = |name: &'static str| (format!("/api/v1/dashboard/{name}"), dashboard.clone());
+    let (path, handler) = route("overview");
     let builder = builder.endpoint(
         path,
         instrumented(&control_plane, move |_| {
             let nodes = shared.nodes.lock().clone();
-            answers.overview(&nodes)
+            handler.overview(&nodes)
         }),
     );
-    let (path, answers) = of("timeseries");
+    let (path, handler) = route("timeseries");
     let builder = builder
-        .endpoint(path, instrumented(&control_plane, move |request| answers.timeseries(request)));
-    let (path, answers) = of("top_entities");
+        .endpoint(path, instrumented(&control_plane, move |request| handler.timeseries(request)));
+    let (path, handler) = route("top_entities");
     builder
-        .endpoint(path, instrumented(&control_plane, move |request| answers.top_entities(request)))
+        .endpoint(path, instrumented(&control_plane, move |request| handler.top_entities(request)))
 }
 
 /// Wraps a handler so that it responds with JSON and records each request.

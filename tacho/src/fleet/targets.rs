@@ -10,7 +10,7 @@ use tachometer::config::{Config, SourceConfig, SourceType, Span, TargetUrl};
 use tachometer::limits::DEFAULT_SOURCE_TIME_LIMIT;
 use tachometer::source::{PageSource, Source, Sources};
 
-use super::known::Checked;
+use super::type_check::TypeCheckedSource;
 use crate::access;
 
 /// The label that identifies a series' target, as in Prometheus.
@@ -29,10 +29,10 @@ impl FromStr for Target {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let named = text.split_once('=').filter(|(name, _)| !name.contains(['/', ':', '?']));
-        let (name, place) = named.map_or((None, text), |(name, place)| (Some(name), place));
-        let url = access::with_scheme(place)?;
+        let (name, address) = named.map_or((None, text), |(name, address)| (Some(name), address));
+        let url = access::with_scheme(address)?;
         if url.starts_with("unix:") {
-            return Ok(Self { name: name.unwrap_or(place).to_owned(), url });
+            return Ok(Self { name: name.unwrap_or(address).to_owned(), url });
         }
         let (scheme, rest) = url.split_once("://").unwrap_or_default();
         let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
@@ -53,7 +53,7 @@ pub type TargetConfigs = BTreeMap<String, SourceConfig>;
 
 /// Merges the targets of the command line and of `config`. `interval` is the default scrape
 /// interval.
-pub fn wanted(
+pub fn merge(
     targets: &[Target],
     config: &Config,
     interval: Duration,
@@ -84,11 +84,11 @@ pub fn wanted(
 /// Updates `sources` to poll the `wanted` targets, without restarting unchanged ones, and records
 /// the active targets in `active`. A target that cannot be added is skipped, and the first such
 /// error is returned.
-pub fn follow(
+pub fn sync_sources(
     sources: &Sources,
     active: &mut TargetConfigs,
     wanted: &TargetConfigs,
-    checked: impl Fn(Box<dyn Source>) -> Checked,
+    checked: impl Fn(Box<dyn Source>) -> TypeCheckedSource,
 ) -> anyhow::Result<()> {
     active.retain(|name, known| {
         let is_unchanged = wanted.get(name) == Some(known);
@@ -137,7 +137,7 @@ mod tests {
     fn duplicate_names_are_rejected() {
         let config = Config::parse("[sources.n1]\ntype = \"page\"\nurl = \"http://b:1/\"").unwrap();
         let targets = ["n1=a:1".parse().unwrap()];
-        let error = wanted(&targets, &config, Duration::from_secs(5)).unwrap_err();
+        let error = merge(&targets, &config, Duration::from_secs(5)).unwrap_err();
         assert!(error.to_string().contains("\"n1\""), "{error}");
     }
 }

@@ -43,10 +43,10 @@ pub(super) struct Watch {
 }
 
 impl Watch {
-    pub(super) fn start(shared: Arc<Shared>, watch_context: WatchContext) -> anyhow::Result<Self> {
+    pub(super) fn start(shared: Arc<Shared>, context: WatchContext) -> anyhow::Result<Self> {
         let (stop, stopped) = sync_channel(1);
-        let monitor = watch_context.monitor.clone();
-        let mut watcher = Watcher::new(shared, watch_context);
+        let monitor = context.monitor.clone();
+        let mut watcher = Watcher::new(shared, context);
         let run = move || {
             let engine = monitor.engine();
             loop {
@@ -73,23 +73,23 @@ impl Watch {
 
 struct Watcher {
     shared: Arc<Shared>,
-    watch_context: WatchContext,
+    context: WatchContext,
     /// The last contents of the configuration file, whether or not they were valid.
     text: Option<Vec<u8>>,
     /// The bundles for which no target has series yet.
-    unseen: Vec<Bundle>,
+    undeclared_bundles: Vec<Bundle>,
     /// The bundles that have no series yet, from targets or the fleet. Their rules would only
     /// report missing metrics.
-    unruled: Vec<Bundle>,
+    inactive_bundles: Vec<Bundle>,
     /// The scrape interval that the rules are adapted to.
     rules_interval: Duration,
     left_out: LeftOut,
     /// Whether each polled target is up, and when that last changed.
     up: BTreeMap<String, bool>,
-    changed: Option<Instant>,
+    changed_at: Option<Instant>,
     /// The last generation that was searched for bundles.
     generation: u64,
-    ranked: Option<Instant>,
+    ranked_at: Option<Instant>,
     /// The last problem printed for each target.
     reported: BTreeMap<String, String>,
     /// The query API's default settings.
@@ -97,23 +97,21 @@ struct Watcher {
 }
 
 impl Watcher {
-    fn new(shared: Arc<Shared>, watch_context: WatchContext) -> Self {
-        let text = watch_context
-            .config_file
-            .as_ref()
-            .and_then(|file| read_file(file, MAX_CONFIG_BYTES).ok());
+    fn new(shared: Arc<Shared>, context: WatchContext) -> Self {
+        let text =
+            context.config_file.as_ref().and_then(|file| read_file(file, MAX_CONFIG_BYTES).ok());
         Self {
             shared,
-            watch_context,
+            context,
             text,
-            unseen: catalogue::declarations(),
-            unruled: catalogue::declarations(),
+            undeclared_bundles: catalogue::declarations(),
+            inactive_bundles: catalogue::declarations(),
             rules_interval: Duration::ZERO,
             left_out: LeftOut::default(),
             up: BTreeMap::new(),
-            changed: None,
+            changed_at: None,
             generation: 0,
-            ranked: None,
+            ranked_at: None,
             reported: BTreeMap::new(),
             settings: Settings::default(),
         }
@@ -122,29 +120,29 @@ impl Watcher {
     fn tick(&mut self, snapshot: &Snapshot) {
         self.reload();
         let status = self.shared.sources.status();
-        if self.ranked.is_some() {
+        if self.ranked_at.is_some() {
             // Skip the first tick, so that the listener's address is printed first.
             self.report_problems(&status);
             self.left_out.report(&self.shared.registry, &status);
         }
-        self.watch_context.own.record_targets(&status, &self.watch_context.active);
+        self.context.recorder.record_targets(&status, &self.context.active);
         let polled = status.iter().filter(|one| one.polls > 0);
         let up: BTreeMap<_, _> = polled.map(|one| (one.name.clone(), one.up)).collect();
         if up != self.up {
-            (self.up, self.changed) = (up, Some(Instant::now()));
+            (self.up, self.changed_at) = (up, Some(Instant::now()));
         }
-        let nodes = self.watch_context.own.record_nodes(snapshot, &status);
+        let nodes = self.context.recorder.record_nodes(snapshot, &status);
         *self.shared.nodes.lock() = nodes;
         if snapshot.generation() != self.generation {
             self.generation = snapshot.generation();
             self.declare(snapshot);
             self.update_rules(snapshot);
         }
-        if self.ranked.is_none_or(|ranked| ranked.elapsed() >= RANK_INTERVAL) {
-            self.ranked = Some(Instant::now());
+        if self.ranked_at.is_none_or(|ranked_at| ranked_at.elapsed() >= RANK_INTERVAL) {
+            self.ranked_at = Some(Instant::now());
             // Ignore errors. A failing backend is reported to the clients that query it.
             let ranks = peers::rank(&*self.shared.source, dashboard::now_ms(), &self.settings);
-            self.watch_context.own.record_peers(&ranks.unwrap_or_default());
+            self.context.recorder.record_peers(&ranks.unwrap_or_default());
         }
     }
 
@@ -152,9 +150,9 @@ impl Watcher {
     /// one is down and an alert is due to fire.
     fn needs_snapshot(&self) -> bool {
         let is_due = |rules: &Rules| has_due_alert(rules, dashboard::now_ms());
-        self.changed.is_some_and(|at| at.elapsed() < EAGER_SNAPSHOT_WINDOW)
+        self.changed_at.is_some_and(|at| at.elapsed() < EAGER_SNAPSHOT_WINDOW)
             || (self.up.values().any(|up| !up)
-                && self.watch_context.monitor.rules().is_some_and(|rules| rules.read(is_due)))
+                && self.context.monitor.rules().is_some_and(|rules| rules.read(is_due)))
     }
 
     /// Prints each target's problem when it changes.
@@ -172,7 +170,7 @@ impl Watcher {
 
     /// Applies the configuration's targets if the file has changed.
     fn reload(&mut self) {
-        let Some(file) = self.watch_context.config_file.clone() else { return };
+        let Some(file) = self.context.config_file.clone() else { return };
         // An editor may be replacing the file, so retry at the next tick.
         let text = match read_file(&file, MAX_CONFIG_BYTES) {
             Ok(text) => text,
@@ -185,21 +183,21 @@ impl Watcher {
             return;
         }
         self.text = Some(text);
-        let watch_context = &mut self.watch_context;
+        let context = &mut self.context;
         let result = Config::load(&file).map_err(anyhow::Error::from).and_then(|config| {
-            let wanted = targets::wanted(&watch_context.targets, &config, watch_context.interval)?;
-            let own = &watch_context.own;
-            let checked = |source| own.checked(source);
-            targets::follow(&self.shared.sources, &mut watch_context.active, &wanted, checked)
+            let wanted = targets::merge(&context.targets, &config, context.interval)?;
+            let recorder = &context.recorder;
+            let checked = |source| recorder.checked(source);
+            targets::sync_sources(&self.shared.sources, &mut context.active, &wanted, checked)
         });
-        let reloads = watch_context.own.reloads();
+        let reloads = context.recorder.reloads();
         match result {
             Ok(()) => {
                 reloads.at(Reload::Applied).inc();
                 terminal::note_line(format_args!(
                     "{} changed; {} targets",
                     file.display(),
-                    watch_context.active.len()
+                    context.active.len()
                 ));
             }
             Err(error) => {
@@ -215,32 +213,33 @@ impl Watcher {
     /// Declares the bundles for which a target has series, so that the dashboard shows their
     /// panels.
     fn declare(&mut self, snapshot: &Snapshot) {
-        if self.unseen.is_empty() {
+        if self.undeclared_bundles.is_empty() {
             return;
         }
         let of_targets = snapshot.series().filter(|series| series.label("instance").is_some());
         let names = of_targets.map(|series| series.definition.name.as_str()).collect();
-        for bundle in self.unseen.extract_if(.., |bundle| is_recorded(bundle, &names)) {
+        for bundle in self.undeclared_bundles.extract_if(.., |bundle| is_recorded(bundle, &names)) {
             declare_bundle(&self.shared.registry, &bundle);
         }
     }
 
     /// Loads the rules of the bundles that have series, adapted to the longest scrape interval.
     fn update_rules(&mut self, snapshot: &Snapshot) {
-        let WatchContext { monitor, uses_shipped_rules, active, .. } = &self.watch_context;
+        let WatchContext { monitor, uses_shipped_rules, active, .. } = &self.context;
         let Some(manager) = monitor.rules().filter(|_| *uses_shipped_rules) else { return };
-        let before = (self.unruled.len(), self.rules_interval);
-        if !self.unruled.is_empty() {
+        let before = (self.inactive_bundles.len(), self.rules_interval);
+        if !self.inactive_bundles.is_empty() {
             let names = snapshot.series().map(|series| series.definition.name.as_str()).collect();
-            self.unruled.retain(|bundle| !is_recorded(bundle, &names));
+            self.inactive_bundles.retain(|bundle| !is_recorded(bundle, &names));
         }
         let intervals = active.values().filter_map(|target| Some(target.interval?.0));
         self.rules_interval = intervals.fold(monitor.engine().interval(), Duration::max);
-        if (self.unruled.len(), self.rules_interval) == before {
+        if (self.inactive_bundles.len(), self.rules_interval) == before {
             return;
         }
-        let is_ruled = |bundle: &Bundle| self.unruled.iter().all(|one| one.id() != bundle.id());
-        match rules_of(catalogue::declarations().into_iter().filter(is_ruled), self.rules_interval)
+        let is_active =
+            |bundle: &Bundle| self.inactive_bundles.iter().all(|one| one.id() != bundle.id());
+        match rules_of(catalogue::declarations().into_iter().filter(is_active), self.rules_interval)
         {
             Ok(rules) => manager.replace(rules),
             Err(error) => terminal::note(format_args!("tacho: {error:#}")),

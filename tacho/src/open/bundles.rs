@@ -16,7 +16,7 @@ const HEADLINES: usize = 6;
 
 /// Returns the catalogue bundles that have data. The others would have empty panels and rules with
 /// missing metrics.
-pub(super) fn known(
+pub(super) fn from_catalogue(
     source: &dyn Source,
     (from, to): (Duration, Duration),
 ) -> anyhow::Result<Vec<Bundle>> {
@@ -29,7 +29,7 @@ pub(super) fn known(
 }
 
 /// Groups the metrics that are not in `known` into bundles, by the first word of their names.
-pub(super) fn own(source: &dyn Source, known: &[Bundle]) -> Vec<Bundle> {
+pub(super) fn from_metadata(source: &dyn Source, known: &[Bundle]) -> Vec<Bundle> {
     let mut groups: BTreeMap<String, Vec<Metadata>> = BTreeMap::new();
     for metric in source.metadata(None) {
         let name = &metric.metric;

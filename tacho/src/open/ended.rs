@@ -8,17 +8,17 @@ use tachometer::query::Source as _;
 use tachometer::rules::RuleFile;
 use tachometer::serve::rate_window;
 
-use super::{at, ms, rule_file};
+use super::{format_time, ms, rule_file};
 
 /// A history ends early if it trails the latest one by more than this, and by more than two of its snapshot intervals.
-const EARLY: Duration = Duration::from_secs(5);
+const MAX_END_LAG: Duration = Duration::from_secs(5);
 /// A history's snapshot interval is estimated from this many metrics, over its last `PROBED_SPAN`.
 const PROBED_METRICS: usize = 8;
 const PROBED_SPAN: Duration = Duration::from_secs(300);
 
 /// Returns `true` if `history`, which ends at `end`, would have more snapshots had its process run until `to`.
 pub(super) fn is_early(history: &History, end: Duration, to: Duration) -> anyhow::Result<bool> {
-    if end + EARLY >= to {
+    if end + MAX_END_LAG >= to {
         return Ok(false);
     }
     let span = (ms(end.saturating_sub(PROBED_SPAN)), ms(end));
@@ -36,10 +36,10 @@ pub(super) fn rules(mut early: Vec<(String, Duration)>) -> anyhow::Result<Option
         let first = if nth == 0 { "first, " } else { "" };
         json!({
             "alert": "DataEnded",
-            "expr": format!("vector(time() - {}) > {}", end.as_secs_f64(), EARLY.as_secs()),
+            "expr": format!("vector(time() - {}) > {}", end.as_secs_f64(), MAX_END_LAG.as_secs()),
             "labels": { "instance": name, "component": name, "severity": "critical" },
             "annotations": {
-                "summary": format!("The data ends {first}at {}", at(*end)),
+                "summary": format!("The data ends {first}at {}", format_time(*end)),
                 "description": "Other processes have data for another {{ $value | humanizeDuration }}.",
             },
         })

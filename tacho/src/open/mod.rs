@@ -3,15 +3,15 @@
 //!
 //! Directories are read once and never written. An engine with a manual clock stays at the time of
 //! the last snapshot. `recorded` reads the stored alerts and health, `ended` names processes that
-//! ended early, and `bundles` chooses the panels. `packed` creates and unpacks archives, and `side`
+//! ended early, and `bundles` chooses the panels. `packed` creates and unpacks archives, and `combined`
 //! combines several directories.
 
 mod bundles;
+mod combined;
 mod ended;
 pub mod packed;
 mod progress;
 mod recorded;
-mod side;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -28,9 +28,9 @@ use tachometer::{Engine, History, Listener, ManualClock, Registry};
 use crate::alerts::{alert_change, rule_files};
 use crate::listen::{self, Listen};
 use crate::terminal::{self, escape};
+use combined::CombinedSource;
 use progress::Progress;
 use recorded::Recorded;
-use side::Side;
 
 /// The memory limit for one directory.
 const MAX_BYTES: usize = 1 << 30;
@@ -39,8 +39,8 @@ const LARGE_BYTES: u64 = 16 << 20;
 const MANY_SERIES: usize = 10_000;
 /// Rules whose results were not stored are evaluated over this much of the end of the data, at this
 /// step.
-const REPLAYED: Duration = Duration::from_secs(15 * 60);
-const STEP: Duration = Duration::from_secs(5);
+const REPLAY_SPAN: Duration = Duration::from_secs(15 * 60);
+const REPLAY_STEP: Duration = Duration::from_secs(5);
 /// The interval between snapshots, which keep the dashboard's connection alive.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -68,7 +68,7 @@ pub fn run(args: &OpenArgs) -> anyhow::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.context("cannot wait for signals")?;
     runtime.block_on(async {
-        let ended = crate::run::ended(None);
+        let ended = crate::run::wait_for_stop(None);
         tokio::pin!(ended);
         loop {
             tokio::select! {
@@ -119,8 +119,12 @@ impl Contents {
         for (name, history) in &all {
             // A process that has just started has no snapshots yet.
             let Some((from, to)) = history.kept() else { continue };
-            message +=
-                &format!("{name}: {} series, {} to {}\n", history.series(), at(from), at(to));
+            message += &format!(
+                "{name}: {} series, {} to {}\n",
+                history.series(),
+                format_time(from),
+                format_time(to)
+            );
             for damage in history.damage().iter() {
                 message += &format!("  {damage}\n");
             }
@@ -141,7 +145,7 @@ impl Contents {
         let series = all.iter().map(|(_, history)| history.series()).sum();
         let source: Arc<dyn Source> = match <[_; 1]>::try_from(all) {
             Ok([(_, history)]) => Arc::new(history),
-            Err(several) => Arc::new(Side::new(several)),
+            Err(several) => Arc::new(CombinedSource::new(several)),
         };
         Ok(Contents { message, ends, early, kept: (began, ended), series, source })
     }
@@ -151,26 +155,26 @@ impl Opened {
     fn start(args: &OpenArgs) -> anyhow::Result<Opened> {
         let Contents { mut message, ends, early, kept: (from, to), series, source } =
             Contents::of(&args.directories)?;
-        let mut bundles = bundles::known(&source, (from, to))?;
+        let mut bundles = bundles::from_catalogue(&source, (from, to))?;
         let recorded = Recorded::read(&source, &ends, args.directories.len() > 1)?;
-        let given = rule_files(&args.rules)?;
-        let is_off = given.as_ref().is_some_and(Vec::is_empty);
-        let given = given.unwrap_or_default();
-        let health = recorded.health(!given.is_empty());
-        let stored = recorded.rules(&bundles, &given)?;
+        let user_rules = rule_files(&args.rules)?;
+        let is_off = user_rules.as_ref().is_some_and(Vec::is_empty);
+        let user_rules = user_rules.unwrap_or_default();
+        let health = recorded.health(!user_rules.is_empty());
+        let stored = recorded.rules(&bundles, &user_rules)?;
         let mut files = Vec::new();
         if !is_off {
             files.extend(recorded::missing_series(&source, &bundles, (from, to))?);
         }
-        if !given.is_empty() {
+        if !user_rules.is_empty() {
             message +=
                 "The alerts of --rules are evaluated now, and may not have fired in the process.\n";
         }
-        files.extend(given);
-        let start = if files.is_empty() { to } else { to.saturating_sub(REPLAYED).max(from) };
+        files.extend(user_rules);
+        let start = if files.is_empty() { to } else { to.saturating_sub(REPLAY_SPAN).max(from) };
         files.push(stored);
         files.extend(ended::rules(early)?);
-        bundles.extend(bundles::own(&source, &bundles));
+        bundles.extend(bundles::from_metadata(&source, &bundles));
 
         let clock = ManualClock::at(start);
         let engine = Engine::builder().registry(&Registry::new()).own_metrics(false);
@@ -189,7 +193,7 @@ impl Opened {
             if left.is_zero() {
                 break;
             }
-            clock.advance(left.min(STEP));
+            clock.advance(left.min(REPLAY_STEP));
             engine.refresh();
         }
         health.run_checks();
@@ -211,8 +215,8 @@ impl Opened {
                 let ago = humantime::format_duration(Duration::from_secs(
                     ago.saturating_sub(to).as_secs(),
                 ));
-                let place = settings.location(listener, "/");
-                format!("as of {}, {ago} ago: {place}", at(to))
+                let location = settings.location(listener, "/");
+                format!("as of {}, {ago} ago: {location}", format_time(to))
             }
             None => "the listener is disabled".to_owned(),
         };
@@ -290,8 +294,8 @@ fn parse_directory(text: &str) -> (String, PathBuf) {
 
 fn history(name: &str, path: &Path) -> anyhow::Result<History> {
     let mut progress = Progress::new(format!("reading {name}"));
-    let mut open = |folder: &Path| {
-        let builder = History::builder().directory(folder).max_bytes(MAX_BYTES);
+    let mut open = |directory: &Path| {
+        let builder = History::builder().directory(directory).max_bytes(MAX_BYTES);
         builder.open_with_progress(|done, total| {
             if total >= LARGE_BYTES {
                 progress.show(done, total);
@@ -299,8 +303,8 @@ fn history(name: &str, path: &Path) -> anyhow::Result<History> {
         })
     };
     if path.is_file() {
-        let folder = packed::unpack(path)?;
-        return Ok(open(folder.path())?);
+        let directory = packed::unpack(path)?;
+        return Ok(open(directory.path())?);
     }
     Ok(open(path)?)
 }
@@ -309,6 +313,6 @@ fn ms(time: Duration) -> i64 {
     i64::try_from(time.as_millis()).unwrap_or(i64::MAX)
 }
 
-fn at(time: Duration) -> impl std::fmt::Display {
+fn format_time(time: Duration) -> impl std::fmt::Display {
     humantime::format_rfc3339_seconds(UNIX_EPOCH + time)
 }

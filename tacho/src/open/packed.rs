@@ -23,18 +23,18 @@ const SEGMENT_SUFFIX: &str = ".history";
 /// Archives the current contents of `directory` to `file`. The process that writes the directory
 /// can keep running. An existing `file` is not replaced.
 pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
-    let cannot = || format!("cannot archive {}", directory.display());
-    let cannot_make = || format!("cannot create {}", file.display());
+    let failure = || format!("cannot archive {}", directory.display());
+    let create_failure = || format!("cannot create {}", file.display());
     ensure!(
         file.symlink_metadata().is_err(),
         "{}: File exists; choose another name, or remove it",
-        cannot_make()
+        create_failure()
     );
-    let out = output::stage(file).with_context(cannot_make)?;
+    let out = output::stage(file).with_context(create_failure)?;
     let mut archive = tar::Builder::new(GzEncoder::new(out, Compression::default()));
     let mut segments = 0;
-    for entry in directory.read_dir().with_context(cannot)? {
-        let entry = entry.with_context(cannot)?;
+    for entry in directory.read_dir().with_context(failure)? {
+        let entry = entry.with_context(failure)?;
         let name = entry.file_name();
         if !name.to_string_lossy().ends_with(SEGMENT_SUFFIX) {
             continue;
@@ -44,11 +44,11 @@ pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
             Err(error) if error.kind() == ErrorKind::NotFound => continue,
             opened => opened.with_context(|| format!("cannot read {}", entry.path().display()))?,
         };
-        let length = segment.metadata().with_context(cannot)?.len();
+        let length = segment.metadata().with_context(failure)?.len();
         let mut header = tar::Header::new_gnu();
         header.set_size(length);
         header.set_mode(0o600);
-        archive.append_data(&mut header, name, segment.take(length)).with_context(cannot)?;
+        archive.append_data(&mut header, name, segment.take(length)).with_context(failure)?;
         segments += 1;
     }
     ensure!(
@@ -61,7 +61,7 @@ pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
         out.commit_new()?;
         file.metadata()
     });
-    let bytes = written.with_context(cannot_make)?.len();
+    let bytes = written.with_context(create_failure)?.len();
     Ok(format!(
         "{}: {segments} segments, {} KiB; open it with `tacho open`\n",
         file.display(),
@@ -71,32 +71,33 @@ pub fn pack(directory: &Path, file: &Path) -> anyhow::Result<String> {
 
 /// Unpacks an archive from [`pack`] into a temporary directory, which is deleted on drop.
 pub fn unpack(file: &Path) -> anyhow::Result<TempDir> {
-    let cannot = || {
+    let failure = || {
         format!("cannot read {}; expected an archive from `tacho artifact pack`", file.display())
     };
     let folder = tempfile::tempdir().context("cannot create a temporary directory")?;
-    let from = File::open(file).with_context(cannot)?;
+    let from = File::open(file).with_context(failure)?;
     let expanded =
-        from.metadata().with_context(cannot)?.len().saturating_mul(MAX_ARCHIVE_EXPANSION);
+        from.metadata().with_context(failure)?.len().saturating_mul(MAX_ARCHIVE_EXPANSION);
     let limit = expanded.clamp(MIN_ARCHIVE_BYTES, MAX_ARCHIVE_BYTES);
     let advice = "if you trust it, unpack it with tar and open the directory";
     // `tar` reads long names and extended headers into memory, whatever size they claim.
-    let left = Cell::new(MAX_ARCHIVE_HEADER_BYTES);
-    let mut archive = tar::Archive::new(Metered { reader: GzDecoder::new(from), left: &left });
+    let remaining = Cell::new(MAX_ARCHIVE_HEADER_BYTES);
+    let mut archive =
+        tar::Archive::new(LimitedReader { reader: GzDecoder::new(from), remaining: &remaining });
     let mut total = 0u64;
-    for (index, entry) in archive.entries().with_context(cannot)?.enumerate() {
-        let mut entry = entry.with_context(cannot)?;
+    for (index, entry) in archive.entries().with_context(failure)?.enumerate() {
+        let mut entry = entry.with_context(failure)?;
         ensure!(
             index < MAX_ARCHIVE_ENTRIES,
             "{} has more than {MAX_ARCHIVE_ENTRIES} entries; {advice}",
             file.display()
         );
         total = total
-            .saturating_add(MAX_ARCHIVE_HEADER_BYTES - left.get())
+            .saturating_add(MAX_ARCHIVE_HEADER_BYTES - remaining.get())
             .saturating_add(entry.size());
         ensure!(total <= limit, "{} unpacks to more than {limit} bytes; {advice}", file.display());
-        left.set(entry.size());
-        let path = entry.path().with_context(cannot)?.into_owned();
+        remaining.set(entry.size());
+        let path = entry.path().with_context(failure)?.into_owned();
         // Extract only segments, and ignore the directories in their paths.
         let name = path.file_name().filter(|name| name.to_string_lossy().ends_with(SEGMENT_SUFFIX));
         let copied = match name.filter(|_| entry.header().entry_type().is_file()) {
@@ -104,27 +105,27 @@ pub fn unpack(file: &Path) -> anyhow::Result<TempDir> {
                 .and_then(|mut out| io::copy(&mut entry, &mut out)),
             None => io::copy(&mut entry, &mut io::sink()),
         };
-        copied.with_context(cannot)?;
-        left.set(MAX_ARCHIVE_HEADER_BYTES);
+        copied.with_context(failure)?;
+        remaining.set(MAX_ARCHIVE_HEADER_BYTES);
     }
     Ok(folder)
 }
 
-/// A reader that fails once `left` bytes were read.
-struct Metered<'a, R> {
+/// A reader that fails once `remaining` bytes were read.
+struct LimitedReader<'a, R> {
     reader: R,
-    left: &'a Cell<u64>,
+    remaining: &'a Cell<u64>,
 }
 
-impl<R: Read> Read for Metered<'_, R> {
+impl<R: Read> Read for LimitedReader<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = self.reader.read(buffer)?;
-        let left = self.left.get().checked_sub(read as u64).ok_or_else(|| {
+        let remaining = self.remaining.get().checked_sub(read as u64).ok_or_else(|| {
             io::Error::other(format!(
                 "an entry's header is larger than {MAX_ARCHIVE_HEADER_BYTES} bytes"
             ))
         })?;
-        self.left.set(left);
+        self.remaining.set(remaining);
         Ok(read)
     }
 }

@@ -36,7 +36,7 @@ pub(super) struct Recorded {
     /// The number of firing alerts that the processes counted.
     firing: f64,
     /// Whether any process evaluated rules or kept its health.
-    is_watched: bool,
+    was_monitored: bool,
 }
 
 impl Recorded {
@@ -49,15 +49,21 @@ impl Recorded {
     ) -> anyhow::Result<Recorded> {
         let mut recorded = Recorded::default();
         for (name, end) in ends {
-            let is_own = |labels: &Labels| !has_instances || labels.get("instance") == Some(name);
+            let belongs_to_process =
+                |labels: &Labels| !has_instances || labels.get("instance") == Some(name);
             let read = |query: &str| -> anyhow::Result<Vec<InstantSample>> {
                 let answer =
                     Query::parse(query)?.instant(source, ms(*end), &Settings::default())?;
                 let Answer::Vector(samples) = answer else { return Ok(Vec::new()) };
-                Ok(samples.into_iter().filter(|sample| is_own(&sample.labels)).collect())
+                Ok(samples
+                    .into_iter()
+                    .filter(|sample| belongs_to_process(&sample.labels))
+                    .collect())
             };
             let alerts = stored_alerts(source, ms(*end))?;
-            recorded.alerts.extend(alerts.into_iter().filter(|alert| is_own(&alert.labels)));
+            recorded
+                .alerts
+                .extend(alerts.into_iter().filter(|alert| belongs_to_process(&alert.labels)));
             for sample in read(HEALTH)? {
                 let component = sample.labels.get("component").unwrap_or(METRICS).to_owned();
                 let worst = recorded.health.entry(component).or_default();
@@ -65,9 +71,9 @@ impl Recorded {
             }
             let counts = read(FIRING)?;
             recorded.firing += counts.iter().filter_map(|one| one.value.as_float()).sum::<f64>();
-            recorded.is_watched |= !counts.is_empty();
+            recorded.was_monitored |= !counts.is_empty();
         }
-        recorded.is_watched |= !recorded.alerts.is_empty() || !recorded.health.is_empty();
+        recorded.was_monitored |= !recorded.alerts.is_empty() || !recorded.health.is_empty();
         Ok(recorded)
     }
 
@@ -105,11 +111,11 @@ impl Recorded {
         }
         let has_names = self.alerts.iter().any(|alert| alert.state == AlertState::Firing);
         if self.health.is_empty() && self.firing > 0.0 && !has_names {
-            let what = format!("{} alerts were firing. {ADVICE}", self.firing);
-            outcomes.push((METRICS, CheckOutcome::warning(what)));
-        } else if !self.is_watched && !replays_alerts {
-            let what = "The history has no record of alerts; assess it with --rules FILE";
-            outcomes.push((METRICS, CheckOutcome::warning(what)));
+            let message = format!("{} alerts were firing. {ADVICE}", self.firing);
+            outcomes.push((METRICS, CheckOutcome::warning(message)));
+        } else if !self.was_monitored && !replays_alerts {
+            let message = "The history has no record of alerts; assess it with --rules FILE";
+            outcomes.push((METRICS, CheckOutcome::warning(message)));
         }
         outcomes.into_iter().fold(builder, |builder, (component, outcome)| {
             // The checks run once, because the clock never advances.
@@ -124,13 +130,13 @@ impl Recorded {
                 && alert.labels.get("component").unwrap_or("other") == component
                 && state_of_severity(alert.labels.get("severity")) >= state
         };
-        let what = format!("{component} was {state}, and no stored alert explains why");
+        let message = format!("{component} was {state}, and no stored alert explains why");
         match state {
             _ if self.alerts.iter().any(explains) => CheckOutcome::healthy(),
             HealthState::Healthy => CheckOutcome::healthy(),
-            HealthState::Warning => CheckOutcome::warning(what),
-            HealthState::Critical => CheckOutcome::critical(what),
-            HealthState::Failing => CheckOutcome::failing(what),
+            HealthState::Warning => CheckOutcome::warning(message),
+            HealthState::Critical => CheckOutcome::critical(message),
+            HealthState::Failing => CheckOutcome::failing(message),
         }
     }
 }

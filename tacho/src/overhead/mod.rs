@@ -24,10 +24,10 @@ use crate::listen::Listen;
 use crate::load::Load;
 use crate::monitor::Monitor;
 use crate::profiler::Profiler;
-use crate::run::{End, Requests};
+use crate::run::{StopReason, StopSignals};
 use crate::summary::Setup;
-use crate::system::{Flags, Sampled, System, Words};
-use crate::text::grouped;
+use crate::system::{Descriptor, Flags, Sampled, System};
+use crate::text::format_integer;
 use crate::usage::CpuTime;
 use crate::{alerts, settings};
 
@@ -53,9 +53,9 @@ pub struct Overhead {
 impl fmt::Display for Overhead {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { setup, build, sampled, cost } = self;
-        let Words { operation, operations, .. } = setup.words;
+        let Descriptor { operation, operations, .. } = setup.descriptor;
         writeln!(f, "{setup}\n{build}")?;
-        writeln!(f, "{} {operations}/s with metrics\n", grouped(cost.per_second as u64))?;
+        writeln!(f, "{} {operations}/s with metrics\n", format_integer(cost.per_second as u64))?;
         writeln!(f, "{:<40}{:>12}{:>12}", format!("CPU time per {operation}"), "ns", "share")?;
         for (name, ns) in [
             ("the process without metrics", cost.baseline_ns),
@@ -73,7 +73,8 @@ impl fmt::Display for Overhead {
             "\nhooks and engine add {overhead:.2} % to the CPU time \
              (95 % confidence interval {from:.2} % to {to:.2} %), and use {core:.2} % of one core"
         )?;
-        let (samples, control) = (grouped(cost.samples), grouped(cost.control_samples));
+        let (samples, control) =
+            (format_integer(cost.samples), format_integer(cost.control_samples));
         writeln!(f, "profiler samples: {samples} with metrics, {control} in the control run")?;
         let sampled: Vec<_> = sampled.iter().map(Sampled::to_string).collect();
         writeln!(f, "latencies timed: {}", sampled.join("; "))
@@ -87,11 +88,11 @@ pub async fn measure<S: System>(args: &S::Args) -> anyhow::Result<Overhead> {
     let rules = alerts::configure_rules(&mut config, &flags.rules)?;
     let sample_every = config.recording.sample_every;
     let duration = flags.duration.unwrap_or(DURATION);
-    let mut session = Session::<S> { args, sample_every, requests: Requests::listen()? };
+    let mut session = Session::<S> { args, sample_every, signals: StopSignals::listen()? };
 
     // Scrapes are part of the measurement only if the user asks for a listener.
     let listen = flags.listen.clone().unwrap_or(Listen::Off);
-    let monitor = Monitor::configured(&config, Some(listen), rules, S::WORDS.rules)?;
+    let monitor = Monitor::configured(&config, Some(listen), rules, S::DESCRIPTOR.rules)?;
     eprintln!("profiling the cluster with metrics for {duration:?}");
     let instrumented = session.run(Some(monitor.registry()), duration).await;
     monitor.finish(&[]);
@@ -111,7 +112,7 @@ pub async fn measure<S: System>(args: &S::Args) -> anyhow::Result<Overhead> {
 struct Session<'a, S: System> {
     args: &'a S::Args,
     sample_every: NonZeroU32,
-    requests: Requests,
+    signals: StopSignals,
 }
 
 impl<S: System> Session<'_, S> {
@@ -135,18 +136,18 @@ impl<S: System> Session<'_, S> {
         tokio::time::sleep(PROFILER_WARM_UP).await;
         let mut run = Run([Batch::default(); BATCHES]);
         for batch in &mut run.0 {
-            let (cpu_before, counts_before) = (CpuTime::so_far(), profiler.counts());
+            let (cpu_before, counts_before) = (CpuTime::now(), profiler.counts());
             let (start, done_before) = (Instant::now(), load.totals().acknowledged);
-            let end = self.requests.ended(Some(time / BATCHES as u32)).await;
-            ensure!(end == End::Over, "interrupted before the measurement was complete");
-            let cpu = CpuTime::so_far().since(cpu_before);
+            let end = self.signals.wait(Some(time / BATCHES as u32)).await;
+            ensure!(end == StopReason::Elapsed, "interrupted before the measurement was complete");
+            let cpu = CpuTime::now().since(cpu_before);
             let counts = profiler.counts().since(counts_before);
             let engine = if has_engine { cpu.engine } else { Some(Duration::ZERO) };
             let hook_share = counts.hook_samples as f64 / counts.samples.max(1) as f64;
             *batch = Batch {
                 operations: (load.totals().acknowledged - done_before) as f64,
                 elapsed: start.elapsed().as_secs_f64(),
-                cpu: cpu.needed().as_secs_f64(),
+                cpu: cpu.without_polling().as_secs_f64(),
                 // Busy polling is sampled too, so the share is one of the whole process.
                 hooks: hook_share * cpu.process.as_secs_f64(),
                 engine: engine.context("the system reports no CPU time of threads")?.as_secs_f64(),
@@ -154,7 +155,7 @@ impl<S: System> Session<'_, S> {
                 clock_reads: counts.clock_reads as f64,
             };
         }
-        let operation = S::WORDS.operation;
+        let operation = S::DESCRIPTOR.operation;
         ensure!(
             run.total(|batch| batch.operations) > 0.0 && run.total(|batch| batch.samples) > 0.0,
             "no {operation} was profiled in {time:?}; increase --for"

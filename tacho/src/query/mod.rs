@@ -1,9 +1,9 @@
 //! `tacho query`: sends a PromQL query to a running process, and prints the result as text or JSON.
 //!
-//! `ask` sends the query, `show` formats results, and `mark` points at parse errors.
+//! `request` sends the query, `show` formats results, and `excerpt` points at parse errors.
 
-mod ask;
-mod mark;
+mod excerpt;
+mod request;
 mod show;
 
 use std::time::Duration;
@@ -11,9 +11,9 @@ use std::time::Duration;
 use clap::Args;
 
 use crate::access::{Access, DEFAULT_URL, duration, url};
-pub use ask::ask;
-pub(crate) use ask::now;
-pub use mark::in_files;
+pub use excerpt::annotate_file_errors;
+pub(crate) use request::now;
+pub use request::run;
 
 #[derive(Clone, Debug, Args)]
 pub struct QueryArgs {

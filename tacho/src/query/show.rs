@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tachometer::query::{Answer, Distribution, Labels, METRIC_NAME, Sample, SampleRange};
 
 use crate::terminal::escape;
-use crate::text::short;
+use crate::text::format_duration;
 
 /// Sparkline characters, from lowest to highest.
 const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
@@ -33,7 +33,7 @@ pub fn text(answer: &Answer, times: Option<&Answer>, at_ms: i64) -> String {
                     Sample::Float(value) => number(*value),
                     Sample::Histogram(histogram) => distribution(histogram),
                 };
-                let time = times.get(&unnamed(&sample.labels));
+                let time = times.get(&without_metric_name(&sample.labels));
                 let age = time.map(|time| age(at_ms.saturating_sub(*time))).unwrap_or_default();
                 rows.push(vec![series(&sample.labels), value, age]);
             }
@@ -69,7 +69,7 @@ pub fn is_empty(answer: &Answer) -> bool {
 }
 
 /// The message for an empty result at `at_ms`, when the data ends at `newest_ms`.
-pub fn nothing(at_ms: i64, newest_ms: i64) -> String {
+pub fn no_match_message(at_ms: i64, newest_ms: i64) -> String {
     let (at, newest) = (format_time(at_ms), format_time(newest_ms));
     if at_ms > newest_ms {
         format!(
@@ -95,11 +95,11 @@ fn times_of(answer: &Answer) -> HashMap<Labels, i64> {
     let time = |sample: &Sample| sample.as_float().map(|seconds| (seconds * 1000.0) as i64);
     samples
         .iter()
-        .filter_map(|sample| Some((unnamed(&sample.labels), time(&sample.value)?)))
+        .filter_map(|sample| Some((without_metric_name(&sample.labels), time(&sample.value)?)))
         .collect()
 }
 
-fn unnamed(labels: &Labels) -> Labels {
+fn without_metric_name(labels: &Labels) -> Labels {
     Labels::new(labels.iter().filter(|(name, _)| *name != METRIC_NAME))
 }
 
@@ -212,10 +212,10 @@ fn number(value: f64) -> String {
 fn age(ms: i64) -> String {
     match u64::try_from(ms) {
         Ok(0) => "0 s".to_owned(),
-        Ok(ms) if ms < 60_000 => short(Duration::from_millis(ms)),
+        Ok(ms) if ms < 60_000 => format_duration(Duration::from_millis(ms)),
         Ok(ms) => humantime::format_duration(Duration::from_secs(ms / 1000)).to_string(),
         // The process's clock is ahead.
-        Err(_) => format!("-{}", short(Duration::from_millis(ms.unsigned_abs()))),
+        Err(_) => format!("-{}", format_duration(Duration::from_millis(ms.unsigned_abs()))),
     }
 }
 
@@ -232,13 +232,18 @@ fn format_time(ms: i64) -> String {
 /// Converts a result to the `data` field of the Prometheus API.
 pub fn data(answer: &Answer) -> Value {
     let point = |time: i64, value: Value| json!([time as f64 / 1000.0, value]);
-    let float = |time: i64, value: f64| point(time, json!(exact(value)));
+    let float = |time: i64, value: f64| point(time, json!(format_exact(value)));
     let histogram = |time: i64, value: &Distribution| {
         let bucket = |bucket: &tachometer::query::Bucket| {
-            json!([0, exact(bucket.lower), exact(bucket.upper), exact(bucket.count)])
+            json!([
+                0,
+                format_exact(bucket.lower),
+                format_exact(bucket.upper),
+                format_exact(bucket.count)
+            ])
         };
         let buckets: Vec<Value> = value.buckets().iter().map(bucket).collect();
-        let (count, sum) = (exact(value.count()), exact(value.sum()));
+        let (count, sum) = (format_exact(value.count()), format_exact(value.sum()));
         point(time, json!({"count": count, "sum": sum, "buckets": buckets}))
     };
     let metric = |labels: &Labels| -> Value {
@@ -285,7 +290,7 @@ pub fn data(answer: &Answer) -> Value {
 }
 
 /// Formats a number at full precision, as the API does.
-fn exact(value: f64) -> String {
+fn format_exact(value: f64) -> String {
     match value {
         f64::INFINITY => "+Inf".to_owned(),
         f64::NEG_INFINITY => "-Inf".to_owned(),
@@ -300,7 +305,7 @@ mod tests {
 
     #[test]
     fn numbers_have_six_figures() {
-        for (value, wanted) in [
+        for (value, expected) in [
             (0.0, "0"),
             (12.0, "12"),
             (123_456_789.0, "123456789"),
@@ -313,7 +318,7 @@ mod tests {
             (f64::NAN, "NaN"),
             (f64::NEG_INFINITY, "-Inf"),
         ] {
-            assert_eq!(number(value), wanted);
+            assert_eq!(number(value), expected);
         }
     }
 
@@ -330,14 +335,14 @@ mod tests {
             time_ms: 10_000,
             value: Sample::Float(8.75),
         }]);
-        let wanted = "SERIES               VALUE     AGE\n\
+        let expected = "SERIES               VALUE     AGE\n\
                       up{node=\"n1\"}            1  1.25 s\n\
                       up{node=\"node two\"}  -12.5\n";
-        assert_eq!(text(&answer, Some(&times), 10_000), wanted);
+        assert_eq!(text(&answer, Some(&times), 10_000), expected);
         assert!(!text(&answer, None, 10_000).contains("AGE"));
-        assert_eq!(nothing(0, 0), "no series match at 1970-01-01T00:00:00.000Z\n");
-        assert!(nothing(60_000, 0).contains("the data ends at 1970-01-01T00:00:00.000Z"));
-        assert!(nothing(i64::MIN, 0).contains("no series"));
+        assert_eq!(no_match_message(0, 0), "no series match at 1970-01-01T00:00:00.000Z\n");
+        assert!(no_match_message(60_000, 0).contains("the data ends at 1970-01-01T00:00:00.000Z"));
+        assert!(no_match_message(i64::MIN, 0).contains("no series"));
     }
 
     #[test]

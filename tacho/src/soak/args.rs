@@ -7,7 +7,7 @@ use anyhow::bail;
 use clap::{Args, ValueEnum};
 
 use super::faults;
-use super::judge::{Growth, Limits};
+use super::limits::{Growth, Limits};
 use crate::hotstuff::fault;
 use crate::raft::config::LogKind;
 use crate::text::duration;

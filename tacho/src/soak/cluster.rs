@@ -14,10 +14,10 @@ use tokio::task::JoinSet;
 
 use super::args::SoakArgs;
 use super::operations::Operations;
-use super::pace::Pace;
-use super::workload::{Setting, Workload};
+use super::schedule::Schedule;
+use super::workload::{Settings, Workload};
 use crate::load;
-use crate::run::{self, flatten};
+use crate::run::{self, task_result};
 use crate::system::{RunContext, System, Tasks};
 
 const CLIENTS: u32 = 64;
@@ -35,8 +35,8 @@ pub trait SoakCluster: System {
         Vec::new()
     }
 
-    /// Starts the cluster, recording into the registry of `setting`.
-    fn begin(setting: &Setting) -> impl Future<Output = anyhow::Result<Self>>;
+    /// Starts the cluster, recording into the registry of `settings`.
+    fn begin(settings: &Settings) -> impl Future<Output = anyhow::Result<Self>>;
 
     /// Creates a client. Each client has a unique `number`.
     fn writer(&self, number: u32) -> impl Writer;
@@ -53,7 +53,7 @@ pub trait SoakCluster: System {
 /// A client with one operation in flight at a time.
 pub trait Writer: Send + 'static {
     /// Performs one operation and returns whether it succeeded.
-    fn write(&mut self, content: u64) -> impl Future<Output = bool> + Send;
+    fn write(&mut self, payload: u64) -> impl Future<Output = bool> + Send;
 }
 
 /// A running cluster with its clients and fault injector.
@@ -77,28 +77,29 @@ impl<S: SoakCluster> Workload for ClusterWorkload<S> {
         facts
     }
 
-    async fn start(setting: &Setting) -> anyhow::Result<Self> {
-        let system = Arc::new(S::begin(setting).await?);
+    async fn start(settings: &Settings) -> anyhow::Result<Self> {
+        let system = Arc::new(S::begin(settings).await?);
         let (stop, stopped) = watch::channel(false);
         let mut clients = JoinSet::new();
-        let count = setting.clients.unwrap_or(CLIENTS);
+        let count = settings.clients.unwrap_or(CLIENTS);
         for number in 0..count {
-            let contents = Values::uniform(0, S::MAX_PAYLOAD)?;
-            let pace = Pace::of(setting.seed, number.into(), count, setting.rate, contents)?;
-            let (writer, operations) = (system.writer(number), setting.operations.clone());
-            clients.spawn(write_until(stopped.clone(), writer, pace, operations));
+            let payloads = Values::uniform(0, S::MAX_PAYLOAD)?;
+            let schedule =
+                Schedule::new(settings.seed, number.into(), count, settings.rate, payloads)?;
+            let (writer, operations) = (system.writer(number), settings.operations.clone());
+            clients.spawn(write_until(stopped.clone(), writer, schedule, operations));
         }
         let mut faults = Tasks::new();
-        if let Some(mean) = setting.faults {
-            let context = RunContext { timeline: setting.timeline.clone(), stopped };
-            faults.spawn(system.clone().inject_faults(setting.seed, mean, context));
+        if let Some(mean) = settings.faults {
+            let context = RunContext { timeline: settings.timeline.clone(), stopped };
+            faults.spawn(system.clone().inject_faults(settings.seed, mean, context));
         }
         Ok(Self { system, stop, clients, faults })
     }
 
     async fn check(&mut self) -> anyhow::Result<()> {
         if let Some(ended) = self.faults.try_join_next() {
-            flatten(ended)?;
+            task_result(ended)?;
         }
         if let Some(ended) = self.clients.try_join_next() {
             ended.context("a client panicked")?;
@@ -110,28 +111,28 @@ impl<S: SoakCluster> Workload for ClusterWorkload<S> {
         // Sending only fails if all tasks have already exited.
         let _ = self.stop.send(true);
         load::finish(self.clients).await;
-        run::end(self.system, self.faults).await
+        run::shut_down(self.system, self.faults).await
     }
 }
 
 async fn write_until(
     mut stop: watch::Receiver<bool>,
     mut writer: impl Writer,
-    mut pace: Pace,
+    mut schedule: Schedule,
     operations: Operations,
 ) {
     while !*stop.borrow_and_update() {
-        let turn = pace.next_turn();
-        if let Some(due) = turn.due {
+        let operation = schedule.next_operation();
+        if let Some(due) = operation.due {
             tokio::select! {
                 // A closed channel also means that the run has ended.
                 _ = stop.changed() => return,
                 () = tokio::time::sleep_until(due.into()) => {}
             }
         }
-        let began = turn.due.unwrap_or_else(Instant::now);
-        if writer.write(turn.content).await {
-            operations.succeeded(began.elapsed());
+        let started_at = operation.due.unwrap_or_else(Instant::now);
+        if writer.write(operation.payload).await {
+            operations.succeeded(started_at.elapsed());
         } else {
             operations.failed();
         }

@@ -35,7 +35,7 @@ pub enum FaultKind {
     /// Stops the leader and restarts it.
     KillLeader,
     /// Temporarily isolates the `follower`th node after the leader from its peers.
-    Isolate { follower: u64, lasts: Duration },
+    Isolate { follower: u64, duration: Duration },
 }
 
 /// The faults of `seed`, `mean` apart on average.
@@ -46,9 +46,9 @@ pub fn plan(seed: u64, mean: Duration) -> impl Iterator<Item = Fault> {
         let gap = mean.saturating_sub(MIN_GAP).mul_f64(random.exponential().min(10.0));
         let (kills, follower) = (random.chance(0.5), 1 + random.below(NODES - 1));
         let (shortest, longest) = ISOLATED_MS;
-        let lasts = Duration::from_millis(shortest + random.below(longest - shortest));
+        let duration = Duration::from_millis(shortest + random.below(longest - shortest));
         let kind =
-            if kills { FaultKind::KillLeader } else { FaultKind::Isolate { follower, lasts } };
+            if kills { FaultKind::KillLeader } else { FaultKind::Isolate { follower, duration } };
         Some(Fault { after: MIN_GAP + gap, kind })
     })
 }
@@ -68,15 +68,15 @@ pub async fn inject_faults(
         }
         match fault.kind {
             FaultKind::KillLeader => kills::kill_leader(&*cluster, &timeline).await?,
-            FaultKind::Isolate { follower, lasts } => {
+            FaultKind::Isolate { follower, duration } => {
                 let leader = cluster.wait_for_leader(ELECTION_TIMEOUT).await?;
                 let node = (leader - 1 + follower) % NODES + 1;
                 cluster.set_isolated(node, true);
                 timeline.add(Event::FollowerIsolated { node });
-                let over = tokio::time::timeout(lasts, stop.changed()).await.is_ok();
+                let is_stopped = tokio::time::timeout(duration, stop.changed()).await.is_ok();
                 cluster.set_isolated(node, false);
                 timeline.add(Event::FollowerReconnected { node });
-                if over {
+                if is_stopped {
                     return Ok(());
                 }
             }
@@ -102,9 +102,9 @@ mod tests {
         assert!((150..250).contains(&kills), "{kills}");
         for fault in all {
             assert!(fault.after >= MIN_GAP);
-            if let FaultKind::Isolate { follower, lasts } = fault.kind {
+            if let FaultKind::Isolate { follower, duration } = fault.kind {
                 assert!((1..NODES).contains(&follower));
-                assert!((0.5..5.0).contains(&lasts.as_secs_f64()), "{lasts:?}");
+                assert!((0.5..5.0).contains(&duration.as_secs_f64()), "{duration:?}");
             }
         }
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::cluster::{SoakCluster, Writer};
-use super::workload::Setting;
+use super::workload::Settings;
 use crate::hotstuff::client::Client;
 use crate::hotstuff::cluster::Cluster;
 use crate::hotstuff::config::ClusterConfig;
@@ -17,8 +17,8 @@ impl SoakCluster for Cluster {
     // `Values::uniform` cannot cover all 2^64 values.
     const MAX_PAYLOAD: u64 = u64::MAX - 1;
 
-    async fn begin(setting: &Setting) -> anyhow::Result<Self> {
-        Cluster::start(ClusterConfig { metrics: Some(setting.registry().clone()) }).await
+    async fn begin(settings: &Settings) -> anyhow::Result<Self> {
+        Cluster::start(ClusterConfig { metrics: Some(settings.registry().clone()) }).await
     }
 
     fn writer(&self, number: u32) -> impl Writer {

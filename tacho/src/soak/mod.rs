@@ -1,26 +1,26 @@
 //! `tacho soak`: runs a seeded workload for a long time, and fails if it exceeds a limit.
 //!
 //! ```text
-//! args ─► run ─► workload (record, raft, …) ─► operations ─► engine ─► judge ─► report, artifact, progress
+//! args ─► run ─► workload (record, raft, …) ─► operations ─► engine ─► limits ─► report, artifact, progress
 //!                    ▲ seed: load and faults       every one is counted and timed
 //! ```
 //!
 //! A [`workload::Workload`] starts, checks itself and stops, and records each operation in
 //! [`operations::Operations`]. `run` drives any workload, and [`cluster`] has the code shared by
-//! the cluster workloads. [`judge`] checks the limits, and [`faults`] plans the Raft faults.
+//! the cluster workloads. [`limits`] checks the limits, and [`faults`] plans the Raft faults.
 
 pub mod args;
 pub mod cluster;
 pub mod faults;
 pub mod hotstuff;
-pub mod judge;
+pub mod limits;
 pub mod operations;
-pub mod pace;
 pub mod progress;
 pub mod raft;
 pub mod record;
 pub mod report;
 pub mod run;
+pub mod schedule;
 pub mod workload;
 
 pub use args::SoakArgs;

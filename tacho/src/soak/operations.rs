@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tachometer::{Counter, EnumFamily, Error, Histogram, Registry, Snapshot, Unit};
 
-use super::judge::Results;
+use super::limits::Results;
 
 tachometer::labels! {
     /// The outcome of an operation.
@@ -31,8 +31,8 @@ impl Operations {
     }
 
     /// Records a successful operation and its latency.
-    pub fn succeeded(&self, took: Duration) {
-        self.latency.record_duration(took);
+    pub fn succeeded(&self, latency: Duration) {
+        self.latency.record_duration(latency);
         self.total.at(Outcome::Succeeded).inc();
     }
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::text::{grouped, mebibytes, short};
+use crate::text::{format_duration, format_integer, format_mebibytes};
 
 /// The width of the bar, in characters.
 const WIDTH: usize = 24;
@@ -11,7 +11,7 @@ const WIDTH: usize = 24;
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Progress {
     pub elapsed: Duration,
-    pub whole: Duration,
+    pub total_duration: Duration,
     pub per_second: f64,
     /// The p99 latency since the previous line.
     pub p99: Option<Duration>,
@@ -21,21 +21,21 @@ pub struct Progress {
 
 /// Formats a progress line.
 pub fn line(progress: &Progress) -> String {
-    let Progress { elapsed, whole, .. } = *progress;
-    let part = (elapsed.as_secs_f64() / whole.as_secs_f64()).clamp(0.0, 1.0);
+    let Progress { elapsed, total_duration, .. } = *progress;
+    let part = (elapsed.as_secs_f64() / total_duration.as_secs_f64()).clamp(0.0, 1.0);
     let done = (part * WIDTH as f64) as usize;
     let bar = "█".repeat(done) + &"░".repeat(WIDTH - done);
     // Round up, so that zero only appears when the run has ended.
-    let left = whole.saturating_sub(elapsed).as_secs_f64().ceil() as u64;
+    let left = total_duration.saturating_sub(elapsed).as_secs_f64().ceil() as u64;
     let left = humantime::format_duration(Duration::from_secs(left)).to_string();
     let mut line = format!("{bar} {:>3.0} %  {left} left", (100.0 * part).floor());
-    line += &format!("  {}/s", grouped(progress.per_second as u64));
+    line += &format!("  {}/s", format_integer(progress.per_second as u64));
     if let Some(p99) = progress.p99 {
-        line += &format!("  p99 {}", short(p99));
+        line += &format!("  p99 {}", format_duration(p99));
     }
-    line += &format!("  {} failed", grouped(progress.failed));
+    line += &format!("  {} failed", format_integer(progress.failed));
     if let Some(resident) = progress.resident {
-        line += &format!("  {}", mebibytes(resident));
+        line += &format!("  {}", format_mebibytes(resident));
     }
     line
 }
@@ -48,7 +48,7 @@ mod tests {
     fn line_shows_progress_and_remaining_time() {
         let progress = Progress {
             elapsed: Duration::from_millis(900_500),
-            whole: Duration::from_secs(3_600),
+            total_duration: Duration::from_secs(3_600),
             per_second: 12_345.6,
             p99: Some(Duration::from_micros(1_234)),
             failed: 7,
@@ -58,7 +58,7 @@ mod tests {
             "██████░░░░░░░░░░░░░░░░░░  25 %  45m left  12,345/s  p99 1.23 ms  7 failed  64.0 MiB";
         assert_eq!(line(&progress), expected);
         let over = Progress {
-            whole: Duration::from_secs(1),
+            total_duration: Duration::from_secs(1),
             ..Progress { p99: None, resident: None, ..progress }
         };
         assert!(line(&over).contains("████ 100 %  0s left"), "{}", line(&over));

@@ -8,7 +8,7 @@ use tachometer::testing::artifact::Fact;
 use super::args::SoakArgs;
 use super::cluster::{SoakCluster, Writer};
 use super::faults;
-use super::workload::Setting;
+use super::workload::Settings;
 use crate::raft::client::Client;
 use crate::raft::cluster::Cluster;
 use crate::raft::config::ClusterConfig;
@@ -26,10 +26,10 @@ impl SoakCluster for Cluster {
         vec![("log", args.log.to_string().into())]
     }
 
-    async fn begin(setting: &Setting) -> anyhow::Result<Self> {
-        let parent_folder = setting.folder.clone();
-        let metrics = Some(setting.registry().clone());
-        let config = ClusterConfig { metrics, parent_folder, ..ClusterConfig::new(setting.log) };
+    async fn begin(settings: &Settings) -> anyhow::Result<Self> {
+        let parent_folder = settings.folder.clone();
+        let metrics = Some(settings.registry().clone());
+        let config = ClusterConfig { metrics, parent_folder, ..ClusterConfig::new(settings.log) };
         Cluster::start(config).await
     }
 

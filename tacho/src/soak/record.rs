@@ -5,8 +5,8 @@
 //! than started, and that no group is partly visible. At the end, counters and histograms must
 //! equal the threads' own tallies.
 
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -16,11 +16,12 @@ use tachometer::testing::{Random, Values};
 use tachometer::{
     Counter, Engine, Error, Family, Histogram, Registry, Snapshot, UpDownCounter, group,
 };
+use tachometer_support::sync::Mutex;
 
 use super::args::SoakArgs;
 use super::operations::Operations;
-use super::pace::Pace;
-use super::workload::{Setting, Workload};
+use super::schedule::Schedule;
+use super::workload::{Settings, Workload};
 
 const THREADS: u32 = 2;
 
@@ -85,9 +86,9 @@ impl Handles {
         })
     }
 
-    fn batch(&self, content: u64, random: &mut Random, sizes: &Values, tally: &mut Tally) {
+    fn batch(&self, payload: u64, random: &mut Random, sizes: &Values, tally: &mut Tally) {
         self.started.inc();
-        self.balance.add(content as i64);
+        self.balance.add(payload as i64);
         for number in 0..BATCH {
             let size = sizes.draw(random, number);
             self.sizes.record(size);
@@ -97,9 +98,9 @@ impl Handles {
             guard.add(&self.pairs[0], 1);
             guard.add(&self.pairs[1], 1);
         }
-        let peer = (content % PEERS).to_string();
+        let peer = (payload % PEERS).to_string();
         self.by_peer.at([peer.as_str()]).add(BATCH);
-        self.balance.add(-(content as i64));
+        self.balance.add(-(payload as i64));
         self.finished.inc();
         tally.batches += 1;
         tally.pairs += BATCH;
@@ -126,41 +127,47 @@ fn check(now: &Snapshot) -> anyhow::Result<()> {
 
 /// The running workload.
 #[derive(Debug)]
-pub struct Record {
+pub struct RecordWorkload {
     engine: Arc<Engine>,
-    is_over: Arc<AtomicBool>,
+    is_stopped: Arc<AtomicBool>,
     lanes: Vec<JoinHandle<anyhow::Result<()>>>,
     tally: Arc<Mutex<Tally>>,
 }
 
-impl Workload for Record {
+impl Workload for RecordWorkload {
     const NAME: &'static str = "record";
 
     fn facts(args: &SoakArgs) -> Vec<(&'static str, Fact)> {
         vec![("clients", args.clients.unwrap_or(THREADS).into())]
     }
 
-    async fn start(setting: &Setting) -> anyhow::Result<Self> {
-        let handles = Handles::register(setting.registry()).context("cannot register metrics")?;
-        let count = setting.clients.unwrap_or(THREADS);
-        let (is_over, tally) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::default()));
+    async fn start(settings: &Settings) -> anyhow::Result<Self> {
+        let handles = Handles::register(settings.registry()).context("cannot register metrics")?;
+        let count = settings.clients.unwrap_or(THREADS);
+        let (is_stopped, tally) = (Arc::new(AtomicBool::new(false)), Arc::new(Mutex::default()));
         let mut lanes = Vec::new();
         for number in 0..count {
-            let contents = Values::uniform(0, 1 << 20)?;
+            let payloads = Values::uniform(0, 1 << 20)?;
             let lane = Lane {
-                seed: setting.seed,
+                seed: settings.seed,
                 number: number.into(),
                 lanes: count.into(),
-                pace: Pace::of(setting.seed, number.into(), count, setting.rate, contents)?,
+                schedule: Schedule::new(
+                    settings.seed,
+                    number.into(),
+                    count,
+                    settings.rate,
+                    payloads,
+                )?,
                 handles: handles.clone(),
-                operations: setting.operations.clone(),
-                is_over: is_over.clone(),
+                operations: settings.operations.clone(),
+                is_stopped: is_stopped.clone(),
                 tally: tally.clone(),
             };
             let thread = std::thread::Builder::new().name("soak-lane".to_owned());
             lanes.push(thread.spawn(|| lane.run()).context("cannot start a thread")?);
         }
-        Ok(Self { engine: setting.engine.clone(), is_over, lanes, tally })
+        Ok(Self { engine: settings.engine.clone(), is_stopped, lanes, tally })
     }
 
     async fn check(&mut self) -> anyhow::Result<()> {
@@ -176,13 +183,13 @@ impl Workload for Record {
 
     async fn stop(self) -> anyhow::Result<()> {
         // Relaxed: the flag publishes no other data.
-        self.is_over.store(true, Ordering::Relaxed);
+        self.is_stopped.store(true, Ordering::Relaxed);
         let Self { lanes, engine, tally, .. } = self;
         let joined = tokio::task::spawn_blocking(move || lanes.into_iter().try_for_each(join));
         joined.await.context("cannot join the threads")??;
         let now = engine.refresh();
         check(&now)?;
-        let wanted = *tally.lock().unwrap_or_else(PoisonError::into_inner);
+        let expected = *tally.lock();
         let sizes = now.histogram("soak_size")?;
         let counted = Tally {
             batches: now.counter("soak_batches_finished_total")?,
@@ -191,7 +198,7 @@ impl Workload for Record {
             size_sum: sizes.sum(),
             by_peer: now.counter("soak_by_peer_total").unwrap_or(0),
         };
-        ensure!(counted == wanted, "the engine has {counted:?}, but {wanted:?} was recorded");
+        ensure!(counted == expected, "the engine has {counted:?}, but {expected:?} was recorded");
         let balance = now.up_down_counter("soak_balance")?;
         ensure!(balance == 0, "the balance is {balance} instead of 0");
         Ok(())
@@ -207,10 +214,10 @@ struct Lane {
     seed: u64,
     number: u64,
     lanes: u64,
-    pace: Pace,
+    schedule: Schedule,
     handles: Handles,
     operations: Operations,
-    is_over: Arc<AtomicBool>,
+    is_stopped: Arc<AtomicBool>,
     tally: Arc<Mutex<Tally>>,
 }
 
@@ -218,7 +225,7 @@ impl Lane {
     fn run(mut self) -> anyhow::Result<()> {
         let sizes = Values::log_normal(4_096.0, 1.5)?;
         let mut thread = self.number;
-        while !self.is_over() {
+        while !self.is_stopped() {
             let mut random = Random::stream(self.seed, "record", thread);
             let lifetime = MEAN_LIFETIME.mul_f64(random.exponential());
             // Use a new thread, so that shards are released and reused.
@@ -229,7 +236,7 @@ impl Lane {
                     worker.spawn_scoped(scope, record_for).context("cannot start a thread")?;
                 worker.join().map_err(|_| anyhow::anyhow!("a recording thread panicked"))
             })?;
-            let mut all = self.tally.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut all = self.tally.lock();
             all.batches += recorded.batches;
             all.pairs += recorded.pairs;
             all.sizes += recorded.sizes;
@@ -243,23 +250,23 @@ impl Lane {
     fn record_for(&mut self, lifetime: Duration, random: &mut Random, sizes: &Values) -> Tally {
         let spawned_at = Instant::now();
         let mut tally = Tally::default();
-        while spawned_at.elapsed() < lifetime && !self.is_over() {
-            let turn = self.pace.next_turn();
-            while let Some(due) = turn.due.filter(|due| *due > Instant::now()) {
-                if self.is_over() {
+        while spawned_at.elapsed() < lifetime && !self.is_stopped() {
+            let operation = self.schedule.next_operation();
+            while let Some(due) = operation.due.filter(|due| *due > Instant::now()) {
+                if self.is_stopped() {
                     return tally;
                 }
                 std::thread::sleep(due.saturating_duration_since(Instant::now()).min(MAX_SLEEP));
             }
-            let began = turn.due.unwrap_or_else(Instant::now);
-            self.handles.batch(turn.content, random, sizes, &mut tally);
-            self.operations.succeeded(began.elapsed());
+            let started_at = operation.due.unwrap_or_else(Instant::now);
+            self.handles.batch(operation.payload, random, sizes, &mut tally);
+            self.operations.succeeded(started_at.elapsed());
         }
         tally
     }
 
-    fn is_over(&self) -> bool {
-        // Relaxed: see `Record::stop`.
-        self.is_over.load(Ordering::Relaxed)
+    fn is_stopped(&self) -> bool {
+        // Relaxed: see `RecordWorkload::stop`.
+        self.is_stopped.load(Ordering::Relaxed)
     }
 }

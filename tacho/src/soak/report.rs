@@ -7,7 +7,7 @@ use serde::{Serialize, Serializer};
 use tachometer::testing::ProcessMemory;
 
 use crate::summary::{Distribution, write_distributions, write_events, write_facts};
-use crate::text::{grouped, mebibytes, short};
+use crate::text::{format_duration, format_integer, format_mebibytes};
 use crate::timeline::{TimedEvent, as_seconds};
 
 /// The process's memory at one moment of a run.
@@ -86,13 +86,15 @@ impl fmt::Display for Report {
             Verdict::Failed(_) => "failed",
         };
         writeln!(f, "soak of {}, seed {}: {verdict}", self.workload, self.seed)?;
-        self.errors.iter().try_for_each(|error| writeln!(f, "  {error}"))?;
+        for error in &self.errors {
+            writeln!(f, "  {error}")?;
+        }
         let rows = [
-            ("duration", short(self.duration)),
-            ("operations", grouped(self.operations)),
-            ("succeeded", grouped(self.succeeded)),
-            ("failed", grouped(self.failed)),
-            ("succeeded per second", grouped(self.per_second as u64)),
+            ("duration", format_duration(self.duration)),
+            ("operations", format_integer(self.operations)),
+            ("succeeded", format_integer(self.succeeded)),
+            ("failed", format_integer(self.failed)),
+            ("succeeded per second", format_integer(self.per_second as u64)),
         ];
         write_facts(f, rows)?;
         write_distributions(f, self.latency.as_slice())?;
@@ -101,7 +103,8 @@ impl fmt::Display for Report {
         let is_shown = |index: &usize| index.is_multiple_of(step) || index + 1 == count;
         for index in (0..count).filter(is_shown) {
             let Reading { at, resident_bytes, virtual_bytes, threads } = &self.memory[index];
-            let (resident, address) = (mebibytes(*resident_bytes), mebibytes(*virtual_bytes));
+            let (resident, address) =
+                (format_mebibytes(*resident_bytes), format_mebibytes(*virtual_bytes));
             writeln!(f, "{:>10.1}s{resident:>15}{address:>14}{threads:>10}", at.as_secs_f64())?;
         }
         write_events(f, &self.events, self.events_not_kept)

@@ -11,14 +11,14 @@ use tokio::time::MissedTickBehavior;
 
 use super::args::{SoakArgs, WorkloadKind};
 use super::cluster::ClusterWorkload;
-use super::judge::{Limits, Results};
+use super::limits::{Limits, Results};
 use super::operations::{LATENCY, Operations, results};
 use super::progress::{self, Progress};
-use super::record::Record;
+use super::record::RecordWorkload;
 use super::report::{Reading, Report, Verdict};
-use super::workload::{Setting, Workload};
-use crate::live::Display;
-use crate::run::{End, ended};
+use super::workload::{Settings, Workload};
+use crate::live::StatusPrinter;
+use crate::run::{StopReason, wait_for_stop};
 use crate::terminal;
 use crate::text::rate;
 use crate::timeline::Timeline;
@@ -40,7 +40,7 @@ pub async fn run(args: &SoakArgs) -> anyhow::Result<Report> {
     match args.workload {
         WorkloadKind::Raft => soak::<ClusterWorkload<raft::cluster::Cluster>>(args).await,
         WorkloadKind::HotStuff => soak::<ClusterWorkload<hotstuff::cluster::Cluster>>(args).await,
-        WorkloadKind::Record => soak::<Record>(args).await,
+        WorkloadKind::Record => soak::<RecordWorkload>(args).await,
     }
 }
 
@@ -54,7 +54,7 @@ struct Soak<'a> {
     limits: Limits,
     memory: Vec<Reading>,
     /// Resident memory after warm-up, in bytes.
-    warm: Option<u64>,
+    baseline_memory: Option<u64>,
     /// The number of timeline events already reported.
     reported_events: usize,
 }
@@ -66,13 +66,23 @@ async fn soak<W: Workload>(args: &SoakArgs) -> anyhow::Result<Report> {
     let artifact =
         args.artifact.as_ref().map(|file| artifact::<W>(args, seed).create(file)).transpose()?;
     match begin::<W>(args, seed).await {
-        Ok((setting, workload)) => {
-            let Setting { engine, timeline, .. } = setting;
+        Ok((settings, workload)) => {
+            let Settings { engine, timeline, .. } = settings;
             let limits = args.limits();
-            let (memory, warm, reported_events) = (Vec::new(), None, 0);
-            Soak { args, seed, engine, timeline, artifact, limits, memory, warm, reported_events }
-                .run_workload(workload)
-                .await
+            let (memory, baseline_memory, reported_events) = (Vec::new(), None, 0);
+            Soak {
+                args,
+                seed,
+                engine,
+                timeline,
+                artifact,
+                limits,
+                memory,
+                baseline_memory,
+                reported_events,
+            }
+            .run_workload(workload)
+            .await
         }
         Err(error) => {
             if let Some(artifact) = artifact {
@@ -106,11 +116,11 @@ fn artifact<W: Workload>(
     builder.fact("version", env!("CARGO_PKG_VERSION"))
 }
 
-async fn begin<W: Workload>(args: &SoakArgs, seed: u64) -> anyhow::Result<(Setting, W)> {
+async fn begin<W: Workload>(args: &SoakArgs, seed: u64) -> anyhow::Result<(Settings, W)> {
     let registry = Registry::new();
     let engine = Engine::builder().registry(&registry).label("workload", W::NAME);
     let engine = Arc::new(engine.start().context("cannot start the engine")?);
-    let setting = Setting {
+    let settings = Settings {
         seed,
         clients: args.clients,
         rate: args.rate,
@@ -121,8 +131,8 @@ async fn begin<W: Workload>(args: &SoakArgs, seed: u64) -> anyhow::Result<(Setti
         engine,
         timeline: Arc::new(Timeline::begin()),
     };
-    let workload = W::start(&setting).await?;
-    Ok((setting, workload))
+    let workload = W::start(&settings).await?;
+    Ok((settings, workload))
 }
 
 impl Soak<'_> {
@@ -136,12 +146,12 @@ impl Soak<'_> {
         self.report_events();
         let results = self.results(&last);
         let (end, mut errors) = match watched {
-            Ok((end, broken)) => (Some(end), broken),
+            Ok((end, violations)) => (Some(end), violations),
             Err(error) => (None, vec![format!("{error:#}")]),
         };
         errors.extend(stopped.err().map(|error| format!("{error:#}")));
         if errors.is_empty() {
-            errors.extend(self.limits.broken(&results));
+            errors.extend(self.limits.violations(&results));
         }
         if results.succeeded == 0 {
             errors.push(format!("no operation succeeded in {duration:.1?}"));
@@ -151,7 +161,7 @@ impl Soak<'_> {
         }
         let status = match end {
             _ if !errors.is_empty() => Verdict::Failed(errors.clone()),
-            Some(End::Asked) => Verdict::Stopped,
+            Some(StopReason::Interrupted) => Verdict::Stopped,
             _ => Verdict::Passed,
         };
         let per_second = rate(results.succeeded, duration);
@@ -178,17 +188,20 @@ impl Soak<'_> {
 
     /// Monitors the run until it ends. Returns how it ended and the exceeded limits, or an error if
     /// the workload failed.
-    async fn watch<W: Workload>(&mut self, workload: &mut W) -> anyhow::Result<(End, Vec<String>)> {
-        let whole = self.args.duration;
-        let display = Display::on_standard_error();
-        let plain_every = MINUTE.min(whole / 10).max(CHECK_INTERVAL);
-        let warm_after = MINUTE.min(whole / 10);
-        let end = ended(Some(whole));
+    async fn watch<W: Workload>(
+        &mut self,
+        workload: &mut W,
+    ) -> anyhow::Result<(StopReason, Vec<String>)> {
+        let total_duration = self.args.duration;
+        let printer = StatusPrinter::stderr();
+        let line_interval = MINUTE.min(total_duration / 10).max(CHECK_INTERVAL);
+        let warm_up = MINUTE.min(total_duration / 10);
+        let end = wait_for_stop(Some(total_duration));
         tokio::pin!(end);
         let mut ticks = tokio::time::interval(CHECK_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         self.read_memory();
-        let (mut seen, mut next_minute, mut next_line) =
+        let (mut previous, mut next_minute, mut next_line) =
             (self.engine.snapshot(), MINUTE, Duration::ZERO);
         let result = loop {
             tokio::select! {
@@ -199,37 +212,37 @@ impl Soak<'_> {
                 break Err(error);
             }
             let (now, elapsed) = (self.engine.snapshot(), self.timeline.elapsed());
-            if self.warm.is_none() && elapsed >= warm_after {
-                self.warm = self.read_memory();
+            if self.baseline_memory.is_none() && elapsed >= warm_up {
+                self.baseline_memory = self.read_memory();
             }
             if let Some(artifact) = &self.artifact {
                 artifact.metrics(&now);
             }
             let events = self.report_events();
-            if display.overwrites() || elapsed >= next_line || !events.is_empty() {
-                let line = progress::line(&progress(&seen, &now, elapsed, whole));
-                display.show_line(&events, &line);
-                next_line = elapsed + plain_every;
+            if printer.overwrites() || elapsed >= next_line || !events.is_empty() {
+                let line = progress::line(&progress(&previous, &now, elapsed, total_duration));
+                printer.show_line(&events, &line);
+                next_line = elapsed + line_interval;
                 // The engine ticks independently, so this may still be the previous snapshot.
-                seen = now.clone();
+                previous = now.clone();
             }
             if elapsed >= next_minute {
                 next_minute += MINUTE;
                 self.read_memory();
-                let broken = self.limits.broken(&self.results(&now));
-                if !broken.is_empty() {
-                    break Ok((End::Over, broken));
+                let violations = self.limits.violations(&self.results(&now));
+                if !violations.is_empty() {
+                    break Ok((StopReason::Elapsed, violations));
                 }
             }
         };
-        display.finish();
+        printer.finish();
         result
     }
 
     /// Returns the results so far.
     fn results(&self, snapshot: &Snapshot) -> Results {
         let now = self.memory.last().map(|reading| reading.resident_bytes);
-        Results { memory: self.warm.zip(now), ..results(snapshot) }
+        Results { memory: self.baseline_memory.zip(now), ..results(snapshot) }
     }
 
     /// Records a memory reading and returns the resident bytes.
@@ -263,13 +276,18 @@ impl Soak<'_> {
     }
 }
 
-fn progress(seen: &Snapshot, now: &Snapshot, elapsed: Duration, whole: Duration) -> Progress {
-    let since = now.since(seen);
+fn progress(
+    previous: &Snapshot,
+    now: &Snapshot,
+    elapsed: Duration,
+    total_duration: Duration,
+) -> Progress {
+    let since = now.since(previous);
     let latency = since.histogram(LATENCY).ok();
-    let (before, all) = (results(seen).succeeded, results(now));
+    let (before, all) = (results(previous).succeeded, results(now));
     Progress {
         elapsed,
-        whole,
+        total_duration,
         per_second: rate(all.succeeded.saturating_sub(before), since.span()),
         p99: latency.and_then(|latency| latency.quantile_duration(0.99)),
         failed: all.failed,

@@ -14,7 +14,7 @@ use crate::timeline::Timeline;
 
 /// The settings that a workload starts with.
 #[derive(Clone, Debug)]
-pub struct Setting {
+pub struct Settings {
     /// The seed for the load and the faults, which each use a separate
     /// [`Random::stream`](tachometer::testing::Random::stream).
     pub seed: u64,
@@ -35,14 +35,14 @@ pub struct Setting {
     pub timeline: Arc<Timeline>,
 }
 
-impl Setting {
+impl Settings {
     /// Returns the registry for the workload's additional metrics.
     pub fn registry(&self) -> &Registry {
         self.engine.registry()
     }
 }
 
-/// A load that runs until it is stopped, and records each operation in [`Setting::operations`].
+/// A load that runs until it is stopped, and records each operation in [`Settings::operations`].
 #[allow(async_fn_in_trait, reason = "used in this package alone, on one task")]
 pub trait Workload: Sized {
     /// The name used by `--workload` and in the artifact.
@@ -52,7 +52,7 @@ pub trait Workload: Sized {
     fn facts(args: &SoakArgs) -> Vec<(&'static str, Fact)>;
 
     /// Starts the load.
-    async fn start(setting: &Setting) -> anyhow::Result<Self>;
+    async fn start(settings: &Settings) -> anyhow::Result<Self>;
 
     /// Called every second. An error fails the run, so it must not report a single failed
     /// operation.

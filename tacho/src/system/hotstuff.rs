@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use tachometer::Registry;
 
-use super::{Flags, RunContext, Sampled, System, Tasks, Words};
+use super::{Descriptor, Flags, RunContext, Sampled, System, Tasks};
 use crate::cli::{HotStuffArgs, RunArgs};
 use crate::hotstuff::cluster::Cluster;
 use crate::hotstuff::config::{ClusterConfig, REPLICAS};
@@ -13,7 +13,7 @@ use crate::hotstuff::fault::{self, Fault};
 use crate::hotstuff::{app, handles, store};
 use crate::report::Row;
 use crate::summary::Setup;
-use crate::text::grouped;
+use crate::text::format_integer;
 
 /// The name of the only row whose latency is sampled.
 const STORE_READ: &str = "read from the store, sampled";
@@ -42,14 +42,14 @@ impl Flags for HotStuffArgs {
     fn setup(&self) -> Setup {
         let text = format!("{REPLICAS} replicas");
         let RunArgs { clients, rate, .. } = self.run;
-        Setup { clients, rate, text, log: None, words: Cluster::WORDS }
+        Setup { clients, rate, text, log: None, descriptor: Cluster::DESCRIPTOR }
     }
 }
 
 impl System for Cluster {
     type Args = HotStuffArgs;
 
-    const WORDS: Words = Words {
+    const DESCRIPTOR: Descriptor = Descriptor {
         operations: "transactions",
         operation: "transaction",
         // The replicas busy-poll, so CPU time does not scale with the rate. See `priority`.
@@ -75,7 +75,7 @@ impl System for Cluster {
         ]
     }
 
-    fn disturb(self: &Arc<Self>, args: &HotStuffArgs, context: &RunContext) -> Tasks {
+    fn start_faults(self: &Arc<Self>, args: &HotStuffArgs, context: &RunContext) -> Tasks {
         let mut tasks = Tasks::new();
         let wanted = [
             (Fault::Stop, args.stop_replica),
@@ -96,11 +96,12 @@ impl System for Cluster {
         self.pause_recording(is_paused);
     }
 
-    async fn standing(&self) -> String {
+    async fn cluster_state(&self) -> String {
         let view = self.view();
-        let mut text = format!("view {:<6}  blocks {:<7}  behind", view.view, grouped(view.blocks));
+        let mut text =
+            format!("view {:<6}  blocks {:<7}  behind", view.view, format_integer(view.blocks));
         for (replica, behind) in &view.behind {
-            let behind = behind.map_or("-".to_owned(), grouped);
+            let behind = behind.map_or("-".to_owned(), format_integer);
             text += &format!(" {replica}:{behind}");
         }
         text

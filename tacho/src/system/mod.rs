@@ -27,7 +27,7 @@ pub trait System: Target + Send + Sync + Sized + 'static {
     type Args: Flags;
 
     /// The names and rows used in its output.
-    const WORDS: Words;
+    const DESCRIPTOR: Descriptor;
 
     /// Starts the cluster, recording into `metrics` if given. Frequent operations are timed once in
     /// every `sample_every`.
@@ -41,13 +41,13 @@ pub trait System: Target + Send + Sync + Sized + 'static {
     fn sampled(sample_every: NonZeroU32) -> Vec<Sampled>;
 
     /// Starts the faults that the flags request.
-    fn disturb(self: &Arc<Self>, args: &Self::Args, context: &RunContext) -> Tasks;
+    fn start_faults(self: &Arc<Self>, args: &Self::Args, context: &RunContext) -> Tasks;
 
     /// Pauses or resumes recording.
     fn pause(&self, is_paused: bool);
 
     /// Describes the cluster's state for the status line.
-    fn standing(&self) -> impl Future<Output = String>;
+    fn cluster_state(&self) -> impl Future<Output = String>;
 
     /// Fails if a part of the cluster has stopped unexpectedly.
     fn check(&self) -> impl Future<Output = anyhow::Result<()>>;
@@ -82,7 +82,7 @@ impl fmt::Display for Sampled {
 
 /// The names, metrics and rules that differ between systems.
 #[derive(Clone, Copy, Debug)]
-pub struct Words {
+pub struct Descriptor {
     /// The plural name of a client operation, such as `writes`.
     pub operations: &'static str,
     /// The singular name, such as `write`.

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tachometer::Registry;
 use tachometer::facade::openraft::SAMPLE_EVERY;
 
-use super::{Flags, RunContext, Sampled, System, Tasks, Words};
+use super::{Descriptor, Flags, RunContext, Sampled, System, Tasks};
 use crate::alerts;
 use crate::cli::{RaftArgs, RunArgs};
 use crate::raft::cluster::Cluster;
@@ -17,7 +17,7 @@ use crate::raft::nodes::Nodes;
 use crate::raft::{isolation, kills, stalls};
 use crate::report::Row;
 use crate::summary::Setup;
-use crate::text::grouped;
+use crate::text::format_integer;
 
 // The names of rows whose latencies can be sampled.
 const COMMIT: &str = "proposal to commit, sampled";
@@ -50,17 +50,17 @@ impl Flags for RaftArgs {
     fn setup(&self) -> Setup {
         let (mut text, log) = (format!("log {}", self.log), Some(self.log));
         if self.groups > 1 {
-            text = format!("{} groups, {text}", grouped(self.groups));
+            text = format!("{} groups, {text}", format_integer(self.groups));
         }
         let RunArgs { clients, rate, .. } = self.run;
-        Setup { clients, rate, text, log, words: Cluster::WORDS }
+        Setup { clients, rate, text, log, descriptor: Cluster::DESCRIPTOR }
     }
 }
 
 impl System for Cluster {
     type Args = RaftArgs;
 
-    const WORDS: Words = Words {
+    const DESCRIPTOR: Descriptor = Descriptor {
         operations: "writes",
         operation: "write",
         stated_rate: Some(10_000.0),
@@ -88,7 +88,7 @@ impl System for Cluster {
         ]
     }
 
-    fn disturb(self: &Arc<Self>, args: &RaftArgs, context: &RunContext) -> Tasks {
+    fn start_faults(self: &Arc<Self>, args: &RaftArgs, context: &RunContext) -> Tasks {
         faults(self, args, context)
     }
 
@@ -96,12 +96,12 @@ impl System for Cluster {
         self.pause_recording(is_paused);
     }
 
-    async fn standing(&self) -> String {
+    async fn cluster_state(&self) -> String {
         let view = self.view().await;
         let leader = view.leader.map_or("none".to_owned(), |leader| leader.to_string());
         let mut text = format!("leader {leader:<4}  term {:<3}  lag", view.term);
         for (node, lag) in &view.followers {
-            let lag = lag.map_or("-".to_owned(), grouped);
+            let lag = lag.map_or("-".to_owned(), format_integer);
             text += &format!(" {node}:{lag}");
         }
         text
@@ -119,7 +119,7 @@ impl System for Cluster {
 impl System for Groups {
     type Args = RaftArgs;
 
-    const WORDS: Words = Cluster::WORDS;
+    const DESCRIPTOR: Descriptor = Cluster::DESCRIPTOR;
 
     async fn start(
         args: &RaftArgs,
@@ -133,7 +133,7 @@ impl System for Groups {
         Cluster::sampled(sample_every)
     }
 
-    fn disturb(self: &Arc<Self>, args: &RaftArgs, context: &RunContext) -> Tasks {
+    fn start_faults(self: &Arc<Self>, args: &RaftArgs, context: &RunContext) -> Tasks {
         let mut tasks = faults(self, args, context);
         tasks.spawn(groups::replace_groups(self.clone(), context.clone()));
         tasks
@@ -145,10 +145,11 @@ impl System for Groups {
         }
     }
 
-    async fn standing(&self) -> String {
+    async fn cluster_state(&self) -> String {
         let leaders: Vec<_> = self.members().all().iter().map(|group| group.leader()).collect();
-        let led_by = |node| grouped(leaders.iter().filter(|one| **one == node).count() as u64);
-        let mut text = format!("groups {}  led by", grouped(leaders.len() as u64));
+        let led_by =
+            |node| format_integer(leaders.iter().filter(|one| **one == node).count() as u64);
+        let mut text = format!("groups {}  led by", format_integer(leaders.len() as u64));
         for node in 1..=NODES {
             text += &format!(" {node}:{}", led_by(Some(node)));
         }
@@ -215,7 +216,7 @@ mod tests {
     async fn status_shows_the_leader_and_follower_lag() {
         let config = ClusterConfig { metrics: None, ..ClusterConfig::new(LogKind::Memory) };
         let cluster = Cluster::start(config).await.expect("the cluster starts");
-        let text = cluster.standing().await;
+        let text = cluster.cluster_state().await;
         assert!(text.starts_with("leader ") && text.contains("  term "), "{text}");
         let lag = text.split_once("  lag ").expect("a lag").1;
         assert_eq!(lag.split(' ').count(), NODES as usize - 1, "{text}");

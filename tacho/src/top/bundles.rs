@@ -21,12 +21,12 @@ pub(super) struct Bundle {
 #[derive(Clone, Debug, Deserialize)]
 pub(super) struct Section {
     pub title: String,
-    pub panels: Vec<Declared>,
+    pub panels: Vec<PanelSpec>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
-pub(super) struct Declared {
+pub(super) struct PanelSpec {
     pub metric: String,
     pub labels: Vec<Label>,
     pub title: String,
@@ -78,12 +78,12 @@ pub(super) fn undeclared(
     let is_own = |name: &str| !name.starts_with("tachometer_") && !name.starts_with("process_");
     let metadata = metadata()?;
     let own = metadata.iter().filter(|(name, _)| is_own(name));
-    let mut panels: Vec<Declared> =
+    let mut panels: Vec<PanelSpec> =
         own.filter_map(|(name, all)| default_panel(name, &all.first()?.kind)).collect();
     for panel in panels.iter_mut().take(HEADLINES) {
         panel.headline = true;
     }
-    let mut sections: BTreeMap<String, Vec<Declared>> = BTreeMap::new();
+    let mut sections: BTreeMap<String, Vec<PanelSpec>> = BTreeMap::new();
     for panel in panels {
         let word = panel.metric.split(['_', ':']).next().unwrap_or_default();
         sections.entry(word.to_owned()).or_default().push(panel);
@@ -93,7 +93,7 @@ pub(super) fn undeclared(
 }
 
 /// Plots a counter's rate, a histogram's quantiles or a gauge's value.
-fn default_panel(name: &str, kind: &str) -> Option<Declared> {
+fn default_panel(name: &str, kind: &str) -> Option<PanelSpec> {
     let target = |expression, legend: &str| Target { expression, legend: legend.to_owned() };
     let quantile = |(quantile, legend)| {
         target(format!("histogram_quantile({quantile}, sum(rate({name}[$window])))"), legend)
@@ -113,13 +113,13 @@ fn default_panel(name: &str, kind: &str) -> Option<Declared> {
         }
         (_, unit) => (vec![target(name.to_owned(), "")], unit),
     };
-    Some(Declared {
+    Some(PanelSpec {
         metric: name.to_owned(),
         title: name.to_owned(),
         kind: "lines".to_owned(),
         unit: unit.to_owned(),
         histogram: (kind == "histogram").then(|| name.to_owned()),
         targets,
-        ..Declared::default()
+        ..PanelSpec::default()
     })
 }

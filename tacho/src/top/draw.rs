@@ -12,7 +12,7 @@ use super::figures;
 use super::state::State;
 use super::view::{Alert, Line, Panel, View};
 use crate::terminal::needs_escape;
-use crate::text::grouped;
+use crate::text::format_integer;
 
 /// The maximum number of alerts shown. The rest are only counted.
 const MAX_ALERTS: usize = 5;
@@ -21,7 +21,7 @@ const MAX_ALERTS: usize = 5;
 const MAX_LINES: usize = 4;
 const MAX_TIMELINE_LINES: usize = 9;
 /// The minimum terminal width for two columns of panels.
-const TWO_COLUMNS: u16 = 100;
+const MIN_TWO_COLUMN_WIDTH: u16 = 100;
 /// The maximum width of a line's name.
 const MAX_NAME_WIDTH: usize = 30;
 /// No bar fills its row, so that stacked charts stay distinguishable.
@@ -38,7 +38,7 @@ const COLOURS: [Color; 6] = [
 /// The minimum height of a panel: its borders and one line.
 const MIN_PANEL_HEIGHT: u16 = 3;
 
-pub fn page(frame: &mut Frame<'_>, view: &View, state: &State) {
+pub fn screen(frame: &mut Frame<'_>, view: &View, state: &State) {
     let alerts = alerts(view);
     let answer = view.answer.as_ref().map_or(0, answer_height);
     let parts = [
@@ -84,7 +84,7 @@ fn severity_style(name: &str) -> Style {
 fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
     let health = &view.health;
     let mut first = vec![Span::from(view.url.as_str()).bold(), Span::from(" ")];
-    if let Some(why) = &view.lost {
+    if let Some(why) = &view.poll_error {
         first.push(Span::styled(" GONE ", severity_style("failing")));
         first.push(Span::from(format!(" {why}")).red());
         return vec![Row::from(first), Row::from("Showing the last data received.").dim()];
@@ -115,7 +115,10 @@ fn heading<'a>(view: &'a View, state: &State) -> Vec<Row<'a>> {
     let mut second: Vec<Span<'_>> = Vec::new();
     for component in &health.components {
         second.push(Span::from(format!("{} ", component.name)));
-        second.push(Span::styled(component.shown(), severity_style(component.shown())));
+        second.push(Span::styled(
+            component.display_status(),
+            severity_style(component.display_status()),
+        ));
         second.push(Span::from("  "));
     }
     if let Some(why) = &health.why {
@@ -164,7 +167,7 @@ fn causes(alerts: &[Alert]) -> Vec<Row<'_>> {
                     .bold(),
                 Span::from(match alert.groups {
                     0 | 1 => String::new(),
-                    groups => format!("({} groups) ", grouped(groups as u64)),
+                    groups => format!("({} groups) ", format_integer(groups as u64)),
                 }),
                 Span::from(alert.summary.as_str()),
                 Span::from(age.map_or(String::new(), |age| format!(" for {age}"))).dim(),
@@ -217,13 +220,13 @@ fn keys<'a>(view: &View, state: &'a State, last: usize) -> Row<'a> {
     }
     let range = humantime::format_duration(state.range()).to_string();
     let all = view.panels.len();
-    let seen = if last - state.top.min(last) < all {
+    let visible = if last - state.top.min(last) < all {
         format!(" {}–{last} of {all}", state.top + 1)
     } else {
         String::new()
     };
     Row::from(format!(
-        "{range}  ←→ sections  ↑↓ panels{seen}  + - range  / PromQL  space pause  q quit"
+        "{range}  ←→ sections  ↑↓ panels{visible}  + - range  / PromQL  space pause  q quit"
     ))
     .dim()
 }
@@ -237,9 +240,9 @@ fn answer_height(answer: &Result<Panel, String>) -> u16 {
 
 /// The height of a panel, including its border.
 fn height(panel: &Panel) -> u16 {
-    let most = if panel.kind == "timeline" { MAX_TIMELINE_LINES } else { MAX_LINES };
-    let lines = panel.lines.len().clamp(1, most)
-        + usize::from(panel.lines.len() > most || panel.omitted > 0);
+    let limit = if panel.kind == "timeline" { MAX_TIMELINE_LINES } else { MAX_LINES };
+    let lines = panel.lines.len().clamp(1, limit)
+        + usize::from(panel.lines.len() > limit || panel.omitted > 0);
     u16::try_from(lines + 2).unwrap_or(u16::MAX)
 }
 
@@ -250,7 +253,7 @@ fn draw_panels(frame: &mut Frame<'_>, view: &View, state: &State, area: Rect) ->
         frame.render_widget(Paragraph::new(text).dim().wrap(Wrap { trim: true }), area);
         return 0;
     }
-    let columns: Vec<Rect> = if area.width >= TWO_COLUMNS {
+    let columns: Vec<Rect> = if area.width >= MIN_TWO_COLUMN_WIDTH {
         Layout::horizontal([Constraint::Fill(1); 2]).split(area).to_vec()
     } else {
         vec![area]
@@ -263,18 +266,18 @@ fn draw_panels(frame: &mut Frame<'_>, view: &View, state: &State, area: Rect) ->
         if left < MIN_PANEL_HEIGHT {
             break;
         }
-        let tall = row.iter().map(height).max().unwrap_or(0).min(left);
+        let row_height = row.iter().map(height).max().unwrap_or(0).min(left);
         for (panel, column) in row.iter().zip(&columns) {
-            draw_panel(frame, panel, Rect { y, height: tall, ..*column });
+            draw_panel(frame, panel, Rect { y, height: row_height, ..*column });
         }
-        y += tall;
+        y += row_height;
         last += row.len();
     }
     last
 }
 
 fn draw_panel(frame: &mut Frame<'_>, panel: &Panel, area: Rect) {
-    let exceeds_threshold = panel.lines.iter().any(|line| panel.is_beyond(line));
+    let exceeds_threshold = panel.lines.iter().any(|line| panel.exceeds_threshold(line));
     let style = if exceeds_threshold { Style::new().red() } else { Style::new().dim() };
     let title = Span::from(format!(" {} ", panel.title)).bold();
     let block = Block::bordered().border_type(BorderType::Rounded).border_style(style).title(title);
@@ -294,7 +297,7 @@ fn draw_panel(frame: &mut Frame<'_>, panel: &Panel, area: Rect) {
         .map(|(line, last)| line_row(panel, line, (name, inner.width), format!("{last:>value$}")))
         .collect();
     if all > shown && inner.height > 1 {
-        rows.push(Row::from(format!("… and {} more", grouped((all - shown) as u64))).dim());
+        rows.push(Row::from(format!("… and {} more", format_integer((all - shown) as u64))).dim());
     }
     if panel.lines.is_empty() {
         rows.push(match &panel.error {
@@ -321,10 +324,11 @@ fn line_row<'a>(
     (name_width, width): (usize, u16),
     last: String,
 ) -> Row<'a> {
-    let name = shortened(&line.name, name_width);
+    let name = shorten(&line.name, name_width);
     let gap = usize::from(name_width > 0);
     let available = usize::from(width).saturating_sub(name_width + gap + last.chars().count() + 1);
-    let style = if panel.is_beyond(line) { Style::new().red().bold() } else { Style::new().bold() };
+    let style =
+        if panel.exceeds_threshold(line) { Style::new().red().bold() } else { Style::new().bold() };
     let mut spans = vec![Span::from(format!("{name:name_width$}{:gap$}", ""))];
     if panel.states.is_empty() {
         // Use each cell's maximum, so that spikes stay visible in a narrow chart.
@@ -338,19 +342,19 @@ fn line_row<'a>(
     Row::from(spans)
 }
 
-/// Shortens a list of labels to `most` characters. The values distinguish lines, so the label names
+/// Shortens a list of labels to `limit` characters. The values distinguish lines, so the label names
 /// are dropped first, and then the start of the text, which lines often share.
-fn shortened(name: &str, most: usize) -> String {
-    if name.chars().count() <= most {
+fn shorten(name: &str, limit: usize) -> String {
+    if name.chars().count() <= limit {
         return name.to_owned();
     }
     let values: Vec<&str> =
         name.split(' ').map(|part| part.split_once('=').map_or(part, |(_, value)| value)).collect();
     let values = values.join(" ");
-    let over = values.chars().count().saturating_sub(most);
-    match over {
+    let excess = values.chars().count().saturating_sub(limit);
+    match excess {
         0 => values,
-        _ => std::iter::once('…').chain(values.chars().skip(over + 1)).take(most).collect(),
+        _ => std::iter::once('…').chain(values.chars().skip(excess + 1)).take(limit).collect(),
     }
 }
 

@@ -12,7 +12,7 @@ use tachometer::query::{Answer, InstantSample, Labels, Sample, SampleRange};
 use tachometer_support::input::json::Document;
 
 use super::alerts::{Alerts, by_cause};
-use super::bundles::{self, Bundle, Declared};
+use super::bundles::{self, Bundle, PanelSpec};
 use super::state::{POINTS, Selection};
 use super::view::{Health, Line, Panel, View};
 use super::worst::{self, Order};
@@ -88,7 +88,7 @@ impl Feed {
     /// # Errors
     ///
     /// Fails with advice if the process does not respond.
-    pub fn read(&mut self, wanted: &Selection) -> anyhow::Result<View> {
+    pub fn read(&mut self, selection: &Selection) -> anyhow::Result<View> {
         let failed = |error: BackendError| explain_error(&self.url, &error);
         let (status, health) = self.backend.get("/health", &[]).map_err(failed)?;
         let health = match parse::<Health>(&health) {
@@ -99,7 +99,7 @@ impl Feed {
         self.now = health.now();
         // A restarted process may declare different bundles.
         let has_restarted = health.generation < self.last.health.generation;
-        if self.bundles.is_none() || has_restarted || self.last.lost.is_some() {
+        if self.bundles.is_none() || has_restarted || self.last.poll_error.is_some() {
             self.bundles = Some(self.json("/api/v1/bundles")?);
         }
         // Metrics can appear at any time, because a `static` is registered when it is first used.
@@ -108,7 +108,7 @@ impl Feed {
         let alerts = self.alerts();
         let mut view = View {
             url: self.url.clone(),
-            lost: None,
+            poll_error: None,
             silence: Duration::ZERO,
             health,
             alerts: alerts.as_ref().map(|all| by_cause(&all.alerts, self.now)).unwrap_or_default(),
@@ -117,9 +117,10 @@ impl Feed {
             panels: Vec::new(),
             answer: None,
         };
-        let chosen: Vec<Declared> = self.declared(wanted.tab).cloned().collect();
-        view.panels = chosen.iter().map(|panel| self.panel(panel, wanted)).collect();
-        view.answer = wanted.expression.as_ref().map(|expression| self.answer(expression, wanted));
+        let specs: Vec<PanelSpec> = self.declared(selection.tab).cloned().collect();
+        view.panels = specs.iter().map(|panel| self.panel(panel, selection)).collect();
+        view.answer =
+            selection.expression.as_ref().map(|expression| self.answer(expression, selection));
         self.last.clone_from(&view);
         Ok(view)
     }
@@ -127,7 +128,7 @@ impl Feed {
     /// Returns the last view, marked as disconnected with `error`.
     pub fn disconnected(&mut self, error: &anyhow::Error) -> View {
         let text = error.to_string();
-        self.last.lost = Some(text.lines().next().unwrap_or_default().to_owned());
+        self.last.poll_error = Some(text.lines().next().unwrap_or_default().to_owned());
         self.last.clone()
     }
 
@@ -170,7 +171,7 @@ impl Feed {
         std::iter::once("Overview".to_owned()).chain(sections).collect()
     }
 
-    fn declared(&self, tab: usize) -> Box<dyn Iterator<Item = &Declared> + '_> {
+    fn declared(&self, tab: usize) -> Box<dyn Iterator<Item = &PanelSpec> + '_> {
         let sections = || self.all_bundles().flat_map(|bundle| &bundle.sections);
         match tab.checked_sub(1) {
             None => Box::new(
@@ -180,7 +181,7 @@ impl Feed {
         }
     }
 
-    fn panel(&self, declared: &Declared, wanted: &Selection) -> Panel {
+    fn panel(&self, declared: &PanelSpec, selection: &Selection) -> Panel {
         let mut panel = Panel {
             title: declared.title.clone(),
             question: declared.question.clone(),
@@ -192,17 +193,17 @@ impl Feed {
             omitted: 0,
             error: None,
         };
-        let fine = Grid::new(self.now, wanted.range, POINTS);
+        let fine = Grid::new(self.now, selection.range, POINTS);
         let histograms = declared.histogram.as_ref().map_or(0, |name| self.count(name, fine));
-        let coarse = Grid::new(self.now, wanted.range, COARSE_POINTS);
+        let coarse = Grid::new(self.now, selection.range, COARSE_POINTS);
         // The expressions of alerts come first, one for each threshold.
-        let watched = declared.thresholds.len();
+        let alert_count = declared.thresholds.len();
         for (nth, target) in declared.targets.iter().enumerate() {
             // The process substitutes `$window`, because it knows the resolution of its history.
             let order = Order::of(declared, nth);
-            let grid = if nth >= watched && histograms > MAX_LINES { coarse } else { fine };
+            let grid = if nth >= alert_count && histograms > MAX_LINES { coarse } else { fine };
             // A quantile of all histograms is a single series.
-            let is_merged = nth >= watched && histograms > 0 && target.is_quantile();
+            let is_merged = nth >= alert_count && histograms > 0 && target.is_quantile();
             let total = if is_merged { 1 } else { self.count(&target.expression, grid) };
             let narrowed =
                 (total > MAX_LINES).then(|| self.narrow(&target.expression, order, grid));
@@ -213,13 +214,13 @@ impl Feed {
             match self.lines(&expression, (&target.legend, &named.collect::<Vec<_>>()), grid, order)
             {
                 Ok((mut lines, found)) => {
-                    if nth < watched {
+                    if nth < alert_count {
                         for line in &mut lines {
                             line.threshold = Some(nth);
                         }
                     }
                     // An alert's expression is hidden if the panel has expressions of its own.
-                    if nth >= watched || declared.targets.len() == watched {
+                    if nth >= alert_count || declared.targets.len() == alert_count {
                         let found = if total > MAX_LINES { total.max(found) } else { found };
                         panel.omitted += found - lines.len();
                     }
@@ -228,7 +229,7 @@ impl Feed {
                 Err(error) => panel.error = Some(error),
             }
         }
-        if declared.targets.len() > watched {
+        if declared.targets.len() > alert_count {
             for line in &mut panel.lines {
                 let threshold = line.threshold.and_then(|nth| declared.thresholds.get(nth));
                 if let Some(threshold) = threshold {
@@ -240,15 +241,17 @@ impl Feed {
         // unless the panel has no other lines.
         let has_others = panel.lines.iter().any(|line| line.threshold.is_none());
         let mut lines = std::mem::take(&mut panel.lines);
-        lines.retain(|line| line.threshold.is_none() || !has_others || panel.is_beyond(line));
-        lines.sort_by_key(|line| !panel.is_beyond(line));
+        lines.retain(|line| {
+            line.threshold.is_none() || !has_others || panel.exceeds_threshold(line)
+        });
+        lines.sort_by_key(|line| !panel.exceeds_threshold(line));
         panel.lines = lines;
         panel
     }
 
     /// Evaluates an expression that the user typed.
-    fn answer(&self, expression: &str, wanted: &Selection) -> Result<Panel, String> {
-        let grid = Grid::new(self.now, wanted.range, POINTS);
+    fn answer(&self, expression: &str, selection: &Selection) -> Result<Panel, String> {
+        let grid = Grid::new(self.now, selection.range, POINTS);
         let (lines, found) = self.lines(expression, ("", &[]), grid, Order::Highest)?;
         let omitted = found - lines.len();
         let title = expression.to_owned();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::text::short;
+use crate::text::format_duration;
 
 const THOUSANDS: [&str; 5] = ["", "k", "M", "G", "T"];
 const BINARY: [&str; 5] = ["B", "KiB", "MiB", "GiB", "TiB"];
@@ -27,7 +27,7 @@ pub fn value(value: f64, unit: &str) -> String {
     match unit {
         "seconds" => match Duration::try_from_secs_f64(value.abs()) {
             Ok(duration) if value != 0.0 && duration < Duration::from_secs(600) => {
-                format!("{}{}", if value < 0.0 { "-" } else { "" }, short(duration))
+                format!("{}{}", if value < 0.0 { "-" } else { "" }, format_duration(duration))
             }
             Ok(duration) if value != 0.0 => seconds(duration),
             _ => "0 s".to_owned(),

@@ -66,7 +66,7 @@ pub fn run(args: &TopArgs) -> anyhow::Result<()> {
     let mut feed = Feed::new(args.access.backend(&args.url)?, &args.url);
     let mut state = State::new(args.range);
     // Poll before entering the alternate screen, so that a wrong address gives a plain error.
-    let first = feed.read(&state.wanted())?;
+    let first = feed.read(&state.selection())?;
     if args.once || !io::stdout().is_terminal() {
         return print(&first, &mut state);
     }
@@ -84,17 +84,17 @@ pub fn run(args: &TopArgs) -> anyhow::Result<()> {
 
 /// Polls the process every second, and whenever the selection changes.
 fn poll_loop(feed: &mut Feed, selections: &Receiver<Selection>, views: &Sender<View>) {
-    let Ok(mut wanted) = selections.recv() else { return };
+    let Ok(mut selection) = selections.recv() else { return };
     loop {
         let started = Instant::now();
-        let view = feed.read(&wanted).unwrap_or_else(|error| feed.disconnected(&error));
+        let view = feed.read(&selection).unwrap_or_else(|error| feed.disconnected(&error));
         if views.send(view).is_err() {
             return;
         }
         // Slow queries are repeated less often, so that they do not keep the process busy.
         match selections.recv_timeout(started.elapsed().clamp(INTERVAL, LONGEST_INTERVAL)) {
             // Only the latest selection matters.
-            Ok(next) => wanted = selections.try_iter().last().unwrap_or(next),
+            Ok(next) => selection = selections.try_iter().last().unwrap_or(next),
             Err(mpsc::RecvTimeoutError::Timeout) => {}
             Err(mpsc::RecvTimeoutError::Disconnected) => return,
         }
@@ -108,9 +108,9 @@ fn show(
     selections: &Sender<Selection>,
     views: &Receiver<View>,
 ) -> anyhow::Result<()> {
-    let mut wanted = state.wanted();
-    let lost = "the polling thread exited";
-    selections.send(wanted.clone()).context(lost)?;
+    let mut selection = state.selection();
+    let disconnected = "the polling thread exited";
+    selections.send(selection.clone()).context(disconnected)?;
     let mut last_response = Instant::now();
     loop {
         if let Some(newest) = views.try_iter().last() {
@@ -123,7 +123,7 @@ fn show(
         state.fit(&view);
         // A synchronized update prevents flicker on terminals that support it.
         let drawn = io::stdout()
-            .sync_update(|_| terminal.draw(|frame| draw::page(frame, &view, state)).map(drop));
+            .sync_update(|_| terminal.draw(|frame| draw::screen(frame, &view, state)).map(drop));
         drawn.and_then(|drawn| drawn).context("cannot draw")?;
         if event::poll(KEY_POLL_TIMEOUT).context("cannot read keyboard input")?
             && let Event::Key(key) = event::read().context("cannot read keyboard input")?
@@ -132,9 +132,9 @@ fn show(
         {
             return Ok(());
         }
-        if state.wanted() != wanted {
-            wanted = state.wanted();
-            selections.send(wanted.clone()).context(lost)?;
+        if state.selection() != selection {
+            selection = state.selection();
+            selections.send(selection.clone()).context(disconnected)?;
         }
     }
 }
@@ -142,13 +142,13 @@ fn show(
 /// Prints one screen as plain text.
 fn print(view: &View, state: &mut State) -> anyhow::Result<()> {
     state.fit(view);
-    crate::terminal::print(&page(view, state, PLAIN_SIZE)?)
+    crate::terminal::print(&screen(view, state, PLAIN_SIZE)?)
 }
 
 /// Renders a screen of the given size, without colours.
-fn page(view: &View, state: &State, (width, height): (u16, u16)) -> anyhow::Result<String> {
+fn screen(view: &View, state: &State, (width, height): (u16, u16)) -> anyhow::Result<String> {
     let mut terminal = Terminal::new(TestBackend::new(width, height))?;
-    terminal.draw(|frame| draw::page(frame, view, state))?;
+    terminal.draw(|frame| draw::screen(frame, view, state))?;
     let buffer = terminal.backend().buffer();
     let row = |y: u16| (0..width).map(|x| buffer[(x, y)].symbol()).collect::<String>();
     let rows: Vec<String> = (0..height).map(|y| row(y).trim_end().to_owned()).collect();

@@ -45,7 +45,7 @@ impl State {
         State { tab: 0, range, top: 0, paused: false, expression: None, typing: None }
     }
 
-    pub fn wanted(&self) -> Selection {
+    pub fn selection(&self) -> Selection {
         Selection { tab: self.tab, range: self.range, expression: self.expression.clone() }
     }
 

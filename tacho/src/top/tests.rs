@@ -7,7 +7,7 @@ use tachometer::query::{Labels, SampleRange};
 use super::feed::self_reports;
 use super::state::State;
 use super::view::{Alert, Component, Degradation, Health, Line, Panel, Threshold, View};
-use super::{figures, page};
+use super::{figures, screen};
 
 fn line(name: &str, points: &[f64]) -> Line {
     Line {
@@ -69,11 +69,11 @@ fn view() -> View {
 }
 
 fn drawn(view: &View, state: &State) -> String {
-    page(view, state, (110, 24)).unwrap()
+    screen(view, state, (110, 24)).unwrap()
 }
 
 #[test]
-fn a_page_has_health_alerts_and_panels() {
+fn a_screen_has_health_alerts_and_panels() {
     let state = State::new(Duration::from_secs(300));
     let text = drawn(&view(), &state);
     for expected in [
@@ -102,7 +102,7 @@ fn screen_flags_stale_data_and_a_lost_process() {
     assert!(drawn(&view, &state).contains("STALE"));
     view.silence = Duration::from_secs(5);
     assert!(drawn(&view, &state).contains("NO RESPONSE for 5s"));
-    view.lost = Some("connection refused".into());
+    view.poll_error = Some("connection refused".into());
     let text = drawn(&view, &state);
     assert!(
         text.contains(" GONE  connection refused") && text.contains("last data received"),
@@ -149,7 +149,7 @@ fn small_terminals_do_not_panic() {
     let mut state = State::new(Duration::from_secs(300));
     state.top = 99;
     for size in [(1, 1), (10, 3), (40, 8), (300, 5)] {
-        page(&view(), &state, size).unwrap();
+        screen(&view(), &state, size).unwrap();
     }
 }
 
@@ -163,29 +163,29 @@ fn keys_navigate_query_pause_and_quit() {
         ended
     };
     press(&mut state, KeyCode::Left);
-    assert_eq!(state.wanted().tab, 1);
+    assert_eq!(state.selection().tab, 1);
     press(&mut state, KeyCode::Tab);
-    assert_eq!(state.wanted().tab, 0);
+    assert_eq!(state.selection().tab, 0);
     for _ in 0..9 {
         assert!(!press(&mut state, KeyCode::Down));
     }
     assert_eq!(state.top, 2);
     press(&mut state, KeyCode::Char('+'));
-    assert_eq!(state.wanted().range, Duration::from_secs(900));
+    assert_eq!(state.selection().range, Duration::from_secs(900));
     for _ in 0..9 {
         assert!(!press(&mut state, KeyCode::Char('-')));
     }
-    assert_eq!(state.wanted().range, Duration::from_secs(60));
+    assert_eq!(state.selection().range, Duration::from_secs(60));
     for key in ['/', 'u', 'q', 'x'] {
         assert!(!press(&mut state, KeyCode::Char(key)));
     }
     press(&mut state, KeyCode::Backspace);
-    assert_eq!((state.typing(), state.wanted().expression), (Some("uq"), None));
+    assert_eq!((state.typing(), state.selection().expression), (Some("uq"), None));
     press(&mut state, KeyCode::Enter);
-    assert_eq!(state.wanted().expression.as_deref(), Some("uq"));
+    assert_eq!(state.selection().expression.as_deref(), Some("uq"));
     // Escape closes the query before it quits.
     assert!(!press(&mut state, KeyCode::Esc));
-    assert_eq!(state.wanted().expression, None);
+    assert_eq!(state.selection().expression, None);
     press(&mut state, KeyCode::Char(' '));
     assert!(state.is_paused());
     assert!(press(&mut state, KeyCode::Char('q')));
@@ -233,7 +233,7 @@ fn shortened_names_stay_distinct() {
             .into(),
         ..Panel::default()
     }];
-    let text = page(&view, &State::new(Duration::from_secs(300)), (80, 24)).unwrap();
+    let text = screen(&view, &State::new(Duration::from_secs(300)), (80, 24)).unwrap();
     assert!(
         text.contains("append_entries ok 1 ") && text.contains("append_entries ok 2 "),
         "{text}"

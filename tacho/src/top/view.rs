@@ -14,7 +14,7 @@ const MAX_LIVE_LAG: Duration = Duration::from_secs(3);
 pub struct View {
     pub url: String,
     /// The error of the last poll, if it failed.
-    pub lost: Option<String>,
+    pub poll_error: Option<String>,
     /// The time since a poll last succeeded or failed.
     pub silence: Duration,
     pub health: Health,
@@ -117,7 +117,7 @@ pub struct Component {
 
 impl Component {
     /// Its status, or `unknown` if it is healthy only because its rules have no data.
-    pub fn shown(&self) -> &str {
+    pub fn display_status(&self) -> &str {
         if self.no_data && self.status == "healthy" { "unknown" } else { &self.status }
     }
 }
@@ -190,7 +190,7 @@ pub struct Line {
 
 impl Panel {
     /// Whether an alert's threshold is met by the newest value of the line.
-    pub fn is_beyond(&self, line: &Line) -> bool {
+    pub fn exceeds_threshold(&self, line: &Line) -> bool {
         let threshold = line.threshold.and_then(|nth| self.thresholds.get(nth));
         threshold.zip(line.last()).is_some_and(|(threshold, value)| threshold.is_met(value))
     }

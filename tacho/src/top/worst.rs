@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use tachometer::query::{InstantSample, METRIC_NAME};
 use tachometer_generate::filtered;
 
-use super::bundles::Declared;
+use super::bundles::PanelSpec;
 use super::view::Line;
 
 /// The number of series that the ranking selects.
-const WORST: usize = 12;
+const WORST_SERIES: usize = 12;
 
 /// Names of states that indicate a problem, from the least to the most severe.
 const BAD_STATES: [&str; 8] =
@@ -45,7 +45,7 @@ pub(super) enum Order<'a> {
 
 impl<'a> Order<'a> {
     /// The order of a panel's `nth` expression.
-    pub fn of(panel: &'a Declared, nth: usize) -> Order<'a> {
+    pub fn of(panel: &'a PanelSpec, nth: usize) -> Order<'a> {
         match panel.thresholds.get(nth) {
             Some(threshold) if threshold.operator.starts_with('<') => Order::Lowest,
             Some(_) => Order::Highest,
@@ -80,15 +80,15 @@ impl<'a> Order<'a> {
     /// An expression that selects the worst series of `expression`.
     fn ranking(self, expression: &str) -> String {
         match self {
-            Order::Highest => format!("topk({WORST}, {expression})"),
-            Order::Lowest => format!("bottomk({WORST}, {expression})"),
+            Order::Highest => format!("topk({WORST_SERIES}, {expression})"),
+            Order::Lowest => format!("bottomk({WORST_SERIES}, {expression})"),
             Order::States(states) => {
                 let ranks = states.iter().map(|(state, _)| (state, self.badness(*state)));
                 let bad = ranks.filter(|(_, rank)| *rank > 0.0);
                 let bad: Vec<String> = bad
                     .map(|(state, rank)| format!("(({expression}) == {state}) * 0 + {rank} or "))
                     .collect();
-                format!("topk({WORST}, {}({expression}) * 0)", bad.concat())
+                format!("topk({WORST_SERIES}, {}({expression}) * 0)", bad.concat())
             }
         }
     }

@@ -186,7 +186,7 @@ async fn an_isolated_follower_catches_up_by_snapshot() {
     cluster.set_isolated(isolated, false);
     assert_eq!(agreed_state(&cluster).await.values.len(), 2_000);
     cluster.shutdown().await.expect("the cluster stops");
-    let measured = monitor.finish(Cluster::WORDS.rows);
+    let measured = monitor.finish(Cluster::DESCRIPTOR.rows);
     let rows = |name| measured.distributions.iter().filter(move |row| row.name == name);
     assert!(rows("snapshot installed").next().is_some_and(|row| row.count >= 1));
     assert!(rows("proposal to commit, sampled").next().is_some_and(|row| row.count >= 1_000));

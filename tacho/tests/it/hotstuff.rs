@@ -59,7 +59,7 @@ fn of(replica: u64) -> impl Fn(&Sample) -> bool {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn all_reachable_metrics_are_filled_and_consistent() {
-    let (monitor, address) = served(Cluster::WORDS.rules);
+    let (monitor, address) = served(Cluster::DESCRIPTOR.rules);
     let config = ClusterConfig { metrics: Some(monitor.registry().clone()) };
     let cluster = Cluster::start(config).await.expect("the cluster starts");
     let load = Load::start(&cluster, 8);

@@ -16,7 +16,7 @@ use tacho::raft::config::{ClusterConfig, LogKind, NODES};
 use tacho::raft::probe::SnapshotTrigger;
 use tacho::raft::state_machine::State;
 use tacho::raft::types::NodeId;
-use tacho::settings::Shipped;
+use tacho::settings::RuleLoader;
 use tachometer::config::{Config, Span};
 
 /// The timeout for waiting on a condition.
@@ -48,7 +48,7 @@ pub async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
 
 /// Starts a monitor and returns it with its address. Its cuts wait long enough to be complete,
 /// because series may contradict each other in an incomplete one.
-pub fn served(rules: Shipped) -> (Monitor, SocketAddr) {
+pub fn served(rules: RuleLoader) -> (Monitor, SocketAddr) {
     let mut config = Config::default();
     // On a busy machine, a thread may be preempted within an update for longer than the default.
     config.engine.cut_timeout = Span(TIMEOUT);

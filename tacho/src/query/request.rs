@@ -7,7 +7,7 @@ use tachometer::Backend;
 use tachometer::backend::BackendError;
 use tachometer::query::{Answer, noted};
 
-use super::{QueryArgs, mark, show};
+use super::{QueryArgs, excerpt, show};
 use crate::access;
 use crate::terminal;
 
@@ -19,8 +19,8 @@ const DEFAULT_POINTS: u32 = 60;
 /// # Errors
 ///
 /// Fails with advice if the process does not respond or rejects the query.
-pub fn ask(args: &QueryArgs) -> anyhow::Result<String> {
-    let (answer, notes) = noted(|| answer(args));
+pub fn run(args: &QueryArgs) -> anyhow::Result<String> {
+    let (answer, notes) = noted(|| execute(args));
     for (kind, texts) in [("warning", notes.warnings), ("note", notes.infos)] {
         for text in texts {
             let text =
@@ -31,7 +31,7 @@ pub fn ask(args: &QueryArgs) -> anyhow::Result<String> {
     answer
 }
 
-fn answer(args: &QueryArgs) -> anyhow::Result<String> {
+fn execute(args: &QueryArgs) -> anyhow::Result<String> {
     let backend = args.access.backend(&args.url)?;
     let failed = |error: BackendError| explain(args, &error);
     let (answer, evaluated_at) = match args.range {
@@ -52,7 +52,7 @@ fn answer(args: &QueryArgs) -> anyhow::Result<String> {
     }
     if show::is_empty(&answer) {
         let newest = now(&backend).map_err(failed)?;
-        return Ok(show::nothing(evaluated_at.unwrap_or(newest), newest));
+        return Ok(show::no_match_message(evaluated_at.unwrap_or(newest), newest));
     }
     let at = evaluated_at.or_else(|| show::time_of(&answer)).unwrap_or_default();
     let (times, _) = noted(|| times(&backend, args, &answer, at));
@@ -78,7 +78,7 @@ fn times(backend: &Backend, args: &QueryArgs, answer: &Answer, at: i64) -> Optio
 fn explain(args: &QueryArgs, error: &BackendError) -> anyhow::Error {
     match error {
         BackendError::Answered { kind, reason, .. } if kind == "bad_data" => {
-            anyhow!("{}", mark::marked(&args.expression, &terminal::escape(reason)))
+            anyhow!("{}", excerpt::annotate_expression(&args.expression, &terminal::escape(reason)))
         }
         _ => access::explain_error(&args.url, error),
     }

@@ -12,9 +12,9 @@ use tachometer::{Counter, EnumFamily, Gauge, Registry, Snapshot, Value};
 use tachometer_engine::diagnostics::{Part, registry_condition};
 
 use super::dashboard::Node;
-use super::known::{Checked, DeclaredTypes};
 use super::peers::Slowness;
 use super::targets::TargetConfigs;
+use super::type_check::{DeclaredTypes, TypeCheckedSource};
 
 /// The fleet's metric handles. The series of a target or peer exist for as long as its handles do.
 #[derive(Debug)]
@@ -22,7 +22,7 @@ pub struct FleetRecorder {
     registry: Registry,
     fleet: FleetMetrics,
     control_plane: ControlPlaneMetrics,
-    known: DeclaredTypes,
+    declared_types: DeclaredTypes,
     /// The metric that identifies an instance as an event store.
     events: String,
     targets: BTreeMap<String, TargetHandles>,
@@ -46,7 +46,7 @@ impl FleetRecorder {
         bundles.push(EventStoreMetrics::declaration_as(prefix));
         Ok(Self {
             registry: registry.clone(),
-            known: DeclaredTypes::of(&bundles),
+            declared_types: DeclaredTypes::of(&bundles),
             fleet: FleetMetrics::register(registry)?,
             control_plane: ControlPlaneMetrics::register_as(registry, prefix, |metric| metric)?,
             events: format!("{prefix}storage_events_total"),
@@ -62,12 +62,17 @@ impl FleetRecorder {
     }
 
     /// Wraps a source so that the types of its catalogue metrics are checked.
-    pub fn checked(&self, source: Box<dyn Source>) -> Checked {
+    pub fn checked(&self, source: Box<dyn Source>) -> TypeCheckedSource {
         let contradicting = self.fleet.contradicting.member([source.name()]);
         let recovery =
             format!("target {}: all metrics have the expected types again", source.name());
         let condition = registry_condition(&self.registry, Part::Source, recovery);
-        Checked { source, known: self.known.clone(), contradicting, condition }
+        TypeCheckedSource {
+            source,
+            declared_types: self.declared_types.clone(),
+            contradicting,
+            condition,
+        }
     }
 
     /// Returns the counters of configuration reloads.
@@ -93,11 +98,11 @@ impl FleetRecorder {
             handles.up.set(f64::from(one.up));
             // One failed scrape ends a target's series, but should not raise this alert too.
             let interval = targets.get(&one.name).and_then(|target| target.interval);
-            let had_time = match one.age.zip(interval) {
+            let is_overdue = match one.age.zip(interval) {
                 Some((age, interval)) => age > interval.0.saturating_mul(SOURCE_STALE_INTERVALS),
                 None => one.polls > u64::from(SOURCE_STALE_INTERVALS),
             };
-            handles.stale.set(f64::from(one.stale && had_time));
+            handles.stale.set(f64::from(one.stale && is_overdue));
             handles.age.set(one.age.map_or(f64::NAN, |age| age.as_secs_f64()));
             handles.series.set(one.series as f64);
         }

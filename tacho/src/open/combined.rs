@@ -14,15 +14,15 @@ const EXPORTED_INSTANCE: &str = "exported_instance";
 
 /// Histories and their names.
 #[derive(Debug)]
-pub(super) struct Side(Vec<(String, History)>);
+pub(super) struct CombinedSource(Vec<(String, History)>);
 
-impl Side {
-    pub(super) fn new(histories: Vec<(String, History)>) -> Side {
-        Side(histories)
+impl CombinedSource {
+    pub(super) fn new(histories: Vec<(String, History)>) -> CombinedSource {
+        CombinedSource(histories)
     }
 }
 
-impl Source for Side {
+impl Source for CombinedSource {
     fn select(
         &self,
         matchers: &[Matcher],
@@ -76,10 +76,10 @@ impl Source for Side {
 }
 
 fn with_name(labels: &Labels, name: &str) -> Labels {
-    let own = labels
+    let renamed = labels
         .iter()
         .map(|(label, value)| (if label == INSTANCE { EXPORTED_INSTANCE } else { label }, value));
-    Labels::new(own.chain([(INSTANCE, name)]))
+    Labels::new(renamed.chain([(INSTANCE, name)]))
 }
 
 /// A series with replaced labels.

@@ -6,8 +6,8 @@ use tachometer::testing::{Arrivals, ClosedLoop, LoopClient, OpenLoop, Random, Va
 
 /// An endless schedule of one client's operations.
 #[derive(Debug)]
-pub struct Pace {
-    began: Instant,
+pub struct Schedule {
+    started_at: Instant,
     load: Load,
 }
 
@@ -19,50 +19,51 @@ enum Load {
 
 /// One operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Turn {
+pub struct ScheduledOperation {
     /// The scheduled start, from which latency is measured, or `None` to start immediately.
     pub due: Option<Instant>,
     /// The operation's payload.
-    pub content: u64,
+    pub payload: u64,
 }
 
-impl Pace {
+impl Schedule {
     /// Creates the schedule for client `number` of `clients`. `rate` is the total number of
     /// operations per second across all clients.
-    pub fn of(
+    pub fn new(
         seed: u64,
         number: u64,
         clients: u32,
         rate: Option<f64>,
-        contents: Values,
+        payloads: Values,
     ) -> Result<Self, tachometer::Error> {
         let load = match rate {
             Some(rate) => {
                 let client_seed = Random::stream(seed, "client", number).next_u64();
                 let arrivals = Arrivals::poisson(rate / f64::from(clients.max(1)))?;
-                Load::Open(Box::new(OpenLoop::new(client_seed, arrivals, contents)))
+                Load::Open(Box::new(OpenLoop::new(client_seed, arrivals, payloads)))
             }
             None => {
-                let load = ClosedLoop::new(seed, Values::fixed(0), contents);
+                let load = ClosedLoop::new(seed, Values::fixed(0), payloads);
                 Load::Closed(Box::new(load.client(number)))
             }
         };
-        Ok(Self { began: Instant::now(), load })
+        Ok(Self { started_at: Instant::now(), load })
     }
 
     /// The next operation.
-    pub fn next_turn(&mut self) -> Turn {
+    pub fn next_operation(&mut self) -> ScheduledOperation {
         // Both iterators are infinite, so the fallbacks are never used.
         match &mut self.load {
             Load::Open(load) => {
                 let next = load.next();
                 let at = next.map_or(Duration::MAX, |next| next.at);
-                let due = self.began.checked_add(at).unwrap_or(self.began);
-                Turn { due: Some(due), content: next.map_or(0, |next| next.value) }
+                let due = self.started_at.checked_add(at).unwrap_or(self.started_at);
+                ScheduledOperation { due: Some(due), payload: next.map_or(0, |next| next.value) }
             }
-            Load::Closed(client) => {
-                Turn { due: None, content: client.next().map_or(0, |step| step.value) }
-            }
+            Load::Closed(client) => ScheduledOperation {
+                due: None,
+                payload: client.next().map_or(0, |step| step.value),
+            },
         }
     }
 }
@@ -73,19 +74,21 @@ mod tests {
 
     #[test]
     fn operations_are_determined_by_the_seed() {
-        let turns = |seed, rate| {
+        let operations = |seed, rate| {
             let values = Values::uniform(0, 1_000).unwrap();
-            let mut pace = Pace::of(seed, 3, 4, rate, values).unwrap();
-            let began = pace.began;
-            let turn = |turn: Turn| (turn.due.map(|due| due - began), turn.content);
-            (0..100).map(|_| turn(pace.next_turn())).collect::<Vec<_>>()
+            let mut schedule = Schedule::new(seed, 3, 4, rate, values).unwrap();
+            let started_at = schedule.started_at;
+            let operation = |operation: ScheduledOperation| {
+                (operation.due.map(|due| due - started_at), operation.payload)
+            };
+            (0..100).map(|_| operation(schedule.next_operation())).collect::<Vec<_>>()
         };
         for rate in [None, Some(400.0)] {
-            assert_eq!(turns(7, rate), turns(7, rate));
-            assert_ne!(turns(7, rate), turns(8, rate));
+            assert_eq!(operations(7, rate), operations(7, rate));
+            assert_ne!(operations(7, rate), operations(8, rate));
         }
-        assert!(turns(7, None).iter().all(|(due, _)| due.is_none()));
-        let last = turns(7, Some(400.0))[99].0.unwrap();
+        assert!(operations(7, None).iter().all(|(due, _)| due.is_none()));
+        let last = operations(7, Some(400.0))[99].0.unwrap();
         assert!((0.6..1.5).contains(&last.as_secs_f64()), "100 a second: {last:?}");
     }
 }

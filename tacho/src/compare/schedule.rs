@@ -1,8 +1,8 @@
 //! The schedule of a comparison.
 //!
 //! Each round starts two fresh clusters, one after the other, and alternates which goes first. The
-//! instrumented cluster runs four legs: recording, paused, paused, recording, so that linear drift
-//! affects both sides equally. The cluster with no probe runs four legs on the same schedule, so
+//! instrumented cluster runs four trials: recording, paused, paused, recording, so that linear drift
+//! affects both sides equally. The cluster with no probe runs four trials on the same schedule, so
 //! that it is measured at the same average age. The engine only exists alongside the first.
 
 use std::num::NonZeroU32;
@@ -15,23 +15,23 @@ use tachometer::config::{Config, ProcessConfig};
 use tachometer::rules::RuleFile;
 
 use super::Round;
-use super::leg::{self, Leg, Piece};
+use super::trial::{self, Segment, Trial};
 use crate::alerts;
 use crate::cpu_time::process_time;
 use crate::listen::Listen;
 use crate::load::Load;
 use crate::monitor::Monitor;
-use crate::run::{End, Requests};
+use crate::run::{StopReason, StopSignals};
 use crate::settings;
 use crate::system::{Flags, System};
-use crate::text::grouped;
+use crate::text::format_integer;
 use crate::usage::CpuTime;
 
-/// The default number of rounds and duration of a leg.
-const ROUNDS: u32 = 40;
-const DURATION: Duration = Duration::from_secs(1);
+/// The default number of rounds and duration of a trial.
+const DEFAULT_ROUNDS: u32 = 40;
+const DEFAULT_TRIAL_DURATION: Duration = Duration::from_secs(1);
 
-/// How long a cluster runs between its first response and its first leg. This covers the engine's
+/// How long a cluster runs between its first response and its first trial. This covers the engine's
 /// first periodic snapshot, which allocates the history of every series.
 const WARM_UP: Duration = Duration::from_millis(1_200);
 
@@ -41,18 +41,18 @@ const FIRST_RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// The polling interval while waiting for responses.
 const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// The delay before each leg, in which operations from the previous leg complete.
+/// The delay before each trial, in which operations from the previous trial complete.
 const SETTLE_TIME: Duration = Duration::from_millis(100);
 
 /// Under a paced load the CPUs are mostly idle, and CPU time per operation drifts by a tenth within
-/// a second. The legs are then interleaved in pieces of this length, each after a shorter delay.
-const PIECE: Duration = Duration::from_millis(50);
+/// a second. The trials are then interleaved in segments of this length, each after a shorter delay.
+const SEGMENT_DURATION: Duration = Duration::from_millis(50);
 const PACED_SETTLE_TIME: Duration = Duration::from_millis(5);
 
-/// The comparison fails after this many consecutive legs without a response.
+/// The comparison fails after this many consecutive trials without a response.
 const MAX_STALLS: u32 = 3;
 
-/// The state of the instrumentation during a leg.
+/// The state of the instrumentation during a trial.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Mode {
     Recording,
@@ -60,16 +60,16 @@ enum Mode {
     NoProbe,
 }
 
-/// The legs of one cluster.
+/// The trials of one cluster.
 type Schedule = [Mode; 4];
 
 const INSTRUMENTED: Schedule = [Mode::Recording, Mode::Paused, Mode::Paused, Mode::Recording];
 const UNINSTRUMENTED: Schedule = [Mode::NoProbe; 4];
 
-/// The number of legs in which no operation was acknowledged, for example during a view change.
+/// The number of trials in which no operation was acknowledged, for example during a view change.
 /// Their rounds are repeated.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Stalled {
+pub struct StallCounts {
     pub with_metrics: u32,
     /// With the probe paused.
     pub without_metrics: u32,
@@ -81,32 +81,32 @@ pub struct Stalled {
 pub struct Rounds {
     pub paused: Vec<Round>,
     pub no_probe: Vec<Round>,
-    pub stalled: Stalled,
+    pub stalled: StallCounts,
 }
 
-/// Runs the legs of a comparison.
-pub struct Legs<'a, S: System> {
+/// Runs the trials of a comparison.
+pub struct TrialRunner<'a, S: System> {
     args: &'a S::Args,
     config: Config,
     rules: Option<Vec<RuleFile>>,
     duration: Duration,
-    stalled: Stalled,
+    stalled: StallCounts,
     consecutive_stalls: u32,
-    /// Shared by all legs, so that a signal between two legs is not lost.
-    requests: Requests,
+    /// Shared by all trials, so that a signal between two trials is not lost.
+    signals: StopSignals,
 }
 
-impl<'a, S: System> Legs<'a, S> {
+impl<'a, S: System> TrialRunner<'a, S> {
     pub fn new(args: &'a S::Args) -> anyhow::Result<Self> {
         let flags = args.run();
         Ok(Self {
             args,
             config: settings::load(flags.config.as_deref())?,
             rules: alerts::rule_files(&flags.rules)?,
-            duration: flags.duration.unwrap_or(DURATION),
-            stalled: Stalled::default(),
+            duration: flags.duration.unwrap_or(DEFAULT_TRIAL_DURATION),
+            stalled: StallCounts::default(),
             consecutive_stalls: 0,
-            requests: Requests::listen()?,
+            signals: StopSignals::listen()?,
         })
     }
 
@@ -117,40 +117,42 @@ impl<'a, S: System> Legs<'a, S> {
 
     /// Runs all rounds, or stops early if the process is interrupted.
     pub async fn run(mut self) -> anyhow::Result<Rounds> {
-        let wanted = self.args.run().rounds.unwrap_or(ROUNDS) as usize;
+        let wanted = self.args.run().rounds.unwrap_or(DEFAULT_ROUNDS) as usize;
         let (mut paused, mut no_probe) = (Vec::new(), Vec::new());
         'rounds: while paused.len() < wanted {
             let mut order = [INSTRUMENTED, UNINSTRUMENTED];
             order.rotate_left(paused.len() % 2);
-            let (stalled_before, mut legs) = (self.stalled, Vec::new());
+            let (stalled_before, mut trials) = (self.stalled, Vec::new());
             for schedule in order {
                 let Some(measured) = self.run_cluster(schedule).await? else { break 'rounds };
-                for (mode, leg) in schedule.into_iter().zip(measured) {
-                    self.report(mode, &leg)?;
-                    legs.push((mode, leg));
+                for (mode, trial) in schedule.into_iter().zip(measured) {
+                    self.report(mode, &trial)?;
+                    trials.push((mode, trial));
                 }
                 if self.stalled != stalled_before {
                     eprintln!("the cluster stalled; repeating this round");
                     continue 'rounds;
                 }
             }
-            let of = |wanted| legs.iter().filter(move |(mode, _)| *mode == wanted).map(|leg| leg.1);
+            let of = |wanted| {
+                trials.iter().filter(move |(mode, _)| *mode == wanted).map(|trial| trial.1)
+            };
             let with: Vec<_> = of(Mode::Recording).collect();
             // The engine's threads keep running while the probe is paused.
             let without: Vec<_> =
-                of(Mode::Paused).map(|leg| leg.without_engine(self.is_paced())).collect();
-            paused.push(leg::round(&with, &without));
-            no_probe.push(leg::round(&with, &of(Mode::NoProbe).collect::<Vec<_>>()));
+                of(Mode::Paused).map(|trial| trial.without_engine(self.is_paced())).collect();
+            paused.push(trial::round(&with, &without));
+            no_probe.push(trial::round(&with, &of(Mode::NoProbe).collect::<Vec<_>>()));
         }
         Ok(Rounds { paused, no_probe, stalled: self.stalled })
     }
 
-    /// Starts a cluster, measures its legs and stops it. Returns `None` if interrupted.
-    async fn run_cluster(&mut self, schedule: Schedule) -> anyhow::Result<Option<[Leg; 4]>> {
+    /// Starts a cluster, measures its trials and stops it. Returns `None` if interrupted.
+    async fn run_cluster(&mut self, schedule: Schedule) -> anyhow::Result<Option<[Trial; 4]>> {
         let monitor = (schedule == INSTRUMENTED).then(|| self.monitor()).transpose()?;
         let registry = monitor.as_ref().map(Monitor::registry);
         let (system, load) = start_warm::<S>(self.args, registry, self.sample_every()).await?;
-        let legs = self.measure_legs(schedule, &system, &load).await;
+        let trials = self.measure_trials(schedule, &system, &load).await;
         system.pause(false);
         load.stop().await;
         let healthy = system.check().await;
@@ -158,51 +160,55 @@ impl<'a, S: System> Legs<'a, S> {
         if let Some(monitor) = monitor {
             monitor.finish(&[]);
         }
-        Ok(legs)
+        Ok(trials)
     }
 
-    async fn measure_legs(
+    async fn measure_trials(
         &mut self,
         schedule: Schedule,
         system: &S,
         load: &Load,
-    ) -> Option<[Leg; 4]> {
-        let pieces =
-            if self.is_paced() { self.duration.div_duration_f64(PIECE) as u32 } else { 1 }.max(1);
-        let mut legs = schedule.map(|_| Vec::new());
-        for _ in 0..pieces {
-            for (mode, leg) in schedule.into_iter().zip(&mut legs) {
+    ) -> Option<[Trial; 4]> {
+        let segments = if self.is_paced() {
+            self.duration.div_duration_f64(SEGMENT_DURATION) as u32
+        } else {
+            1
+        }
+        .max(1);
+        let mut trials = schedule.map(|_| Vec::new());
+        for _ in 0..segments {
+            for (mode, trial) in schedule.into_iter().zip(&mut trials) {
                 system.pause(mode == Mode::Paused);
                 self.settle(load).await;
-                leg.push(self.measure(load, self.duration / pieces).await?);
+                trial.push(self.measure(load, self.duration / segments).await?);
             }
         }
-        Some(legs.map(|pieces| Leg::of(&pieces)))
+        Some(trials.map(|segments| Trial::from_segments(&segments)))
     }
 
-    /// Prints the throughput of a leg, or counts it as stalled.
-    fn report(&mut self, mode: Mode, leg: &Leg) -> anyhow::Result<()> {
+    /// Prints the throughput of a trial, or counts it as stalled.
+    fn report(&mut self, mode: Mode, trial: &Trial) -> anyhow::Result<()> {
         let (name, stalled) = match mode {
             Mode::Recording => ("with metrics", &mut self.stalled.with_metrics),
             Mode::Paused => ("paused metrics", &mut self.stalled.without_metrics),
             Mode::NoProbe => ("no probe", &mut self.stalled.no_probe),
         };
-        if mode == Mode::NoProbe && leg.engine_share.is_some() {
+        if mode == Mode::NoProbe && trial.engine_share.is_some() {
             eprintln!(
                 "warning: engine threads were still running beside the cluster with no probe"
             );
         }
-        if leg.per_second > 0.0 {
+        if trial.per_second > 0.0 {
             self.consecutive_stalls = 0;
-            let rate = grouped(leg.per_second as u64);
-            eprintln!("{name:>16}: {rate:>9} {}/s", S::WORDS.operations);
+            let rate = format_integer(trial.per_second as u64);
+            eprintln!("{name:>16}: {rate:>9} {}/s", S::DESCRIPTOR.operations);
             return Ok(());
         }
         *stalled += 1;
         self.consecutive_stalls += 1;
         if self.consecutive_stalls == MAX_STALLS {
-            let (operation, took) = (S::WORDS.operation, self.duration);
-            bail!("no {operation} was acknowledged in {took:?}; increase --for");
+            let (operation, elapsed) = (S::DESCRIPTOR.operation, self.duration);
+            bail!("no {operation} was acknowledged in {elapsed:?}; increase --for");
         }
         Ok(())
     }
@@ -210,8 +216,12 @@ impl<'a, S: System> Legs<'a, S> {
     fn monitor(&mut self) -> anyhow::Result<Monitor> {
         // Scrapes are part of the measurement only if the user asks for a listener.
         let listen = self.args.run().listen.clone().unwrap_or(Listen::Off);
-        let monitor =
-            Monitor::configured(&self.config, Some(listen), self.rules.clone(), S::WORDS.rules)?;
+        let monitor = Monitor::configured(
+            &self.config,
+            Some(listen),
+            self.rules.clone(),
+            S::DESCRIPTOR.rules,
+        )?;
         // Process-wide settings stay in effect, and applying them a second time is an error.
         self.config.process = ProcessConfig::default();
         Ok(monitor)
@@ -222,7 +232,7 @@ impl<'a, S: System> Legs<'a, S> {
         self.args.run().rate.is_some()
     }
 
-    /// Waits for the previous leg's in-flight operations to finish.
+    /// Waits for the previous trial's in-flight operations to finish.
     async fn settle(&self, load: &Load) {
         if self.is_paced() {
             return tokio::time::sleep(PACED_SETTLE_TIME).await;
@@ -232,18 +242,18 @@ impl<'a, S: System> Legs<'a, S> {
     }
 
     /// Measures `load` for `time`. Returns `None` if the process is interrupted first.
-    async fn measure(&mut self, load: &Load, time: Duration) -> Option<Piece> {
-        let (mut before, began) = (CpuTime::so_far(), Instant::now());
+    async fn measure(&mut self, load: &Load, time: Duration) -> Option<Segment> {
+        let (mut before, began) = (CpuTime::now(), Instant::now());
         // Read this again, to exclude the cost of reading the other clocks.
         before.process = process_time();
-        let done_before = load.totals().acknowledged;
-        let end = self.requests.ended(Some(time)).await;
+        let operations_before = load.totals().acknowledged;
+        let end = self.signals.wait(Some(time)).await;
         if !self.is_paced() {
             wait_for_end_of_burst(load).await;
         }
-        let done = load.totals().acknowledged - done_before;
-        let (took, used) = (began.elapsed(), CpuTime::so_far().since(before));
-        (end == End::Over).then_some(Piece { done, took, used })
+        let operations = load.totals().acknowledged - operations_before;
+        let (elapsed, used) = (began.elapsed(), CpuTime::now().since(before));
+        (end == StopReason::Elapsed).then_some(Segment { operations, elapsed, used })
     }
 }
 
@@ -264,7 +274,7 @@ pub(crate) async fn start_warm<S: System>(
     Ok((system, load))
 }
 
-/// Waits for the end of a burst of responses. A block acknowledges many clients at once, so a leg
+/// Waits for the end of a burst of responses. A block acknowledges many clients at once, so a trial
 /// that ended within a burst would be skewed. Gives up soon if responses are continuous.
 async fn wait_for_end_of_burst(load: &Load) {
     let (mut last, mut has_begun) = (load.totals().acknowledged, false);

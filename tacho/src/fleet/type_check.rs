@@ -52,22 +52,24 @@ impl DeclaredTypes {
 }
 
 /// A source whose samples are checked against the declared types.
-pub struct Checked {
+pub struct TypeCheckedSource {
     pub source: Box<dyn Source>,
-    pub known: DeclaredTypes,
+    pub declared_types: DeclaredTypes,
     /// Counts the series that were dropped for a conflicting type.
     pub contradicting: Counter,
     /// Raised while any series conflicts.
     pub condition: Condition,
 }
 
-impl std::fmt::Debug for Checked {
+impl std::fmt::Debug for TypeCheckedSource {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Checked").field("source", &self.source.name()).finish_non_exhaustive()
+        f.debug_struct("TypeCheckedSource")
+            .field("source", &self.source.name())
+            .finish_non_exhaustive()
     }
 }
 
-impl Source for Checked {
+impl Source for TypeCheckedSource {
     fn name(&self) -> &str {
         self.source.name()
     }
@@ -76,8 +78,8 @@ impl Source for Checked {
         let mut samples = self.source.poll(limits)?;
         let mut first = None;
         samples.families.retain_mut(|family| {
-            family.kind = self.known.infer_kind(&family.name, family.kind);
-            let allowed = self.known.allows(&family.name, family.kind);
+            family.kind = self.declared_types.infer_kind(&family.name, family.kind);
+            let allowed = self.declared_types.allows(&family.name, family.kind);
             if !allowed {
                 self.contradicting.add(family.series.len() as u64);
                 first.get_or_insert_with(|| family.name.clone());
@@ -108,14 +110,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn another_type_by_a_known_name_is_left_out() {
-        let known = DeclaredTypes::of(&catalogue::declarations());
-        assert!(known.allows("raft_commit_latency_seconds", SampleKind::Histogram));
-        assert!(!known.allows("raft_commit_latency_seconds", SampleKind::Gauge));
-        assert!(known.allows("raft_current_term", SampleKind::Unknown));
-        assert!(!known.allows("raft_current_term", SampleKind::Counter));
-        assert!(known.allows("anything", SampleKind::Summary));
-        let infer_kind = |name| known.infer_kind(name, SampleKind::Unknown);
+    fn a_type_that_conflicts_with_the_declaration_is_rejected() {
+        let declared_types = DeclaredTypes::of(&catalogue::declarations());
+        assert!(declared_types.allows("raft_commit_latency_seconds", SampleKind::Histogram));
+        assert!(!declared_types.allows("raft_commit_latency_seconds", SampleKind::Gauge));
+        assert!(declared_types.allows("raft_current_term", SampleKind::Unknown));
+        assert!(!declared_types.allows("raft_current_term", SampleKind::Counter));
+        assert!(declared_types.allows("anything", SampleKind::Summary));
+        let infer_kind = |name| declared_types.infer_kind(name, SampleKind::Unknown);
         assert_eq!(infer_kind("allsource_websocket_messages_sent"), SampleKind::Counter);
         assert_eq!(infer_kind("raft_current_term"), SampleKind::Unknown);
     }

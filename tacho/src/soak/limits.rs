@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tachometer::config::parse_size;
 
-use crate::text::{grouped, mebibytes, short};
+use crate::text::{format_duration, format_integer, format_mebibytes};
 
 /// How much memory may grow.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -59,7 +59,7 @@ impl Results {
 
 impl Limits {
     /// Returns a message for each exceeded limit.
-    pub fn broken(&self, results: &Results) -> Vec<String> {
+    pub fn violations(&self, results: &Results) -> Vec<String> {
         let memory = self.memory_growth.zip(results.memory).and_then(|(limit, (then, now))| {
             let allowed = match limit {
                 Growth::Share(share) => (then as f64 * share) as u64,
@@ -67,7 +67,7 @@ impl Limits {
             };
             let grown = now.saturating_sub(then);
             (grown > allowed).then(|| {
-                let [then, now, grown, allowed] = [then, now, grown, allowed].map(mebibytes);
+                let [then, now, grown, allowed] = [then, now, grown, allowed].map(format_mebibytes);
                 format!(
                     "resident memory grew by {grown}, from {then} to {now}; the limit is {allowed}"
                 )
@@ -75,7 +75,7 @@ impl Limits {
         });
         let errors = self.error_rate.filter(|limit| results.error_rate() > *limit).map(|limit| {
             let (failed, all) = (results.failed, results.failed + results.succeeded);
-            let (failed, all) = (grouped(failed), grouped(all));
+            let (failed, all) = (format_integer(failed), format_integer(all));
             let percent = 100.0 * results.error_rate();
             format!(
                 "{failed} of {all} operations failed, {percent:.4} %; the limit is {:.4} %",
@@ -86,8 +86,8 @@ impl Limits {
         let p99 = p99.map(|(limit, actual)| {
             format!(
                 "the 99th percentile of latency is {}; the limit is {}",
-                short(actual),
-                short(limit)
+                format_duration(actual),
+                format_duration(limit)
             )
         });
         [memory, errors, p99].into_iter().flatten().collect()
@@ -123,13 +123,13 @@ mod tests {
             memory: Some((100 * MIB, 120 * MIB)),
         };
         let none = Limits::default();
-        assert_eq!(none.broken(&results), [""; 0]);
+        assert_eq!(none.violations(&results), [""; 0]);
         let at = Limits {
             memory_growth: Some(Growth::Share(0.2)),
             error_rate: Some(0.001),
             p99: Some(Duration::from_millis(20)),
         };
-        assert_eq!(at.broken(&results), [""; 0], "at a limit is within it");
+        assert_eq!(at.violations(&results), [""; 0], "at a limit is within it");
         let below = Limits {
             memory_growth: Some(Growth::Bytes(20 * MIB - 1)),
             error_rate: Some(0.0009),
@@ -140,10 +140,10 @@ mod tests {
             "10 of 10,000 operations failed, 0.1000 %; the limit is 0.0900 %",
             "the 99th percentile of latency is 20.0 ms; the limit is 19.0 ms",
         ];
-        assert_eq!(below.broken(&results), expected);
+        assert_eq!(below.violations(&results), expected);
         let unknown = Results { p99: None, memory: None, failed: 0, ..results };
-        assert_eq!(below.broken(&unknown), [""; 0]);
+        assert_eq!(below.violations(&unknown), [""; 0]);
         let shrunk = Results { memory: Some((120 * MIB, 100 * MIB)), ..unknown };
-        assert_eq!(below.broken(&shrunk), [""; 0]);
+        assert_eq!(below.violations(&shrunk), [""; 0]);
     }
 }

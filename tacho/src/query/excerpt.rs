@@ -12,7 +12,7 @@ const MAX_EXCERPTS: usize = 100;
 const MAX_EXCERPT_BYTES: usize = 4 << 10;
 
 /// Formats an expression and its error, with a caret if `reason` has a position.
-pub fn marked(expression: &str, reason: &str) -> String {
+pub fn annotate_expression(expression: &str, reason: &str) -> String {
     let Some((line, column, reason)) = parse_position(reason) else {
         let reason = reason.strip_prefix("invalid parameter \"query\": ").unwrap_or(reason);
         return format!("{expression}\n{reason}");
@@ -21,26 +21,27 @@ pub fn marked(expression: &str, reason: &str) -> String {
     for (number, text) in expression.split('\n').enumerate() {
         out.push_str(&format!("  {text}\n"));
         if number + 1 == line {
-            out.push_str(&format!("{}\n", mark(text, column)));
+            out.push_str(&format!("{}\n", caret_line(text, column)));
         }
     }
     format!("cannot parse the expression:\n{out}{reason}")
 }
 
 /// Adds an excerpt after each line of `error` that names a position in a file.
-pub fn in_files(error: &str) -> String {
-    let shown =
-        |(index, line): (usize, &str)| match (index < MAX_EXCERPTS).then(|| source(line)).flatten()
-        {
-            Some((text, column)) if text.len() <= MAX_EXCERPT_BYTES => {
-                format!("{line}\n  {text}\n{}", mark(&text, column))
-            }
-            _ => line.to_owned(),
-        };
+pub fn annotate_file_errors(error: &str) -> String {
+    let shown = |(index, line): (usize, &str)| match (index < MAX_EXCERPTS)
+        .then(|| source_line(line))
+        .flatten()
+    {
+        Some((text, column)) if text.len() <= MAX_EXCERPT_BYTES => {
+            format!("{line}\n  {text}\n{}", caret_line(&text, column))
+        }
+        _ => line.to_owned(),
+    };
     error.lines().enumerate().map(shown).collect::<Vec<_>>().join("\n")
 }
 
-fn mark(text: &str, column: usize) -> String {
+fn caret_line(text: &str, column: usize) -> String {
     // Keep tabs, so that the caret lines up with its character.
     let blank = |char: char| if char == '\t' { '\t' } else { ' ' };
     let before: String = text.chars().take(column - 1).collect();
@@ -53,11 +54,11 @@ fn mark(text: &str, column: usize) -> String {
 /// the message.
 fn parse_position(reason: &str) -> Option<(usize, usize, &str)> {
     let (before, rest) = reason.split_once(": parse error: ")?;
-    let (line, column) = numbers(before.rsplit(' ').next()?)?;
+    let (line, column) = parse_line_and_column(before.rsplit(' ').next()?)?;
     Some((line, column, rest))
 }
 
-fn numbers(text: &str) -> Option<(usize, usize)> {
+fn parse_line_and_column(text: &str) -> Option<(usize, usize)> {
     let (line, column) = text.split_once(':')?;
     let (line, column): (usize, usize) = (line.parse().ok()?, column.parse().ok()?);
     (line > 0 && column > 0).then_some((line, column))
@@ -65,10 +66,10 @@ fn numbers(text: &str) -> Option<(usize, usize)> {
 
 /// Returns the source line and column for an error that names `rules.yml:7:` or `tacho.toml:7:9:`.
 /// Positions within an expression are translated to positions in the file.
-fn source(error: &str) -> Option<(String, usize)> {
+fn source_line(error: &str) -> Option<(String, usize)> {
     let mut names = error.split(' ').filter_map(|word| {
         let (path, rest) = word.strip_suffix(':')?.split_once(':')?;
-        let (line, column) = match numbers(rest) {
+        let (line, column) = match parse_line_and_column(rest) {
             Some((line, column)) => (line, Some(column)),
             None => (rest.parse().ok()?, None),
         };
@@ -82,21 +83,24 @@ fn source(error: &str) -> Option<(String, usize)> {
     let reported =
         error.rsplit_once("(column ").and_then(|(_, rest)| rest.strip_suffix(')')?.parse().ok());
     let column = reported.or(column);
-    let Some((within, inner, _)) = parse_position(error) else {
+    let Some((expression_line, expression_column, _)) = parse_position(error) else {
         return Some((first.to_owned(), column?));
     };
-    let begins = column.or_else(|| {
+    let start_column = column.or_else(|| {
         let (before, value) = first.split_once("expr:")?;
         Some((before.len() + 6 + value.len() - value.trim_start().len()).max(1))
     })?;
-    let value = first.get(begins - 1..)?;
+    let value = first.get(start_column - 1..)?;
     if value.starts_with(['|', '>']) {
         // A YAML block scalar starts on the next line, and its positions exclude the indentation.
         let indented = |text: &str| text.len() - text.trim_start().len();
-        return Some((at(line + within)?.to_owned(), indented(at(line + 1)?) + inner));
+        return Some((
+            at(line + expression_line)?.to_owned(),
+            indented(at(line + 1)?) + expression_column,
+        ));
     }
     let quote = usize::from(value.starts_with(['"', '\'']));
-    (within == 1).then(|| (first.to_owned(), begins + quote + inner - 1))
+    (expression_line == 1).then(|| (first.to_owned(), start_column + quote + expression_column - 1))
 }
 
 #[cfg(test)]
@@ -106,16 +110,18 @@ mod tests {
     #[test]
     fn caret_points_at_the_reported_position() {
         let own = tachometer::query::Query::parse("x ++ * y").unwrap_err().to_string();
-        assert!(marked("x ++ * y", &own).contains("  x ++ * y\n       ^\n"), "{own}");
+        assert!(annotate_expression("x ++ * y", &own).contains("  x ++ * y\n       ^\n"), "{own}");
         let reason = "invalid parameter \"query\": 1:5: parse error: unclosed left parenthesis";
-        let text = marked("sum(", reason);
+        let text = annotate_expression("sum(", reason);
         assert!(text.contains("  sum(\n      ^\nunclosed left parenthesis"), "{text}");
-        let lines =
-            marked("a +\n\t) b", "invalid parameter \"query\": 2:2: parse error: unexpected");
+        let lines = annotate_expression(
+            "a +\n\t) b",
+            "invalid parameter \"query\": 2:2: parse error: unexpected",
+        );
         assert!(lines.contains("  a +\n  \t) b\n  \t^\nunexpected"), "{lines}");
         // A column beyond the text, and an invalid position.
-        assert!(marked("a", "1:99: parse error: x").ends_with('x'));
-        assert!(marked("a", "0:0: parse error: x").contains("0:0"));
+        assert!(annotate_expression("a", "1:99: parse error: x").ends_with('x'));
+        assert!(annotate_expression("a", "0:0: parse error: x").contains("0:0"));
     }
 
     #[test]
@@ -128,8 +134,9 @@ mod tests {
         )
         .unwrap();
         let name = file.display();
-        let shown =
-            |error: String| in_files(&error).split_once('\n').map(|(_, rest)| rest.to_owned());
+        let shown = |error: String| {
+            annotate_file_errors(&error).split_once('\n').map(|(_, rest)| rest.to_owned())
+        };
         let of = |text: &str| Some(text.to_owned());
         let error =
             format!("x.toml:1:1: `files`: {name}:3: rule 1, \"a\": expr: 1:5: parse error: an end");
@@ -139,6 +146,6 @@ mod tests {
         assert_eq!(shown(error), of("        ) b\n        ^"));
         assert_eq!(shown(format!("{name}:2:3: odd")), of("  - rules:\n    ^"));
         assert_eq!(shown(format!("{name}:99: odd")), None);
-        assert_eq!(in_files("none.yml:1:1: odd\nelse"), "none.yml:1:1: odd\nelse");
+        assert_eq!(annotate_file_errors("none.yml:1:1: odd\nelse"), "none.yml:1:1: odd\nelse");
     }
 }

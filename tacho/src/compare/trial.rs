@@ -1,0 +1,107 @@
+//! The measurements of one trial: a timed run of a cluster under load.
+
+use std::time::Duration;
+
+use super::Round;
+use crate::text::rate;
+use crate::usage::CpuTime;
+
+/// The result of one trial.
+#[derive(Clone, Copy, Debug)]
+pub struct Trial {
+    pub per_second: f64,
+    /// CPU time per operation.
+    cpu_ns: f64,
+    /// The average number of cores in use, including busy polling.
+    cores: f64,
+    /// `None` if the engine has no threads, or their CPU time is unknown.
+    pub engine_share: Option<f64>,
+}
+
+impl Trial {
+    pub fn from_segments(segments: &[Segment]) -> Self {
+        let elapsed = segments.iter().map(|segment| segment.elapsed).sum();
+        let operations = segments.iter().map(|segment| segment.operations).sum();
+        let useful: Duration = segments.iter().map(|segment| segment.used.without_polling()).sum();
+        let process: Duration = segments.iter().map(|segment| segment.used.process).sum();
+        let engine: Option<Duration> = segments.iter().map(|segment| segment.used.engine).sum();
+        let share = |time: Duration| time.div_duration_f64(elapsed);
+        Self {
+            per_second: rate(operations, elapsed),
+            cpu_ns: useful.as_nanos() as f64 / operations.max(1) as f64,
+            cores: share(process),
+            engine_share: engine.map(share),
+        }
+    }
+
+    /// Estimates the trial without the engine's threads. Unless the load is paced, the cluster would
+    /// have used their CPU time.
+    pub fn without_engine(self, is_paced: bool) -> Self {
+        let engine = self.engine_share.unwrap_or(0.0);
+        let used = if is_paced { 0.0 } else { engine / self.cores };
+        Self {
+            per_second: self.per_second / (1.0 - used),
+            cpu_ns: self.cpu_ns - 1e9 * engine / self.per_second,
+            ..self
+        }
+    }
+}
+
+/// Averages the trials on each side of a comparison.
+pub fn round(with: &[Trial], without: &[Trial]) -> Round {
+    let mean = |trials: &[Trial], of: fn(&Trial) -> f64| {
+        trials.iter().map(of).sum::<f64>() / trials.len() as f64
+    };
+    let engine_share = with.iter().map(|trial| trial.engine_share).sum::<Option<f64>>();
+    Round {
+        with_metrics: mean(with, |trial| trial.per_second),
+        without_metrics: mean(without, |trial| trial.per_second),
+        with_metrics_ns: mean(with, |trial| trial.cpu_ns),
+        without_metrics_ns: mean(without, |trial| trial.cpu_ns),
+        engine_share: engine_share.map(|sum| sum / with.len() as f64),
+    }
+}
+
+/// An uninterrupted part of a trial.
+#[derive(Clone, Copy, Debug)]
+pub struct Segment {
+    pub operations: u64,
+    pub elapsed: Duration,
+    pub used: CpuTime,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_engines_cpu_time_is_subtracted_from_paused_trials() {
+        let trial = Trial { per_second: 990.0, cpu_ns: 1e6, cores: 2.0, engine_share: Some(0.02) };
+        let without = trial.without_engine(false);
+        assert!((without.per_second - 1000.0).abs() < 1e-9, "{without:?}");
+        // The engine used 0.02 s of the 0.99 s.
+        assert!((without.cpu_ns * 990.0 - 0.97e9).abs() < 1.0, "{without:?}");
+        // Paced clients would not have done more.
+        assert_eq!(trial.without_engine(true).per_second, trial.per_second);
+    }
+
+    #[test]
+    fn each_side_is_averaged_over_its_own_trials() {
+        let trial = |per_second, engine_share| Trial {
+            per_second,
+            cpu_ns: 1e4 / per_second,
+            cores: 1.0,
+            engine_share,
+        };
+        let with = [trial(10.0, Some(0.25)), trial(20.0, Some(0.75))];
+        let without = [10.0, 20.0, 40.0, 50.0].map(|rate| trial(rate, None));
+        let expected = Round {
+            with_metrics: 15.0,
+            without_metrics: 30.0,
+            with_metrics_ns: 750.0,
+            without_metrics_ns: 487.5,
+            engine_share: Some(0.5),
+        };
+        assert_eq!(round(&with, &without), expected);
+    }
+}
