@@ -4,7 +4,8 @@
 pub const METRICS_THREAD_HANDLES: usize = 2_048;
 /// The maximum number of checkpoints that track a Raft node's log.
 ///
-/// They take 20 KiB. The age that they give for an entry is never too high, and at most an eighth too low.
+/// They take 20 KiB. The age that they give for an entry is never too high, and at most an eighth
+/// too low.
 pub const MAX_OPENRAFT_MARKS: usize = 512;
 /// Unused, because an openraft node's log is not read at startup. Kept for compatibility.
 pub const OPENRAFT_RESTORE_ENTRIES: u64 = 1_000;

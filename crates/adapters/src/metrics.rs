@@ -43,9 +43,10 @@
 //!
 //! Label names are sanitized in the same way. In addition, leading underscores are collapsed into
 //! one, and a histogram's `le` label becomes `exported_le`. If two label names collide, the later
-//! one wins. Names and values are truncated to the [limits](tachometer_engine::limits). A label with an
-//! empty value is equivalent to no label. A metric's own label takes precedence over a label of the
-//! registry's [scope](Registry::scope). If their values differ, the series is not part of that scope.
+//! one wins. Names and values are truncated to the [limits](tachometer_engine::limits). A label
+//! with an empty value is equivalent to no label. A metric's own label takes precedence over a
+//! label of the registry's [scope](Registry::scope). If their values differ, the series is not part
+//! of that scope.
 //!
 //! Describe a metric before its first use. Later descriptions are ignored.
 //!
@@ -82,18 +83,19 @@ mod versions;
 pub use compat::{Matcher, PrometheusCompat};
 
 use super::cache::Cache;
-use super::names::{Labels, Names, Native};
+use super::names::{Labels, Names, NativeMetric};
 use handle::{Handle, Refused};
 use key::{AnyKey, Key};
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError, TryLockError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use summaries::CompatSummaries;
-use table::Remembered;
+use table::ThreadCached;
 use tachometer_engine::adapter::{Generation, Sweep, add_sweeper};
 use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_engine::{Counter, Error, FloatHistogram, Gauge, Histogram, Kind, Registry};
+use tachometer_support::sync::Mutex;
 
 /// Records updates from the macros of the `metrics` crate into a [`Registry`]. See the [module
 /// documentation](self).
@@ -109,26 +111,27 @@ pub struct Recorder {
 struct Series {
     names: Arc<Names>,
     idle: OnceLock<Duration>,
-    counters: Shelf<Counter>,
-    gauges: Shelf<Gauge>,
-    histograms: Shelf<Histogram>,
+    counters: HandleStore<Counter>,
+    gauges: HandleStore<Gauge>,
+    histograms: HandleStore<Histogram>,
     /// The histograms that `compat` gives buckets.
-    float_histograms: Shelf<FloatHistogram>,
+    float_histograms: HandleStore<FloatHistogram>,
     /// If set, it and `float_histograms` take the place of `histograms`.
     compat: OnceLock<CompatSummaries>,
 }
 
 /// The handles of one type of metric.
 #[derive(Debug)]
-struct Shelf<M> {
+struct HandleStore<M> {
     /// Each series by the key that created it.
     cache: Cache<AnyKey, Arc<Handle<M>>>,
-    /// Each series by its name and sanitized labels, so that all ways of writing it share a handle. Locked to make a series.
-    kept: Mutex<HashMap<(String, Labels), Kept<M>>>,
+    /// Each series by its name and sanitized labels, so that all ways of writing it share a handle.
+    /// Locked to make a series.
+    by_series: Mutex<HashMap<(String, Labels), StoredHandle<M>>>,
 }
 
 #[derive(Debug)]
-struct Kept<M> {
+struct StoredHandle<M> {
     /// `None` only during a sweep.
     handle: Option<Arc<Handle<M>>>,
     cached: bool,
@@ -144,10 +147,10 @@ impl Recorder {
         let series = Series {
             names: Arc::new(Names::new(registry, "metrics")?),
             idle: OnceLock::new(),
-            counters: Shelf::new(),
-            gauges: Shelf::new(),
-            histograms: Shelf::new(),
-            float_histograms: Shelf::new(),
+            counters: HandleStore::new(),
+            gauges: HandleStore::new(),
+            histograms: HandleStore::new(),
+            float_histograms: HandleStore::new(),
             compat: OnceLock::new(),
         };
         // Relaxed: only unique.
@@ -165,8 +168,8 @@ impl Recorder {
     /// working. See [`PrometheusCompat`].
     ///
     /// # Errors
-    /// Returns an error if a setting is invalid, or if the recorder has been used or this method has
-    /// been called before.
+    /// Returns an error if a setting is invalid, or if the recorder has been used or this method
+    /// has been called before.
     pub fn prometheus_compat(self, settings: PrometheusCompat) -> Result<Self, Error> {
         settings.check()?;
         let Series { names, counters, gauges, histograms, compat, .. } = &*self.series;
@@ -224,11 +227,12 @@ impl Recorder {
     /// Installs this recorder as the global recorder of `metrics` 0.24 and 0.25. This cannot be
     /// undone.
     ///
-    /// If 0.25 already has a global recorder but 0.24 does not, 0.25 keeps its recorder and a warning is logged.
+    /// If 0.25 already has a global recorder but 0.24 does not, 0.25 keeps its recorder and a
+    /// warning is logged.
     ///
     /// # Errors
-    /// Returns an error if `metrics` 0.24 already has a global recorder, as it does after an earlier
-    /// call.
+    /// Returns an error if `metrics` 0.24 already has a global recorder, as it does after an
+    /// earlier call.
     #[inline]
     pub fn install(self) -> Result<(), Error> {
         let shared = Recorder { id: self.id, series: self.series.clone() };
@@ -246,30 +250,35 @@ impl Recorder {
         Ok(())
     }
 
-    /// The handle of `key`; `None` if its name has another type, or if it is a histogram in `compat`.
+    /// The handle of `key`; `None` if its name has another type, or if it is a histogram in
+    /// `compat`.
     #[inline(always)]
-    fn handle<M: Remembered<K>, K: Key>(
+    fn handle<M: ThreadCached<K>, K: Key>(
         &self,
-        shelf: &Shelf<M>,
+        store: &HandleStore<M>,
         key: &K,
     ) -> Option<Arc<Handle<M>>> {
-        table::find(self.id, key).or_else(|| self.learn(shelf, key))
+        table::find(self.id, key).or_else(|| self.find_or_create(store, key))
     }
 
     /// As `handle`, for a key that is not in the thread's table.
     #[cold]
     #[inline(never)]
-    fn learn<M: Remembered<K>, K: Key>(&self, shelf: &Shelf<M>, key: &K) -> Option<Arc<Handle<M>>> {
+    fn find_or_create<M: ThreadCached<K>, K: Key>(
+        &self,
+        store: &HandleStore<M>,
+        key: &K,
+    ) -> Option<Arc<Handle<M>>> {
         if M::KIND == Kind::Histogram && self.series.compat.get().is_some() {
             return None;
         }
-        let known = shelf.cache.with(key.hash(), |other| key.matches(other), Arc::clone);
+        let known = store.cache.with(key.hash(), |other| key.matches(other), Arc::clone);
         let (handle, overflow) = match known {
             Some(handle) => (handle, false),
-            None => self.series.make(shelf, key)?,
+            None => self.series.make(store, key)?,
         };
         if !overflow {
-            table::remember(self.id, key, &handle);
+            table::insert(self.id, key, &handle);
         }
         Some(handle)
     }
@@ -285,48 +294,51 @@ impl Recorder {
 
 impl Series {
     /// Finds or makes the handle of `key`. Also returns whether it is the overflow series.
-    fn make<M: Native>(&self, shelf: &Shelf<M>, key: &impl Key) -> Option<(Arc<Handle<M>>, bool)> {
+    fn make<M: NativeMetric>(
+        &self,
+        store: &HandleStore<M>,
+        key: &impl Key,
+    ) -> Option<(Arc<Handle<M>>, bool)> {
         let bounds = match M::KIND {
             Kind::FloatHistogram => Some(self.compat.get()?.bounds(&self.names, key.name())?),
             _ => None,
         };
-        let mut kept = shelf.kept.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(made) = shelf.cache.with(key.hash(), |other| key.matches(other), Arc::clone) {
-            return Some((made, false));
+        let mut by_series = store.by_series.lock();
+        if let Some(resolved) = store.cache.with(key.hash(), |other| key.matches(other), Arc::clone)
+        {
+            return Some((resolved, false));
         }
         let canonical = (key.name().to_owned(), self.names.labels(M::KIND, key.labels()));
-        if let Some(Kept { handle: Some(handle), cached }) = kept.get_mut(&canonical) {
+        if let Some(StoredHandle { handle: Some(handle), cached }) = by_series.get_mut(&canonical) {
             if !std::mem::replace(cached, true) {
-                shelf.cache.insert(handle.key.hash(), handle.key.clone(), handle.clone());
+                store.cache.insert(handle.key.hash(), handle.key.clone(), handle.clone());
             }
             return Some((handle.clone(), false));
         }
-        let made = self.names.bound(M::KIND, key.name(), key.labels(), bounds)?;
-        let overflow = made.overflow;
+        let resolved = self.names.slot(M::KIND, key.name(), key.labels(), bounds)?;
+        let overflow = resolved.overflow;
         let key = key.retained().into_any();
-        let handle = Arc::new(Handle::new(key.clone(), made, self.names.clone()));
+        let handle = Arc::new(Handle::new(key.clone(), resolved, self.names.clone()));
         if !overflow {
-            shelf.cache.insert(key.hash(), key, handle.clone());
-            kept.insert(canonical, Kept { handle: Some(handle.clone()), cached: true });
+            store.cache.insert(key.hash(), key, handle.clone());
+            by_series
+                .insert(canonical, StoredHandle { handle: Some(handle.clone()), cached: true });
         }
         Some((handle, overflow))
     }
 }
 
-impl<M: Native> Shelf<M> {
+impl<M: NativeMetric> HandleStore<M> {
     fn new() -> Self {
-        Shelf { cache: Cache::new(), kept: Mutex::default() }
+        HandleStore { cache: Cache::new(), by_series: Mutex::default() }
     }
 
-    /// Releases idle series, and drops those that are gone and have no other owner.
+    /// Releases idle series, and drops those that have expired and have no other owner.
     fn sweep(&self, idle: Duration, generation: &Generation<'_>) {
-        let mut kept = match self.kept.try_lock() {
-            Ok(kept) => kept,
-            Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
-            // The owner of the lock may be waiting for the cutter, which runs this: try again after the next generation.
-            Err(TryLockError::WouldBlock) => return,
-        };
-        kept.retain(|_, known| {
+        // The owner of the lock may be waiting for the snapshot that calls this, so try again
+        // after the next one.
+        let Some(mut by_series) = self.by_series.try_lock() else { return };
+        by_series.retain(|_, known| {
             let Some(handle) = known.handle.take() else { return false };
             if !handle.step(idle, generation) {
                 known.handle = Some(handle);
@@ -336,7 +348,7 @@ impl<M: Native> Shelf<M> {
             } else {
                 // No longer in the cache, so no thread's table can get it again.
                 known.handle = match Arc::try_unwrap(handle) {
-                    Ok(last) => (!last.is_gone()).then(|| Arc::new(last)),
+                    Ok(last) => (!last.is_expired()).then(|| Arc::new(last)),
                     Err(handle) => Some(handle),
                 };
             }
@@ -351,6 +363,8 @@ impl Sweep for Series {
         self.counters.sweep(idle, generation);
         self.histograms.sweep(idle, generation);
         self.float_histograms.sweep(idle, generation);
-        self.compat.get().into_iter().for_each(CompatSummaries::sweep);
+        if let Some(compat) = self.compat.get() {
+            compat.sweep();
+        }
     }
 }

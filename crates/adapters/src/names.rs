@@ -1,6 +1,6 @@
-//! Translates the names, labels and values of other libraries into those of the engine. The rules are in the documentation of
-//! `crate::metrics`. In addition, a histogram without a unit whose name ends in `_count`, `_sum` or `_bucket` gets the suffix
-//! `_values`.
+//! Translates the names, labels and values of other libraries into those of the engine. The rules
+//! are in the documentation of `crate::metrics`. In addition, a histogram without a unit whose name
+//! ends in `_count`, `_sum` or `_bucket` gets the suffix `_values`.
 
 #![cfg_attr(
     not(all(feature = "metrics", feature = "opentelemetry", feature = "tracing")),
@@ -33,7 +33,7 @@ use tachometer_engine::{
 use tachometer_support::input::text::truncate;
 
 /// A type of metric that an adapter records in.
-pub(crate) trait Native: Sized + 'static {
+pub(crate) trait NativeMetric: Sized + 'static {
     const KIND: Kind;
 
     /// The handle of a series of this kind.
@@ -42,7 +42,7 @@ pub(crate) trait Native: Sized + 'static {
 
 macro_rules! native {
     ($($metric:ident $convert:ident,)*) => { $(
-        impl Native for $metric {
+        impl NativeMetric for $metric {
             const KIND: Kind = Kind::$metric;
 
             fn of(held: HeldSlot) -> Option<Self> {
@@ -70,7 +70,8 @@ pub(crate) struct Refused {
 /// The metrics of one adapter by their original names.
 #[derive(Debug)]
 pub(crate) struct Names {
-    /// Weak to avoid a cycle: the registry owns the collectors of observable instruments, which own this.
+    /// Weak to avoid a cycle: the registry owns the collectors of observable instruments, which own
+    /// this.
     pub(crate) registry: WeakRegistry,
     /// The labels of the registry's scope.
     scope: Labels,
@@ -79,9 +80,10 @@ pub(crate) struct Names {
     /// Whether names are sanitized by [`exporter_name`], and are one metric if they then collide.
     like_exporter: AtomicBool,
     /// Whether names are case-insensitive, as in OpenTelemetry.
-    any_case: bool,
+    ignores_case: bool,
     pub(crate) refused: Refused,
-    /// Shared by all instances of the adapter in one scope of the registry, so that they agree on names and count the same series.
+    /// Shared by all instances of the adapter in one scope of the registry, so that they agree on
+    /// names and count the same series.
     table: Arc<Mutex<Table>>,
 }
 
@@ -101,8 +103,9 @@ struct Table {
 /// Labels as [`Names::labels`] returns them.
 pub(crate) type Labels = Vec<(String, String)>;
 
-/// How many cache entries a series may take on average. Labels in another order, or with empty values, are another entry.
-const SPELLINGS: usize = 8;
+/// How many cache entries a series may take on average. Labels in another order, or with empty
+/// values, are another entry.
+const CACHE_ENTRIES_PER_SERIES: usize = 8;
 
 #[derive(Clone, Debug)]
 struct Name {
@@ -115,10 +118,11 @@ struct Name {
 
 /// A series that was found or created.
 #[derive(Clone, Debug)]
-pub(crate) struct Made<M> {
+pub(crate) struct ResolvedSeries<M> {
     pub(crate) metric: M,
     pub(crate) measure: Measure,
-    /// Whether it is the overflow series, which must not be cached because it represents many label sets.
+    /// Whether it is the overflow series, which must not be cached because it represents many label
+    /// sets.
     pub(crate) overflow: bool,
     /// Whether this lookup created it.
     is_new: bool,
@@ -139,13 +143,13 @@ impl Names {
         let table = attached(registry, facade, Mutex::default);
         let scope = registry.constant_labels().to_vec();
         let (registry, limit) = (registry.downgrade(), AtomicUsize::new(UNSET));
-        let any_case = facade == "opentelemetry";
+        let ignores_case = facade == "opentelemetry";
         Ok(Names {
             registry,
             scope,
             limit,
             like_exporter: AtomicBool::new(false),
-            any_case,
+            ignores_case,
             refused,
             table,
         })
@@ -176,21 +180,23 @@ impl Names {
         self.like_exporter.load(Ordering::Relaxed)
     }
 
-    /// Whether a cache of one metric's series that has `entries` entries should keep `made`.
-    pub(crate) fn may_cache<M>(&self, made: &Made<M>, entries: usize) -> bool {
-        !made.overflow && (made.is_new || entries < self.limit().saturating_mul(SPELLINGS))
+    /// Whether a cache of one metric's series that has `entries` entries should keep `resolved`.
+    pub(crate) fn may_cache<M>(&self, resolved: &ResolvedSeries<M>, entries: usize) -> bool {
+        !resolved.overflow
+            && (resolved.is_new || entries < self.limit().saturating_mul(CACHE_ENTRIES_PER_SERIES))
     }
 
     /// Returns the key of `name` in the tables.
     pub(crate) fn key(&self, name: &str) -> String {
         match name {
-            _ if self.any_case => name.to_ascii_lowercase(),
+            _ if self.ignores_case => name.to_ascii_lowercase(),
             _ if self.is_like_exporter() => exporter_name(name),
             _ => name.to_owned(),
         }
     }
 
-    /// Returns the labels that identify a series in this scope. Each takes precedence over the scope's label of that name.
+    /// Returns the labels that identify a series in this scope. Each takes precedence over the
+    /// scope's label of that name.
     pub(crate) fn labels<'a>(
         &self,
         kind: Kind,
@@ -201,7 +207,8 @@ impl Names {
         labels
     }
 
-    /// Whether `name` is a standard metric of the process that something other than this adapter exports already.
+    /// Whether `name` is a standard metric of the process that something other than this adapter
+    /// exports already.
     pub(crate) fn is_duplicate_process_metric(&self, name: &str) -> bool {
         let exported = clean_name(name, true);
         is_process_metric(&exported)
@@ -219,7 +226,8 @@ impl Names {
         self.lock().described.insert((kind, self.key(name)), (help, measure));
     }
 
-    /// Keeps the bounds of a histogram until its first use. They are in the caller's unit, which `measure` describes.
+    /// Keeps the bounds of a histogram until its first use. They are in the caller's unit, which
+    /// `measure` describes.
     pub(crate) fn set_bounds(&self, name: &str, bounds: &[f64], measure: Measure) {
         let scaled = bounds.iter().map(|bound| bound * measure.scale).collect();
         self.lock().bounds.insert(self.key(name), scaled);
@@ -237,26 +245,27 @@ impl Names {
         self.lock().described.contains_key(&(kind, self.key(name)))
     }
 
-    /// Returns the series of `name` and `labels`, and creates it if it is new. Returns `None` if the name has another type, or cannot be
-    /// registered.
-    pub(crate) fn series<'a, M: Native>(
+    /// Returns the series of `name` and `labels`, and creates it if it is new. Returns `None` if
+    /// the name has another type, or cannot be registered.
+    pub(crate) fn series<'a, M: NativeMetric>(
         &self,
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
-    ) -> Option<Made<M>> {
-        let Made { metric: bound, measure, overflow, is_new } =
-            self.bound(M::KIND, name, labels, None)?;
-        Some(Made { metric: M::of(bound)?, measure, overflow, is_new })
+    ) -> Option<ResolvedSeries<M>> {
+        let ResolvedSeries { metric: bound, measure, overflow, is_new } =
+            self.slot(M::KIND, name, labels, None)?;
+        Some(ResolvedSeries { metric: M::of(bound)?, measure, overflow, is_new })
     }
 
-    /// Like `series`, but returns the slot without a handle. A float histogram is given its `bounds`.
-    pub(crate) fn bound<'a>(
+    /// Like `series`, but returns the slot without a handle. A float histogram is given its
+    /// `bounds`.
+    pub(crate) fn slot<'a>(
         &self,
         kind: Kind,
         name: &str,
         labels: impl Iterator<Item = (&'a str, &'a str)>,
         bounds: Option<&[f64]>,
-    ) -> Option<Made<HeldSlot>> {
+    ) -> Option<ResolvedSeries<HeldSlot>> {
         let registry = self.registry.upgrade()?;
         let (mut table, key) = (self.lock(), self.key(name));
         let new = table.known(kind, if self.is_like_exporter() { &key } else { name }, &key)?;
@@ -278,10 +287,11 @@ impl Names {
         table.names.entry(key.clone()).or_insert(new);
         self.refused.limit.add(overflow.into());
         let is_new = !overflow && table.series.entry(key).or_default().insert(labels);
-        Some(Made { metric, measure, overflow, is_new })
+        Some(ResolvedSeries { metric, measure, overflow, is_new })
     }
 
-    /// Returns the definition of a metric with external series, or `None` if the name has another type.
+    /// Returns the definition of a metric with external series, or `None` if the name has another
+    /// type.
     pub(crate) fn definition(&self, kind: Kind, name: &str) -> Option<Definition> {
         let (mut table, key) = (self.lock(), self.key(name));
         let known = table.known(kind, name, &key)?;
@@ -292,8 +302,8 @@ impl Names {
         Some(Definition { name, help, kind, unit, precision, buckets })
     }
 
-    /// Unregisters a series that has no other owner. Returns `false` if it has one, or if the table is locked: this does not
-    /// wait.
+    /// Unregisters a series that has no other owner. Returns `false` if it has one, or if the table
+    /// is locked: this does not wait.
     pub(crate) fn forget<'a>(
         &self,
         name: &str,
@@ -307,14 +317,14 @@ impl Names {
         let Some((known, own)) = names.get(&key).zip(series.get_mut(&key)) else { return false };
         let labels = self.labels(known.kind, labels);
         let scope = overridden_scope(&registry, &labels);
-        let gone = unbind(&scope, &known.exported, known.kind, labels.clone(), bound);
-        if gone && own.remove(&labels) && own.is_empty() {
+        let is_removed = unbind(&scope, &known.exported, known.kind, labels.clone(), bound);
+        if is_removed && own.remove(&labels) && own.is_empty() {
             // Frees the name, so that short-lived names do not accumulate.
             taken.remove(&known.exported);
             names.remove(&key);
             series.remove(&key);
         }
-        gone
+        is_removed
     }
 }
 
@@ -330,10 +340,10 @@ impl Table {
     fn name(&self, kind: Kind, raw: &str, key: &str) -> Name {
         // A description does not know whether its histogram has explicit buckets.
         let described = if is_histogram(kind) { Kind::Histogram } else { kind };
-        let said = self.described.get(&(described, key.to_owned())).cloned();
-        let (help, said) = said.unwrap_or_default();
+        let description = self.described.get(&(described, key.to_owned())).cloned();
+        let (help, measure) = description.unwrap_or_default();
         let clean = clean_name(raw, true);
-        let measure = said.unwrap_or_else(|| Measure::of(raw, Measure::FRACTION));
+        let measure = measure.unwrap_or_else(|| Measure::of(raw, Measure::FRACTION));
         let mut stem = clean.as_str();
         let mut suffix = String::new();
         if kind == Kind::Histogram {
@@ -347,11 +357,11 @@ impl Table {
         // Leave space for the hash.
         let short = truncate(stem, MAX_NAME_BYTES - suffix.len() - 9);
         let mut exported = format!("{short}{suffix}");
-        let (mut cut_short, mut hash) = (short.len() < stem.len(), fingerprint(raw));
-        while cut_short || self.taken.contains(&exported) {
+        let (mut is_truncated, mut hash) = (short.len() < stem.len(), fingerprint(raw));
+        while is_truncated || self.taken.contains(&exported) {
             exported = format!("{short}_{hash:08x}{suffix}");
             // Another metric may already be exported under this name.
-            (cut_short, hash) = (false, hash.wrapping_add(1));
+            (is_truncated, hash) = (false, hash.wrapping_add(1));
         }
         let help = if help.is_empty() { raw.to_owned() } else { help };
         let help = truncate(&help, MAX_HELP_BYTES).to_owned();
@@ -361,7 +371,8 @@ impl Table {
     }
 }
 
-/// The buckets for `bounds` in recorded units. Negative bounds are left out, because no value can be below them.
+/// The buckets for `bounds` in recorded units. Negative bounds are left out, because no value can
+/// be below them.
 fn buckets_of(name: &str, bounds: &[f64], unit: Unit) -> Buckets {
     let is_kept = |bound: &&f64| !(**bound < 0.0 || **bound == f64::INFINITY);
     let exported = |bound: &f64| {
@@ -409,7 +420,8 @@ fn clean_name(raw: &str, colons: bool) -> String {
     clean
 }
 
-/// The labels that identify a series: valid, within the limits, sorted by name, and without those whose value is empty.
+/// The labels that identify a series: valid, within the limits, sorted by name, and without those
+/// whose value is empty.
 fn clean_labels<'a>(kind: Kind, labels: impl Iterator<Item = (&'a str, &'a str)>) -> Labels {
     let mut clean = Labels::new();
     for (key, value) in labels.filter(|(_, value)| !value.is_empty()) {

@@ -72,7 +72,7 @@
 mod observed;
 
 use super::cache::{Cache, HASHER};
-use super::names::{Made, Measure, Names, Native, Refused};
+use super::names::{Measure, Names, NativeMetric, Refused, ResolvedSeries};
 use observed::Observed;
 use opentelemetry::metrics::{
     self as api, AsyncInstrumentBuilder, HistogramBuilder, InstrumentBuilder, InstrumentProvider,
@@ -87,7 +87,8 @@ use tachometer_engine::{
     Counter, Error, FloatCounter, Gauge, Histogram, Kind, Registry, Unit, UpDownCounter,
 };
 
-/// How many instruments a provider caches. Further ones work too, but building them again starts with an empty cache of series.
+/// How many instruments a provider caches. Further ones work too, but building them again starts
+/// with an empty cache of series.
 const CACHED_INSTRUMENTS: usize = 4_096;
 
 /// Creates meters whose instruments record into a [`Registry`]. See the [module
@@ -97,7 +98,8 @@ pub struct MeterProvider {
     instruments: Arc<Instruments>,
 }
 
-// The type-erased instruments hide these traits. The cache publishes only complete entries, so a panic cannot leave it inconsistent.
+// The type-erased instruments hide these traits. The cache publishes only complete entries, so a
+// panic cannot leave it inconsistent.
 impl std::panic::UnwindSafe for MeterProvider {}
 impl std::panic::RefUnwindSafe for MeterProvider {}
 
@@ -129,21 +131,24 @@ impl api::MeterProvider for MeterProvider {
 trait Record<M, T>: Copy + Send + Sync + 'static {
     /// Whether this value should create a series.
     #[inline(always)]
-    fn takes(self, _value: T) -> bool {
+    fn accepts(self, _value: T) -> bool {
         true
     }
 
-    fn record(self, made: &Made<M>, value: T, refused: &Refused);
+    fn record(self, resolved: &ResolvedSeries<M>, value: T, refused: &Refused);
 }
 
-impl<M, T, F: Fn(&Made<M>, T, &Refused) + Copy + Send + Sync + 'static> Record<M, T> for F {
+impl<M, T, F: Fn(&ResolvedSeries<M>, T, &Refused) + Copy + Send + Sync + 'static> Record<M, T>
+    for F
+{
     #[inline(always)]
-    fn record(self, made: &Made<M>, value: T, refused: &Refused) {
-        self(made, value, refused);
+    fn record(self, resolved: &ResolvedSeries<M>, value: T, refused: &Refused) {
+        self(resolved, value, refused);
     }
 }
 
-/// A sum of floats. It refuses values that are not finite, and a counter also those that are negative.
+/// A sum of floats. It refuses values that are not finite, and a counter also those that are
+/// negative.
 #[derive(Clone, Copy)]
 struct Sum;
 
@@ -151,14 +156,14 @@ macro_rules! sum {
     ($metric:ident, $least:expr) => {
         impl Record<$metric, f64> for Sum {
             #[inline(always)]
-            fn takes(self, value: f64) -> bool {
+            fn accepts(self, value: f64) -> bool {
                 ($least..=f64::MAX).contains(&value)
             }
 
             #[inline(always)]
-            fn record(self, made: &Made<$metric>, value: f64, refused: &Refused) {
-                if Record::<$metric, f64>::takes(self, value) {
-                    made.metric.add(value);
+            fn record(self, resolved: &ResolvedSeries<$metric>, value: f64, refused: &Refused) {
+                if Record::<$metric, f64>::accepts(self, value) {
+                    resolved.metric.add(value);
                 } else {
                     refused.value.inc();
                 }
@@ -169,32 +174,34 @@ macro_rules! sum {
 sum!(FloatCounter, 0.0);
 sum!(Gauge, f64::MIN);
 
-fn add(made: &Made<Counter>, value: u64, _: &Refused) {
-    made.metric.add(value);
+fn add(resolved: &ResolvedSeries<Counter>, value: u64, _: &Refused) {
+    resolved.metric.add(value);
 }
 
-fn step(made: &Made<UpDownCounter>, value: i64, _: &Refused) {
-    made.metric.add(value);
+fn step(resolved: &ResolvedSeries<UpDownCounter>, value: i64, _: &Refused) {
+    resolved.metric.add(value);
 }
 
 /// Records an integer that is already in recorded units, without rounding.
-fn whole(made: &Made<Histogram>, value: u64, _: &Refused) {
-    made.metric.record(match made.measure.scale {
+fn whole(resolved: &ResolvedSeries<Histogram>, value: u64, _: &Refused) {
+    resolved.metric.record(match resolved.measure.scale {
         1.0 => value,
         scale => value.saturating_mul(scale as u64),
     });
 }
 
-fn float(made: &Made<Histogram>, value: f64, refused: &Refused) {
-    match made.measure.recorded(value) {
-        Some(recorded) => made.metric.record(recorded),
+fn float(resolved: &ResolvedSeries<Histogram>, value: f64, refused: &Refused) {
+    match resolved.measure.recorded(value) {
+        Some(recorded) => resolved.metric.record(recorded),
         None => refused.value.inc(),
     }
 }
 
 macro_rules! set {
     ($number:ty) => {
-        |made: &Made<Gauge>, value: $number, _: &Refused| made.metric.set(value as f64)
+        |resolved: &ResolvedSeries<Gauge>, value: $number, _: &Refused| {
+            resolved.metric.set(value as f64)
+        }
     };
 }
 
@@ -204,39 +211,50 @@ struct Instrument<M, F> {
     name: Cow<'static, str>,
     /// The unit that it was built with, if that is one of time or size.
     measure: Option<Measure>,
-    series: Cache<Arc<[KeyValue]>, Arc<Made<M>>>,
+    series: Cache<Arc<[KeyValue]>, Arc<ResolvedSeries<M>>>,
     record: F,
 }
 
-impl<M: Native, F> Instrument<M, F> {
-    /// Applies `found` to the series of `attributes`, which is created if it is new. Returns `None` if the name has another type.
-    fn find<R>(&self, attributes: &[KeyValue], found: impl Fn(&Made<M>) -> R) -> Option<R> {
+impl<M: NativeMetric, F> Instrument<M, F> {
+    /// Applies `found` to the series of `attributes`, which is created if it is new. Returns `None`
+    /// if the name has another type.
+    fn find<R>(
+        &self,
+        attributes: &[KeyValue],
+        found: impl Fn(&ResolvedSeries<M>) -> R,
+    ) -> Option<R> {
         let make = || {
             let values: Vec<_> = attributes.iter().map(|pair| pair.value.as_str()).collect();
             let keys = attributes.iter().map(|pair| pair.key.as_str());
             let labels = keys.zip(values.iter().map(|value| &**value));
-            let mut made = self.names.series::<M>(&self.name, labels)?;
-            // Instruments with the same name may have different units, such as seconds and milliseconds.
-            let own = self.measure.filter(|own| own.unit == made.measure.unit);
-            made.measure = own.unwrap_or(made.measure);
-            let key = self.names.may_cache(&made, self.series.len()).then(|| attributes.into());
-            Some((Arc::new(made), key))
+            let mut resolved = self.names.series::<M>(&self.name, labels)?;
+            // Instruments with the same name may have different units, such as seconds and
+            // milliseconds.
+            let own = self.measure.filter(|own| own.unit == resolved.measure.unit);
+            resolved.measure = own.unwrap_or(resolved.measure);
+            let key = self.names.may_cache(&resolved, self.series.len()).then(|| attributes.into());
+            Some((Arc::new(resolved), key))
         };
         let hash = HASHER.hash_one(attributes);
-        self.series.with_or_make(hash, |key| **key == *attributes, |made| found(made), make)
+        self.series.with_or_insert(
+            hash,
+            |key| **key == *attributes,
+            |resolved| found(resolved),
+            make,
+        )
     }
 }
 
 impl<M, T, F> SyncInstrument<T> for Instrument<M, F>
 where
-    M: Native + Clone + Send + Sync,
+    M: NativeMetric + Clone + Send + Sync,
     T: Copy,
     F: Record<M, T>,
 {
     fn measure(&self, value: T, attributes: &[KeyValue]) {
         let refused = &self.names.refused;
-        let record = |made: &Made<M>| self.record.record(made, value, refused);
-        if !self.record.takes(value) {
+        let record = |resolved: &ResolvedSeries<M>| self.record.record(resolved, value, refused);
+        if !self.record.accepts(value) {
             refused.value.inc();
         } else if self.find(attributes, record).is_none() {
             refused.conflict.inc();
@@ -246,8 +264,8 @@ where
     #[cfg(feature = "opentelemetry-bound")]
     fn bind(&self, attributes: &[KeyValue]) -> Box<dyn api::BoundSyncInstrument<T> + Send + Sync> {
         let (names, record) = (self.names.clone(), self.record);
-        match self.find(attributes, Made::clone) {
-            Some(made) => Box::new(Bound { made, names, record }),
+        match self.find(attributes, ResolvedSeries::clone) {
+            Some(resolved) => Box::new(Bound { resolved, names, record }),
             None => Box::new(Unbound(names)),
         }
     }
@@ -256,7 +274,7 @@ where
 /// A bound series of an instrument.
 #[cfg(feature = "opentelemetry-bound")]
 struct Bound<M, F> {
-    made: Made<M>,
+    resolved: ResolvedSeries<M>,
     names: Arc<Names>,
     record: F,
 }
@@ -264,7 +282,7 @@ struct Bound<M, F> {
 #[cfg(feature = "opentelemetry-bound")]
 impl<M: Send + Sync, T, F: Record<M, T>> api::BoundSyncInstrument<T> for Bound<M, F> {
     fn measure(&self, value: T) {
-        self.record.record(&self.made, value, &self.names.refused);
+        self.record.record(&self.resolved, value, &self.names.refused);
     }
 }
 
@@ -314,8 +332,9 @@ struct InstrumentKey {
 }
 
 impl Instruments {
-    /// Finds or creates an instrument. `otherwise` is how a histogram is recorded if neither `unit` nor its name gives a unit.
-    fn instrument<M: Native + Send + Sync, F: Send + Sync + 'static>(
+    /// Finds or creates an instrument. `otherwise` is how a histogram is recorded if neither `unit`
+    /// nor its name gives a unit.
+    fn instrument<M: NativeMetric + Send + Sync, F: Send + Sync + 'static>(
         &self,
         name: Cow<'static, str>,
         help: Option<Cow<'static, str>>,
@@ -334,7 +353,9 @@ impl Instruments {
         let make = || {
             let (names, name) = (self.names.clone(), key.name.clone());
             let recorded = measure.unwrap_or_else(|| Measure::of(&name, otherwise));
-            bounds.iter().for_each(|bounds| names.set_bounds(&name, bounds, recorded));
+            if let Some(bounds) = &bounds {
+                names.set_bounds(&name, bounds, recorded);
+            }
             // Building it by its name alone keeps an earlier description.
             if help.is_some() || unit.is_some() || !names.is_described(M::KIND, &name) {
                 names.describe(M::KIND, &name, help.as_deref().unwrap_or_default(), Some(recorded));
@@ -344,12 +365,13 @@ impl Instruments {
             Some((instrument, (self.built.len() < CACHED_INSTRUMENTS).then(|| key.clone())))
         };
         let hash = HASHER.hash_one(&key);
-        let found = self.built.with_or_make(hash, |other| *other == key, Arc::clone, make);
+        let found = self.built.with_or_insert(hash, |other| *other == key, Arc::clone, make);
         found.and_then(|any| any.downcast().ok()).expect("the key includes the type")
     }
 }
 
-/// Implements each method of the API, given its handle, its builder, the metric type and how values are recorded.
+/// Implements each method of the API, given its handle, its builder, the metric type and how values
+/// are recorded.
 macro_rules! instruments {
     ($($name:ident: $handle:ident<$number:ty>, $builder:ident, $metric:ident, $record:expr, $measure:ident $(, $bounds:ident)?;)*) => { $(
         fn $name(&self, builder: $builder<'_, api::$handle<$number>>) -> api::$handle<$number> {

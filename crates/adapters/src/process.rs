@@ -134,8 +134,8 @@ struct ProcessSeries {
     handles: Vec<Handle>,
 }
 
-/// All series of [`ProcessMetrics`] in a fixed order: the name, the label value if there is one, and the value that
-/// was read. Counters are in their recorded unit.
+/// All series of [`ProcessMetrics`] in a fixed order: the name, the label value if there is one,
+/// and the value that was read. Counters are in their recorded unit.
 type Reading = [(&'static str, Option<&'static str>, Option<f64>); 16];
 
 impl ProcessSeries {
@@ -208,16 +208,21 @@ impl Procfs {
             && at.elapsed() < FILES_INTERVAL
         {
             let counted = [used.cpu_ns, used.voluntary_switches, used.involuntary_switches];
-            reading.iter_mut().zip(counted).for_each(|(one, now)| one.2 = Some(now));
+            for (entry, value) in reading.iter_mut().zip(counted) {
+                entry.2 = Some(value);
+            }
             return reading;
         }
         let ticks = clock_ticks_per_second() as f64;
         let stat = {
             let stat = self.text("stat");
-            // The name, in parentheses, may contain anything, so the numbers begin after the last parenthesis. The first is field 3.
+            // The name, in parentheses, may contain anything, so the numbers begin after the last
+            // parenthesis. The first is field 3.
             let fields = stat.rsplit_once(')').map_or("", |(_, rest)| rest).split_whitespace();
             let mut numbers = [None; 22];
-            numbers.iter_mut().zip(fields).for_each(|(number, field)| *number = field.parse().ok());
+            for (number, field) in numbers.iter_mut().zip(fields) {
+                *number = field.parse().ok();
+            }
             numbers
         };
         let field = |n: usize| -> Option<f64> { stat[n - 3] };

@@ -22,19 +22,20 @@
 //! The values are read once before each snapshot, which costs a few loads per worker. If the
 //! process has several runtimes, register each in its own [scope](Registry::scope).
 
-use std::sync::{Mutex, PoisonError};
 use tachometer_engine::adapter::attached;
 use tachometer_engine::{Counter, Error, Registry, Unit};
+use tachometer_support::sync::Mutex;
 use tokio::runtime::{Handle, Id};
 
-/// Registers the metrics of the runtime that `handle` belongs to. Registering it again in the same scope does nothing.
+/// Registers the metrics of the runtime that `handle` belongs to. Registering it again in the same
+/// scope does nothing.
 ///
 /// # Errors
 /// Returns an error if one of the metrics is already registered with a different definition, or if
 /// there are too many series.
 pub fn register(registry: &Registry, handle: &Handle) -> Result<(), Error> {
-    let registered = attached(registry, "", Registered::default);
-    let mut registered = registered.0.lock().unwrap_or_else(PoisonError::into_inner);
+    let registered = attached(registry, "", RegisteredRuntimes::default);
+    let mut registered = registered.0.lock();
     if !registered.contains(&handle.id()) {
         add_collector(registry, handle)?;
         registered.push(handle.id());
@@ -44,7 +45,7 @@ pub fn register(registry: &Registry, handle: &Handle) -> Result<(), Error> {
 
 /// The runtimes that are read for one scope of a registry.
 #[derive(Default)]
-struct Registered(Mutex<Vec<Id>>);
+struct RegisteredRuntimes(Mutex<Vec<Id>>);
 
 fn add_collector(registry: &Registry, handle: &Handle) -> Result<(), Error> {
     let workers = registry.gauge("tokio_workers", "Worker threads.")?;
@@ -53,28 +54,28 @@ fn add_collector(registry: &Registry, handle: &Handle) -> Result<(), Error> {
     let queued = registry
         .gauge("tokio_global_queue_depth", "Tasks waiting in the queue that all workers share.")?;
     let metrics = handle.metrics();
-    // Of each worker two counters with what they show so far.
-    let mut each = Vec::new();
+    // Two counters per worker, each with the total that it has recorded.
+    let mut worker_counters = Vec::new();
     for worker in 0..metrics.num_workers() {
         let metric = |name, help| registry.metric(name, help).label("worker", worker.to_string());
         let busy =
             metric("tokio_worker_busy_seconds_total", "Time that a worker spent running tasks.");
         let parks = metric("tokio_worker_parks_total", "Times that a worker parked.");
-        each.push(((busy.unit(Unit::Nanoseconds).counter()?, 0), (parks.counter()?, 0)));
+        worker_counters.push(((busy.unit(Unit::Nanoseconds).counter()?, 0), (parks.counter()?, 0)));
     }
-    let each = Mutex::new(each);
-    let show = |(counter, last): &mut (Counter, u64), now: u64| {
+    let worker_counters = Mutex::new(worker_counters);
+    let advance = |(counter, last): &mut (Counter, u64), now: u64| {
         counter.add(now.saturating_sub(std::mem::replace(last, now)));
     };
     registry.before_snapshots(move || {
         workers.set(metrics.num_workers() as f64);
         tasks.set(metrics.num_alive_tasks() as f64);
         queued.set(metrics.global_queue_depth() as f64);
-        let mut each = each.lock().unwrap_or_else(PoisonError::into_inner);
-        for (worker, (busy, parks)) in each.iter_mut().enumerate() {
+        let mut worker_counters = worker_counters.lock();
+        for (worker, (busy, parks)) in worker_counters.iter_mut().enumerate() {
             let nanoseconds = metrics.worker_total_busy_duration(worker).as_nanos();
-            show(busy, u64::try_from(nanoseconds).unwrap_or(u64::MAX));
-            show(parks, metrics.worker_park_count(worker));
+            advance(busy, u64::try_from(nanoseconds).unwrap_or(u64::MAX));
+            advance(parks, metrics.worker_park_count(worker));
         }
     });
     Ok(())

@@ -152,7 +152,9 @@ impl Builder {
     /// definition, or if there are too many series.
     pub fn build(self, registry: &Registry) -> Result<MetricsLayer, Error> {
         let names = Names::new(registry, "tracing")?;
-        self.limit.into_iter().for_each(|limit| names.set_limit(limit));
+        if let Some(limit) = self.limit {
+            names.set_limit(limit);
+        }
         let time = Some(Measure::time(1.0));
         names.describe(
             Kind::Histogram,
@@ -163,12 +165,13 @@ impl Builder {
         names.describe(Kind::Histogram, BUSY, "Time during which a span was entered.", time);
         let help = "Events, by level.";
         names.describe(Kind::Counter, EVENTS, help, None);
-        let levels = match self.targets {
-            true => Vec::new(),
-            false => LEVELS
+        let levels = if self.targets {
+            Vec::new()
+        } else {
+            LEVELS
                 .iter()
                 .map(|level| registry.metric(EVENTS, help).label("level", *level).counter())
-                .collect::<Result<_, _>>()?,
+                .collect::<Result<_, _>>()?
         };
         Ok(MetricsLayer {
             settings: self,
@@ -201,7 +204,8 @@ impl fmt::Debug for MetricsLayer {
     }
 }
 
-/// The key of a series of spans: the span's name, and the values of the chosen fields in their order.
+/// The key of a series of spans: the span's name, and the values of the chosen fields in their
+/// order.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct SpanKey {
     name: &'static str,
@@ -241,13 +245,13 @@ impl TraceFields {
 }
 
 /// Reads the chosen fields, and those of the trace if wanted.
-struct Pick<'a> {
+struct FieldVisitor<'a> {
     fields: &'a [String],
     values: &'a mut [String],
     trace: Option<&'a mut TraceFields>,
 }
 
-impl Pick<'_> {
+impl FieldVisitor<'_> {
     fn put(&mut self, field: &Field, value: impl fmt::Display) {
         if let Some(at) = self.fields.iter().position(|name| name == field.name()) {
             self.values[at] = value.to_string();
@@ -262,7 +266,7 @@ impl Pick<'_> {
     }
 }
 
-impl Visit for Pick<'_> {
+impl Visit for FieldVisitor<'_> {
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
         self.put(field, format_args!("{value:?}"));
     }
@@ -298,7 +302,9 @@ impl MetricsLayer {
         };
         let record = |durations: &Durations| {
             put(&durations.whole, whole);
-            durations.busy.iter().for_each(|busy| put(busy, timing.busy));
+            if let Some(busy) = &durations.busy {
+                put(busy, timing.busy);
+            }
         };
         let make = || {
             let fields = self.settings.fields.iter().zip(&timing.key.values);
@@ -307,44 +313,49 @@ impl MetricsLayer {
             let whole = self.names.series(DURATION, labels.clone())?;
             let busy = self.settings.busy.then(|| self.names.series(BUSY, labels)).flatten();
             let key = self.names.may_cache(&whole, self.spans.len()).then(|| timing.key.clone());
-            let durations = Durations { whole: whole.metric, busy: busy.map(|made| made.metric) };
+            let durations =
+                Durations { whole: whole.metric, busy: busy.map(|resolved| resolved.metric) };
             Some((durations, key.map(Arc::new)))
         };
         let is = |key: &Arc<SpanKey>| **key == timing.key;
         let hash = HASHER.hash_one(&timing.key);
-        if self.spans.with_or_make(hash, is, record, make).is_none() {
+        if self.spans.with_or_insert(hash, is, record, make).is_none() {
             self.names.refused.conflict.inc();
         }
     }
 
-    /// Asks the host's function for a span's trace, unless it is known. No extensions are locked meanwhile, since the function may
-    /// read them.
-    fn ask<'a, R: LookupSpan<'a>>(&self, span: &SpanRef<'a, R>) -> Option<TraceContext> {
+    /// Calls the application's function to get a span's trace, unless it is known. No extensions
+    /// are locked meanwhile, since the function may read them.
+    fn trace_from_callback<'a, R: LookupSpan<'a>>(
+        &self,
+        span: &SpanRef<'a, R>,
+    ) -> Option<TraceContext> {
         let of = self.settings.trace?;
-        let said = span.extensions().get::<Timing>()?.trace;
+        let known_trace = span.extensions().get::<Timing>()?.trace;
         let dispatch = self.dispatch.get()?;
-        if said.is_some() { None } else { of(&span.id(), &dispatch.upgrade()?) }
+        if known_trace.is_some() { None } else { of(&span.id(), &dispatch.upgrade()?) }
     }
 
-    /// The trace of a closing span: as the function found it, or else from the fields of the nearest span that has them.
+    /// The trace of a closing span: as the function found it, or else from the fields of the
+    /// nearest span that has them.
     fn trace_of<'a, R: LookupSpan<'a>>(&self, span: &SpanRef<'a, R>) -> Option<TraceContext> {
-        let said = span.extensions().get::<Timing>().and_then(|timing| timing.trace);
-        if said.is_some() || !self.settings.exemplars {
-            return said;
+        let known_trace = span.extensions().get::<Timing>().and_then(|timing| timing.trace);
+        if known_trace.is_some() || !self.settings.exemplars {
+            return known_trace;
         }
-        span.scope().find_map(|near| near.extensions().get::<Timing>()?.fields.context())
+        span.scope().find_map(|ancestor| ancestor.extensions().get::<Timing>()?.fields.context())
     }
 
     fn count_by_target(&self, level: Level, target: &'static str) {
         let key = (level, target);
         let make = || {
             let labels = [("level", LEVELS[index(level)]), ("target", target)];
-            let made = self.names.series::<Counter>(EVENTS, labels.into_iter())?;
-            let key = self.names.may_cache(&made, self.events.len()).then_some(key);
-            Some((made.metric, key))
+            let resolved = self.names.series::<Counter>(EVENTS, labels.into_iter())?;
+            let key = self.names.may_cache(&resolved, self.events.len()).then_some(key);
+            Some((resolved.metric, key))
         };
         let is = |other: &(Level, &str)| *other == key;
-        if self.events.with_or_make(HASHER.hash_one(key), is, Counter::inc, make).is_none() {
+        if self.events.with_or_insert(HASHER.hash_one(key), is, Counter::inc, make).is_none() {
             self.names.refused.conflict.inc();
         }
     }
@@ -372,7 +383,11 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
         let mut values = vec![String::new(); self.settings.fields.len()].into_boxed_slice();
         let mut fields = TraceFields::default();
         let trace = self.settings.exemplars.then_some(&mut fields);
-        attributes.record(&mut Pick { fields: &self.settings.fields, values: &mut values, trace });
+        attributes.record(&mut FieldVisitor {
+            fields: &self.settings.fields,
+            values: &mut values,
+            trace,
+        });
         let key = SpanKey { name: attributes.metadata().name(), values };
         let (began, entered, depth, busy) = (Instant::now(), None, 0, Duration::ZERO);
         let timing = Timing { key, began, entered, depth, busy, trace: None, fields };
@@ -385,7 +400,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
         if let Some(timing) = span.extensions_mut().get_mut::<Timing>() {
             let trace = self.settings.exemplars.then_some(&mut timing.fields);
             let values = &mut timing.key.values;
-            record.record(&mut Pick { fields: &self.settings.fields, values, trace });
+            record.record(&mut FieldVisitor { fields: &self.settings.fields, values, trace });
         }
     }
 
@@ -400,9 +415,9 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
     fn on_exit(&self, id: &Id, context: Context<'_, S>) {
         let wanted = self.settings.busy || self.settings.trace.is_some();
         let Some(span) = context.span(id).filter(|_| wanted) else { return };
-        let said = self.ask(&span);
+        let known_trace = self.trace_from_callback(&span);
         if let Some(timing) = span.extensions_mut().get_mut::<Timing>() {
-            timing.trace = timing.trace.or(said);
+            timing.trace = timing.trace.or(known_trace);
             timing.depth = timing.depth.saturating_sub(u32::from(self.settings.busy));
             if timing.depth == 0 {
                 timing.busy +=
@@ -413,9 +428,11 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
 
     fn on_close(&self, id: Id, context: Context<'_, S>) {
         let Some(span) = context.span(&id) else { return };
-        let trace = self.ask(&span).or_else(|| self.trace_of(&span));
+        let trace = self.trace_from_callback(&span).or_else(|| self.trace_of(&span));
         let timing = span.extensions_mut().remove::<Timing>();
-        timing.iter().for_each(|timing| self.closed(timing, trace));
+        if let Some(timing) = &timing {
+            self.closed(timing, trace);
+        }
     }
 
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {

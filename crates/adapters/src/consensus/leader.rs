@@ -1,4 +1,5 @@
-//! Sets the gauges that only a leader knows: the lag of each follower, and the number of replicas that are in sync.
+//! Sets the gauges that only a leader knows: the lag of each follower, and the number of replicas
+//! that are in sync.
 
 use super::marks::Marks;
 use super::member::Peer;
@@ -29,15 +30,20 @@ pub(crate) struct Follower<'a> {
 }
 
 impl Leader<'_> {
-    pub fn show<'f>(&self, metrics: &RaftMetrics, followers: impl Iterator<Item = Follower<'f>>) {
+    pub fn publish<'f>(
+        &self,
+        metrics: &RaftMetrics,
+        followers: impl Iterator<Item = Follower<'f>>,
+    ) {
         let (mut largest_lag, mut in_sync) = (0, u32::from(self.votes));
         for Follower { peer, matched, votes, responds } in followers {
-            // A follower that has confirmed nothing is certainly missing this leader's entries. Only one that responds and still
-            // confirms nothing, such as a new member, is known to be missing the older ones too.
+            // A follower that has confirmed nothing is certainly missing this leader's entries.
+            // Only one that responds and still confirms nothing, such as a new member, is known to
+            // be missing the older ones too.
             let is_unknown = self.is_new || !peer.silence.has_answered();
             let has = matched.or(is_unknown.then_some(self.inherited)).unwrap_or(0);
             let lag = self.last_index.saturating_sub(has);
-            peer.show_progress(matched, has + 1, lag, self.marks);
+            peer.publish_progress(matched, has + 1, lag, self.marks);
             largest_lag = largest_lag.max(lag);
             in_sync += u32::from(votes && responds && matched.is_some() && lag <= IN_SYNC_ENTRIES);
         }
@@ -48,8 +54,13 @@ impl Leader<'_> {
 }
 
 /// Sets the same gauges on a node that does not lead.
-pub(crate) fn show_no_followers<'a>(metrics: &RaftMetrics, peers: impl Iterator<Item = &'a Peer>) {
-    peers.for_each(Peer::show_no_progress);
+pub(crate) fn publish_no_followers<'a>(
+    metrics: &RaftMetrics,
+    peers: impl Iterator<Item = &'a Peer>,
+) {
+    for peer in peers {
+        peer.publish_no_progress();
+    }
     metrics.max_follower_lag_entries.set(0.0);
     metrics.isr_size.set(0.0);
     metrics.last_quorum_acked_index.set(0.0);

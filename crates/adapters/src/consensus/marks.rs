@@ -1,12 +1,14 @@
 //! Remembers when entries of the log were appended, and their bytes, in bounded memory.
 //!
-//! A Raft library reports how many entries a follower lacks. The marks add how old these are, the size of the log, and the time from append
-//! to commit. A mark represents consecutive entries, initially those of one millisecond. At
-//! [`MAX_OPENRAFT_MARKS`](crate::limits::MAX_OPENRAFT_MARKS), neighbours are joined as long as the time that a mark spans stays a small
-//! fraction of its age. The age of an entry therefore has a small relative error, however old the log is.
+//! A Raft library reports how many entries a follower lacks. The marks add how old these are, the
+//! size of the log, and the time from append to commit. A mark represents consecutive entries,
+//! initially those of one millisecond. At
+//! [`MAX_OPENRAFT_MARKS`](crate::limits::MAX_OPENRAFT_MARKS), neighbours are joined as long as the
+//! time that a mark spans stays a small fraction of its age. The age of an entry therefore has a
+//! small relative error, however old the log is.
 //!
-//! Entries that were in the log when the process started are not read. Their age is measured from the start, and their size is
-//! the mean size of the entries appended since.
+//! Entries that were in the log when the process started are not read. Their age is measured from
+//! the start, and their size is the mean size of the entries appended since.
 
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -17,7 +19,8 @@ use crate::limits::MAX_OPENRAFT_MARKS;
 /// Appends within this time of each other always share a mark.
 const GRAIN_NS: u64 = 1_000_000;
 
-/// A mark spans at most its age divided by the first of these that frees enough marks. The second suffices for a log that spans a year.
+/// A mark spans at most its age divided by the first of these that frees enough marks. The second
+/// suffices for a log that spans a year.
 const AGE_DIVISORS: [u64; 2] = [16, 8];
 
 /// How many marks may remain after they were joined.
@@ -28,9 +31,11 @@ pub(crate) struct Marks {
     list: VecDeque<Mark>,
     /// The entries that were in the log at startup, and the time of the start.
     found: Option<(Range<u64>, Stamp)>,
-    /// The number and the bytes of the entries appended since. Before the first append, the bytes are the assumed size of one entry.
+    /// The number and the bytes of the entries appended since. Before the first append, the bytes
+    /// are the assumed size of one entry.
     appended: (u64, u64),
-    /// The last entry that was reported as committed, and the number of commits since the last timed one.
+    /// The last entry that was reported as committed, and the number of commits since the last
+    /// timed one.
     reported: u64,
     untimed: u64,
 }
@@ -69,8 +74,9 @@ impl Mark {
 }
 
 impl Marks {
-    /// Called when a node starts with `entries` in its log. The marks from before a restart are kept if they cover them. Otherwise,
-    /// each entry is assumed to have `bytes` until an entry is appended.
+    /// Called when a node starts with `entries` in its log. The marks from before a restart are
+    /// kept if they cover them. Otherwise, each entry is assumed to have `bytes` until an entry is
+    /// appended.
     pub fn open(&mut self, entries: Range<u64>, bytes: u64, now: Stamp) {
         self.truncate(entries.end);
         if let Some(purged) = entries.start.checked_sub(1) {
@@ -119,7 +125,8 @@ impl Marks {
                 return;
             }
         }
-        // Only a log with hundreds of gaps gets here, and a pause of the probe has already made its size incomplete.
+        // Only a log with hundreds of gaps gets here, and a pause of the probe has already made its
+        // size incomplete.
         self.list.drain(..self.list.len() - MARKS_AFTER_JOINING);
     }
 
@@ -175,8 +182,8 @@ impl Marks {
         (found + sum(|mark| mark.entries), found_bytes as u64 + sum(|mark| mark.bytes))
     }
 
-    /// Returns when the entry at `index`, or else the next one in the log, was appended. Within a mark,
-    /// it is the latest possible time.
+    /// Returns when the entry at `index`, or else the next one in the log, was appended. Within a
+    /// mark, it is the latest possible time.
     pub fn appended_at(&self, index: u64) -> Option<Stamp> {
         if let Some((_, at)) = self.found.as_ref().filter(|(found, _)| index < found.end) {
             return Some(*at);
@@ -185,8 +192,8 @@ impl Marks {
         self.list.get(at).map(|mark| if index <= mark.first { mark.first_at } else { mark.last_at })
     }
 
-    /// Called when entries up to and including `upto` are committed at `now`. Calls `record` with times since their append, and the
-    /// number of entries that each time represents.
+    /// Called when entries up to and including `upto` are committed at `now`. Calls `record` with
+    /// times since their append, and the number of entries that each time represents.
     pub fn committed(&mut self, upto: u64, now: Stamp, mut record: impl FnMut(u64, u64)) {
         // The append times of the entries from startup are unknown.
         self.reported =

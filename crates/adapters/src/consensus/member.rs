@@ -53,7 +53,7 @@ impl Member {
     }
 
     /// Sets the gauges of its state.
-    pub fn show(&self, state: NodeState) {
+    pub fn publish(&self, state: NodeState) {
         let is = |wanted| f64::from(u8::from(state == wanted));
         self.state.set(state.value());
         self.leads.set(is(NodeState::Leader));
@@ -69,8 +69,15 @@ impl Peer {
         self.progress.lock().missing = None;
     }
 
-    /// Sets the gauges of a follower that has confirmed `matched`, and is missing `lag` entries from `first_missing` on.
-    pub fn show_progress(&self, matched: Option<u64>, first_missing: u64, lag: u64, marks: &Marks) {
+    /// Sets the gauges of a follower that has confirmed `matched`, and is missing `lag` entries
+    /// from `first_missing` on.
+    pub fn publish_progress(
+        &self,
+        matched: Option<u64>,
+        first_missing: u64,
+        lag: u64,
+        marks: &Marks,
+    ) {
         let mut progress = self.progress.lock();
         if let (Some(before), Some(now)) = (progress.matched, matched) {
             self.metrics.entries_replicated.add(now.saturating_sub(before));
@@ -79,24 +86,25 @@ impl Peer {
         let since = known.or_else(|| marks.appended_at(first_missing)).filter(|_| lag > 0);
         *progress = Progress { matched, missing: since.map(|at| (first_missing, at)) };
         let age = Duration::from_nanos(since.map_or(0, Stamp::elapsed_ns));
-        self.show(true, matched.unwrap_or(0), lag, age);
+        self.publish(true, matched.unwrap_or(0), lag, age);
     }
 
     /// Sets the same gauges if this node does not lead it.
-    pub fn show_no_progress(&self) {
+    pub fn publish_no_progress(&self) {
         *self.progress.lock() = Progress::default();
-        self.show(false, 0, 0, Duration::ZERO);
+        self.publish(false, 0, 0, Duration::ZERO);
     }
 
-    fn show(&self, is_led: bool, matched: u64, lag: u64, age: Duration) {
+    fn publish(&self, is_led: bool, matched: u64, lag: u64, age: Duration) {
         self.is_led.store(is_led, Ordering::Relaxed);
         self.metrics.matched_index.set(matched as f64);
         self.metrics.lag_entries.set(lag as f64);
         self.metrics.lag_seconds.set(age.as_secs_f64());
     }
 
-    /// Sets the time of its last response, given the time since the Unix epoch. Called before each snapshot.
-    pub fn show_last_response(&self, now: Duration) {
+    /// Sets the time of its last response, given the time since the Unix epoch. Called before each
+    /// snapshot.
+    pub fn publish_last_response(&self, now: Duration) {
         let is_led = self.is_led.load(Ordering::Relaxed);
         let at = if is_led { now.saturating_sub(self.silence.duration()) } else { Duration::ZERO };
         self.metrics.last_heartbeat.set(at.as_secs_f64());

@@ -17,48 +17,47 @@ impl<Id> Default for Members<Id> {
 }
 
 impl<Id: Clone + PartialEq + ToString> Members<Id> {
-    /// Calls `look` with the member `id`, which is registered if it is new.
-    pub fn with<T>(
-        &self,
-        metrics: &RaftMetrics,
-        id: &Id,
-        look: impl FnOnce(&Arc<Member>) -> T,
-    ) -> T {
-        let is_it = |(known, _): &(Id, _)| known == id;
+    /// Calls `f` with the member `id`, which is registered if it is new.
+    pub fn with<T>(&self, metrics: &RaftMetrics, id: &Id, f: impl FnOnce(&Arc<Member>) -> T) -> T {
+        let has_id = |(known, _): &(Id, _)| known == id;
         let members = self.0.read();
-        if let Some((_, member)) = members.iter().find(|one| is_it(one)) {
-            return look(member);
+        if let Some((_, member)) = members.iter().find(|one| has_id(one)) {
+            return f(member);
         }
         drop(members);
         let mut members = self.0.write();
-        let at = members.iter().position(is_it).unwrap_or_else(|| {
+        let at = members.iter().position(has_id).unwrap_or_else(|| {
             members.push((id.clone(), Arc::new(Member::new(metrics, &id.to_string()))));
             members.len() - 1
         });
-        look(&members[at].1)
+        f(&members[at].1)
     }
 
-    /// All of them.
+    /// Returns all members.
     pub fn all(&self) -> Vec<(Id, Arc<Member>)> {
         self.0.read().clone()
     }
 
-    /// Sets the time of each follower's last response. Called before each snapshot, because it also advances while the node is idle.
-    pub fn show_last_responses(&self) {
+    /// Sets the time of each follower's last response. Called before each snapshot, because it also
+    /// advances while the node is idle.
+    pub fn publish_last_responses(&self) {
         let (now, members) = (wall_time(), self.0.read());
         let peers = members.iter().filter_map(|(_, member)| member.peer.get());
-        peers.for_each(|peer| peer.show_last_response(now));
+        for peer in peers {
+            peer.publish_last_response(now);
+        }
     }
 
-    /// Removes members that have left and have no open connection. A connection can precede the membership that includes its peer.
+    /// Removes members that have left and have no open connection. A connection can precede the
+    /// membership that includes its peer.
     pub fn retain(&self, stays: impl Fn(&Id) -> bool) {
-        let is_gone = |(id, member): &(_, _)| !stays(id) && Arc::strong_count(member) == 1;
+        let has_left = |(id, member): &(_, _)| !stays(id) && Arc::strong_count(member) == 1;
         // Every call reads the map, so it is only locked for writing if needed.
         let members = self.0.read();
-        if members.iter().any(is_gone) {
+        if members.iter().any(has_left) {
             drop(members);
             let mut members = self.0.write();
-            members.retain(|one| !is_gone(one));
+            members.retain(|one| !has_left(one));
         }
     }
 }

@@ -1,4 +1,5 @@
-//! The logic that the adapters for Raft libraries share. Each adapter translates its library's calls into these types.
+//! The logic that the adapters for Raft libraries share. Each adapter translates its library's
+//! calls into these types.
 
 #![cfg_attr(
     not(all(feature = "openraft-base", feature = "openraft-0-10", feature = "raft-base")),

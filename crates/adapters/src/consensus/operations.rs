@@ -5,8 +5,8 @@ use tachometer_catalogue::raft::{RaftOperationMetrics, WriteStage};
 use tachometer_engine::adapter::{add_collector_of, attached};
 use tachometer_engine::{Collector, Error, Gauge, Operations, Registry, Stages, Unregister as _};
 
-/// The number of simultaneous operations of one kind whose age is known. Further ones are only counted. They are the youngest when
-/// they start, so a stall is still seen.
+/// The number of simultaneous operations of one kind whose age is known. Further ones are only
+/// counted. They are the youngest when they start, so a stall is still seen.
 const MAX_TIMED_OPERATIONS: u16 = 32;
 
 pub(crate) const LOG_WRITE: &str = "log_write";
@@ -27,7 +27,8 @@ struct Kind {
 }
 
 impl<const N: usize> NodeOperations<N> {
-    /// Registers the series of the operations `names`, and returns a tracker for each. Probes in the same scope share them.
+    /// Registers the series of the operations `names`, and returns a tracker for each. Probes in
+    /// the same scope share them.
     pub fn register(
         registry: &Registry,
         names: [&str; N],

@@ -1,15 +1,16 @@
 //! Measures how long a leader has waited for a response from one follower.
 //!
-//! That is the time since the last response, less the time in which the leader did not ask: its group may be idle, or the leader
-//! itself may hang. The adapter reports when the leader is still waiting, and at most [`GRACE`] after the last such report counts.
-//! Where requests have no timeout, the adapter also reports that one is open, and all of its time counts.
+//! That is the time since the last response, less the time in which the leader did not ask: its
+//! group may be idle, or the leader itself may hang. The adapter reports when the leader is still
+//! waiting, and at most [`GRACE`] after the last such report counts. Where requests have no
+//! timeout, the adapter also reports that one is open, and all of its time counts.
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::time::Duration;
 use tachometer_engine::Stamp;
 
-/// How much of the time after a response, a tick or a failed call counts as waiting. It is TiKV's tick interval, and longer than
-/// that of most applications.
+/// How much of the time after a response, a tick or a failed call counts as waiting. It is TiKV's
+/// tick interval, and longer than that of most applications.
 const GRACE: Duration = Duration::from_secs(1);
 
 /// Responses closer to each other than this count as one.
@@ -17,12 +18,14 @@ const GRAIN_NS: u64 = 10_000_000;
 
 const NO_REQUEST: u64 = u64::MAX;
 
-/// All accesses are relaxed: these are statistics that publish nothing else. A reading that overlaps an update can be off by [`GRACE`].
+/// All accesses are relaxed: these are statistics that publish nothing else. A reading that
+/// overlaps an update can be off by [`GRACE`].
 pub(crate) struct Silence {
     /// The bits of the stamp up to which `waited_ns` counts.
     counted_at: AtomicU64,
     waited_ns: AtomicU64,
-    /// The bits of the stamp of the first open request since the last response or failure, or [`NO_REQUEST`].
+    /// The bits of the stamp of the first open request since the last response or failure, or
+    /// [`NO_REQUEST`].
     requested_at: AtomicU64,
     has_answered: AtomicBool,
 }
@@ -47,7 +50,8 @@ impl Silence {
         self.reset(true);
     }
 
-    /// Like [`Silence::answered`] for a call that began at `started`, but most calls of a busy leader read no clock and write nothing.
+    /// Like [`Silence::answered`] for a call that began at `started`, but most calls of a busy
+    /// leader read no clock and write nothing.
     #[inline]
     pub fn answered_call(&self, started: Stamp) {
         let is_current = self.has_answered() && self.waited_ns.load(Relaxed) == 0;
@@ -76,7 +80,8 @@ impl Silence {
         self.wait(GRACE);
     }
 
-    /// Called when a call fails. The time between two failures counts in full, however long the leader backs off.
+    /// Called when a call fails. The time between two failures counts in full, however long the
+    /// leader backs off.
     pub fn call_failed(&self) {
         self.wait(if self.waited_ns.load(Relaxed) == 0 { self.allowance() } else { Duration::MAX });
         self.close_request();

@@ -62,15 +62,18 @@ impl Batch {
 #[derive(Debug, Default)]
 pub(crate) struct Batches {
     list: VecDeque<Batch>,
-    /// The latest append that became durable, and when. This can be reported before `append` is called for it.
+    /// The latest append that became durable, and when. This can be reported before `append` is
+    /// called for it.
     durable: Option<(u64, Stamp)>,
-    /// The time that the log has spent on the batches that are durable, and the end of that time. Both are in ticks of the clock.
+    /// The time that the log has spent on the batches that are durable, and the end of that time.
+    /// Both are in ticks of the clock.
     log_ticks: u64,
     log_until: u64,
 }
 
 impl Batches {
-    /// Adds the entries of the append `number`, which began at `appended`. They replace any with the same or higher indexes.
+    /// Adds the entries of the append `number`, which began at `appended`. They replace any with
+    /// the same or higher indexes.
     pub fn append(&mut self, number: u64, indexes: Range<u64>, proposed: Stamp, appended: Stamp) {
         while self.list.back().is_some_and(|last| last.indexes.start >= indexes.start) {
             self.list.pop_back();
@@ -78,7 +81,8 @@ impl Batches {
         let is_full = self.list.len() >= MAX_BATCHES && self.pop_applied().is_none();
         if let Some(last) = self.list.back_mut() {
             if is_full {
-                // Merge into the newest batch. The oldest have the slowest writes, so keep their times exact.
+                // Merge into the newest batch. The oldest have the slowest writes, so keep their
+                // times exact.
                 (last.number, last.indexes.end) = (number, indexes.end);
                 (last.durable, last.committed) = (None, None);
                 return;
@@ -104,7 +108,8 @@ impl Batches {
         }
     }
 
-    /// Returns the total time of finished log writes, in ticks. Time in which several overlap counts once.
+    /// Returns the total time of finished log writes, in ticks. Time in which several overlap
+    /// counts once.
     pub fn log_ticks(&self) -> u64 {
         self.log_ticks
     }
@@ -153,10 +158,13 @@ impl Batches {
     #[inline]
     fn mark(&mut self, end: usize, time: impl Fn(&mut Batch) -> &mut Option<Stamp>, now: Stamp) {
         let unset = self.list.range_mut(..end).rev().map(time).take_while(|time| time.is_none());
-        unset.for_each(|time| *time = Some(now));
+        for time in unset {
+            *time = Some(now);
+        }
     }
 
-    /// Returns the batch of the entry `index`, whose write has ended. Forgets the batch after its last write.
+    /// Returns the batch of the entry `index`, whose write has ended. Forgets the batch after its
+    /// last write.
     pub fn claim(&mut self, index: u64) -> Option<Batch> {
         let at = self.list.partition_point(|batch| batch.indexes.end <= index);
         let batch = self.list.get_mut(at).filter(|batch| batch.indexes.contains(&index))?;
@@ -167,8 +175,8 @@ impl Batches {
         self.list.remove(at)
     }
 
-    /// Like [`Batches::applied`], for adapters that never claim batches. Removes each applied batch and calls `finish` with its
-    /// stages and last index.
+    /// Like [`Batches::applied`], for adapters that never claim batches. Removes each applied batch
+    /// and calls `finish` with its stages and last index.
     pub fn drain_applied(&mut self, index: u64, finish: impl Fn(StageTimer<WriteStage>, u64)) {
         if self.list.front().is_some_and(|first| first.indexes.end <= index + 1) {
             let now = Stamp::now();

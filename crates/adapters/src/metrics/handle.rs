@@ -1,21 +1,25 @@
-//! The handle behind a macro: a slot in the engine that is released while the series is idle, and acquired again by the next update.
+//! The handle behind a macro: a slot in the engine that is released while the series is idle, and
+//! acquired again by the next update.
 //!
-//! With an [idle timeout](super::Recorder::idle_timeout) a series expires in the engine's steps ([`Idle`]): first the [`Lease`] of
-//! its slot is revoked, then the series is unregistered. An update that finds its lease revoked first restores the series, either
-//! with the same slot or with a new one that starts at zero, so no update is lost. Gauges do not expire.
+//! With an [idle timeout](super::Recorder::idle_timeout) a series expires in the engine's steps
+//! ([`Idle`]): first the [`Lease`] of its slot is revoked, then the series is unregistered. An
+//! update that finds its lease revoked first restores the series, either with the same slot or with
+//! a new one that starts at zero, so no update is lost. Gauges do not expire.
 
-use super::super::names::{Made, Measure, Names, Native};
+use super::super::names::{Measure, Names, NativeMetric, ResolvedSeries};
 use super::key::AnyKey;
 use std::fmt;
 use std::marker::PhantomData;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, TryLockError};
 use std::time::Duration;
 use tachometer_engine::adapter::{Generation, HeldSlot, Idle, Lease, LeasedBuckets, Step};
 use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram, Kind};
+use tachometer_support::sync::Mutex;
 
 /// The handle of one series of the type `M`.
-// Aligned, so that the fields that an update reads do not share a cache line with the reference count, which every macro changes.
+// Aligned, so that the fields that an update reads do not share a cache line with the reference
+// count, which every macro changes.
 #[repr(align(64))]
 pub(super) struct Handle<M> {
     lease: Lease,
@@ -26,14 +30,14 @@ pub(super) struct Handle<M> {
     absolute: AtomicU64,
     names: Arc<Names>,
     pub(super) key: AnyKey,
-    tenure: Mutex<Tenure>,
+    registration: Mutex<Registration>,
     metric: PhantomData<fn() -> M>,
 }
 
 #[derive(Debug)]
-struct Tenure {
+struct Registration {
     /// `None` once the series is unregistered.
-    bound: Option<HeldSlot>,
+    slot: Option<HeldSlot>,
     idle: Idle,
 }
 
@@ -43,23 +47,19 @@ impl<M> fmt::Debug for Handle<M> {
     }
 }
 
-impl<M: Native> Handle<M> {
-    pub(super) fn new(key: AnyKey, made: Made<HeldSlot>, names: Arc<Names>) -> Self {
+impl<M: NativeMetric> Handle<M> {
+    pub(super) fn new(key: AnyKey, resolved: ResolvedSeries<HeldSlot>, names: Arc<Names>) -> Self {
         Handle {
-            lease: Lease::new(&made.metric),
+            lease: Lease::new(&resolved.metric),
             buckets: (M::KIND == Kind::FloatHistogram)
-                .then(|| Box::new(LeasedBuckets::new(&made.metric))),
-            measure: made.measure,
+                .then(|| Box::new(LeasedBuckets::new(&resolved.metric))),
+            measure: resolved.measure,
             absolute: AtomicU64::new(0),
             names,
             key,
-            tenure: Mutex::new(Tenure::of(made.metric)),
+            registration: Mutex::new(Registration::new(resolved.metric)),
             metric: PhantomData,
         }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Tenure> {
-        self.tenure.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records an update, and first restores the series if it has expired.
@@ -73,74 +73,73 @@ impl<M: Native> Handle<M> {
 
     /// Restores the series. Returns `false` if its name now has another type.
     fn restore(&self) -> bool {
-        let mut tenure = self.lock();
-        if tenure.bound.is_none() {
+        let mut registration = self.registration.lock();
+        if registration.slot.is_none() {
             let bounds = self.buckets.as_ref().map(|buckets| buckets.bounds());
-            let Some(made) = self.names.bound(M::KIND, self.key.name(), self.key.labels(), bounds)
+            let Some(resolved) =
+                self.names.slot(M::KIND, self.key.name(), self.key.labels(), bounds)
             else {
                 return false;
             };
-            let counted = tenure.idle.counted();
-            *tenure = Tenure::of(made.metric);
-            self.renew(&tenure);
+            let counted = registration.idle.counted();
+            *registration = Registration::new(resolved.metric);
+            self.renew(&registration);
             // Relaxed: only whether `absolute` was ever used. The total that it set is restored.
             if M::KIND == Kind::Counter && self.absolute.load(Ordering::Relaxed) > 0 {
                 self.lease.add(counted);
             }
         }
-        tenure.idle.keep();
-        self.renew(&tenure);
+        registration.idle.keep();
+        self.renew(&registration);
         true
     }
 
-    /// Renews the lease with the slot in `tenure`, which belongs to this handle.
-    fn renew(&self, tenure: &Tenure) {
-        if let Some(bound) = &tenure.bound {
-            self.buckets.iter().for_each(|buckets| buckets.renew(bound));
-            self.lease.renew(bound);
+    /// Renews the lease with the slot in `registration`, which belongs to this handle.
+    fn renew(&self, registration: &Registration) {
+        if let Some(slot) = &registration.slot {
+            if let Some(buckets) = &self.buckets {
+                buckets.renew(slot);
+            }
+            self.lease.renew(slot);
         }
     }
 
     /// Returns `true` if the series has expired.
-    pub(super) fn is_gone(&self) -> bool {
-        self.lock().bound.is_none()
+    pub(super) fn is_expired(&self) -> bool {
+        self.registration.lock().slot.is_none()
     }
 
     /// Updates the state after a snapshot. Returns `true` when the series has expired.
     pub(super) fn step(&self, idle: Duration, generation: &Generation<'_>) -> bool {
         // The owner of the lock may be waiting for the snapshot that calls this.
-        let mut tenure = match self.tenure.try_lock() {
-            Ok(tenure) => tenure,
-            Err(TryLockError::Poisoned(poisoned)) => poisoned.into_inner(),
-            Err(TryLockError::WouldBlock) => return false,
-        };
-        let Some(count) = tenure.bound.as_ref().map(|bound| generation.count_of(bound)) else {
+        let Some(mut registration) = self.registration.try_lock() else { return false };
+        let Some(count) = registration.slot.as_ref().map(|slot| generation.count_of(slot)) else {
             return true;
         };
-        let used = tenure.idle.count(count);
-        match tenure.idle.step(generation, used, |time| time >= idle) {
+        let used = registration.idle.count(count);
+        match registration.idle.step(generation, used, |time| time >= idle) {
             Step::Stays => {}
             Step::Leaves => self.lease.revoke(),
-            Step::Returns => self.renew(&tenure),
+            Step::Returns => self.renew(&registration),
             Step::Goes => {
-                let bound = tenure.bound.take().expect("looked at above");
-                if self.lease.end() && self.names.forget(self.key.name(), self.key.labels(), &bound)
+                let slot = registration.slot.take().expect("looked at above");
+                if self.lease.end() && self.names.forget(self.key.name(), self.key.labels(), &slot)
                 {
                     return true;
                 }
                 // The series was just used, or has another owner, or the table of names is locked.
-                tenure.bound = Some(bound);
-                tenure.idle.keep();
-                self.renew(&tenure);
+                registration.slot = Some(slot);
+                registration.idle.keep();
+                self.renew(&registration);
             }
         }
         false
     }
 }
 
-impl Tenure {
-    fn of(bound: HeldSlot) -> Tenure {
-        Tenure { bound: Some(bound), idle: Idle::default() }
+impl Registration {
+    fn new(slot: HeldSlot) -> Registration {
+        Registration { slot: Some(slot), idle: Idle::default() }
     }
 }
 
@@ -148,13 +147,13 @@ impl Handle<Counter> {
     #[inline(always)]
     pub(super) fn add(&self, n: u64) {
         if !self.lease.add_fast(n) {
-            self.add_slowly(n);
+            self.add_slow(n);
         }
     }
 
     #[cold]
     #[inline(never)]
-    fn add_slowly(&self, n: u64) {
+    fn add_slow(&self, n: u64) {
         self.record_or_restore(|| self.lease.add(n));
     }
 
@@ -180,14 +179,18 @@ impl Handle<Gauge> {
 impl Handle<Histogram> {
     #[inline(always)]
     pub(super) fn record_n(&self, value: f64, n: u64) {
-        if !self.measure.usual(value).is_some_and(|recorded| self.lease.record_fast(recorded, n)) {
-            self.record_any(value, n);
+        if !self
+            .measure
+            .recorded_fast(value)
+            .is_some_and(|recorded| self.lease.record_fast(recorded, n))
+        {
+            self.record_slow(value, n);
         }
     }
 
     #[cold]
     #[inline(never)]
-    fn record_any(&self, value: f64, n: u64) {
+    fn record_slow(&self, value: f64, n: u64) {
         match self.measure.recorded(value) {
             Some(recorded) => self.record_or_restore(|| self.lease.record(recorded, n)),
             None => self.names.refused.value.add(n),

@@ -6,7 +6,8 @@ pub(super) trait Key: Clone + PartialEq + 'static {
     fn hash(&self) -> u64;
     fn name(&self) -> &str;
     fn labels(&self) -> impl Iterator<Item = (&str, &str)>;
-    /// Whether both keys point to the same data, which is cheaper to check than comparing their text.
+    /// Whether both keys point to the same data, which is cheaper to check than comparing their
+    /// text.
     fn is_identical(&self, other: &Self) -> bool;
     /// Returns a copy that is cheap to clone.
     fn retained(&self) -> Self;
@@ -19,7 +20,8 @@ pub(super) trait Key: Clone + PartialEq + 'static {
     }
 }
 
-/// A key of any version. Keys of different versions are unequal but can name the same series, as can keys whose labels differ in order.
+/// A key of any version. Keys of different versions are unequal but can name the same series, as
+/// can keys whose labels differ in order.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum AnyKey {
     V24(metrics::Key),
@@ -83,7 +85,8 @@ macro_rules! key {
     };
 }
 key!(metrics V24, have_same_addresses);
-// In this version, getting the address of the labels can allocate, and `==` compares it first anyway.
+// In this version, getting the address of the labels can allocate, and `==` compares it first
+// anyway.
 key!(metrics_0_25 V25, std::ptr::eq);
 
 #[inline(always)]

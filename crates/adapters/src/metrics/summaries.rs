@@ -9,8 +9,9 @@ use std::time::Duration;
 use tachometer_engine::adapter::{Summaries, has_expired};
 use tachometer_engine::{Counter, Kind, Summary};
 
-/// How many cached keys each series may have on average. Labels in another order, or with empty values, make another key.
-const SPELLINGS: usize = 8;
+/// How many cached keys each series may have on average. Labels in another order, or with empty
+/// values, make another key.
+const CACHE_ENTRIES_PER_SERIES: usize = 8;
 
 #[derive(Debug)]
 pub(super) struct CompatSummaries {
@@ -41,7 +42,8 @@ impl CompatSummaries {
         self.cache.with(key.hash(), |other| key.matches(other), Arc::clone)
     }
 
-    /// Finds or creates the summary of `key`. Returns `None` if the metric has buckets, or cannot be registered.
+    /// Finds or creates the summary of `key`. Returns `None` if the metric has buckets, or cannot
+    /// be registered.
     #[cold]
     pub(super) fn make(
         &self,
@@ -73,7 +75,7 @@ impl CompatSummaries {
         };
         let handle = handle(series);
         let series = || cached.iter().filter(|(.., is_new)| *is_new).count();
-        if is_new || cached.len() < (series() + 1) * SPELLINGS {
+        if is_new || cached.len() < (series() + 1) * CACHE_ENTRIES_PER_SERIES {
             let key = key.retained().into_any();
             self.cache.insert(key.hash(), key.clone(), handle.clone());
             cached.push((key, handle.clone(), is_new));

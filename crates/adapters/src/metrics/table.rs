@@ -1,44 +1,46 @@
-//! A thread-local table from a macro's key to its handle, without locks, shared cache lines or allocations.
+//! A thread-local table from a macro's key to its handle, without locks, shared cache lines or
+//! allocations.
 //!
-//! Every update through a macro looks up its handle. The table caches recent handles by the hash in the key. A key in a `static` is
-//! recognized by its address, others by their text. Handles are held weakly: a table keeps neither series nor recorder alive, and a
-//! dropped handle counts as a miss. The recorder's ID is part of the key, so that several recorders can share the table.
+//! Every update through a macro looks up its handle. The table caches recent handles by the hash in
+//! the key. A key in a `static` is recognized by its address, others by their text. Handles are
+//! held weakly: a table keeps neither series nor recorder alive, and a dropped handle counts as a
+//! miss. The recorder's ID is part of the key, so that several recorders can share the table.
 
 use super::handle::Handle;
 use super::key::Key;
 use crate::limits::METRICS_THREAD_HANDLES;
-use crate::names::Native;
+use crate::names::NativeMetric;
 use std::cell::RefCell;
 use std::sync::{Arc, Weak};
 use std::thread::LocalKey;
 use tachometer_engine::{Counter, FloatHistogram, Gauge, Histogram};
 
 /// The initial size of a table. Each key can be in one of two adjacent slots.
-const SMALLEST: usize = 32;
+const INITIAL_SIZE: usize = 32;
 const _: () =
-    assert!(SMALLEST <= METRICS_THREAD_HANDLES && METRICS_THREAD_HANDLES.is_power_of_two());
+    assert!(INITIAL_SIZE <= METRICS_THREAD_HANDLES && METRICS_THREAD_HANDLES.is_power_of_two());
 
 /// The table of one thread, type of metric and version of `metrics`.
 #[derive(Debug)]
 pub(super) struct Table<M, K> {
-    entries: Vec<Option<KnownHandle<M, K>>>,
+    entries: Vec<Option<CachedHandle<M, K>>>,
 }
 
 #[derive(Debug)]
-struct KnownHandle<M, K> {
+struct CachedHandle<M, K> {
     recorder: u64,
     key: K,
     handle: Weak<Handle<M>>,
 }
 
 /// A type of metric that threads have a table for, with keys of the type `K`.
-pub(super) trait Remembered<K: Key>: Native {
+pub(super) trait ThreadCached<K: Key>: NativeMetric {
     fn table() -> &'static LocalKey<RefCell<Table<Self, K>>>;
 }
 
-macro_rules! remembered {
+macro_rules! thread_cached {
     ($key:ty: $($metric:ident)*) => { $(
-        impl Remembered<$key> for $metric {
+        impl ThreadCached<$key> for $metric {
             #[inline(always)]
             fn table() -> &'static LocalKey<RefCell<Table<Self, $key>>> {
                 thread_local! {
@@ -50,49 +52,51 @@ macro_rules! remembered {
         }
     )* };
 }
-remembered! { metrics::Key: Counter Gauge Histogram FloatHistogram }
-remembered! { metrics_0_25::Key: Counter Gauge Histogram FloatHistogram }
+thread_cached! { metrics::Key: Counter Gauge Histogram FloatHistogram }
+thread_cached! { metrics_0_25::Key: Counter Gauge Histogram FloatHistogram }
 
 /// The handle of `key`, if the calling thread's table has it.
 #[inline(always)]
-pub(super) fn find<M: Remembered<K>, K: Key>(recorder: u64, key: &K) -> Option<Arc<Handle<M>>> {
+pub(super) fn find<M: ThreadCached<K>, K: Key>(recorder: u64, key: &K) -> Option<Arc<Handle<M>>> {
     // Both only fail in destructors while the thread exits.
     M::table().try_with(|table| table.try_borrow().ok()?.find(recorder, key)).ok().flatten()
 }
 
 /// Adds the handle of `key` to the calling thread's table.
-pub(super) fn remember<M: Remembered<K>, K: Key>(recorder: u64, key: &K, handle: &Arc<Handle<M>>) {
+pub(super) fn insert<M: ThreadCached<K>, K: Key>(recorder: u64, key: &K, handle: &Arc<Handle<M>>) {
     let _ = M::table().try_with(|table| {
         let Ok(mut table) = table.try_borrow_mut() else { return };
         // The handle may have been created through another spelling of the same series.
         let own = K::from_any(&handle.key).filter(|own| *own == key);
         let key = own.map_or_else(|| key.retained(), K::clone);
         let handle = Arc::downgrade(handle);
-        table.remember(KnownHandle { recorder, key, handle });
+        table.insert(CachedHandle { recorder, key, handle });
     });
 }
 
 impl<M, K: Key> Table<M, K> {
     #[inline(always)]
     fn find(&self, recorder: u64, key: &K) -> Option<Arc<Handle<M>>> {
-        let at = place(key, self.entries.len());
-        let is = |entry: &&KnownHandle<M, K>| entry.recorder == recorder && is_key(&entry.key, key);
+        let at = first_slot(key, self.entries.len());
+        let is =
+            |entry: &&CachedHandle<M, K>| entry.recorder == recorder && is_key(&entry.key, key);
         if let Some(entry) = self.entries.get(at)?.as_ref().filter(is) {
             return entry.handle.upgrade();
         }
         self.entries.get(at ^ 1)?.as_ref().filter(is)?.handle.upgrade()
     }
 
-    fn remember(&mut self, entry: KnownHandle<M, K>) {
+    fn insert(&mut self, entry: CachedHandle<M, K>) {
         if self.entries.is_empty() {
-            self.entries.resize_with(SMALLEST, || None);
+            self.entries.resize_with(INITIAL_SIZE, || None);
         }
         loop {
-            let at = place(&entry.key, self.entries.len());
+            let at = first_slot(&entry.key, self.entries.len());
             let is_free = |at: &usize| match &self.entries[*at] {
-                Some(there) => {
-                    let same = there.recorder == entry.recorder && is_key(&there.key, &entry.key);
-                    same || there.handle.strong_count() == 0
+                Some(occupant) => {
+                    let same =
+                        occupant.recorder == entry.recorder && is_key(&occupant.key, &entry.key);
+                    same || occupant.handle.strong_count() == 0
                 }
                 None => true,
             };
@@ -111,22 +115,23 @@ impl<M, K: Key> Table<M, K> {
         larger.resize_with(2 * self.entries.len(), || None);
         let old = std::mem::replace(&mut self.entries, larger);
         for entry in old.into_iter().flatten().filter(|entry| entry.handle.strong_count() > 0) {
-            let at = place(&entry.key, self.entries.len());
+            let at = first_slot(&entry.key, self.entries.len());
             let at = if self.entries[at].is_none() { at } else { at ^ 1 };
             self.entries[at] = Some(entry);
         }
     }
 }
 
-/// Returns the first slot of a key in a table of size `len`, a power of two. It is out of bounds if `len` is zero.
+/// Returns the first slot of a key in a table of size `len`, a power of two. It is out of bounds if
+/// `len` is zero.
 #[inline(always)]
-fn place(key: &impl Key, len: usize) -> usize {
+fn first_slot(key: &impl Key, len: usize) -> usize {
     let hash = key.hash();
     (hash ^ hash >> 32) as usize & len.wrapping_sub(1)
 }
 
 /// Whether two keys are equal: by their addresses if possible, else by their text.
 #[inline(always)]
-fn is_key<K: Key>(known: &K, asked: &K) -> bool {
-    known.hash() == asked.hash() && (known.is_identical(asked) || known == asked)
+fn is_key<K: Key>(known: &K, requested: &K) -> bool {
+    known.hash() == requested.hash() && (known.is_identical(requested) || known == requested)
 }

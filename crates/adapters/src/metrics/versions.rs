@@ -1,4 +1,5 @@
-//! Implements the traits of each supported version of `metrics`. All versions share one set of series.
+//! Implements the traits of each supported version of `metrics`. All versions share one set of
+//! series.
 
 use super::Recorder;
 use super::handle::{Handle, Refused};
@@ -80,7 +81,7 @@ macro_rules! version {
             if let Some(summary) = compat.known(key) {
                 return Some(api::Histogram::from_arc(summary));
             }
-            if let Some(handle) = recorder.learn(&series.float_histograms, key) {
+            if let Some(handle) = recorder.find_or_create(&series.float_histograms, key) {
                 return Some(api::Histogram::from_arc(handle));
             }
             let summary = compat.make(&series.names, key, series.idle.get().copied())?;
@@ -103,8 +104,9 @@ macro_rules! version {
             }
         }
 
-        // These methods and their callers are `inline`, so that they are compiled into the application, where reading a thread-local
-        // is one load. In a library, which may become part of a shared object, it is a call.
+        // These methods and their callers are `inline`, so that they are compiled into the
+        // application, where reading a thread-local is one load. In a library, which may become
+        // part of a shared object, it is a call.
         impl api::CounterFn for Handle<Counter> {
             #[inline]
             fn increment(&self, value: u64) {

@@ -38,12 +38,12 @@ impl Measure {
         }
     }
 
-    /// Converts `value` to the nearest recorded unit. `None` if it is negative, infinite or NaN, or too large for its unit; whole numbers are
-    /// at most 2⁶⁴ - 1.
+    /// Converts `value` to the nearest recorded unit. `None` if it is negative, infinite or NaN, or
+    /// too large for its unit; whole numbers are at most 2⁶⁴ - 1.
     #[inline]
     pub(crate) fn recorded(self, value: f64) -> Option<u64> {
         const END: f64 = 18_446_744_073_709_551_616.0;
-        self.usual(value).or_else(|| {
+        self.recorded_fast(value).or_else(|| {
             let scaled = value * self.scale;
             // The cast saturates, which is only right for the caller's own unit.
             let fits = scaled < END || scaled == value;
@@ -53,13 +53,15 @@ impl Measure {
 
     /// Like `recorded`, for results below 2⁵².
     #[inline(always)]
-    pub(crate) fn usual(self, value: f64) -> Option<u64> {
-        /// Floats of this size are whole numbers, so adding it rounds to the nearest integer, with ties to even.
+    pub(crate) fn recorded_fast(self, value: f64) -> Option<u64> {
+        /// Floats of this size are whole numbers, so adding it rounds to the nearest integer, with
+        /// ties to even.
         const WHOLE: f64 = (1_u64 << 52) as f64;
         let scaled = value * self.scale;
-        // Positive floats are ordered like their bits. The bits of negative, infinite and NaN values are larger than those.
-        let usual = scaled.to_bits() < WHOLE.to_bits();
-        usual.then(|| (scaled + WHOLE).to_bits() - WHOLE.to_bits())
+        // Positive floats are ordered like their bits. The bits of negative, infinite and NaN
+        // values are larger than those.
+        let is_in_range = scaled.to_bits() < WHOLE.to_bits();
+        is_in_range.then(|| (scaled + WHOLE).to_bits() - WHOLE.to_bits())
     }
 }
 

@@ -8,8 +8,8 @@
 //! let raft = probe.follow(raft); // counts incoming RPCs; use it instead of the original
 //! ```
 //!
-//! `examples/openraft` is a complete application. For openraft 0.10, enable `openraft-0-10` instead.
-//! Each hook records the following:
+//! `examples/openraft` is a complete application. For openraft 0.10, enable `openraft-0-10`
+//! instead. Each hook records the following:
 //!
 //! | Hook | Records |
 //! |---|---|
@@ -31,8 +31,9 @@
 //! from zero.
 //!
 //! Log writes, applies and snapshot installations are shown as in progress in
-//! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics), whose alert fires if one hangs. A log that makes entries
-//! durable after `append` has returned needs an [`AppendTimer`] for that.
+//! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics), whose alert fires if
+//! one hangs. A log that makes entries durable after `append` has returned needs an [`AppendTimer`]
+//! for that.
 //!
 //! [`ProbedRaft::client_write`] times each successful write by
 //! [stage](tachometer_catalogue::raft::WriteStage), and snapshots keep the slowest. That takes five
@@ -87,7 +88,8 @@ impl<C: RaftTypeConfig> Probe<C> {
     /// If there are several Raft groups, use a [scope](tachometer_engine::Registry::scope) with the
     /// group as a constant label.
     ///
-    /// Probes in the same scope record into the same series. If several follow one `Raft`, each committed entry is counted once.
+    /// Probes in the same scope record into the same series. If several follow one `Raft`, each
+    /// committed entry is counted once.
     ///
     /// # Errors
     /// See [`RaftMetrics::register`].

@@ -54,8 +54,8 @@ impl<C: RaftTypeConfig, K: Contents<C>> ProbedRaft<C, K> {
         response
     }
 
-    /// Calls [`Raft::client_write`], counts the proposed commands by outcome, and times the stages of
-    /// a successful write.
+    /// Calls [`Raft::client_write`], counts the proposed commands by outcome, and times the stages
+    /// of a successful write.
     ///
     /// If the future is dropped before it completes, as after a timeout, they count as errors, even
     /// if the entry is committed later.

@@ -1,4 +1,5 @@
-//! Wraps the state machine: records commits, the time to apply them, snapshots and changes of the membership.
+//! Wraps the state machine: records commits, the time to apply them, snapshots and changes of the
+//! membership.
 
 use super::contents::Contents;
 use super::snapshot::ProbedSnapshotBuilder;

@@ -134,7 +134,9 @@ where
         let Some(mut apply) = self.machine.apply() else {
             return self.storage.apply_to_state_machine(entries).await;
         };
-        entries.iter().for_each(|entry| translate::applied::<C, K>(&mut apply, entry));
+        for entry in entries {
+            translate::applied::<C, K>(&mut apply, entry);
+        }
         let responses = self.storage.apply_to_state_machine(entries).await?;
         apply.done();
         Ok(responses)

@@ -86,7 +86,8 @@ impl<C: RaftTypeConfig> Probe<C> {
     /// If there are several Raft groups, use a [scope](tachometer_engine::Registry::scope) with the
     /// group as a constant label.
     ///
-    /// Probes in the same scope record into the same series. If several follow one `Raft`, each committed entry is counted once.
+    /// Probes in the same scope record into the same series. If several follow one `Raft`, each
+    /// committed entry is counted once.
     ///
     /// # Errors
     /// See [`RaftMetrics::register`].

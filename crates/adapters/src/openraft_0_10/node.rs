@@ -69,8 +69,8 @@ impl<C: RaftTypeConfig, M: RaftStateMachine<C>, K: Contents<C>> ProbedRaft<C, M,
         }))
     }
 
-    /// Calls [`Raft::client_write`], counts the proposed commands by outcome, and times the stages of
-    /// a successful write.
+    /// Calls [`Raft::client_write`], counts the proposed commands by outcome, and times the stages
+    /// of a successful write.
     ///
     /// If the future is dropped before it completes, as after a timeout, they count as errors, even
     /// if the entry is committed later.

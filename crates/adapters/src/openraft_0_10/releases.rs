@@ -1,4 +1,5 @@
-//! Bridges the one difference between 0.10.0-alpha.37 and 0.10.2 that affects this adapter: the response to an append-entries request.
+//! Bridges the one difference between 0.10.0-alpha.37 and 0.10.2 that affects this adapter: the
+//! response to an append-entries request.
 //!
 //! 0.10.2 uses `AppendResult` for both single requests and streams, while the pre-release has a
 //! different type for each. `cfg` cannot test the version of a dependency, so each module below

@@ -29,7 +29,8 @@ pub(super) struct AppendStream<Id, K> {
 
 #[derive(Default)]
 struct Open {
-    /// The attempt to open the stream, which counts as a request if it fails before the transport has read one.
+    /// The attempt to open the stream, which counts as a request if it fails before the transport
+    /// has read one.
     opening: Option<Request>,
     /// The requests that are not fully acknowledged, each with the index of its last entry. The
     /// `Request` is taken when its first response arrives.
@@ -50,7 +51,8 @@ impl<Id, K> AppendStream<Id, K> {
         self.open.lock().opening = None;
     }
 
-    /// Called when the transport reads a request that ends with the entry `last`, and has `bytes` of entries.
+    /// Called when the transport reads a request that ends with the entry `last`, and has `bytes`
+    /// of entries.
     pub fn sent(&self, last: Option<u64>, bytes: u64) {
         let weight = self.link.sampler.lock().draw().map_or(0, NonZeroU32::get);
         let request = Request::start(Rpc::AppendEntries, self.timeout, weight);

@@ -137,7 +137,8 @@ impl<Id, K> Drop for Call<'_, Id, K> {
     }
 }
 
-/// A client's write in progress. It is counted when it is dropped, so that a cancelled write counts as an error.
+/// A client's write in progress. It is counted when it is dropped, so that a cancelled write counts
+/// as an error.
 pub(crate) struct Write<'a> {
     metrics: &'a RaftMetrics,
     writes: &'a Writes,

@@ -6,7 +6,6 @@
 
 use super::NodeId;
 use super::state::{ProbeState, number};
-use crate::consensus::member::Peer;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 use tachometer_catalogue::raft::ElectionResult;
@@ -151,7 +150,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         // Relaxed: see `Elections::is_leader`.
         self.elections.is_leader.store(self.is_mine(&vote), Ordering::Relaxed);
         if self.is_mine(&vote) {
-            self.members.all().iter().filter_map(|(_, it)| it.peer.get()).for_each(Peer::lead);
+            for peer in self.members.all().iter().filter_map(|(_, member)| member.peer.get()) {
+                peer.lead();
+            }
         }
         if progress.leader.as_ref() != Some(&vote) {
             self.metrics.current_term.set(vote.term as f64);

@@ -4,7 +4,7 @@
 use super::NodeId;
 use super::state::{ProbeState, number};
 use crate::consensus::NO_LEADER;
-use crate::consensus::leader::{Follower, Leader, show_no_followers};
+use crate::consensus::leader::{Follower, Leader, publish_no_followers};
 use crate::consensus::member::Peer;
 use crate::consensus::members::Roles;
 use std::collections::{BTreeMap, BTreeSet};
@@ -29,7 +29,8 @@ pub(crate) struct Report<Id> {
     pub status: Option<Status<Id>>,
 }
 
-/// The state that a running node reports on its metrics channel. An index is 0 if there is no such entry.
+/// The state that a running node reports on its metrics channel. An index is 0 if there is no such
+/// entry.
 pub(crate) struct Status<Id> {
     pub state: NodeState,
     pub term: u64,
@@ -81,34 +82,34 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
 
     /// Called when the node stops. Stops following it, and resets the gauges of all members.
     pub(crate) fn stopped(&self) {
-        self.followed.stop(|| self.show_stopped());
+        self.followed.stop(|| self.publish_stopped());
     }
 
     /// Returns `false` if the node has stopped.
     fn update(&self, running: Option<Status<Id>>, silence: Duration, counted: &AtomicU64) -> bool {
         match &running {
             Some(_) if self.is_paused() => {}
-            Some(status) => self.show(status, silence, counted),
-            None => self.show_stopped(),
+            Some(status) => self.publish(status, silence, counted),
+            None => self.publish_stopped(),
         }
         running.is_some()
     }
 
-    fn show_stopped(&self) {
+    fn publish_stopped(&self) {
         self.elections.stopped();
         self.metrics.running.set(0.0);
         self.metrics.current_leader.set(NO_LEADER);
         for (_, member) in self.members.all() {
-            member.show(NodeState::None);
+            member.publish(NodeState::None);
         }
-        show_no_followers(
+        publish_no_followers(
             &self.metrics,
             self.members.all().iter().filter_map(|(_, it)| it.peer.get()),
         );
-        self.members.show_last_responses();
+        self.members.publish_last_responses();
     }
 
-    fn show(&self, status: &Status<Id>, silence: Duration, counted: &AtomicU64) {
+    fn publish(&self, status: &Status<Id>, silence: Duration, counted: &AtomicU64) {
         let (log_entries, log_bytes) = self.marks.lock().weight();
         let metrics = &self.metrics;
         metrics.current_term.set(status.term as f64);
@@ -125,15 +126,15 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         metrics.log_entries.set(log_entries as f64);
         metrics.log_bytes.set(log_bytes as f64);
         metrics.cluster_size.set(status.roles.values().filter(|votes| **votes).count() as f64);
-        self.show_members(status, silence);
-        self.show_followers(status, silence);
-        self.members.show_last_responses();
+        self.publish_members(status, silence);
+        self.publish_followers(status, silence);
+        self.members.publish_last_responses();
     }
 
     /// Sets the state of each member. This node reports its own state and the current leader, and
     /// the other states come from the membership. On a leader, a peer that does not respond has no
     /// state.
-    fn show_members(&self, status: &Status<Id>, silence: Duration) {
+    fn publish_members(&self, status: &Status<Id>, silence: Duration) {
         let roles = &status.roles;
         for id in roles.keys() {
             self.members.with(&self.metrics, id, |_| ());
@@ -145,7 +146,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             let is_silent = leads
                 && id != self.node
                 && !member.peer.get().is_some_and(|peer| responds(peer, silence));
-            member.show(match roles.get(&id).filter(|_| !is_silent) {
+            member.publish(match roles.get(&id).filter(|_| !is_silent) {
                 None => NodeState::None,
                 _ if id == self.node => status.state,
                 _ if Some(&id) == status.leader.as_ref() => NodeState::Leader,
@@ -155,12 +156,12 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         }
     }
 
-    fn show_followers(&self, status: &Status<Id>, silence: Duration) {
+    fn publish_followers(&self, status: &Status<Id>, silence: Duration) {
         let roles = &status.roles;
         let members = self.members.all();
         let peers = members.iter().filter_map(|(id, member)| Some((id, member.peer.get()?)));
         let Some(replication) = &status.replication else {
-            return show_no_followers(&self.metrics, peers.map(|(_, peer)| peer));
+            return publish_no_followers(&self.metrics, peers.map(|(_, peer)| peer));
         };
         let last_index = status.last_log_index;
         let matched = |id: &Id| replication.get(id).copied().flatten();
@@ -168,7 +169,9 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
         let votes = |id: &Id| roles.get(id) == Some(&true);
         let (led, former): (Vec<_>, Vec<_>) =
             peers.partition(|(id, _)| **id != self.node && replication.contains_key(id));
-        former.into_iter().for_each(|(_, peer)| peer.show_no_progress());
+        for (_, peer) in former {
+            peer.publish_no_progress();
+        }
         let leadership = self.leadership(status.term, last_index);
         let leader = Leader {
             marks: &self.marks.lock(),
@@ -184,7 +187,7 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
             votes: votes(id),
             responds: responds(peer, silence),
         });
-        leader.show(&self.metrics, followers);
+        leader.publish(&self.metrics, followers);
     }
 }
 

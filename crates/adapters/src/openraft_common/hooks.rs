@@ -53,7 +53,9 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     }
 
     pub fn committed_read(&self, index: u64) {
-        self.shared.iter().for_each(|shared| shared.committed(index));
+        if let Some(shared) = &self.shared {
+            shared.committed(index);
+        }
     }
 
     /// Called when the commit index advances.
@@ -101,7 +103,9 @@ impl<Id: NodeId, K> LogHooks<Id, K> {
     }
 
     pub fn truncated(&self, from: u64) {
-        self.shared.iter().for_each(|shared| shared.marks.lock().truncate(from));
+        if let Some(shared) = &self.shared {
+            shared.marks.lock().truncate(from);
+        }
     }
 
     pub fn purged(&self, upto: u64) {
@@ -168,7 +172,8 @@ impl AppendTimer {
         AppendTimer { metrics, sampler: Sampler::one_in(SAMPLE_EVERY) }
     }
 
-    /// Marks the start of an append, which is then shown as in progress. One in [`SAMPLE_EVERY`] appends is timed.
+    /// Marks the start of an append, which is then shown as in progress. One in [`SAMPLE_EVERY`]
+    /// appends is timed.
     #[inline]
     pub fn start(&mut self) -> Appending {
         Appending(self.metrics.as_ref().map(|(histogram, log_writes, writes)| BackgroundAppend {

@@ -1,4 +1,5 @@
-//! The state that all hooks of one node share: metrics, members, elections, and positions in the log.
+//! The state that all hooks of one node share: metrics, members, elections, and positions in the
+//! log.
 
 use super::NodeId;
 use super::elections::Elections;
@@ -103,9 +104,12 @@ impl<Id: NodeId, K> ProbeState<Id, K> {
     }
 
     pub fn pause(&self, is_paused: bool) {
-        // Responses and commits are not observed during a pause, so that time must not count as waiting.
+        // Responses and commits are not observed during a pause, so that time must not count as
+        // waiting.
         for (_, member) in self.members.all() {
-            member.peer.get().into_iter().for_each(|peer| peer.silence.answered());
+            if let Some(peer) = member.peer.get() {
+                peer.silence.answered();
+            }
         }
         self.marks.lock().skip(self.commit_index());
         // Relaxed: see `is_paused`.

@@ -5,8 +5,9 @@
 //! thread may read them. It does so before each snapshot that it takes, and in a task that runs
 //! every [`POLL_INTERVAL`] for snapshots taken on other threads.
 //!
-//! A dependency's features are not visible to `cfg`, but they are to the type system. Each adapter passes its updater as a trait object
-//! with openraft's `OptionalSend + OptionalSync`, which is `Send + Sync` exactly when openraft requires that of IDs.
+//! A dependency's features are not visible to `cfg`, but they are to the type system. Each adapter
+//! passes its updater as a trait object with openraft's `OptionalSend + OptionalSync`, which is
+//! `Send + Sync` exactly when openraft requires that of IDs.
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -45,7 +46,8 @@ impl Followed {
         last();
     }
 
-    /// Like [`Followed::start`] for an updater that must stay on this thread. Returns a task that the caller must spawn there.
+    /// Like [`Followed::start`] for an updater that must stay on this thread. Returns a task that
+    /// the caller must spawn there.
     pub fn start_on_this_thread<W: Fn() -> bool + ?Sized + 'static, S: Future>(
         self: &Arc<Self>,
         updater: Arc<W>,

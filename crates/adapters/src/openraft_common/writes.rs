@@ -13,9 +13,11 @@ use tachometer_support::sync::Mutex;
 pub(crate) struct Writes {
     stages: Stages<WriteStage>,
     batches: Mutex<Batches>,
-    /// The number of writes in progress. Relaxed: a write reaches the hooks through openraft's channel.
+    /// The number of writes in progress. Relaxed: a write reaches the hooks through openraft's
+    /// channel.
     open: AtomicU64,
-    /// The sequence number of the latest append that may contain a write. Relaxed: only the log's task uses it.
+    /// The sequence number of the latest append that may contain a write. Relaxed: only the log's
+    /// task uses it.
     appends: AtomicU64,
     /// A copy of [`Batches::log_ticks`] that a write reads without the lock. Relaxed: a statistic.
     log_ticks: AtomicU64,

@@ -1,7 +1,8 @@
-//! Observable instruments. Their series are published before each snapshot, which contains only the latest observations,
-//! as with the OpenTelemetry SDK.
+//! Observable instruments. Their series are published before each snapshot, which contains only the
+//! latest observations, as with the OpenTelemetry SDK.
 //!
-//! Building an instrument again adds its callbacks to the existing one. If several observe the same attributes, the newest wins.
+//! Building an instrument again adds its callbacks to the existing one. If several observe the same
+//! attributes, the newest wins.
 
 use super::super::names::{Labels, Names};
 use opentelemetry::KeyValue;
@@ -9,19 +10,22 @@ use opentelemetry::metrics::{AsyncInstrument, Callback};
 use std::borrow::Cow;
 use std::collections::{HashMap, VecDeque};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
-use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
+use std::sync::{Arc, Once};
 use tachometer_engine::Kind;
 use tachometer_engine::adapter::{add_collector_of, attached};
 use tachometer_engine::diagnostics::{Level, tell};
 use tachometer_engine::external::{ExternalValue, Origin, SeriesKey, Table};
+use tachometer_support::sync::Mutex;
 
-/// Above this number of callbacks, an instrument drops those whose observations were all replaced by newer callbacks.
-const KEPT_CALLBACKS: usize = 64;
+/// Above this number of callbacks, an instrument drops those whose observations were all replaced
+/// by newer callbacks.
+const RETAINED_CALLBACKS: usize = 64;
 
 /// The most callbacks that an instrument holds, including those added since the last snapshot.
 const MAX_CALLBACKS: usize = 16_384;
 
-/// A callback for any number type. The second argument is its position among the instrument's callbacks.
+/// A callback for any number type. The second argument is its position among the instrument's
+/// callbacks.
 type AnyCallback = Box<dyn Fn(&Observed, usize) + Send + Sync>;
 
 /// One observable instrument, shared by all providers of a registry's scope.
@@ -32,13 +36,14 @@ pub(super) struct Observed {
     registered: Once,
     warned: Once,
     callbacks: Mutex<Callbacks>,
-    seen: Mutex<Seen>,
+    observations: Mutex<Observations>,
     table: Mutex<Table>,
 }
 
 #[derive(Default)]
 struct Callbacks {
-    /// Those that have run before, oldest first. Taken out while they run, because a callback may build instruments.
+    /// Those that have run before, oldest first. Taken out while they run, because a callback may
+    /// build instruments.
     active: Vec<AnyCallback>,
     /// Those added since the last snapshot, oldest first.
     added: VecDeque<AnyCallback>,
@@ -46,7 +51,7 @@ struct Callbacks {
 
 /// The observations for the next snapshot.
 #[derive(Default)]
-struct Seen {
+struct Observations {
     /// Each value, with the position of the callback that observed it.
     values: HashMap<Labels, (f64, usize)>,
     /// By callback: how many of its values are in `values`; `None` if it observed nothing.
@@ -70,7 +75,7 @@ impl Observed {
             registered: Once::new(),
             warned: Once::new(),
             callbacks: Mutex::default(),
-            seen: Mutex::default(),
+            observations: Mutex::default(),
             table: Mutex::new(Table::new(&registry, Origin::Observed)),
         });
         for callback in callbacks {
@@ -83,7 +88,7 @@ impl Observed {
 
     fn add(&self, callback: AnyCallback) {
         let dropped = {
-            let Callbacks { active, added } = &mut *lock(&self.callbacks);
+            let Callbacks { active, added } = &mut *self.callbacks.lock();
             added.push_back(callback);
             (active.len() + added.len() > MAX_CALLBACKS).then(|| added.pop_front())
         };
@@ -95,17 +100,18 @@ impl Observed {
     /// Runs the callbacks and publishes what they observe.
     fn collect(&self) {
         let Callbacks { active: mut callbacks, added } =
-            std::mem::take(&mut *lock(&self.callbacks));
+            std::mem::take(&mut *self.callbacks.lock());
         callbacks.extend(added);
-        lock(&self.seen).current = vec![None; callbacks.len()];
+        self.observations.lock().current = vec![None; callbacks.len()];
         let mut panic = None;
         for (position, callback) in callbacks.iter().enumerate() {
-            // A panic must not affect the other callbacks. It is passed on below, for the engine to count.
+            // A panic must not affect the other callbacks. It is passed on below, for the engine to
+            // count.
             panic = catch_unwind(AssertUnwindSafe(|| callback(self, position))).err().or(panic);
         }
-        let Seen { values, current } = std::mem::take(&mut *lock(&self.seen));
+        let Observations { values, current } = std::mem::take(&mut *self.observations.lock());
         self.drop_replaced(&mut callbacks, &current);
-        lock(&self.callbacks).active = callbacks;
+        self.callbacks.lock().active = callbacks;
         self.publish(&values);
         if let Some(panic) = panic {
             resume_unwind(panic);
@@ -115,7 +121,7 @@ impl Observed {
     /// Bounds the memory and time that an instrument takes if it is built again and again.
     fn drop_replaced(&self, callbacks: &mut Vec<AnyCallback>, current: &[Option<usize>]) {
         let before = callbacks.len();
-        let (mut excess, mut current) = (before.saturating_sub(KEPT_CALLBACKS), current.iter());
+        let (mut excess, mut current) = (before.saturating_sub(RETAINED_CALLBACKS), current.iter());
         callbacks.retain(|_| {
             let is_dropped = current.next() == Some(&Some(0)) && excess > 0;
             excess -= usize::from(is_dropped);
@@ -124,7 +130,7 @@ impl Observed {
         if callbacks.len() < before {
             self.warned.call_once(|| {
                 let message = format!(
-                    "the observable instrument {:?} has more than {KEPT_CALLBACKS} callbacks; dropping those whose \
+                    "the observable instrument {:?} has more than {RETAINED_CALLBACKS} callbacks; dropping those whose \
                      observations newer ones replace. Build an observable instrument once",
                     self.name
                 );
@@ -133,18 +139,19 @@ impl Observed {
         }
     }
 
-    fn publish(&self, seen: &HashMap<Labels, (f64, usize)>) {
+    fn publish(&self, observations: &HashMap<Labels, (f64, usize)>) {
         // An instrument takes its name with its first series.
-        let definition = (!seen.is_empty()).then(|| self.names.definition(self.kind, &self.name));
+        let definition =
+            (!observations.is_empty()).then(|| self.names.definition(self.kind, &self.name));
         let definition = definition.flatten();
-        let refusals = lock(&self.table).update(|update| {
+        let refusals = self.table.lock().update(|update| {
             let Some(definition) = &definition else { return };
-            for (labels, (value, _)) in seen {
+            for (labels, (value, _)) in observations {
                 let (key, value) = (SeriesKey::new("", labels), ExternalValue::Number(*value));
                 update.set(key, self.kind, value, || (definition.clone(), labels.clone()));
             }
         });
-        let refused = if definition.is_some() { refusals.len() } else { seen.len() };
+        let refused = if definition.is_some() { refusals.len() } else { observations.len() };
         self.names.refused.conflict.add(refused as u64);
     }
 }
@@ -158,11 +165,11 @@ struct Observer<'a, T> {
 
 impl<T> AsyncInstrument<T> for Observer<'_, T> {
     fn observe(&self, value: T, attributes: &[KeyValue]) {
-        let Observed { names, kind, seen, .. } = self.observed;
+        let Observed { names, kind, observations, .. } = self.observed;
         let values: Vec<_> = attributes.iter().map(|pair| pair.value.as_str()).collect();
         let keys = attributes.iter().map(|pair| pair.key.as_str());
         let labels = names.labels(*kind, keys.zip(values.iter().map(|value| &**value)));
-        let Seen { values, current } = &mut *lock(seen);
+        let Observations { values, current } = &mut *observations.lock();
         if values.len() >= names.limit() && !values.contains_key(&labels) {
             return names.refused.limit.inc();
         }
@@ -171,8 +178,4 @@ impl<T> AsyncInstrument<T> for Observer<'_, T> {
             current[earlier] = current[earlier].map(|count| count - 1);
         }
     }
-}
-
-fn lock<T>(of: &Mutex<T>) -> MutexGuard<'_, T> {
-    of.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -40,9 +40,9 @@
 //! - A request succeeds when its response is stepped. It fails when the application reports the
 //!   peer as unreachable, or when an election timeout passes without a response.
 //! - A proposal is counted by the leader that appends it, including one that a follower forwarded.
-//!   It succeeds when it is committed. It fails if another entry replaces it, if it is not committed
-//!   within the [proposal timeout](Probe::proposal_timeout), or if the node is dropped. A proposal
-//!   that `raft` refuses fails on the node that refused it.
+//!   It succeeds when it is committed. It fails if another entry replaces it, if it is not
+//!   committed within the [proposal timeout](Probe::proposal_timeout), or if the node is dropped. A
+//!   proposal that `raft` refuses fails on the node that refused it.
 //!
 //! The log append and apply durations run from `ready` until the application reports the work as
 //! done. If the loop reports both with one call of `advance`, each includes the other.
@@ -53,11 +53,13 @@
 //! # Stalls and idle groups
 //!
 //! Until it is reported as done, that work is shown as in progress in
-//! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics), whose alert fires if the loop hangs. Call
-//! `advance_apply` or `advance_apply_to` after applying the entries of a `LightReady`, or they count as a stalled apply.
-//! A method of the wrapper that hangs, for example while `raft` reads the storage, counts as a stalled `ready`.
+//! [`RaftOperationMetrics`](tachometer_catalogue::raft::RaftOperationMetrics), whose alert fires if
+//! the loop hangs. Call `advance_apply` or `advance_apply_to` after applying the entries of a
+//! `LightReady`, or they count as a stalled apply. A method of the wrapper that hangs, for example
+//! while `raft` reads the storage, counts as a stalled `ready`.
 //!
-//! A group may stop ticking while it is idle. Time without ticks does not count towards a follower's silence, so this fires no alert.
+//! A group may stop ticking while it is idle. Time without ticks does not count towards a
+//! follower's silence, so this fires no alert.
 
 mod node;
 mod observer;
@@ -68,7 +70,7 @@ pub use node::ProbedNode;
 
 use crate::consensus::members::Members;
 use crate::consensus::operations::{APPLY, LOG_WRITE, NodeOperations, READY, SNAPSHOT_INSTALL};
-use observer::{Kept, Observer};
+use observer::{Observer, RetainedState};
 use raft::{RawNode, Storage};
 use std::sync::Arc;
 use tachometer_catalogue::raft::{RaftMetrics, WriteStage};
@@ -90,7 +92,7 @@ pub struct Probe {
 
 /// The state of a probe that outlives a restart of its node.
 struct Shared {
-    kept: Mutex<Kept>,
+    kept: Mutex<RetainedState>,
     members: Arc<Members<u64>>,
     collector: Collector,
     operations: NodeOperations<4>,
@@ -117,7 +119,7 @@ impl Probe {
         let (operations, [readies, log_writes, applies, snapshot_installs]) =
             NodeOperations::register(registry, [READY, LOG_WRITE, APPLY, SNAPSHOT_INSTALL])?;
         let (kept, members) = (Mutex::default(), Arc::<Members<u64>>::default());
-        let collector = add_collector_of(registry, &members, Members::show_last_responses);
+        let collector = add_collector_of(registry, &members, Members::publish_last_responses);
         let shared = Shared {
             write_stages: operations.write_stages()?,
             kept,
@@ -148,7 +150,7 @@ impl Probe {
     /// as described for [`Registry::unregister`]. Register a new probe if the group returns.
     pub fn unregister(&self) {
         self.shared.collector.unregister();
-        self.shared.members.show_last_responses();
+        self.shared.members.publish_last_responses();
         self.shared.operations.unregister();
         self.metrics.unregister();
     }

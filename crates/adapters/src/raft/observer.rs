@@ -1,4 +1,5 @@
-//! Derives the events of a node from the messages, `Ready`s and changes of state that pass through its wrapper.
+//! Derives the events of a node from the messages, `Ready`s and changes of state that pass through
+//! its wrapper.
 
 mod gauges;
 
@@ -28,8 +29,9 @@ const MAX_UNAPPLIED_BATCHES: usize = 1_024;
 
 /// The state that a probe keeps while its node restarts.
 #[derive(Default)]
-pub(super) struct Kept {
-    /// The number of nodes that the probe has followed. The newest may start before its predecessor is dropped.
+pub(super) struct RetainedState {
+    /// The number of nodes that the probe has followed. The newest may start before its predecessor
+    /// is dropped.
     starts: u64,
     /// The last entry that was counted as committed.
     counted: u64,
@@ -68,7 +70,7 @@ struct Unpersisted {
 
 pub(super) struct Observer {
     probe: Probe,
-    /// The value of `Kept::starts` for this node.
+    /// The value of `RetainedState::starts` for this node.
     start: u64,
     id: u64,
     tick: u64,
@@ -80,7 +82,8 @@ pub(super) struct Observer {
     /// While this node leads: the tick at which it began to, and its last entry before that.
     leadership: Option<(u64, u64)>,
     proposals: Proposals,
-    /// The entries that this node appended as the leader and that are not committed yet, with the time of their proposal.
+    /// The entries that this node appended as the leader and that are not committed yet, with the
+    /// time of their proposal.
     uncommitted: VecDeque<(Range<u64>, Stamp)>,
     /// The proposals that this node appended as the leader, until they are applied.
     batches: Batches,
@@ -161,7 +164,7 @@ impl Observer {
             unapplied: VecDeque::new(),
         };
         observer.changed(raft);
-        observer.show(raft);
+        observer.publish(raft);
         observer
     }
 
@@ -169,7 +172,8 @@ impl Observer {
         &self.probe.metrics
     }
 
-    /// Runs a `RawNode` method and tracks it as a `ready` operation, because it may hang while reading the storage.
+    /// Runs a `RawNode` method and tracks it as a `ready` operation, because it may hang while
+    /// reading the storage.
     pub(super) fn track<R>(&self, call: impl FnOnce() -> R) -> R {
         let _call = self.probe.shared.readies.start();
         call()
@@ -190,10 +194,11 @@ impl Observer {
             }
         }
         self.forget_bypassed(raft);
-        self.show(raft);
+        self.publish(raft);
     }
 
-    /// Ends the operations that the application reported to the `RawNode` directly, so that they do not look stalled.
+    /// Ends the operations that the application reported to the `RawNode` directly, so that they do
+    /// not look stalled.
     fn forget_bypassed<T: Storage>(&mut self, raft: &Raft<T>) {
         let log = &raft.raft_log;
         self.ready = None;
@@ -207,8 +212,8 @@ impl Observer {
         self.batches.drain_applied(log.applied, |_, _| ());
     }
 
-    /// Records elections, leader changes and commits. Called after everything that can cause one, because a leader can commit
-    /// entries and be deposed between two `Ready`s.
+    /// Records elections, leader changes and commits. Called after everything that can cause one,
+    /// because a leader can commit entries and be deposed between two `Ready`s.
     pub(super) fn changed<T: Storage>(&mut self, raft: &mut Raft<T>) {
         self.count_elections(raft);
         if raft.raft_log.committed > self.committed {
@@ -238,11 +243,13 @@ impl Observer {
         let before = raft.raft_log.last_index().saturating_sub(1);
         self.leadership = (role == StateRole::Leader).then_some((self.tick, before));
         if self.leadership.is_some() {
-            self.contacts.values().filter_map(|it| it.member.peer.get()).for_each(Peer::lead);
+            for peer in self.contacts.values().filter_map(|contact| contact.member.peer.get()) {
+                peer.lead();
+            }
         }
         self.uncommitted.clear();
         self.batches.clear();
-        self.show(raft);
+        self.publish(raft);
     }
 
     /// Ends the campaign, unless the node is still its candidate.
@@ -288,7 +295,8 @@ impl Observer {
         }
     }
 
-    /// Called after `raft` accepted a proposal, with the last index before it. A follower has only forwarded it.
+    /// Called after `raft` accepted a proposal, with the last index before it. A follower has only
+    /// forwarded it.
     pub(super) fn proposed<T: Storage>(&mut self, raft: &Raft<T>, before: u64) {
         let last = raft.raft_log.last_index();
         if last > before {
@@ -305,7 +313,7 @@ impl Observer {
         let before = std::mem::replace(&mut self.members, members_of(raft));
         count_changes(&self.probe.metrics, &before, &self.members);
         self.changed(raft);
-        self.show(raft);
+        self.publish(raft);
     }
 
     pub(super) fn ready<T: Storage>(&mut self, raft: &mut Raft<T>, ready: &Ready) {
@@ -375,7 +383,7 @@ impl Observer {
     /// Records committed entries that the application is given to apply.
     fn handed_out<T: Storage>(&mut self, raft: &Raft<T>, entries: &[Entry]) {
         self.count_commits(raft);
-        self.show_indexes(raft);
+        self.publish_indexes(raft);
         let (Some(last), metrics) = (entries.last(), &self.probe.metrics) else { return };
         // An application that never reports what it has applied must not make this grow.
         if self.unapplied.len() < MAX_UNAPPLIED_BATCHES {
@@ -441,7 +449,7 @@ impl Observer {
         }
         let stages = &self.probe.shared.write_stages;
         self.batches.drain_applied(raft.raft_log.applied, |timer, id| _ = stages.finish(timer, id));
-        self.show_indexes(raft);
+        self.publish_indexes(raft);
     }
 
     pub(super) fn unreachable(&mut self, id: u64) {
@@ -466,7 +474,7 @@ impl Drop for Observer {
     fn drop(&mut self) {
         self.proposals.expire(&self.probe.metrics, u64::MAX);
         if self.probe.shared.kept.lock().starts == self.start {
-            self.show_stopped();
+            self.publish_stopped();
         }
     }
 }

@@ -27,7 +27,8 @@ impl Proposals {
         }
     }
 
-    /// Settles the proposals up to the commit index. `term_of` returns the term of an entry that is still in the log.
+    /// Settles the proposals up to the commit index. `term_of` returns the term of an entry that is
+    /// still in the log.
     pub(super) fn committed(
         &mut self,
         metrics: &RaftMetrics,

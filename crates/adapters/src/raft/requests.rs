@@ -1,7 +1,7 @@
 //! Pairs the one-way messages between this node and one peer into requests and responses.
 //!
-//! Messages have no IDs, so a response is matched by what it repeats of its request. Every lookup takes logarithmic time, because
-//! an outage under load leaves thousands of requests waiting.
+//! Messages have no IDs, so a response is matched by what it repeats of its request. Every lookup
+//! takes logarithmic time, because an outage under load leaves thousands of requests waiting.
 
 use raft::eraftpb::{Message, MessageType};
 use std::collections::{BTreeMap, BTreeSet};
@@ -9,7 +9,8 @@ use std::hash::BuildHasher as _;
 use tachometer_catalogue::raft::{PeerMetrics, RaftMetrics, Rpc, RpcError};
 use tachometer_engine::Stamp;
 
-/// The number of requests that wait for a response, which matters if the node does not tick. Beyond it, the oldest times out.
+/// The number of requests that wait for a response, which matters if the node does not tick. Beyond
+/// it, the oldest times out.
 const MAX_PENDING: usize = 1 << 17;
 
 /// How many appends are searched for the one that a follower rejected.
@@ -85,7 +86,8 @@ impl Requests {
                 Some(number) => (Some(number), true),
                 None => (self.other_append(message), false),
             },
-            // Without reads, heartbeats look alike. Taking the newest lets a lost one expire, but gives no round-trip time.
+            // Without reads, heartbeats look alike. Taking the newest lets a lost one expire, but
+            // gives no round-trip time.
             MessageType::MsgHeartbeatResponse => (self.newest(Key::heartbeat(message)), false),
             MessageType::MsgRequestVoteResponse => (self.newest(Key::Vote), true),
             MessageType::MsgRequestPreVoteResponse => (self.newest(Key::PreVote), true),
@@ -101,13 +103,15 @@ impl Requests {
         }
     }
 
-    /// Finds the append whose index `response` repeats. One that a later request has overtaken was probably lost and sent again.
+    /// Finds the append whose index `response` repeats. One that a later request has overtaken was
+    /// probably lost and sent again.
     fn exact_append(&self, response: &Message) -> Option<u64> {
         let key = Key::Append(response.index);
         if response.request_snapshot != raft::INVALID_INDEX {
             None
         } else if response.reject {
-            // It repeats the entry before the first. Appends are ordered by their last entry, so that one follows closely.
+            // It repeats the entry before the first. Appends are ordered by their last entry, so
+            // that one follows closely.
             let later = self.by_key.range((key, 0)..=(Key::Append(u64::MAX), u64::MAX));
             let numbers = later.map(|(_, number)| *number);
             let candidates = numbers.take(REJECTION_SEARCH);
@@ -120,8 +124,9 @@ impl Requests {
         }
     }
 
-    /// Finds the request for a response that repeats nothing. A follower responds with its commit index to entries that it has
-    /// already committed, with a request for a snapshot to everything while it waits for one, and with its term to a deposed leader.
+    /// Finds the request for a response that repeats nothing. A follower responds with its commit
+    /// index to entries that it has already committed, with a request for a snapshot to everything
+    /// while it waits for one, and with its term to a deposed leader.
     fn other_append(&self, response: &Message) -> Option<u64> {
         if response.request_snapshot != raft::INVALID_INDEX || response.index == 0 {
             let mut newest = self.pending.iter().rev();

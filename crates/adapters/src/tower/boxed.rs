@@ -1,7 +1,7 @@
 //! Follows the boxed bodies of axum and tonic without changing the type of the response.
 //!
-//! [`HttpService`](super::HttpService) accepts any body type and returns the same one, so it cannot wrap bodies in general. It can
-//! wrap these two, and box the wrapper again.
+//! [`HttpService`](super::HttpService) accepts any body type and returns the same one, so it cannot
+//! wrap bodies in general. It can wrap these two, and box the wrapper again.
 
 use super::body::FollowedBody;
 use super::request::Open;
@@ -43,7 +43,8 @@ impl WithoutLifetimes for tonic::body::Body {}
 #[allow(unsafe_code)]
 fn cast<R, B: WithoutLifetimes>(response: &mut Response<R>) -> Option<&mut Response<B>> {
     (typeid::of::<R>() == TypeId::of::<B>()).then(|| {
-        // SAFETY: equal ids mean that `R` and `B` differ at most in lifetimes. `B` has none, so they are the same type.
+        // SAFETY: equal ids mean that `R` and `B` differ at most in lifetimes. `B` has none, so
+        // they are the same type.
         unsafe { &mut *std::ptr::from_mut(response).cast::<Response<B>>() }
     })
 }
@@ -57,8 +58,8 @@ mod of_axum {
     use std::pin::Pin;
     use std::task::Poll;
 
-    /// A body that is already in memory cannot fail, so its request ends at once. To recognize one, the first frame of a body of
-    /// known size is read ahead.
+    /// A body that is already in memory cannot fail, so its request ends at once. To recognize one,
+    /// the first frame of a body of known size is read ahead.
     pub(super) fn follow(response: &mut Response<Body>, open: Open, context: &mut Context<'_>) {
         let Some(mut streaming) = open.follow(response) else { return };
         let rest = std::mem::take(response.body_mut());

@@ -17,7 +17,8 @@ pub(super) enum Phase {
     /// The service's own code is running, so a drop means a panic.
     Inside,
     Waiting,
-    /// The body has not been polled. Servers drop it unread if the response must be empty, as for `HEAD`.
+    /// The body has not been polled. Servers drop it unread if the response must be empty, as for
+    /// `HEAD`.
     Unread(StatusCode),
     Ended,
 }
@@ -54,7 +55,8 @@ impl Open {
         }
     }
 
-    /// Continues with the body of `response`, or ends the request if the head already determines its outcome.
+    /// Continues with the body of `response`, or ends the request if the head already determines
+    /// its outcome.
     pub(super) fn follow<R: http_body::Body>(
         mut self,
         response: &Response<R>,
@@ -134,7 +136,8 @@ pub(super) struct Streaming {
 }
 
 impl Streaming {
-    /// Counts `bytes` of the body. Returns `true` if they complete it: a server then drops it without reading on.
+    /// Counts `bytes` of the body. Returns `true` if they complete it: a server then drops it
+    /// without reading on.
     pub(super) fn read(&mut self, bytes: usize) -> bool {
         self.missing = self.missing.map(|missing| missing.saturating_sub(bytes as u64));
         self.missing == Some(0) && !self.is_grpc

@@ -66,12 +66,18 @@ impl<F> HttpFuture<F> {
         F: Future<Output = Result<T, E>>,
     {
         let this = self.project();
-        this.open.iter_mut().for_each(|open| open.phase = Phase::Inside);
+        if let Some(open) = this.open.as_mut() {
+            open.phase = Phase::Inside;
+        }
         let polled = this.inner.poll(context);
-        this.open.iter_mut().for_each(|open| open.phase = Phase::Waiting);
+        if let Some(open) = this.open.as_mut() {
+            open.phase = Phase::Waiting;
+        }
         let (result, mut open) = (ready!(polled), this.open.take());
-        if result.is_err() {
-            open.iter_mut().for_each(|open| open.end("error"));
+        if result.is_err()
+            && let Some(open) = &mut open
+        {
+            open.end("error");
         }
         Poll::Ready(result.map(|response| (response, open)))
     }

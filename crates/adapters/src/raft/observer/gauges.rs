@@ -2,20 +2,21 @@
 
 use super::{Observer, contact};
 use crate::consensus::NO_LEADER;
-use crate::consensus::leader::{Follower, Leader, show_no_followers};
+use crate::consensus::leader::{Follower, Leader, publish_no_followers};
 use raft::{INVALID_ID, Raft, StateRole, Storage};
 use tachometer_catalogue::raft::NodeState;
 
 impl Observer {
-    /// Sets the gauges that must be right even if no tick follows, because the loop hangs or the group is idle.
-    pub(super) fn show_indexes<T: Storage>(&self, raft: &Raft<T>) {
+    /// Sets the gauges that must be right even if no tick follows, because the loop hangs or the
+    /// group is idle.
+    pub(super) fn publish_indexes<T: Storage>(&self, raft: &Raft<T>) {
         let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
         metrics.last_log_index.set(log.last_index() as f64);
         metrics.commit_index.set(log.committed as f64);
         metrics.last_applied.set(log.applied as f64);
     }
 
-    pub(super) fn show<T: Storage>(&mut self, raft: &mut Raft<T>) {
+    pub(super) fn publish<T: Storage>(&mut self, raft: &mut Raft<T>) {
         let (metrics, log) = (&self.probe.metrics, &raft.raft_log);
         let (purged, last) = (log.first_index() - 1, log.last_index());
         let mut kept = self.probe.shared.kept.lock();
@@ -28,7 +29,7 @@ impl Observer {
         metrics.running.set(1.0);
         metrics.current_term.set(raft.term as f64);
         metrics.current_leader.set(leader);
-        self.show_indexes(raft);
+        self.publish_indexes(raft);
         metrics.purged_index.set(purged as f64);
         // Entries are only purged behind a snapshot, even if the application has not reported it.
         metrics.snapshot_index.set(metrics.snapshot_index.value().max(purged as f64));
@@ -36,8 +37,8 @@ impl Observer {
         metrics.log_bytes.set(kept.marks.weight().1 as f64);
         drop(kept);
         metrics.cluster_size.set(raft.prs().conf().voters().ids().len() as f64);
-        self.show_members(raft);
-        self.show_followers(raft);
+        self.publish_members(raft);
+        self.publish_followers(raft);
     }
 
     /// Returns `true` if `tick` was at most an election timeout ago.
@@ -45,7 +46,7 @@ impl Observer {
         tick.is_some_and(|tick| self.tick - tick <= raft.election_timeout() as u64)
     }
 
-    fn show_members<T: Storage>(&mut self, raft: &Raft<T>) {
+    fn publish_members<T: Storage>(&mut self, raft: &Raft<T>) {
         let progress = raft.prs();
         let is_kept = |id: u64| id == raft.id || id == raft.leader_id || progress.get(id).is_some();
         self.contacts.retain(|id, _| is_kept(*id));
@@ -57,7 +58,7 @@ impl Observer {
             let is_own = id == raft.id;
             let is_silent =
                 self.leadership.is_some() && !is_own && !self.is_recent(raft, contact.heard);
-            contact.member.show(match raft.state {
+            contact.member.publish(match raft.state {
                 _ if progress.get(id).is_none() || is_silent => NodeState::None,
                 _ if id == raft.leader_id => NodeState::Leader,
                 StateRole::Candidate | StateRole::PreCandidate if is_own => NodeState::Candidate,
@@ -67,12 +68,12 @@ impl Observer {
         }
     }
 
-    fn show_followers<T: Storage>(&self, raft: &mut Raft<T>) {
+    fn publish_followers<T: Storage>(&self, raft: &mut Raft<T>) {
         let metrics = &self.probe.metrics;
         let others = self.contacts.iter().filter(|(id, _)| **id != self.id);
         let others = others.map(|(id, it)| (*id, it.heard, it.member.peer(metrics, id)));
         let Some((began, inherited)) = self.leadership else {
-            return show_no_followers(metrics, others.map(|(.., peer)| peer));
+            return publish_no_followers(metrics, others.map(|(.., peer)| peer));
         };
         let (acked, raft) = (raft.mut_prs().maximal_committed_index().0, &*raft);
         let (last_index, voters) = (raft.raft_log.last_index(), raft.prs().conf().voters());
@@ -90,16 +91,18 @@ impl Observer {
             votes: voters.contains(id),
             responds: self.is_recent(raft, heard),
         });
-        leader.show(metrics, followers);
+        leader.publish(metrics, followers);
     }
 
-    pub(super) fn show_stopped(&self) {
+    pub(super) fn publish_stopped(&self) {
         let (metrics, members) = (&self.probe.metrics, &self.probe.shared.members);
         metrics.running.set(0.0);
         metrics.current_leader.set(NO_LEADER);
-        self.contacts.values().for_each(|contact| contact.member.show(NodeState::None));
-        show_no_followers(metrics, self.contacts.values().filter_map(|it| it.member.peer.get()));
+        for contact in self.contacts.values() {
+            contact.member.publish(NodeState::None);
+        }
+        publish_no_followers(metrics, self.contacts.values().filter_map(|it| it.member.peer.get()));
         // This may be the last owner of the probe, after which no snapshot does it.
-        members.show_last_responses();
+        members.publish_last_responses();
     }
 }
