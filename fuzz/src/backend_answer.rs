@@ -8,7 +8,7 @@ use tachometer::backend::parse_answer;
 use tachometer::query::{Answer, Labels, Sample};
 
 /// Per series: the labels, the time and bits of each float, and the number of histograms.
-type Flat = Vec<(Labels, Vec<(i64, u64)>, usize)>;
+type FlatSeries = Vec<(Labels, Vec<(i64, u64)>, usize)>;
 
 pub fn run(text: &str) {
     match parse_answer(text) {
@@ -33,7 +33,7 @@ fn bits(value: f64) -> u64 {
     if value.is_nan() { f64::NAN.to_bits() } else { value.to_bits() }
 }
 
-fn flat(answer: &Answer) -> Flat {
+fn flat(answer: &Answer) -> FlatSeries {
     match answer {
         Answer::Scalar { time_ms, value } => {
             vec![(Labels::empty(), vec![(*time_ms, bits(*value))], 0)]
@@ -65,7 +65,7 @@ fn point(value: &Value) -> (i64, u64) {
     (time, bits(value[1].as_str().expect("a text").parse().expect("a number")))
 }
 
-fn naive(data: &Value) -> Flat {
+fn naive(data: &Value) -> FlatSeries {
     let result = &data["result"];
     let all = result.as_array().expect("a list");
     match data["resultType"].as_str() {

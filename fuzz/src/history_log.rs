@@ -50,15 +50,15 @@ pub enum Corruption {
 }
 
 /// The counter and gauge values recorded at each time, in milliseconds.
-type Truth = BTreeMap<i64, (f64, f64)>;
+type ExpectedSamples = BTreeMap<i64, (f64, f64)>;
 
 /// Returns a valid log written by two consecutive engines, and the values they recorded.
-fn valid_log() -> &'static (Vec<Vec<u8>>, Truth) {
-    static VALID_LOG: OnceLock<(Vec<Vec<u8>>, Truth)> = OnceLock::new();
+fn valid_log() -> &'static (Vec<Vec<u8>>, ExpectedSamples) {
+    static VALID_LOG: OnceLock<(Vec<Vec<u8>>, ExpectedSamples)> = OnceLock::new();
     VALID_LOG.get_or_init(|| {
         let folder = std::env::temp_dir().join(format!("tachometer-fuzz-{}", std::process::id()));
         let _ = std::fs::remove_dir_all(&folder);
-        let mut truth = Truth::new();
+        let mut truth = ExpectedSamples::new();
         for restart in 0..2 {
             let registry = Registry::new();
             let clock = ManualClock::at(Duration::from_secs(START + 100 * restart));
@@ -143,7 +143,7 @@ fn check_arbitrary(segments: &[Vec<u8>]) {
 }
 
 /// Returns whether a segment ends at a row boundary.
-fn is_whole(segment: &[u8]) -> bool {
+fn is_intact(segment: &[u8]) -> bool {
     let rows = formats::payloads(segment);
     segment.len() >= 53 && 53 + rows.iter().map(|row| 8 + row.len()).sum::<usize>() == segment.len()
 }
@@ -158,7 +158,7 @@ fn check_corrupted(at: u8, corruption: &Corruption) {
     match corruption {
         Corruption::Cut(to) => {
             segments[at].truncate(usize::from(*to) % length);
-            expect_damage = Some(!is_whole(&segments[at]));
+            expect_damage = Some(!is_intact(&segments[at]));
         }
         Corruption::Flip(byte, flip) => {
             segments[at][usize::from(*byte) % length] ^= flip;
@@ -166,7 +166,7 @@ fn check_corrupted(at: u8, corruption: &Corruption) {
         }
         Corruption::Grow(more) => {
             segments[at].extend_from_slice(more);
-            expect_damage = Some(!is_whole(&segments[at]));
+            expect_damage = Some(!is_intact(&segments[at]));
         }
         Corruption::Missing => drop(segments.remove(at)),
         Corruption::Duplicated => {

@@ -65,7 +65,7 @@ pub mod rule_file;
 pub mod source_page;
 pub mod traceparent;
 
-mod landmarks;
+mod coverage;
 mod metrics_page;
 mod naive;
 mod page;

@@ -47,7 +47,7 @@ pub struct NaiveHistogram {
     fresh: Option<(u64, u64)>,
 }
 
-fn widened(extremes: Option<(u64, u64)>, (min, max): (u64, u64)) -> Option<(u64, u64)> {
+fn widen(extremes: Option<(u64, u64)>, (min, max): (u64, u64)) -> Option<(u64, u64)> {
     Some(extremes.map_or((min, max), |(low, high)| (low.min(min), high.max(max))))
 }
 
@@ -65,7 +65,7 @@ impl NaiveHistogram {
     }
 
     /// Returns an empty histogram with the same precision.
-    pub fn emptied(&self) -> Self {
+    pub fn empty_like(&self) -> Self {
         NaiveHistogram::new(self.figures)
     }
 
@@ -79,8 +79,8 @@ impl NaiveHistogram {
         self.count += times;
         self.sum += u128::from(value) * u128::from(times);
         self.residual_sum += u128::from(value - low) * u128::from(times);
-        self.extremes = widened(self.extremes, (value, value));
-        self.fresh = widened(self.fresh, (value, value));
+        self.extremes = widen(self.extremes, (value, value));
+        self.fresh = widen(self.fresh, (value, value));
     }
 
     /// Merges `other` into this histogram.
@@ -92,8 +92,8 @@ impl NaiveHistogram {
         self.sum += other.sum;
         self.residual_sum += other.residual_sum;
         if let Some(extremes) = other.extremes {
-            self.extremes = widened(self.extremes, extremes);
-            self.fresh = widened(self.fresh, extremes);
+            self.extremes = widen(self.extremes, extremes);
+            self.fresh = widen(self.fresh, extremes);
         }
     }
 

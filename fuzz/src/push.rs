@@ -57,13 +57,13 @@ pub fn url(plan: &Link) {
 /// The payloads in a spool, the numbers of those that are settled, and the damage to its file.
 #[derive(Arbitrary, Debug)]
 pub struct Spool {
-    payloads: Vec<Waiting>,
+    payloads: Vec<QueuedPayload>,
     settled: Vec<u8>,
     corruption: Corruption,
 }
 
 #[derive(Arbitrary, Debug)]
-struct Waiting {
+struct QueuedPayload {
     body: Vec<u8>,
     query: String,
     headers: Vec<(String, String)>,

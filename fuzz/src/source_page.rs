@@ -25,7 +25,7 @@ impl<'a> Arbitrary<'a> for Plan {
 }
 
 /// The bits of each value, by name and labels. NaNs are normalized.
-type Flat = BTreeMap<(String, Vec<(String, String)>), Vec<u64>>;
+type FlatSeries = BTreeMap<(String, Vec<(String, String)>), Vec<u64>>;
 
 pub fn run(plan: &Plan) {
     let Some((format, bytes)) = plan.0.split_first() else { return };
@@ -65,8 +65,8 @@ fn numbers(samples: &Samples) -> impl Iterator<Item = (&str, &[(String, String)]
     })
 }
 
-fn flat(samples: &Samples) -> Flat {
-    let mut flat = Flat::new();
+fn flat(samples: &Samples) -> FlatSeries {
+    let mut flat = FlatSeries::new();
     for (name, labels, value) in numbers(samples) {
         // An empty label value is equivalent to no label.
         let labels = labels.iter().filter(|(_, value)| !value.is_empty()).cloned().collect();

@@ -94,7 +94,7 @@ pub type Single = (usize, Vec<&'static str>);
 /// expire.
 pub fn single(family: u8, a: u8, b: u8) -> Single {
     let family = *pick(&[0, 1, 2, 4], family);
-    let values = [word(&PEERS, a), word(&PEERS, b)];
+    let values = [pick_name(&PEERS, a), pick_name(&PEERS, b)];
     (family, values[..FAMILIES[family].keys.len()].to_vec())
 }
 
@@ -104,7 +104,7 @@ pub fn pick<T>(list: &[T], index: u8) -> &T {
 }
 
 /// Like [`pick`], for strings.
-pub fn word(list: &[&'static str], index: u8) -> &'static str {
+pub fn pick_name(list: &[&'static str], index: u8) -> &'static str {
     list[usize::from(index) % list.len()]
 }
 
@@ -341,7 +341,7 @@ impl Metrics {
             }
             Metric::Family(i, a, b) => {
                 let family = pick(&self.families, i).as_ref().expect(REGISTERED);
-                family.record(word(&PEERS, a), word(&PEERS, b), amount);
+                family.record(pick_name(&PEERS, a), pick_name(&PEERS, b), amount);
             }
             Metric::Single(i, a, b) => self.singles[&single(i, a, b)].record(amount),
         }
@@ -395,7 +395,7 @@ impl Metrics {
             }
             Metric::Family(i, a, b) => {
                 let family = pick(&self.families, i).as_ref().expect(REGISTERED);
-                family.handle(word(&PEERS, a), word(&PEERS, b))
+                family.handle(pick_name(&PEERS, a), pick_name(&PEERS, b))
             }
             Metric::Single(i, a, b) => self.singles[&single(i, a, b)].clone(),
         }

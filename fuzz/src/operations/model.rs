@@ -7,7 +7,7 @@ use super::plan::{Amount, ExitUpdates, Metric, TENANTS, WORKERS};
 use super::tenant::{Change, Key, Tenant};
 use super::value::Value;
 use super::world::Task;
-use crate::landmarks::Event;
+use crate::coverage::Event;
 use std::sync::Arc;
 use tachometer::Snapshot;
 
@@ -21,7 +21,7 @@ enum Route {
 
 /// The model of a retained handle.
 #[derive(Debug)]
-struct Kept {
+struct RetainedHandle {
     incarnation: u64,
     key: Key,
     /// The zero value of its type.
@@ -34,7 +34,7 @@ struct Kept {
 pub struct Model {
     tenants: [Tenant; TENANTS],
     incarnations: u64,
-    kept: Vec<Kept>,
+    retained: Vec<RetainedHandle>,
     open: [usize; WORKERS],
 }
 
@@ -43,7 +43,7 @@ impl Model {
         Model {
             tenants: std::array::from_fn(|index| Tenant::new(index, index as u64)),
             incarnations: TENANTS as u64,
-            kept: Vec::new(),
+            retained: Vec::new(),
             open: [0; WORKERS],
         }
     }
@@ -62,17 +62,17 @@ impl Model {
             Task::Advance(tenant, by) => self.tenants[tenant].elapsed += by,
             Task::Register(tenant, metric) => self.tenants[tenant].register(metric),
             Task::Take(tenant, metric) => self.take(tenant, metric),
-            Task::Use(at, amount) => self.use_kept(at, amount, Route::Plain),
-            Task::UseInGroup(_, at, amount) => self.use_kept(at, amount, Route::Group),
-            Task::Drop(at) => self.drop_kept(at),
+            Task::Use(at, amount) => self.use_retained(at, amount, Route::Plain),
+            Task::UseInGroup(_, at, amount) => self.use_retained(at, amount, Route::Group),
+            Task::Drop(at) => self.drop_retained(at),
             Task::Exit(tenant, ref exit_updates) => self.exit(worker, tenant, exit_updates),
             Task::RecordInOld(..) => {}
             Task::Cut(tenant) => self.check(tenant, snapshot),
             Task::Restart(tenant) => {
                 self.check(tenant, snapshot);
-                self.tenants[tenant].note_all(Event::EngineRestarted);
+                self.tenants[tenant].add_event_to_all(Event::EngineRestarted);
                 self.tenants[tenant].generation = 0;
-                self.tenants[tenant].fresh_is_known = false;
+                self.tenants[tenant].extremes_are_known = false;
             }
             Task::Recreate(tenant, _) => {
                 self.check(tenant, snapshot);
@@ -92,7 +92,7 @@ impl Model {
     ) {
         let tenant = &mut self.tenants[tenant];
         tenant.register(metric);
-        let (key, member) = tenant.place(metric);
+        let (key, member) = tenant.resolve(metric);
         if let Some((family, labels)) = member {
             tenant.families[family].touch(&labels);
         }
@@ -106,12 +106,12 @@ impl Model {
         }
         let incarnation = tenant.incarnation;
         let open = self.open[worker] > 0;
-        tenant.note(&key, if open { Event::RecordedInGroup } else { Event::Recorded });
+        tenant.add_event(&key, if open { Event::RecordedInGroup } else { Event::Recorded });
         self.apply(&Change { incarnation, key, delta });
     }
 
-    fn use_kept(&mut self, at: usize, amount: Amount, route: Route) {
-        let Kept { incarnation, key, zero, .. } = &self.kept[at];
+    fn use_retained(&mut self, at: usize, amount: Amount, route: Route) {
+        let RetainedHandle { incarnation, key, zero, .. } = &self.retained[at];
         let mut delta = zero.clone();
         delta.record(amount, route == Route::Group);
         let change = Change { incarnation: *incarnation, key: key.clone(), delta };
@@ -129,20 +129,20 @@ impl Model {
     fn take(&mut self, index: usize, metric: Metric) {
         let tenant = &mut self.tenants[index];
         tenant.register(metric);
-        let (key, member) = tenant.place(metric);
+        let (key, member) = tenant.resolve(metric);
         if let Some((family, labels)) = &member {
             tenant.families[*family].hold(labels);
         }
-        tenant.note(&key, Event::Taken);
+        tenant.add_event(&key, Event::Taken);
         let (incarnation, zero) = (tenant.incarnation, tenant.series[&key].zero());
-        self.kept.push(Kept { incarnation, key, zero, member });
+        self.retained.push(RetainedHandle { incarnation, key, zero, member });
     }
 
-    fn drop_kept(&mut self, at: usize) {
-        let Kept { incarnation, member, key, .. } = self.kept.remove(at);
+    fn drop_retained(&mut self, at: usize) {
+        let RetainedHandle { incarnation, member, key, .. } = self.retained.remove(at);
         let tenant = self.tenants.iter_mut().find(|t| t.incarnation == incarnation);
         let Some(tenant) = tenant else { return };
-        tenant.note(&key, Event::Released);
+        tenant.add_event(&key, Event::Released);
         if let Some((family, labels)) = member {
             tenant.families[family].release(&labels);
         }
@@ -153,7 +153,7 @@ impl Model {
         self.record(worker, tenant, exit_updates.in_group.0, exit_updates.in_group.1, route);
         self.open[worker] = 0;
         for tenant in &mut self.tenants {
-            tenant.note_all(Event::ThreadEnded);
+            tenant.add_event_to_all(Event::ThreadEnded);
         }
         let (metric, amount) = exit_updates.after_groups;
         self.record(worker, tenant, metric, amount, Route::Plain);
@@ -167,14 +167,14 @@ impl Model {
         assert_eq!(complete, !open, "complete, with open groups: {:?}", self.open);
         if !complete {
             for tenant in &mut self.tenants {
-                tenant.fresh_is_known = false;
+                tenant.extremes_are_known = false;
             }
         }
         let tenant = &mut self.tenants[index];
-        tenant.note_all(if complete { Event::Cut } else { Event::IncompleteCut });
+        tenant.add_event_to_all(if complete { Event::Cut } else { Event::IncompleteCut });
         tenant.check(snapshot);
         tenant.expire(snapshot);
-        tenant.fresh_is_known = complete;
+        tenant.extremes_are_known = complete;
     }
 }
 

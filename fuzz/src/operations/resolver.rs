@@ -13,15 +13,20 @@ const MAX_OLD_REGISTRIES: usize = 4;
 pub struct Resolver {
     /// The number of open groups of each worker.
     open: [usize; WORKERS],
-    kept: usize,
-    past: usize,
+    retained: usize,
+    old_registries: usize,
     /// The most recently used registry and metric.
     last: (usize, Metric),
 }
 
 impl Resolver {
     pub fn new() -> Self {
-        Resolver { open: [0; WORKERS], kept: 0, past: 0, last: (0, Metric::Counter(0)) }
+        Resolver {
+            open: [0; WORKERS],
+            retained: 0,
+            old_registries: 0,
+            last: (0, Metric::Counter(0)),
+        }
     }
 
     /// Returns the tasks for a step, each with its worker, or nothing if the step is impossible.
@@ -33,8 +38,8 @@ impl Resolver {
         // Three cuts: the first sees a series active, the second idle, and the third removes it.
         let mut tasks = self.close_all();
         let tenant = self.last.0;
-        let moved = Task::Advance(tenant, LONGEST_EXPIRY);
-        let expire = [Task::Cut(tenant), moved, Task::Cut(tenant), Task::Cut(tenant)];
+        let advance = Task::Advance(tenant, LONGEST_EXPIRY);
+        let expire = [Task::Cut(tenant), advance, Task::Cut(tenant), Task::Cut(tenant)];
         tasks.extend(expire.map(|task| (worker, task)));
         tasks
     }
@@ -48,8 +53,8 @@ impl Resolver {
     fn resolve_one(&mut self, step: &Step) -> Option<Task> {
         let (worker, mut tenant) = (step.worker(), usize::from(step.tenant));
         let open = self.open[worker];
-        let of = |index: u8, len: usize| (len > 0).then(|| usize::from(index) % len);
-        let mut this = |subject: Subject| {
+        let wrap_index = |index: u8, len: usize| (len > 0).then(|| usize::from(index) % len);
+        let mut select_metric = |subject: Subject| {
             if let Some(metric) = subject.0 {
                 self.last = (tenant, metric);
             }
@@ -58,29 +63,29 @@ impl Resolver {
         };
         Some(match step.operation.clone() {
             Operation::Record(metric, amount) => {
-                let metric = this(metric);
+                let metric = select_metric(metric);
                 Task::Record(tenant, metric, amount)
             }
             Operation::InGroup(group, metric, amount) => {
-                let metric = this(metric);
-                Task::InGroup(of(group, open)?, tenant, metric, amount)
+                let metric = select_metric(metric);
+                Task::InGroup(wrap_index(group, open)?, tenant, metric, amount)
             }
             Operation::Register(metric) => {
-                let metric = this(metric);
+                let metric = select_metric(metric);
                 Task::Register(tenant, metric)
             }
             Operation::Take(metric) => {
-                let metric = this(metric);
-                self.kept += 1;
+                let metric = select_metric(metric);
+                self.retained += 1;
                 Task::Take(tenant, metric)
             }
             Operation::RecordInOld(metric, amount) => {
-                let metric = this(metric);
-                Task::RecordInOld(of(amount.times, self.past)?, metric, amount)
+                let metric = select_metric(metric);
+                Task::RecordInOld(wrap_index(amount.times, self.old_registries)?, metric, amount)
             }
             Operation::Exit(ExitUpdates { after_engine, in_group, after_groups }) => {
-                let in_group = (this(in_group.0), in_group.1);
-                let after_groups = (this(after_groups.0), after_groups.1);
+                let in_group = (select_metric(in_group.0), in_group.1);
+                let after_groups = (select_metric(after_groups.0), after_groups.1);
                 self.open[worker] = 0;
                 Task::Exit(tenant, ExitUpdates { after_engine, in_group, after_groups })
             }
@@ -89,7 +94,7 @@ impl Resolver {
                 Task::Open
             }
             Operation::Close(group) => {
-                let group = of(group, open)?;
+                let group = wrap_index(group, open)?;
                 self.open[worker] -= 1;
                 Task::Close(group)
             }
@@ -97,19 +102,19 @@ impl Resolver {
             Operation::Advance(seconds) => {
                 Task::Advance(tenant, Duration::from_secs(seconds.into()))
             }
-            Operation::Use(at, amount) => Task::Use(of(at, self.kept)?, amount),
+            Operation::Use(at, amount) => Task::Use(wrap_index(at, self.retained)?, amount),
             Operation::UseInGroup(group, at, amount) => {
-                Task::UseInGroup(of(group, open)?, of(at, self.kept)?, amount)
+                Task::UseInGroup(wrap_index(group, open)?, wrap_index(at, self.retained)?, amount)
             }
             Operation::Drop(at) => {
-                let at = of(at, self.kept)?;
-                self.kept -= 1;
+                let at = wrap_index(at, self.retained)?;
+                self.retained -= 1;
                 Task::Drop(at)
             }
             Operation::Restart => Task::Restart(tenant),
             Operation::Recreate { keep_handles } => {
-                let keep = keep_handles && self.past < MAX_OLD_REGISTRIES;
-                self.past += usize::from(keep);
+                let keep = keep_handles && self.old_registries < MAX_OLD_REGISTRIES;
+                self.old_registries += usize::from(keep);
                 Task::Recreate(tenant, keep)
             }
             Operation::Expire => return None,

@@ -2,12 +2,13 @@
 
 use super::family::{FamilyModel, Lookup};
 use super::metrics::{
-    COUNTERS, FAMILIES, GAUGES, HISTOGRAMS, OUTCOMES, PEERS, STAGES, UPDOWNS, pick, single, word,
+    COUNTERS, FAMILIES, GAUGES, HISTOGRAMS, OUTCOMES, PEERS, STAGES, UPDOWNS, pick, pick_name,
+    single,
 };
 use super::plan::Metric;
 use super::value::Value;
 use super::world::NODE;
-use crate::landmarks::{Event, History};
+use crate::coverage::{Event, History};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer::{LabelEnum, Snapshot};
@@ -35,7 +36,7 @@ pub struct Tenant {
     /// The recent events of each series, including removed series.
     histories: BTreeMap<Key, History>,
     /// Whether the next snapshot's `generation_extremes` cover all updates since the last snapshot.
-    pub fresh_is_known: bool,
+    pub extremes_are_known: bool,
 }
 
 impl Tenant {
@@ -48,7 +49,7 @@ impl Tenant {
             series: BTreeMap::new(),
             families: std::array::from_fn(|at| FamilyModel::new(&FAMILIES[at])),
             histories: BTreeMap::new(),
-            fresh_is_known: false,
+            extremes_are_known: false,
         }
     }
 
@@ -67,12 +68,12 @@ impl Tenant {
     /// Creates the series that exist as soon as the metric is registered.
     pub fn register(&mut self, metric: Metric) {
         match metric {
-            Metric::Counter(i) => self.add_series(word(&COUNTERS, i), &[], Value::Counter(0)),
-            Metric::UpDown(i) => self.add_series(word(&UPDOWNS, i), &[], Value::UpDown(0)),
-            Metric::Gauge(i) => self.add_series(word(&GAUGES, i), &[], Value::Gauge(0.0)),
+            Metric::Counter(i) => self.add_series(pick_name(&COUNTERS, i), &[], Value::Counter(0)),
+            Metric::UpDown(i) => self.add_series(pick_name(&UPDOWNS, i), &[], Value::UpDown(0)),
+            Metric::Gauge(i) => self.add_series(pick_name(&GAUGES, i), &[], Value::Gauge(0.0)),
             Metric::Histogram(i) => {
                 let figures = i % HISTOGRAMS.len() as u8 + 1;
-                self.add_series(word(&HISTOGRAMS, i), &[], Value::histogram(figures));
+                self.add_series(pick_name(&HISTOGRAMS, i), &[], Value::histogram(figures));
             }
             Metric::EnumCounter(..) => {
                 for (a, b) in OUTCOMES.iter().flat_map(|a| STAGES.iter().map(move |b| (a, b))) {
@@ -108,12 +109,12 @@ impl Tenant {
 
     /// Returns the series of `metric` and its family member, if any. A new member joins if the
     /// family has capacity.
-    pub fn place(&mut self, metric: Metric) -> (Key, Option<(usize, Vec<&'static str>)>) {
+    pub fn resolve(&mut self, metric: Metric) -> (Key, Option<(usize, Vec<&'static str>)>) {
         let key = match metric {
-            Metric::Counter(i) => self.key(word(&COUNTERS, i), &[]),
-            Metric::UpDown(i) => self.key(word(&UPDOWNS, i), &[]),
-            Metric::Gauge(i) => self.key(word(&GAUGES, i), &[]),
-            Metric::Histogram(i) => self.key(word(&HISTOGRAMS, i), &[]),
+            Metric::Counter(i) => self.key(pick_name(&COUNTERS, i), &[]),
+            Metric::UpDown(i) => self.key(pick_name(&UPDOWNS, i), &[]),
+            Metric::Gauge(i) => self.key(pick_name(&GAUGES, i), &[]),
+            Metric::Histogram(i) => self.key(pick_name(&HISTOGRAMS, i), &[]),
             Metric::EnumCounter(a, b) => {
                 let labels = [
                     ("outcome", value_of(*pick(&OUTCOMES, a))),
@@ -138,7 +139,7 @@ impl Tenant {
 
     fn member(&mut self, family: usize, a: u8, b: u8) -> (Key, Option<(usize, Vec<&'static str>)>) {
         let rule = &FAMILIES[family];
-        let all = [word(&PEERS, a), word(&PEERS, b)];
+        let all = [pick_name(&PEERS, a), pick_name(&PEERS, b)];
         let values = all[..rule.keys.len()].to_vec();
         let zero = Value::of_family(family);
         match self.families[family].look_up(&values) {
@@ -155,17 +156,17 @@ impl Tenant {
     }
 
     /// Records an event of a series as coverage feedback.
-    pub fn note(&mut self, key: &Key, event: Event) {
+    pub fn add_event(&mut self, key: &Key, event: Event) {
         // The first two letters of the name identify the type and the family's number.
         let class = key.0.bytes().take(2).fold(0, |class, byte| class * 31 + usize::from(byte));
         self.histories.entry(key.clone()).or_default().add(class, event);
     }
 
     /// Records an event for every series.
-    pub fn note_all(&mut self, event: Event) {
+    pub fn add_event_to_all(&mut self, event: Event) {
         let keys: Vec<_> = self.histories.keys().cloned().collect();
         for key in &keys {
-            self.note(key, event);
+            self.add_event(key, event);
         }
     }
 
@@ -175,11 +176,15 @@ impl Tenant {
         assert_eq!(snapshot.generation(), self.generation, "generation");
         assert_eq!(snapshot.elapsed(), self.elapsed, "elapsed");
         assert_eq!(snapshot.len(), self.series.len(), "number of series");
-        for ((key, expected), seen) in self.series.iter_mut().zip(snapshot.series()) {
-            assert_eq!((&*seen.definition.name, seen.labels), (&*key.0, &*key.1), "series");
-            expected.check(key, seen.value);
-            if self.fresh_is_known {
-                assert_eq!(seen.generation_extremes(), expected.fresh(), "{key:?}: fresh extremes");
+        for ((key, expected), actual) in self.series.iter_mut().zip(snapshot.series()) {
+            assert_eq!((&*actual.definition.name, actual.labels), (&*key.0, &*key.1), "series");
+            expected.check(key, actual.value);
+            if self.extremes_are_known {
+                assert_eq!(
+                    actual.generation_extremes(),
+                    expected.fresh(),
+                    "{key:?}: fresh extremes"
+                );
             }
             expected.end_generation();
         }
@@ -204,7 +209,7 @@ impl Tenant {
         }
         for key in removed {
             self.series.remove(&key).expect("a member has a series");
-            self.note(&key, Event::Expired);
+            self.add_event(&key, Event::Expired);
         }
     }
 }

@@ -37,7 +37,7 @@ impl Value {
             Value::Counter(_) => Value::Counter(0),
             Value::UpDown(_) => Value::UpDown(0),
             Value::Gauge(_) | Value::Set(_) | Value::Raise(_) => Value::Gauge(0.0),
-            Value::Histogram(spread) => Value::Histogram(Box::new(spread.emptied())),
+            Value::Histogram(spread) => Value::Histogram(Box::new(spread.empty_like())),
         }
     }
 

@@ -48,8 +48,8 @@ struct Tenant {
 #[derive(Debug)]
 pub struct World {
     tenants: [Tenant; TENANTS],
-    kept: Vec<Handle>,
-    past: Vec<Metrics>,
+    retained: Vec<Handle>,
+    old_registries: Vec<Metrics>,
 }
 
 impl Tenant {
@@ -71,7 +71,11 @@ impl Tenant {
 
 impl World {
     pub fn new() -> Self {
-        World { tenants: std::array::from_fn(Tenant::new), kept: Vec::new(), past: Vec::new() }
+        World {
+            tenants: std::array::from_fn(Tenant::new),
+            retained: Vec::new(),
+            old_registries: Vec::new(),
+        }
     }
 
     /// Performs a task on the calling thread, whose open groups are `groups`.
@@ -92,17 +96,19 @@ impl World {
             Task::Register(tenant, metric) => self.tenants[tenant].metrics.register(metric),
             Task::Take(tenant, metric) => {
                 self.tenants[tenant].metrics.ensure(metric);
-                self.kept.push(self.tenants[tenant].metrics.handle(metric));
+                self.retained.push(self.tenants[tenant].metrics.handle(metric));
             }
-            Task::Use(at, amount) => self.kept[at].record(amount),
-            Task::UseInGroup(group, at, amount) => self.kept[at].record_in(&groups[group], amount),
-            Task::Drop(at) => drop(self.kept.remove(at)),
+            Task::Use(at, amount) => self.retained[at].record(amount),
+            Task::UseInGroup(group, at, amount) => {
+                self.retained[at].record_in(&groups[group], amount)
+            }
+            Task::Drop(at) => drop(self.retained.remove(at)),
             Task::Restart(tenant) => return Some(self.restart(tenant)),
             Task::Recreate(tenant, keep) => return Some(self.recreate(tenant, keep)),
             Task::RecordInOld(at, metric, amount) => {
-                let past = self.past.get(at).filter(|past| past.is_registered(metric));
-                if let Some(past) = past {
-                    past.record(metric, amount);
+                let old = self.old_registries.get(at).filter(|old| old.is_registered(metric));
+                if let Some(old) = old {
+                    old.record(metric, amount);
                 }
             }
             Task::Exit(..) => unreachable!("handled by the worker"),
@@ -122,7 +128,7 @@ impl World {
         let old = std::mem::replace(&mut self.tenants[index], Tenant::new(index));
         drop(old.engine);
         if keep {
-            self.past.push(old.metrics);
+            self.old_registries.push(old.metrics);
         }
         last
     }

@@ -91,7 +91,7 @@ impl Client {
         for id in self.switch.running() {
             let mempool = self.slots[id as usize - 1].ledger().mempool();
             is_accepted |= if is_retry {
-                mempool.offer_again(transaction)
+                mempool.offer_retry(transaction)
             } else {
                 mempool.offer(transaction)
             };

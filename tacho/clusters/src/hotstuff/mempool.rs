@@ -32,7 +32,7 @@ impl Mempool {
     }
 
     /// Like [`Mempool::offer`], but does not add a transaction that is already pending.
-    pub fn offer_again(&self, transaction: Transaction) -> bool {
+    pub fn offer_retry(&self, transaction: Transaction) -> bool {
         let same = |other: &Transaction| {
             (other.account, other.nonce) == (transaction.account, transaction.nonce)
         };
@@ -156,7 +156,7 @@ mod tests {
     fn retries_are_deduplicated() {
         let pool = Mempool::default();
         for nonce in [1, 1, 2, 2] {
-            assert!(pool.offer_again(transaction(7, nonce)));
+            assert!(pool.offer_retry(transaction(7, nonce)));
         }
         assert_eq!(pool.choose(9, |_| true), [transaction(7, 1), transaction(7, 2)]);
     }

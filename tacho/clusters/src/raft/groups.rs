@@ -145,7 +145,7 @@ impl Groups {
         // A write that is in flight may be waiting for a node to restart.
         drop(state);
         let group = oldest.config().name();
-        unused(oldest).await.remove().await.with_context(|| format!("group {group}"))?;
+        into_exclusive(oldest).await.remove().await.with_context(|| format!("group {group}"))?;
         timeline.add(Event::GroupRemoved { group });
         Ok(())
     }
@@ -161,7 +161,8 @@ impl Groups {
     /// Stops all groups and deletes their logs. All clients must have stopped.
     pub async fn shutdown(self) -> anyhow::Result<()> {
         let groups = std::mem::take(&mut *self.members.0.write());
-        let stops = groups.into_iter().map(|group| async { unused(group).await.shutdown().await });
+        let stops =
+            groups.into_iter().map(|group| async { into_exclusive(group).await.shutdown().await });
         run_all(stops.collect()).await
     }
 }
@@ -218,7 +219,7 @@ pub async fn replace_groups(groups: Arc<Groups>, context: RunContext) -> anyhow:
 }
 
 /// Waits until no client holds `group`.
-async fn unused(mut group: Arc<Cluster>) -> Cluster {
+async fn into_exclusive(mut group: Arc<Cluster>) -> Cluster {
     loop {
         match Arc::try_unwrap(group) {
             Ok(group) => return group,

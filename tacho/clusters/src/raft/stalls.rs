@@ -36,7 +36,7 @@ impl NextStall {
 
     /// Sleeps if `stall` is pending.
     #[inline]
-    pub async fn endure(&self, stall: Stall) {
+    pub async fn wait_if_set(&self, stall: Stall) {
         if self.0.load(Ordering::Relaxed) == stall as u8 {
             self.0.store(0, Ordering::Relaxed);
             // Boxed, so that the timer does not enlarge the future of every operation.

@@ -92,7 +92,7 @@ impl RaftStateMachine<Types> for StateMachine {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        self.next_stall.endure(Stall::Apply).await;
+        self.next_stall.wait_if_set(Stall::Apply).await;
         let entries = entries.into_iter();
         let mut revisions = Vec::with_capacity(entries.size_hint().0);
         let mut state = self.handle.state.lock();

@@ -172,13 +172,13 @@ impl RaftLogStorage<Types> for LogStore {
         let entries: Vec<Entry> = entries.into_iter().collect();
         match &self.writer {
             None => {
-                self.next_stall.endure(Stall::Disk).await;
+                self.next_stall.wait_if_set(Stall::Disk).await;
                 self.reader.entries.lock().append(entries);
                 done.log_io_completed(Ok(()));
             }
             Some(writer) => {
                 let appending = in_hook(|| self.timer.start());
-                self.next_stall.endure(Stall::Disk).await;
+                self.next_stall.wait_if_set(Stall::Disk).await;
                 self.reader.entries.lock().append(entries.clone());
                 writer.append(entries, appending, done);
             }
