@@ -94,7 +94,7 @@ impl RuleObserver for Alerts {
     }
 }
 
-/// Returns a notice if an alert fired or resolved. Pending alerts are not reported.
+/// Returns an event if an alert fired or resolved. Pending alerts are not reported.
 fn to_change(change: &Transition) -> Option<AlertChange> {
     let state = match change.to {
         AlertState::Firing => "firing",
@@ -104,7 +104,7 @@ fn to_change(change: &Transition) -> Option<AlertChange> {
     Some(alert_change(state, &change.rule, &change.alert))
 }
 
-/// Builds the notice for an alert of `rule` in `state`.
+/// Builds the event for an alert of `rule` in `state`.
 pub fn alert_change(state: &'static str, rule: &str, alert: &Alert) -> AlertChange {
     let Alert { labels, annotations, .. } = alert;
     let text = |value: Option<&str>| value.unwrap_or_default().to_owned();
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn a_notice_names_the_alert_and_its_labels() {
+    fn an_alert_change_names_the_alert_and_its_labels() {
         let firing = to_change(&change(AlertState::Firing)).unwrap();
         let text = r#"alert firing: RaftNoLeader{node="2"}, critical, Raft has no leader"#;
         assert_eq!(firing.to_string(), text);
@@ -176,7 +176,7 @@ mod tests {
         for second in 0..40 {
             let evaluation = rules.evaluate(second * 1_000, &EmptySource);
             alerts.evaluated(second * 1_000, &evaluation, &rules);
-            reported.extend(alerts.take().iter().map(|one| (second, one.to_string())));
+            reported.extend(alerts.take().iter().map(|event| (second, event.to_string())));
         }
         assert_eq!(reported, [(10, "rule Odd: there is no metric nope so far".to_owned())]);
     }

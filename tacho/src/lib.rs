@@ -6,8 +6,8 @@
 //! summarizes its last snapshot.
 //!
 //! `soak` runs a long workload, and `artifact` shows its results. `bench` measures the engine
-//! alone. `query`, `slowest` and `top` inspect a running process, `open` serves a persisted history, and
-//! `fleet` scrapes many processes. `generate` writes files for Grafana and Prometheus.
+//! alone. `query`, `slowest` and `top` inspect a running process, `open` serves a persisted
+//! history, and `fleet` scrapes many processes. `generate` writes files for Grafana and Prometheus.
 
 pub use tacho_clusters::{clock, cpu_time, hotstuff, load, profiler, raft, timeline};
 

@@ -50,7 +50,8 @@ pub fn settings(listen: Option<Listen>, configured: &ListenerConfig) -> Listener
     settings
 }
 
-/// Starts the listener of `monitor`, if it is enabled, with the endpoints that `add_endpoints` adds.
+/// Starts the listener of `monitor`, if it is enabled, with the endpoints that `add_endpoints`
+/// adds.
 pub fn serve(
     monitor: &mut Monitor,
     add_endpoints: impl FnOnce(ListenerBuilder) -> ListenerBuilder,

@@ -81,8 +81,10 @@ pub fn history_facts(history: &History, rules: &RuleManager) -> [Fact; 2] {
     let (bytes, series) =
         (format_mebibytes(history.bytes() as u64), format_integer(history.series() as u64));
     let (evaluations, failures) = rules.read(|rules| {
-        let all = rules.status().flat_map(|(_, _, rules)| rules);
-        all.fold((0, 0), |(all, failed), one| (all + one.evaluations, failed + one.failures))
+        let statuses = rules.status().flat_map(|(_, _, rules)| rules);
+        statuses.fold((0, 0), |(total, failed), rule| {
+            (total + rule.evaluations, failed + rule.failures)
+        })
     });
     let rules =
         format!("{} evaluations, {} failed", format_integer(evaluations), format_integer(failures));

@@ -72,7 +72,9 @@ fn write_memory(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
     let accessors: [(&str, Accessor); 4] = [
         ("resident, first", |run| Some(run.memory.first()?.memory.resident_bytes)),
         ("resident, last", |run| Some(run.memory.last()?.memory.resident_bytes)),
-        ("resident, highest", |run| run.memory.iter().map(|one| one.memory.resident_bytes).max()),
+        ("resident, highest", |run| {
+            run.memory.iter().map(|reading| reading.memory.resident_bytes).max()
+        }),
         ("virtual, last", |run| Some(run.memory.last()?.memory.virtual_bytes)),
     ];
     header(out, "memory")?;
@@ -84,7 +86,8 @@ fn write_memory(out: &mut String, before: &Run, after: &Run) -> fmt::Result {
             |bytes| format_mebibytes(bytes as u64),
         )?;
     }
-    let threads = [before, after].map(|run| run.memory.last().map(|one| one.memory.threads as f64));
+    let threads =
+        [before, after].map(|run| run.memory.last().map(|reading| reading.memory.threads as f64));
     row(out, "threads, last", threads, |threads| format_integer(threads as u64))
 }
 
@@ -164,18 +167,23 @@ fn write_distribution(
     found: [Option<&HistogramSnapshot>; 2],
     unit: Unit,
 ) -> fmt::Result {
-    let counts = found.map(|histogram| histogram.map(|one| one.count() as f64));
+    let counts = found.map(|histogram| histogram.map(|histogram| histogram.count() as f64));
     row(out, &format!("{name}, count"), counts, |count| format_integer(count as u64))?;
     // The runs may have different units, for example if only one of them recorded durations.
     let units = found.into_iter().flatten().map(HistogramSnapshot::unit);
     let unit = units.max_by_key(|unit| unit.divisor()).unwrap_or(unit);
     let figure = |of: &dyn Fn(&HistogramSnapshot) -> Option<f64>| {
-        let factor = |one: &HistogramSnapshot| (unit.divisor() / one.unit().divisor()) as f64;
-        found.map(|histogram| histogram.and_then(|one| Some(of(one)? * factor(one))))
+        let factor =
+            |histogram: &HistogramSnapshot| (unit.divisor() / histogram.unit().divisor()) as f64;
+        found.map(|histogram| {
+            histogram.and_then(|histogram| Some(of(histogram)? * factor(histogram)))
+        })
     };
     for (title, q) in [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p99.9", 0.999), ("max", 1.0)] {
         let title = format!("{:>width$}", title, width = name.chars().count().min(38) + 7);
-        row(out, &title, figure(&|one| quantile(one, q)), |value| format_signed(value, unit))?;
+        row(out, &title, figure(&|histogram| quantile(histogram, q)), |value| {
+            format_signed(value, unit)
+        })?;
     }
     Ok(())
 }

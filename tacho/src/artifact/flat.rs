@@ -49,7 +49,9 @@ pub fn rows(run: &Run, by_series: bool) -> BTreeMap<String, (Unit, Row<'_>)> {
             };
             match rows.get_mut(&name) {
                 Some((_, existing)) => add(existing, row),
-                None => drop(rows.insert(name, (family.unit, row))),
+                None => {
+                    rows.insert(name, (family.unit, row));
+                }
             }
         }
     }
@@ -68,14 +70,14 @@ pub fn quantile(histogram: &HistogramSnapshot, q: f64) -> Option<f64> {
 
 fn add(existing: &mut Row<'_>, row: Row<'_>) {
     match (existing, row) {
-        (Row::Counter(all), Row::Counter(one)) => *all = all.saturating_add(one),
-        (Row::FloatCounter(all), Row::FloatCounter(one)) => *all += one,
+        (Row::Counter(total), Row::Counter(value)) => *total = total.saturating_add(value),
+        (Row::FloatCounter(total), Row::FloatCounter(value)) => *total += value,
         (Row::Level(min_value, max_value), Row::Level(low, high)) => {
             (*min_value, *max_value) = (min_value.min(low), max_value.max(high));
         }
-        (Row::Histogram(all), Row::Histogram(one)) => {
+        (Row::Histogram(total), Row::Histogram(value)) => {
             // Precisions only differ in a file that was edited. The first series then wins.
-            let _ = all.to_mut().merge(&one);
+            let _ = total.to_mut().merge(&value);
         }
         // The same applies to series of different types.
         _ => {}

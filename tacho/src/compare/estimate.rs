@@ -27,10 +27,9 @@ impl Estimate {
     pub fn of(ratios: impl IntoIterator<Item = f64>) -> Self {
         let logs: Vec<f64> = ratios.into_iter().map(f64::ln).collect();
         // The Walsh averages: the mean of every pair, including each value with itself.
-        let pairs = logs
-            .iter()
-            .enumerate()
-            .flat_map(|(at, one)| logs[at..].iter().map(move |other| f64::midpoint(*one, *other)));
+        let pairs = logs.iter().enumerate().flat_map(|(at, first)| {
+            logs[at..].iter().map(move |second| f64::midpoint(*first, *second))
+        });
         let mut means: Vec<f64> = pairs.collect();
         means.sort_unstable_by(f64::total_cmp);
         let outside = means_outside(logs.len());

@@ -1,9 +1,10 @@
 //! The schedule of a comparison.
 //!
 //! Each round starts two fresh clusters, one after the other, and alternates which goes first. The
-//! instrumented cluster runs four trials: recording, paused, paused, recording, so that linear drift
-//! affects both sides equally. The cluster with no probe runs four trials on the same schedule, so
-//! that it is measured at the same average age. The engine only exists alongside the first.
+//! instrumented cluster runs four trials: recording, paused, paused, recording, so that linear
+//! drift affects both sides equally. The cluster with no probe runs four trials on the same
+//! schedule, so that it is measured at the same average age. The engine only exists alongside the
+//! first.
 
 use std::num::NonZeroU32;
 use std::time::{Duration, Instant};
@@ -45,7 +46,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(1);
 const SETTLE_TIME: Duration = Duration::from_millis(100);
 
 /// Under a paced load the CPUs are mostly idle, and CPU time per operation drifts by a tenth within
-/// a second. The trials are then interleaved in segments of this length, each after a shorter delay.
+/// a second. The trials are then interleaved in segments of this length, each after a shorter
+/// delay.
 const SEGMENT_DURATION: Duration = Duration::from_millis(50);
 const PACED_SETTLE_TIME: Duration = Duration::from_millis(5);
 

@@ -34,8 +34,8 @@ impl Trial {
         }
     }
 
-    /// Estimates the trial without the engine's threads. Unless the load is paced, the cluster would
-    /// have used their CPU time.
+    /// Estimates the trial without the engine's threads. Unless the load is paced, the cluster
+    /// would have used their CPU time.
     pub fn without_engine(self, is_paced: bool) -> Self {
         let engine = self.engine_share.unwrap_or(0.0);
         let used = if is_paced { 0.0 } else { engine / self.cores };

@@ -4,8 +4,8 @@
 //! `targets` keeps the set of sources in sync with the configuration. The engine, history, rules
 //! and listener are an ordinary [`Monitor`], whose series come from those sources. Every second,
 //! the `watch` thread reloads a changed configuration, records the state of targets and peers
-//! (`recorder`, `peers`), and declares the bundles whose series have appeared. `dashboard` serves the
-//! event store endpoints.
+//! (`recorder`, `peers`), and declares the bundles whose series have appeared. `dashboard` serves
+//! the event store endpoints.
 
 pub mod args;
 pub mod dashboard;

@@ -82,36 +82,37 @@ impl FleetRecorder {
 
     /// Records the state of each target, and ends the series of removed targets.
     pub fn record_targets(&mut self, status: &[SourceStatus], targets: &TargetConfigs) {
-        let names: BTreeSet<&str> = status.iter().map(|one| &*one.name).collect();
+        let names: BTreeSet<&str> = status.iter().map(|target| &*target.name).collect();
         self.targets.retain(|name, _| names.contains(&**name));
         self.nodes.retain(|name, _| names.contains(&**name));
         self.fleet.targets.set(status.len() as f64);
         let fleet = &self.fleet;
         // A target's state is unknown until its first poll.
-        for one in status.iter().filter(|one| one.polls > 0) {
-            let handles = self.targets.entry(one.name.clone()).or_insert_with(|| TargetHandles {
-                up: fleet.target_up.member([&one.name]),
-                stale: fleet.target_stale.member([&one.name]),
-                age: fleet.target_age.member([&one.name]),
-                series: fleet.target_series.member([&one.name]),
-            });
-            handles.up.set(f64::from(one.up));
+        for target in status.iter().filter(|target| target.polls > 0) {
+            let handles =
+                self.targets.entry(target.name.clone()).or_insert_with(|| TargetHandles {
+                    up: fleet.target_up.member([&target.name]),
+                    stale: fleet.target_stale.member([&target.name]),
+                    age: fleet.target_age.member([&target.name]),
+                    series: fleet.target_series.member([&target.name]),
+                });
+            handles.up.set(f64::from(target.up));
             // One failed scrape ends a target's series, but should not raise this alert too.
-            let interval = targets.get(&one.name).and_then(|target| target.interval);
-            let is_overdue = match one.age.zip(interval) {
+            let interval = targets.get(&target.name).and_then(|config| config.interval);
+            let is_overdue = match target.age.zip(interval) {
                 Some((age, interval)) => age > interval.0.saturating_mul(SOURCE_STALE_INTERVALS),
-                None => one.polls > u64::from(SOURCE_STALE_INTERVALS),
+                None => target.polls > u64::from(SOURCE_STALE_INTERVALS),
             };
-            handles.stale.set(f64::from(one.stale && is_overdue));
-            handles.age.set(one.age.map_or(f64::NAN, |age| age.as_secs_f64()));
-            handles.series.set(one.series as f64);
+            handles.stale.set(f64::from(target.stale && is_overdue));
+            handles.age.set(target.age.map_or(f64::NAN, |age| age.as_secs_f64()));
+            handles.series.set(target.series as f64);
         }
     }
 
     /// Finds the event stores among the targets, and records their health.
     pub fn record_nodes(&mut self, snapshot: &Snapshot, status: &[SourceStatus]) -> Vec<Node> {
         let mut events: BTreeMap<String, f64> = BTreeMap::new();
-        for series in snapshot.series().filter(|one| one.definition.name == self.events) {
+        for series in snapshot.series().filter(|series| series.definition.name == self.events) {
             if let (Some(instance), Value::Gauge(value)) = (series.label("instance"), series.value)
             {
                 *events.entry(instance.to_owned()).or_default() += value;
@@ -119,20 +120,20 @@ impl FleetRecorder {
         }
         let control_plane = &self.control_plane;
         let mut nodes = Vec::new();
-        for one in status {
-            let stored = events.get(&*one.name);
-            if stored.is_none() && !self.nodes.contains_key(&one.name) {
+        for target in status {
+            let stored = events.get(&*target.name);
+            if stored.is_none() && !self.nodes.contains_key(&target.name) {
                 continue;
             }
             let handles = self
                 .nodes
-                .entry(one.name.clone())
-                .or_insert_with(|| control_plane.core_node(&one.name));
-            handles.health_status.set(f64::from(one.up));
+                .entry(target.name.clone())
+                .or_insert_with(|| control_plane.core_node(&target.name));
+            handles.health_status.set(f64::from(target.up));
             if let Some(stored) = stored {
                 handles.events.set(*stored);
             }
-            nodes.push(Node { name: one.name.clone(), healthy: one.up });
+            nodes.push(Node { name: target.name.clone(), healthy: target.up });
         }
         nodes
     }

@@ -106,7 +106,9 @@ pub fn sync_sources(
             .source(name)
             .and_then(|(source, poll)| sources.add(checked(source), poll.up_metric(true)));
         match added {
-            Ok(()) => drop(active.insert(name.clone(), config.clone())),
+            Ok(()) => {
+                active.insert(name.clone(), config.clone());
+            }
             Err(error) => {
                 result =
                     result.and(Err(error).with_context(|| format!("cannot scrape target {name}")));

@@ -126,8 +126,8 @@ impl Watcher {
             self.left_out.report(&self.shared.registry, &status);
         }
         self.context.recorder.record_targets(&status, &self.context.active);
-        let polled = status.iter().filter(|one| one.polls > 0);
-        let up: BTreeMap<_, _> = polled.map(|one| (one.name.clone(), one.up)).collect();
+        let polled = status.iter().filter(|target| target.polls > 0);
+        let up: BTreeMap<_, _> = polled.map(|target| (target.name.clone(), target.up)).collect();
         if up != self.up {
             (self.up, self.changed_at) = (up, Some(Instant::now()));
         }
@@ -158,12 +158,12 @@ impl Watcher {
     /// Prints each target's problem when it changes.
     fn report_problems(&mut self, status: &[SourceStatus]) {
         let mut problems = BTreeMap::new();
-        for one in status {
-            if self.reported.get(&one.name) != one.problem.as_ref() {
-                let message = one.problem.as_deref().unwrap_or("recovered");
-                terminal::note_line(format_args!("target {}: {message}", one.name));
+        for target in status {
+            if self.reported.get(&target.name) != target.problem.as_ref() {
+                let message = target.problem.as_deref().unwrap_or("recovered");
+                terminal::note_line(format_args!("target {}: {message}", target.name));
             }
-            problems.extend(one.problem.clone().map(|problem| (one.name.clone(), problem)));
+            problems.extend(target.problem.clone().map(|problem| (target.name.clone(), problem)));
         }
         self.reported = problems;
     }
@@ -237,8 +237,9 @@ impl Watcher {
         if (self.inactive_bundles.len(), self.rules_interval) == before {
             return;
         }
-        let is_active =
-            |bundle: &Bundle| self.inactive_bundles.iter().all(|one| one.id() != bundle.id());
+        let is_active = |bundle: &Bundle| {
+            self.inactive_bundles.iter().all(|inactive| inactive.id() != bundle.id())
+        };
         match rules_of(catalogue::declarations().into_iter().filter(is_active), self.rules_interval)
         {
             Ok(rules) => manager.replace(rules),
@@ -253,7 +254,8 @@ fn has_due_alert(rules: &Rules, now_ms: i64) -> bool {
     let mut pending = rules.alerts().filter(|(_, _, alert)| alert.state == AlertState::Pending);
     pending.any(|(group, name, alert)| {
         let elapsed = Duration::from_millis((now_ms - alert.active_at_ms).max(0).unsigned_abs());
-        let groups = rules.status().map(|(_, one, _)| one).filter(|one| one.name() == group);
+        let groups =
+            rules.status().map(|(_, group, _)| group).filter(|other| other.name() == group);
         groups.flat_map(Group::rules).any(|rule| rule.name() == name && rule.hold() <= elapsed)
     })
 }

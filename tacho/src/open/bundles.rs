@@ -33,7 +33,8 @@ pub(super) fn from_metadata(source: &dyn Source, known: &[Bundle]) -> Vec<Bundle
     let mut groups: BTreeMap<String, Vec<Metadata>> = BTreeMap::new();
     for metric in source.metadata(None) {
         let name = &metric.metric;
-        let is_known = known.iter().any(|one| one.series().iter().any(|s| s.full_name() == name));
+        let is_known =
+            known.iter().any(|bundle| bundle.series().iter().any(|s| s.full_name() == name));
         // Skip the results of recording rules, whose names have a colon or only one word.
         let is_plain = name.bytes().all(|byte| byte == b'_' || byte.is_ascii_alphanumeric());
         let word = name.split_once('_').map(|(word, _)| word).filter(|word| !word.is_empty());
@@ -66,9 +67,9 @@ fn bundle(prefix: &str, metrics: &[Metadata]) -> Bundle {
             _ => Unit::None,
         };
         let help = leaked(&metric.help);
-        let one =
+        let series =
             Series::recorded(leaked(name), help).of(kind, |_| Vec::new()).unit(unit).asks(help);
-        if nth < HEADLINES && kind != Kind::Info { one.headline() } else { one }
+        if nth < HEADLINES && kind != Kind::Info { series.headline() } else { series }
     });
     let series = series.collect();
     Bundle::new(("Recorded", "", ""), (prefix, prefix, &[]), series)

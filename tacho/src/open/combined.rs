@@ -32,16 +32,16 @@ impl Source for CombinedSource {
         let is_instance_matcher =
             |matcher: &&Matcher| [INSTANCE, EXPORTED_INSTANCE].contains(&matcher.name());
         let forwarded: Vec<Matcher> =
-            matchers.iter().filter(|one| !is_instance_matcher(one)).cloned().collect();
+            matchers.iter().filter(|matcher| !is_instance_matcher(matcher)).cloned().collect();
         let is_selected = |name: &str| {
-            let mut on_instance = matchers.iter().filter(|one| one.name() == INSTANCE);
-            on_instance.all(|one| one.matches_value(name))
+            let mut on_instance = matchers.iter().filter(|matcher| matcher.name() == INSTANCE);
+            on_instance.all(|matcher| matcher.matches_value(name))
         };
         let mut found: Vec<Arc<dyn Series>> = Vec::new();
         for (name, history) in self.0.iter().filter(|(name, _)| is_selected(name)) {
             for series in history.select(&forwarded, from_ms, to_ms)? {
                 let labels = with_name(series.labels(), name);
-                if matchers.iter().all(|one| one.matches(&labels)) {
+                if matchers.iter().all(|matcher| matcher.matches(&labels)) {
                     found.push(Arc::new(Relabelled { labels, series }));
                 }
             }

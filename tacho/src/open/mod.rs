@@ -3,8 +3,8 @@
 //!
 //! Directories are read once and never written. An engine with a manual clock stays at the time of
 //! the last snapshot. `recorded` reads the stored alerts and health, `ended` names processes that
-//! ended early, and `bundles` chooses the panels. `packed` creates and unpacks archives, and `combined`
-//! combines several directories.
+//! ended early, and `bundles` chooses the panels. `packed` creates and unpacks archives, and
+//! `combined` combines several directories.
 
 mod bundles;
 mod combined;
@@ -97,7 +97,7 @@ struct Contents {
     /// The entries of `ends` that are well before the latest.
     early: Vec<(String, Duration)>,
     /// The times of the earliest and the latest snapshot.
-    kept: (Duration, Duration),
+    span: (Duration, Duration),
     series: usize,
     source: Arc<dyn Source>,
 }
@@ -147,13 +147,13 @@ impl Contents {
             Ok([(_, history)]) => Arc::new(history),
             Err(several) => Arc::new(CombinedSource::new(several)),
         };
-        Ok(Contents { message, ends, early, kept: (began, ended), series, source })
+        Ok(Contents { message, ends, early, span: (began, ended), series, source })
     }
 }
 
 impl Opened {
     fn start(args: &OpenArgs) -> anyhow::Result<Opened> {
-        let Contents { mut message, ends, early, kept: (from, to), series, source } =
+        let Contents { mut message, ends, early, span: (from, to), series, source } =
             Contents::of(&args.directories)?;
         let mut bundles = bundles::from_catalogue(&source, (from, to))?;
         let recorded = Recorded::read(&source, &ends, args.directories.len() > 1)?;
@@ -232,8 +232,8 @@ fn service_name(
     (from, to): (Duration, Duration),
 ) -> anyhow::Result<String> {
     for label in ["service", "job"] {
-        if let [one] = &*source.label_values(label, &[], ms(from), ms(to))? {
-            return Ok(one.clone());
+        if let [name] = &*source.label_values(label, &[], ms(from), ms(to))? {
+            return Ok(name.clone());
         }
     }
     Ok(ends.iter().map(|(name, _)| &**name).collect::<Vec<_>>().join(", "))
@@ -270,8 +270,8 @@ fn stragglers(history: &History, end: Duration) -> anyhow::Result<String> {
     let query = Query::parse("sort_desc(tachometer_straggler_seconds > 0)")?;
     let answer = query.instant(history, ms(end), &Settings::default())?;
     let Answer::Vector(found) = answer else { return Ok(String::new()) };
-    let line = |one: &InstantSample| {
-        let (thread, seconds) = (one.labels.get("thread"), one.value.as_float());
+    let line = |sample: &InstantSample| {
+        let (thread, seconds) = (sample.labels.get("thread"), sample.value.as_float());
         let (thread, seconds) = (thread.unwrap_or_default(), seconds.unwrap_or_default());
         format!("  thread {thread:?} was inside an update or a group for {seconds:.1} s\n")
     };

@@ -70,7 +70,8 @@ impl Recorded {
                 *worst = sample.value.as_float().and_then(state_of_level).max(*worst);
             }
             let counts = read(FIRING)?;
-            recorded.firing += counts.iter().filter_map(|one| one.value.as_float()).sum::<f64>();
+            recorded.firing +=
+                counts.iter().filter_map(|sample| sample.value.as_float()).sum::<f64>();
             recorded.was_monitored |= !counts.is_empty();
         }
         recorded.was_monitored |= !recorded.alerts.is_empty() || !recorded.health.is_empty();

@@ -1,9 +1,9 @@
 //! `--overhead`: measures the CPU time that metrics add to each operation.
 //!
 //! Two clusters can differ in throughput by far more than metrics cost, which limits `--compare`.
-//! This method divides the CPU time of a single run instead. The [profiler](crate::profiler) samples
-//! the time in hooks, and the operating system reports the time of the engine's threads. A control
-//! run without metrics calibrates the profiler.
+//! This method divides the CPU time of a single run instead. The [profiler](crate::profiler)
+//! samples the time in hooks, and the operating system reports the time of the engine's threads. A
+//! control run without metrics calibrates the profiler.
 
 mod estimate;
 

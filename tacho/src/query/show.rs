@@ -136,12 +136,12 @@ fn row(range: &SampleRange, times: &[i64]) -> Vec<String> {
         extreme(low),
         extreme(high),
         points.len().to_string(),
-        bars(&points, times, (low, high)),
+        bars(&points, times, low, high),
     ]
 }
 
 /// Draws a bar for each time, or a blank where there is no value.
-fn bars(points: &[(i64, f64)], times: &[i64], (low, high): (f64, f64)) -> String {
+fn bars(points: &[(i64, f64)], times: &[i64], low: f64, high: f64) -> String {
     let bar = |time: &i64| {
         let point = points.binary_search_by_key(time, |point| point.0).ok();
         match point.map(|at| points[at].1) {
@@ -257,7 +257,7 @@ pub fn data(answer: &Answer) -> Value {
         Answer::Scalar { time_ms, value } => ("scalar", float(*time_ms, *value)),
         Answer::Text { time_ms, value } => ("string", point(*time_ms, json!(value))),
         Answer::Vector(samples) => {
-            let one = |sample: &tachometer::query::InstantSample| match &sample.value {
+            let to_json = |sample: &tachometer::query::InstantSample| match &sample.value {
                 Sample::Float(value) => {
                     json!({"metric": metric(&sample.labels), "value": float(sample.time_ms, *value)})
                 }
@@ -265,10 +265,10 @@ pub fn data(answer: &Answer) -> Value {
                     json!({"metric": metric(&sample.labels), "histogram": histogram(sample.time_ms, value)})
                 }
             };
-            ("vector", samples.iter().map(one).collect())
+            ("vector", samples.iter().map(to_json).collect())
         }
         Answer::Matrix(ranges) => {
-            let one = |range: &SampleRange| {
+            let to_json = |range: &SampleRange| {
                 let mut out = json!({"metric": metric(&range.labels)});
                 let floats: Vec<_> =
                     range.floats.iter().map(|(time, value)| float(*time, *value)).collect();
@@ -283,7 +283,7 @@ pub fn data(answer: &Answer) -> Value {
                 }
                 out
             };
-            ("matrix", ranges.iter().map(one).collect())
+            ("matrix", ranges.iter().map(to_json).collect())
         }
     };
     json!({"resultType": kind, "result": result})

@@ -148,7 +148,7 @@ impl System for Groups {
     async fn cluster_state(&self) -> String {
         let leaders: Vec<_> = self.members().all().iter().map(|group| group.leader()).collect();
         let led_by =
-            |node| format_integer(leaders.iter().filter(|one| **one == node).count() as u64);
+            |node| format_integer(leaders.iter().filter(|leader| **leader == node).count() as u64);
         let mut text = format!("groups {}  led by", format_integer(leaders.len() as u64));
         for node in 1..=NODES {
             text += &format!(" {node}:{}", led_by(Some(node)));

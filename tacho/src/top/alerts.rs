@@ -43,8 +43,9 @@ pub(super) fn by_cause(alerts: &[RawAlert], now: Duration) -> Vec<Alert> {
         .collect();
     let rank = |alert: &Alert| SEVERITIES.iter().position(|name| *name == alert.severity);
     found.sort_by(|a, b| {
-        let order = |one: &Alert| (one.state != "firing", rank(one).unwrap_or(SEVERITIES.len()));
-        let age = |one: &Alert| one.age.unwrap_or(f64::INFINITY);
+        let order =
+            |alert: &Alert| (alert.state != "firing", rank(alert).unwrap_or(SEVERITIES.len()));
+        let age = |alert: &Alert| alert.age.unwrap_or(f64::INFINITY);
         let unnamed = a.node.is_none().cmp(&b.node.is_none());
         order(a).cmp(&order(b)).then(unnamed).then(age(a).total_cmp(&age(b)))
     });
@@ -68,8 +69,8 @@ fn alert(all: &[&RawAlert], node: Option<String>, now: Duration) -> Alert {
     let others =
         others.filter(|(name, _)| !["alertname", "severity", "component"].contains(&&***name));
     // Show only the labels on which all alerts agree.
-    let others =
-        others.filter(|(name, value)| all.iter().all(|one| one.labels.get(*name) == Some(value)));
+    let others = others
+        .filter(|(name, value)| all.iter().all(|alert| alert.labels.get(*name) == Some(value)));
     let others: Vec<String> = others.map(|(name, value)| format!("{name}={value}")).collect();
     let age = |alert: &&RawAlert| {
         let since = humantime::parse_rfc3339_weak(alert.active_at.as_deref()?).ok()?;
@@ -83,7 +84,7 @@ fn alert(all: &[&RawAlert], node: Option<String>, now: Duration) -> Alert {
         node,
         others: all.len() - 1,
         groups: 0,
-        has_pending: all.iter().any(|one| one.state != "firing"),
+        has_pending: all.iter().any(|alert| alert.state != "firing"),
         summary: first.annotations.get("summary").cloned().unwrap_or_default(),
         state: worst.state.clone(),
         age: all.iter().filter_map(age).max_by(f64::total_cmp),

@@ -134,7 +134,7 @@ fn alerts(view: &View) -> Vec<Row<'_>> {
     };
     let degraded = view.health.degraded.iter().take(MAX_ALERTS);
     let mut rows: Vec<_> =
-        degraded.map(|one| problem("degraded", format!(" {}", one.what))).collect();
+        degraded.map(|degradation| problem("degraded", format!(" {}", degradation.what))).collect();
     match &view.alerts_error {
         Some(error) => rows.push(problem("unknown ", format!(" Cannot read the alerts: {error}"))),
         None => rows.extend(causes(&view.alerts)),
@@ -294,7 +294,7 @@ fn draw_panel(frame: &mut Frame<'_>, panel: &Panel, area: Rect) {
     let value = widest(|(_, value)| value.chars().count());
     let mut rows: Vec<Row<'_>> = lines
         .iter()
-        .map(|(line, last)| line_row(panel, line, (name, inner.width), format!("{last:>value$}")))
+        .map(|(line, last)| line_row(panel, line, name, inner.width, format!("{last:>value$}")))
         .collect();
     if all > shown && inner.height > 1 {
         rows.push(Row::from(format!("… and {} more", format_integer((all - shown) as u64))).dim());
@@ -321,7 +321,8 @@ fn newest(panel: &Panel, line: &Line) -> String {
 fn line_row<'a>(
     panel: &Panel,
     line: &Line,
-    (name_width, width): (usize, u16),
+    name_width: usize,
+    width: u16,
     last: String,
 ) -> Row<'a> {
     let name = shorten(&line.name, name_width);
@@ -342,8 +343,8 @@ fn line_row<'a>(
     Row::from(spans)
 }
 
-/// Shortens a list of labels to `limit` characters. The values distinguish lines, so the label names
-/// are dropped first, and then the start of the text, which lines often share.
+/// Shortens a list of labels to `limit` characters. The values distinguish lines, so the label
+/// names are dropped first, and then the start of the text, which lines often share.
 fn shorten(name: &str, limit: usize) -> String {
     if name.chars().count() <= limit {
         return name.to_owned();

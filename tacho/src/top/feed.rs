@@ -211,8 +211,7 @@ impl Feed {
             // The worst series often share a group or a node, which must still be named.
             let own = declared.labels.iter().map(|label| &*label.name);
             let named = own.chain(["group", "node", "replica"]).filter(|_| total > MAX_LINES);
-            match self.lines(&expression, (&target.legend, &named.collect::<Vec<_>>()), grid, order)
-            {
+            match self.lines(&expression, &target.legend, &named.collect::<Vec<_>>(), grid, order) {
                 Ok((mut lines, found)) => {
                     if nth < alert_count {
                         for line in &mut lines {
@@ -252,7 +251,7 @@ impl Feed {
     /// Evaluates an expression that the user typed.
     fn answer(&self, expression: &str, selection: &Selection) -> Result<Panel, String> {
         let grid = Grid::new(self.now, selection.range, POINTS);
-        let (lines, found) = self.lines(expression, ("", &[]), grid, Order::Highest)?;
+        let (lines, found) = self.lines(expression, "", &[], grid, Order::Highest)?;
         let omitted = found - lines.len();
         let title = expression.to_owned();
         let unit = "number".to_owned();
@@ -289,7 +288,8 @@ impl Feed {
     fn lines(
         &self,
         expression: &str,
-        (legend, labels): (&str, &[&str]),
+        legend: &str,
+        labels: &[&str],
         Grid { start, end, step, points }: Grid,
         order: Order<'_>,
     ) -> Result<(Vec<Line>, usize), String> {
@@ -303,15 +303,15 @@ impl Feed {
         let series = if is_small_timeline { self_reports(series) } else { series };
         let mut differing = differing(&series);
         differing.extend(labels.iter().map(|&label| label.to_owned()));
-        let line = |one: &SampleRange| {
+        let line = |range: &SampleRange| {
             let mut points = vec![None; points as usize];
-            for (time, value) in &one.floats {
+            for (time, value) in &range.floats {
                 let nth = usize::try_from((time - start) / step).unwrap_or(usize::MAX);
                 if let Some(point) = points.get_mut(nth) {
                     *point = Some(*value);
                 }
             }
-            Line { name: named(one, legend, &differing), points, threshold: None }
+            Line { name: named(range, legend, &differing), points, threshold: None }
         };
         let mut lines: Vec<Line> = series.iter().map(line).collect();
         order.sort(&mut lines);
@@ -324,12 +324,12 @@ impl Feed {
 /// dashboard does.
 pub(super) fn self_reports(mut series: Vec<SampleRange>) -> Vec<SampleRange> {
     let is_self_report =
-        |one: &SampleRange| Some(one.labels.get("node")? == one.labels.get("replica")?);
-    let own = series.iter().filter(|one| is_self_report(one) == Some(true)).count();
-    if own > 1 && series.iter().all(|one| is_self_report(one).is_some()) {
-        series.retain(|one| is_self_report(one) == Some(true));
-        for one in &mut series {
-            one.labels = Labels::new(one.labels.iter().filter(|(name, _)| *name != "replica"));
+        |range: &SampleRange| Some(range.labels.get("node")? == range.labels.get("replica")?);
+    let own = series.iter().filter(|range| is_self_report(range) == Some(true)).count();
+    if own > 1 && series.iter().all(|range| is_self_report(range).is_some()) {
+        series.retain(|range| is_self_report(range) == Some(true));
+        for range in &mut series {
+            range.labels = Labels::new(range.labels.iter().filter(|(name, _)| *name != "replica"));
         }
     }
     series
@@ -338,12 +338,12 @@ pub(super) fn self_reports(mut series: Vec<SampleRange>) -> Vec<SampleRange> {
 /// The labels in which the series differ.
 fn differing(series: &[SampleRange]) -> BTreeSet<String> {
     let mut values = std::collections::BTreeMap::<&str, BTreeSet<&str>>::new();
-    for one in series {
-        for (name, value) in one.labels.iter() {
+    for range in series {
+        for (name, value) in range.labels.iter() {
             values.entry(name).or_default().insert(value);
         }
     }
-    let is_everywhere = |name: &str| series.iter().all(|one| one.labels.get(name).is_some());
+    let is_everywhere = |name: &str| series.iter().all(|range| range.labels.get(name).is_some());
     let differs =
         |(name, values): &(&str, BTreeSet<&str>)| values.len() > 1 || !is_everywhere(name);
     values.into_iter().filter(differs).map(|(name, _)| name.to_owned()).collect()

@@ -31,7 +31,7 @@ use view::View;
 
 /// The interval between polls.
 const INTERVAL: Duration = Duration::from_secs(1);
-/// The longest pause after slow queries.
+/// The longest interval between polls, used after slow queries.
 const LONGEST_INTERVAL: Duration = Duration::from_secs(2);
 /// How long to wait for a key before redrawing.
 const KEY_POLL_TIMEOUT: Duration = Duration::from_millis(50);

@@ -25,7 +25,8 @@ use super::types::{
 };
 use crate::profiler::{Section, attribute};
 
-/// Attributes the time spent in `T` to the hooks if `HOOK` is set, and otherwise to the application.
+/// Attributes the time spent in `T` to the hooks if `HOOK` is set, and otherwise to the
+/// application.
 #[derive(Debug)]
 pub struct Boundary<T, const HOOK: bool>(T);
 

@@ -8,10 +8,10 @@
 //!                            └─► state_machine ─► response to the client
 //! ```
 //!
-//! `load` runs the clients, while `kills`, `isolation` and `stalls` inject faults. `cluster` starts, stops
-//! and isolates nodes. `node` assembles one node, and wraps its log, state machine, network and
-//! `Raft` in the openraft adapter, which records the metrics. `probe` describes this cluster's
-//! entries to the adapter, and `boundary` marks the adapter's code for the profiler.
+//! `load` runs the clients, while `kills`, `isolation` and `stalls` inject faults. `cluster`
+//! starts, stops and isolates nodes. `node` assembles one node, and wraps its log, state machine,
+//! network and `Raft` in the openraft adapter, which records the metrics. `probe` describes this
+//! cluster's entries to the adapter, and `boundary` marks the adapter's code for the profiler.
 //!
 //! A `cluster` is one Raft group. `groups` runs many of them on the same three nodes, and `nodes`
 //! lets faults act on either.

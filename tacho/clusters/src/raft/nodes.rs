@@ -20,7 +20,8 @@ pub trait Nodes: Send + Sync + 'static {
     /// Disconnects a node from its peers, or reconnects it.
     fn isolate(&self, node: NodeId, is_isolated: bool) -> impl Future<Output = ()> + Send;
 
-    /// Makes the leader of the first group stall once. Returns the group's name and the leader, if there is one.
+    /// Makes the leader of the first group stall once. Returns the group's name and the leader, if
+    /// there is one.
     fn stall_leader(&self, stall: Stall) -> Option<(String, NodeId)>;
 
     /// Requests a Raft snapshot on every running replica.
