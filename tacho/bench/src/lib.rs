@@ -4,7 +4,7 @@
 //! This is a separate crate so that it is always optimized, whatever profile the rest of `tacho`
 //! uses. Recording is inlined into the caller, so the caller's settings determine its speed.
 
-pub mod baseline;
+pub mod by_hand;
 pub mod cut;
 mod machine;
 mod measure;

@@ -14,8 +14,8 @@ use std::sync::Barrier;
 use hashbrown::HashTable;
 use tachometer::{Counter, EnumFamily, Family, Histogram, Registry, Unit, group, labels};
 
-use super::baseline::{in_critical_section, with_cells};
-use super::measure::{Pair, Row, time_calls};
+use super::by_hand::{announced, with_cells};
+use super::measure::{Pair, Row, stretch};
 
 const CALLS: usize = 4_000_000;
 
@@ -121,7 +121,7 @@ fn counter_same(rounds: u32, registry: &Registry) -> Row {
         rounds,
         |_| black_box(&counters[0]).inc(),
         |_| {
-            in_critical_section(|buffer| buffer.add(black_box(7), 1));
+            announced(|bank| bank.add(black_box(7), 1));
         },
     )
 }
@@ -173,7 +173,7 @@ fn counter_two_threads(rounds: u32, registry: &Registry) -> Row {
         let one = || {
             counter.inc();
             start.wait();
-            let ns = time_calls(CALLS, &mut |_| black_box(counter).inc());
+            let ns = stretch(CALLS, &mut |_| black_box(counter).inc());
             start.wait();
             ns
         };
@@ -186,7 +186,7 @@ fn counter_two_threads(rounds: u32, registry: &Registry) -> Row {
     let (mut path_samples, mut baseline_samples) = (Vec::new(), Vec::new());
     for _ in 0..rounds {
         path_samples.push(both());
-        baseline_samples.push(time_calls(CALLS, &mut |_| black_box(counter).inc()));
+        baseline_samples.push(stretch(CALLS, &mut |_| black_box(counter).inc()));
     }
     let pair = Pair {
         path: "counter_same_2_threads",
@@ -262,9 +262,9 @@ fn group_of_five(rounds: u32, registry: &Registry) -> Row {
         rounds,
         |i| record_group(four, &histogram, latencies[i & 65_535]),
         |i| {
-            in_critical_section(|buffer| {
-                (0..4).for_each(|slot| buffer.add(black_box(slot), 1));
-                buffer.record(latencies[i & 65_535]);
+            announced(|bank| {
+                (0..4).for_each(|slot| bank.add(black_box(slot), 1));
+                bank.record(latencies[i & 65_535]);
             });
         },
     )
@@ -308,7 +308,7 @@ fn timer(rounds: u32, registry: &Registry) -> Row {
         |_| {
             let start = raw_ticks();
             let ticks = raw_ticks().wrapping_sub(start);
-            in_critical_section(|buffer| buffer.record(ticks));
+            announced(|bank| bank.record(ticks));
             black_box(ticks);
         },
     )

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use tachometer::{Buckets, Engine, Error, ManualClock, Registry, Snapshot, TextEncoder, Unit};
 
-use super::measure::{Pair, Row, allocated, time_calls};
+use super::measure::{Pair, Row, allocated, stretch};
 use super::paths::latencies;
 
 /// Sixteen bounds that double from 1 µs, as in the comparison with other libraries.
@@ -133,7 +133,7 @@ fn time_scrapes(
             }
             allocations = allocated() - before;
             path_samples.push(elapsed.as_nanos() as f64 / SCRAPES as f64);
-            baseline_samples.push(time_calls(SCRAPES, &mut copied));
+            baseline_samples.push(stretch(SCRAPES, &mut copied));
         }
         pair.row(path_samples.split_off(1), baseline_samples.split_off(1), Some(allocations))
     } else {

@@ -17,7 +17,7 @@ const BUCKETS: usize = 64 << 7;
 
 /// One buffer of a thread's cells.
 #[derive(Debug)]
-pub struct Buffer {
+pub struct Bank {
     slots: [AtomicU64; SLOTS],
     buckets: [AtomicU64; BUCKETS],
     sum: AtomicU64,
@@ -27,7 +27,7 @@ pub struct Buffer {
 
 struct Cells {
     state: AtomicUsize,
-    buffers: [Buffer; 2],
+    banks: [Bank; 2],
 }
 
 /// Selects the active buffer.
@@ -44,8 +44,7 @@ pub fn with_cells(work: impl FnOnce()) -> u64 {
     CELLS.set(&raw const *cells);
     work();
     CELLS.set(ptr::null());
-    let counted =
-        cells.buffers.iter().flat_map(|buffer| buffer.slots.iter().chain(&buffer.buckets));
+    let counted = cells.banks.iter().flat_map(|bank| bank.slots.iter().chain(&bank.buckets));
     counted.map(|cell| cell.load(Relaxed)).sum()
 }
 
@@ -57,21 +56,21 @@ fn no_cells() -> ! {
 
 /// Updates the thread's cells inside a critical section.
 #[inline(always)]
-pub fn in_critical_section(record: impl FnOnce(&Buffer)) {
+pub fn announced(record: impl FnOnce(&Bank)) {
     // SAFETY: only `with_cells` sets the pointer, to cells that live until it has reset it.
     let cells = unsafe { CELLS.get().as_ref() }.unwrap_or_else(|| no_cells());
     cells.state.store(usize::MAX, Relaxed);
     compiler_fence(SeqCst);
-    let buffer = EPOCH.load(Acquire);
-    record(&cells.buffers[buffer & 1]);
-    cells.state.store(buffer, Release);
+    let bank = EPOCH.load(Acquire);
+    record(&cells.banks[bank & 1]);
+    cells.state.store(bank, Release);
 }
 
 /// Updates the thread's cells without a critical section.
 #[inline(always)]
-pub fn without_critical_section(record: impl FnOnce(&Buffer)) {
+pub fn unannounced(record: impl FnOnce(&Bank)) {
     // SAFETY: as above.
-    record(&unsafe { CELLS.get().as_ref() }.unwrap_or_else(|| no_cells()).buffers[0]);
+    record(&unsafe { CELLS.get().as_ref() }.unwrap_or_else(|| no_cells()).banks[0]);
 }
 
 #[inline(always)]
@@ -79,7 +78,7 @@ fn bump(cell: &AtomicU64, n: u64) {
     cell.store(cell.load(Relaxed).wrapping_add(n), Relaxed);
 }
 
-impl Buffer {
+impl Bank {
     /// Adds to a counter.
     #[inline(always)]
     pub fn add(&self, slot: usize, n: u64) {
@@ -124,16 +123,16 @@ mod tests {
     #[test]
     fn all_updates_are_counted() {
         let counted = with_cells(|| {
-            in_critical_section(|buffer| buffer.add(7, 2));
-            in_critical_section(|buffer| {
+            announced(|bank| bank.add(7, 2));
+            announced(|bank| {
                 for value in [50_000, 3, u64::MAX / 2] {
-                    buffer.record(value);
+                    bank.record(value);
                 }
             });
-            without_critical_section(|buffer| {
-                buffer.add(7, 1);
+            unannounced(|bank| {
+                bank.add(7, 1);
                 assert_eq!(
-                    (buffer.lowest.load(Relaxed), buffer.width.load(Relaxed)),
+                    (bank.lowest.load(Relaxed), bank.width.load(Relaxed)),
                     (3, u64::MAX / 2 - 2)
                 );
             });
