@@ -16,7 +16,7 @@ const HEADLINES: usize = 6;
 
 /// Returns the catalogue bundles that have data. The others would have empty panels and rules with
 /// missing metrics.
-pub(super) fn known(
+pub(super) fn from_catalogue(
     source: &dyn Source,
     (from, to): (Duration, Duration),
 ) -> anyhow::Result<Vec<Bundle>> {
@@ -29,11 +29,12 @@ pub(super) fn known(
 }
 
 /// Groups the metrics that are not in `known` into bundles, by the first word of their names.
-pub(super) fn own(source: &dyn Source, known: &[Bundle]) -> Vec<Bundle> {
+pub(super) fn from_metadata(source: &dyn Source, known: &[Bundle]) -> Vec<Bundle> {
     let mut groups: BTreeMap<String, Vec<Metadata>> = BTreeMap::new();
     for metric in source.metadata(None) {
         let name = &metric.metric;
-        let is_known = known.iter().any(|one| one.series().iter().any(|s| s.full_name() == name));
+        let is_known =
+            known.iter().any(|bundle| bundle.series().iter().any(|s| s.full_name() == name));
         // Skip the results of recording rules, whose names have a colon or only one word.
         let is_plain = name.bytes().all(|byte| byte == b'_' || byte.is_ascii_alphanumeric());
         let word = name.split_once('_').map(|(word, _)| word).filter(|word| !word.is_empty());
@@ -66,9 +67,9 @@ fn bundle(prefix: &str, metrics: &[Metadata]) -> Bundle {
             _ => Unit::None,
         };
         let help = leaked(&metric.help);
-        let one =
+        let series =
             Series::recorded(leaked(name), help).of(kind, |_| Vec::new()).unit(unit).asks(help);
-        if nth < HEADLINES && kind != Kind::Info { one.headline() } else { one }
+        if nth < HEADLINES && kind != Kind::Info { series.headline() } else { series }
     });
     let series = series.collect();
     Bundle::new(("Recorded", "", ""), (prefix, prefix, &[]), series)

@@ -14,15 +14,15 @@ const EXPORTED_INSTANCE: &str = "exported_instance";
 
 /// Histories and their names.
 #[derive(Debug)]
-pub(super) struct Side(Vec<(String, History)>);
+pub(super) struct CombinedSource(Vec<(String, History)>);
 
-impl Side {
-    pub(super) fn new(histories: Vec<(String, History)>) -> Side {
-        Side(histories)
+impl CombinedSource {
+    pub(super) fn new(histories: Vec<(String, History)>) -> CombinedSource {
+        CombinedSource(histories)
     }
 }
 
-impl Source for Side {
+impl Source for CombinedSource {
     fn select(
         &self,
         matchers: &[Matcher],
@@ -32,16 +32,16 @@ impl Source for Side {
         let is_instance_matcher =
             |matcher: &&Matcher| [INSTANCE, EXPORTED_INSTANCE].contains(&matcher.name());
         let forwarded: Vec<Matcher> =
-            matchers.iter().filter(|one| !is_instance_matcher(one)).cloned().collect();
+            matchers.iter().filter(|matcher| !is_instance_matcher(matcher)).cloned().collect();
         let is_selected = |name: &str| {
-            let mut on_instance = matchers.iter().filter(|one| one.name() == INSTANCE);
-            on_instance.all(|one| one.matches_value(name))
+            let mut on_instance = matchers.iter().filter(|matcher| matcher.name() == INSTANCE);
+            on_instance.all(|matcher| matcher.matches_value(name))
         };
         let mut found: Vec<Arc<dyn Series>> = Vec::new();
         for (name, history) in self.0.iter().filter(|(name, _)| is_selected(name)) {
             for series in history.select(&forwarded, from_ms, to_ms)? {
                 let labels = with_name(series.labels(), name);
-                if matchers.iter().all(|one| one.matches(&labels)) {
+                if matchers.iter().all(|matcher| matcher.matches(&labels)) {
                     found.push(Arc::new(Relabelled { labels, series }));
                 }
             }
@@ -76,10 +76,10 @@ impl Source for Side {
 }
 
 fn with_name(labels: &Labels, name: &str) -> Labels {
-    let own = labels
+    let renamed = labels
         .iter()
         .map(|(label, value)| (if label == INSTANCE { EXPORTED_INSTANCE } else { label }, value));
-    Labels::new(own.chain([(INSTANCE, name)]))
+    Labels::new(renamed.chain([(INSTANCE, name)]))
 }
 
 /// A series with replaced labels.
