@@ -7,12 +7,12 @@ use crate::core::{
 use crate::proto::{self, MetricType};
 use crate::{Opts, Result};
 use std::sync::Arc;
-use tachometer_engine::standalone::{Series, Type};
+use tachometer_engine::standalone::{Handle, Series, Type};
 
 /// A value that only increases. Clones share it.
 #[derive(Debug)]
 pub struct GenericCounter<P: Atomic> {
-    series: Arc<Series>,
+    series: Handle,
     /// Holds the value instead of `series` if `P` is a type that the engine does not support.
     custom: Option<Arc<P>>,
 }

@@ -9,12 +9,12 @@ use crate::proto::{self, MetricType};
 use crate::{Opts, Result};
 use std::fmt;
 use std::sync::Arc;
-use tachometer_engine::standalone::{Series, Type};
+use tachometer_engine::standalone::{Handle, Series, Type};
 
 /// A value that can go up and down. Clones share it.
 #[derive(Debug)]
 pub struct GenericGauge<P: Atomic> {
-    series: Arc<Series>,
+    series: Handle,
     /// Holds the value instead of `series` if `P` is a type that the engine does not support.
     custom: Option<Arc<P>>,
 }

@@ -7,7 +7,7 @@ use crate::proto::{self, MetricType};
 use crate::{Error, HistogramOpts, Result};
 use std::sync::Arc;
 use std::time::Instant;
-use tachometer_engine::standalone::{Series, Type};
+use tachometer_engine::standalone::{HistogramHandle, Series, Type};
 
 /// The default bounds, which suit the response times of a network service in seconds.
 pub const DEFAULT_BUCKETS: &[f64; 11] =
@@ -15,7 +15,7 @@ pub const DEFAULT_BUCKETS: &[f64; 11] =
 
 /// Counts values in buckets, and keeps their sum. Clones share the counts.
 #[derive(Clone, Debug)]
-pub struct Histogram(Arc<Series>);
+pub struct Histogram(HistogramHandle);
 
 /// [`Histogram`]s by label values.
 pub type HistogramVec = MetricVec<HistogramVecBuilder>;
@@ -171,7 +171,7 @@ impl Histogram {
     }
 
     #[inline]
-    pub(crate) fn series(&self) -> &Series {
+    pub(crate) fn series(&self) -> &HistogramHandle {
         &self.0
     }
 }
@@ -202,7 +202,7 @@ pub struct HistogramVecBuilder {}
 
 impl HistogramVecBuilder {
     fn series(&self, opts: &HistogramOpts, values: &[impl AsRef<str>]) -> Result<Histogram> {
-        new_series(|| checked_type(opts), opts, values).map(Histogram)
+        new_series(|| checked_type(opts), opts, values).map(|series| Histogram(series.into()))
     }
 }
 
@@ -231,7 +231,7 @@ impl MetricVecBuilder for HistogramVecBuilder {
 
     #[inline(always)]
     fn tachometer_handle(series: Private<Arc<Series>>) -> Histogram {
-        Histogram(series.0)
+        Histogram(series.0.into())
     }
 }
 

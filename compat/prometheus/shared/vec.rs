@@ -345,7 +345,7 @@ macro_rules! scalar_metric {
                 let of = $name::<P>::engine_type();
                 let custom = of.is_none().then(|| Arc::new(P::new(P::T::from_i64(0))));
                 let series = new_series(|| Ok(of.unwrap_or(Type::Counter)), opts, values)?;
-                Ok($name { series, custom })
+                Ok($name { series: series.into(), custom })
             }
         }
 
@@ -366,7 +366,7 @@ macro_rules! scalar_metric {
 
             #[inline(always)]
             fn tachometer_handle(series: super::vec::Private<Arc<Series>>) -> $name<P> {
-                $name { series: series.0, custom: None }
+                $name { series: series.0.into(), custom: None }
             }
         }
 

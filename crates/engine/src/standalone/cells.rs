@@ -1,11 +1,10 @@
-//! A standalone series: its slots, and how it is updated and read.
+//! A standalone series: its slots, and how it is read. A [`Handle`](super::Handle) updates it.
 //!
 //! A program can have hundreds of thousands of series, most of which are rarely updated. If each
 //! took memory in the shard of every thread that touches it, memory would grow as series times
 //! threads. Only the process's first [`DENSE_SLOTS`] slots therefore start out in shards. Later
-//! series are *sparse*: they are updated [in the shared banks](apply_shared) until they become hot.
+//! series are *sparse*: they are updated in the shared banks until they become hot.
 
-use super::detail::LocalDetail;
 use super::metric::{Common, Type};
 use super::totals::next_birth;
 use crate::Precision;
@@ -23,10 +22,7 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use tachometer_kernel::cut::{Banks, Cutter, latest};
-use tachometer_kernel::record::{
-    Access, GaugeChange, Update, apply_shared, keep_across_forks, try_add, try_add_float,
-    try_change_gauge,
-};
+use tachometer_kernel::record::keep_across_forks;
 use tachometer_kernel::slots::{self, Class};
 use tachometer_kernel::sync::held::{Held, lock};
 use tachometer_kernel::table::Hashed;
@@ -38,9 +34,9 @@ const DENSE_SLOTS: usize = 1 << 14;
 const HOT_UPDATES: u32 = 512;
 /// The flag that marks the route of a sparse series. It is above every gate, so no fast path
 /// accepts the route.
-const SPARSE: u32 = 2 * MAX_SCALARS as u32;
+pub(super) const SPARSE: u32 = 2 * MAX_SCALARS as u32;
 /// The slot number of a series without slots. It is also above every gate.
-const NO_SLOT: u32 = MAX_SCALARS as u32;
+pub(super) const NO_SLOT: u32 = MAX_SCALARS as u32;
 /// The precision of the detail of histograms.
 pub(super) const DETAIL_PRECISION: Precision = Precision::Two;
 
@@ -170,7 +166,7 @@ impl Series {
     }
 
     #[inline(always)]
-    fn route(&self) -> u32 {
+    pub(super) fn route(&self) -> u32 {
         self.route.load(Ordering::Relaxed)
     }
 
@@ -184,142 +180,25 @@ impl Series {
         self.locked.as_deref().map(lock)
     }
 
-    /// Adds to a counter of integers.
-    #[inline(always)]
-    pub fn add(&self, n: u64) {
-        if !try_add(self.route(), n) {
-            self.add_slowly(n);
-        }
-    }
-
-    #[inline(never)]
-    fn add_slowly(&self, n: u64) {
-        self.apply([Update::Add { slot: self.slot, n }].into_iter());
-    }
-
-    /// Adds to a counter of floats.
-    #[inline(always)]
-    pub fn add_float(&self, value: f64) {
-        if !try_add_float(self.route(), value) {
-            self.add_float_slowly(value);
-        }
-    }
-
-    #[inline(never)]
-    fn add_float_slowly(&self, value: f64) {
-        self.apply([Update::AddFloat { slot: self.slot, value }].into_iter());
-    }
-
-    /// Adds a value to a histogram.
-    #[inline(always)]
-    pub fn observe(&self, value: f64) {
-        if !self.bucket_cells(self.route()).try_observe(self.bounds(), value) {
-            self.observe_slowly(value);
-        }
-    }
-
-    #[inline(never)]
-    fn observe_slowly(&self, value: f64) {
-        self.apply(self.bucket_cells(self.slot).updates(self.bounds(), value, 1));
-    }
-
     #[inline(always)]
     pub(super) fn bucket_cells(&self, slot: u32) -> BucketCells {
         BucketCells { slot, detail: self.detail.load(Ordering::Acquire), scale: self.common.scale }
     }
 
-    /// Adds values that were counted elsewhere to a histogram, as one update. `counts` has one entry for each bucket,
-    /// and `detail` has seen the same values.
-    pub fn add_buckets(
-        &self,
-        sum: f64,
-        counts: impl Iterator<Item = u64> + Clone,
-        detail: &LocalDetail,
-    ) {
-        let slots = self.slot + 1..self.slot + self.common.of.words() as u32;
-        let used = slots.zip(counts).filter(|(_, n)| *n != 0);
-        let sum = Update::AddFloat { slot: self.slot, value: sum };
-        let buckets = used.map(|(slot, n)| Update::Add { slot, n });
-        let detail = detail.updates(self.bucket_cells(self.slot).detail);
-        self.apply([sum].into_iter().chain(buckets).chain(detail));
-    }
-
-    /// Applies `updates` atomically, on the general path.
-    #[inline(always)]
-    fn apply(&self, updates: impl Iterator<Item = Update> + Clone) {
-        if let Some(mut words) = self.locked() {
-            for update in updates {
-                match update {
-                    Update::Add { slot, n } => {
-                        let word = &mut words[(slot - NO_SLOT) as usize];
-                        *word = word.wrapping_add(n);
-                    }
-                    Update::AddFloat { value, .. } => {
-                        words[0] = GaugeChange::Add(value).apply(words[0])
-                    }
-                    _ => {}
-                }
-            }
-            return;
-        }
-        if self.route() & SPARSE != 0 {
-            let epoch = apply_shared(updates.clone());
-            if epoch.is_none_or(|epoch| self.heat_up(epoch) >= HOT_UPDATES) {
-                // Stored before the first update of a shard, so that a reader that sees the update
-                // also reads the shards.
-                self.route.store(self.slot, Ordering::Relaxed);
-            }
-            if epoch.is_some() {
-                return;
-            }
-        }
-        let access = Access::enter();
-        for update in updates {
-            access.apply(update);
-        }
-    }
-
-    /// Counts an update, and returns the number of updates in `epoch`.
-    #[inline]
-    fn heat_up(&self, epoch: u64) -> u32 {
+    /// Counts `n` updates of a sparse series in `epoch`, and moves it to the shards if it is hot.
+    pub(super) fn count_updates(&self, epoch: u64, n: u32) {
         let (heat, epoch) = (self.heat.load(Ordering::Relaxed), u32::from(epoch as u16));
-        let updates = if heat >> 16 == epoch { u32::from(heat as u16) + 1 } else { 1 };
+        let updates = if heat >> 16 == epoch { u32::from(heat as u16) + n } else { n };
         self.heat.store(epoch << 16 | updates, Ordering::Relaxed);
-        updates
-    }
-
-    /// Replaces the bits of a gauge.
-    #[inline(always)]
-    pub fn set(&self, bits: u64) {
-        self.change_gauge(GaugeChange::Set(bits));
-    }
-
-    /// Adds to a gauge of floats.
-    #[inline(always)]
-    pub fn add_to_gauge(&self, value: f64) {
-        self.change_gauge(GaugeChange::Add(value));
-    }
-
-    /// Adds to a gauge of integers, wrapping.
-    #[inline(always)]
-    pub fn add_to_integer_gauge(&self, n: u64) {
-        self.change_gauge(GaugeChange::AddInteger(n));
-    }
-
-    #[inline(always)]
-    fn change_gauge(&self, change: GaugeChange) {
-        if !try_change_gauge(self.slot, change) {
-            self.change_gauge_slowly(change);
+        if updates >= HOT_UPDATES {
+            self.make_dense();
         }
     }
 
-    #[cold]
-    #[inline(never)]
-    fn change_gauge_slowly(&self, change: GaugeChange) {
-        match self.locked() {
-            Some(mut words) => words[0] = change.apply(words[0]),
-            None => gauge::change(self.slot, change),
-        }
+    /// Must be called before the first update of a shard, so that a reader that sees the update
+    /// also reads the shards.
+    pub(super) fn make_dense(&self) {
+        self.route.store(self.slot, Ordering::Relaxed);
     }
 
     /// Returns the bits of a gauge, of a counter, or of the sum of a histogram, with every update that happens before the call.

@@ -80,6 +80,7 @@ impl Inclusion {
                 publisher.publish(&[refusing.read_refused()]);
             }
         });
+        metric.common().is_included.store(true, Ordering::Relaxed);
         let mut views = metric.common().views();
         for series in metric.series() {
             view.add(&series);

@@ -8,7 +8,7 @@ use crate::record::label_values::with_packed;
 use crate::registry::borrowed::Ending;
 use crate::registry::members::key::{Packed, hash_of, is_key};
 use std::any::Any;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use tachometer_kernel::locks;
 use tachometer_kernel::record::{Access, Entry, Inside};
@@ -68,6 +68,9 @@ pub(super) struct Common {
     pub(super) bounds: Bounds,
     /// The number of a histogram's HDR units in one exported unit.
     pub(super) scale: f64,
+    /// Whether a registry has ever included one of the series, which may then have a detail.
+    /// Relaxed: it only tells a handle to look at its series again.
+    pub(super) is_included: AtomicBool,
     pub(super) attachment: Box<dyn Any + Send + Sync>,
     /// The registries that include the metric. The lock also orders all changes to its set of series.
     views: Mutex<Vec<Arc<View>>>,
@@ -79,7 +82,8 @@ impl Common {
     fn new(of: Type, attachment: Box<dyn Any + Send + Sync>) -> Arc<Common> {
         let bounds = if let Type::Histogram(bounds) = &of { &bounds[..] } else { &[] };
         let (scale, bounds) = (detail_unit("", bounds).divisor() as f64, Bounds::new(bounds));
-        Arc::new(Common { of, bounds, scale, attachment, views: Mutex::default() })
+        let (is_included, views) = Default::default();
+        Arc::new(Common { of, bounds, scale, is_included, attachment, views })
     }
 
     pub(super) fn views(&self) -> Views<'_> {

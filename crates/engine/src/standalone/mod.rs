@@ -10,6 +10,7 @@
 mod borrowed;
 mod cells;
 mod detail;
+mod handle;
 mod inclusion;
 mod metric;
 mod totals;
@@ -18,6 +19,7 @@ pub use crate::record::float::bounds::Bounds;
 pub(crate) use borrowed::Borrowed;
 pub use cells::{HistogramValue, Series};
 pub use detail::LocalDetail;
+pub use handle::{Handle, HistogramHandle};
 pub use inclusion::{Description, Inclusion};
 pub use metric::{Metric, SeriesMap, Type};
 pub use totals::Totals;

@@ -422,13 +422,13 @@ fn forking_is_safe_during_stop_and_wait_for() {
 
 #[test]
 fn a_child_keeps_standalone_gauges_and_counts_floats_from_zero() {
-    use tachometer_engine::standalone::{Metric, Totals, Type};
+    use tachometer_engine::standalone::{Handle, Metric, Totals, Type};
     own_process(|| {
         let registry = Registry::new();
         let spent = registry.metric("spent", "Spent.").float_counter_family(&["shop"]).unwrap();
         spent.at(&["north"]).add(8.0);
-        let [gauge, counter] =
-            [Type::SignedGauge, Type::Counter].map(|of| Metric::series_of(of, (), &[""; 0]));
+        let [gauge, counter] = [Type::SignedGauge, Type::Counter]
+            .map(|of| Handle::from(Metric::series_of(of, (), &[""; 0])));
         gauge.add_to_integer_gauge(-7_i64 as u64);
         counter.add(3);
         by_hand(&registry).refresh();

@@ -8,23 +8,33 @@ use tachometer_kernel::sync::held::lock;
 use tachometer_model::definition::DefinitionExt as _;
 
 /// The maximum size of the lookup table.
-const MAX_TABLE_LEN: i64 = 1024;
+const MAX_TABLE_LEN: i64 = 256;
 /// At its finest, the table distinguishes values by sign, exponent and the top four mantissa bits.
 const FINEST_SHIFT: u32 = 48;
+/// Unless it would be too large, the table distinguishes at least the powers of two.
+const COARSEST_SHIFT: u32 = 52;
 
 /// The ascending upper bounds of a histogram's buckets, without `+Inf`.
 ///
 /// The bit patterns of positive floats are ordered like their values. A table indexed by a value's
-/// leading bits gives the first bound to compare it with, and most values need no further
-/// comparison.
+/// leading bits gives the bounds to compare it with. The table is just fine enough to have one bound
+/// in each entry, so it takes few cache lines, and a lookup has no unpredictable branch.
 #[derive(Debug)]
 pub struct Bounds {
     bounds: Box<[f64]>,
-    /// For each key from `first_key` on, the number of bounds below all values with that key. Lower
-    /// keys share the first entry, and higher ones the last.
-    starts: Box<[u32]>,
+    /// An entry for each key from `first_key` on. Lower keys share the first entry, and higher ones
+    /// the last.
+    entries: Box<[Entry]>,
     first_key: i64,
     shift: u32,
+}
+
+#[derive(Debug)]
+struct Entry {
+    /// The number of bounds below all values with the entry's key.
+    start: usize,
+    /// The two bounds after those, or infinity if there are no more.
+    next: [f64; 2],
 }
 
 /// Returns the leading bits of `value`. The key of a negative value is negative.
@@ -39,17 +49,26 @@ impl Bounds {
         let mut positive = bounds.iter().copied().filter(|bound| *bound > 0.0);
         let low = positive.next().unwrap_or(1.0);
         let high = positive.fold(low, f64::max);
+        let separates = |shift| {
+            bounds
+                .windows(2)
+                .all(|pair| pair[0] <= 0.0 || key(pair[0], shift) < key(pair[1], shift))
+        };
         let mut shift = FINEST_SHIFT;
-        while key(high, shift) - key(low, shift) > MAX_TABLE_LEN {
+        while key(high, shift) - key(low, shift) > MAX_TABLE_LEN
+            || shift < COARSEST_SHIFT && separates(shift + 1)
+        {
             shift += 1;
         }
         let first_key = key(low, shift) - 1;
         let start = |key: i64| {
             let lowest = f64::from_bits((key << shift) as u64);
-            bounds.partition_point(|bound| *bound < lowest) as u32
+            bounds.partition_point(|bound| *bound < lowest)
         };
         let starts = [0].into_iter().chain((first_key + 1..=key(high, shift) + 1).map(start));
-        Bounds { bounds: bounds.into(), starts: starts.collect(), first_key, shift }
+        let bound = |index: usize| bounds.get(index).copied().unwrap_or(f64::INFINITY);
+        let entries = starts.map(|start| Entry { start, next: [bound(start), bound(start + 1)] });
+        Bounds { bounds: bounds.into(), entries: entries.collect(), first_key, shift }
     }
 
     /// Returns the bucket lookup for a float metric's bounds. One is stored for each distinct list,
@@ -75,16 +94,20 @@ impl Bounds {
     /// there is no such bound, as for NaN.
     #[inline(always)]
     pub fn bucket(&self, value: f64) -> usize {
-        let entry = (key(value, self.shift) - self.first_key).max(0) as usize;
-        let start = self.starts.get(entry.min(self.starts.len().wrapping_sub(1)));
-        let mut at = start.map_or(0, |start| *start as usize);
-        while let Some(bound) = self.bounds.get(at) {
-            if value <= *bound {
-                break;
-            }
-            at += 1;
+        let last = self.entries.len() as i64 - 1;
+        let index = (key(value, self.shift) - self.first_key).max(0).min(last);
+        let Entry { start, next: [first, second] } = self.entries[index as usize];
+        if value <= second {
+            start + 1 - usize::from(value <= first)
+        } else {
+            self.search(start, value)
         }
-        at
+    }
+
+    #[cold]
+    fn search(&self, start: usize, value: f64) -> usize {
+        let offset = self.bounds[start..].iter().position(|bound| value <= *bound);
+        offset.map_or(self.bounds.len(), |offset| start + offset)
     }
 }
 

@@ -56,7 +56,9 @@ impl BucketCells {
         }
         let exact = value * self.scale;
         let whole = (exact + 0.5) as i64;
-        let fits = exact < i64::MAX as f64 && (whole as f64 - exact).abs() <= exact / 512.0;
+        // From 256 on, rounding to a whole number is always accurate enough.
+        let is_accurate = exact >= 256.0 || (whole as f64 - exact).abs() <= exact / 512.0;
+        let fits = is_accurate && exact < i64::MAX as f64;
         fits.then_some(whole as u64)
     }
 }

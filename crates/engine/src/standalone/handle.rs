@@ -1,0 +1,287 @@
+//! Updates a standalone series.
+//!
+//! With many series, the cost of an update is its cache misses. A handle therefore has copies of
+//! everything that an update needs, and rarely reads the [`Series`] itself.
+
+use super::cells::{NO_SLOT, SPARSE, Series};
+use super::detail::LocalDetail;
+use super::metric::Common;
+use crate::record::float::cells::BucketCells;
+use crate::record::gauge;
+use crate::registry::held::NO_DETAIL;
+use std::cell::Cell;
+use std::fmt;
+use std::ops::Deref;
+use std::ptr::NonNull;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use tachometer_kernel::record::{
+    Access, GaugeChange, Update, apply_shared, try_add, try_add_float, try_change_gauge,
+};
+
+/// One in this many updates of a sparse series is counted, on average.
+const SAMPLE_EVERY: u32 = 16;
+
+/// A shared reference to a series. Callers must use only the methods that fit its type.
+pub struct Handle {
+    series: Arc<Series>,
+    /// A copy of the series' route, which may still be sparse when that is dense. Release and
+    /// acquire, so that the change of the series' route happens before each update of a shard.
+    route: AtomicU32,
+    /// A copy of the slot of the series' detail, or [`NO_DETAIL`] if it is not known yet. Release
+    /// and acquire, like the original.
+    detail: AtomicU32,
+}
+
+impl From<Arc<Series>> for Handle {
+    #[inline(always)]
+    fn from(series: Arc<Series>) -> Handle {
+        let (route, detail) = (series.route(), series.detail.load(Ordering::Acquire));
+        Handle { series, route: route.into(), detail: detail.into() }
+    }
+}
+
+impl Clone for Handle {
+    #[inline]
+    fn clone(&self) -> Handle {
+        self.series.clone().into()
+    }
+}
+
+impl Deref for Handle {
+    type Target = Arc<Series>;
+
+    #[inline(always)]
+    fn deref(&self) -> &Arc<Series> {
+        &self.series
+    }
+}
+
+impl fmt::Debug for Handle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.series.fmt(f)
+    }
+}
+
+impl Handle {
+    #[inline(always)]
+    fn cached_route(&self) -> u32 {
+        self.route.load(Ordering::Acquire)
+    }
+
+    #[inline(always)]
+    fn first_slot(&self) -> u32 {
+        self.cached_route() & !SPARSE
+    }
+
+    /// Adds to a counter of integers.
+    #[inline(always)]
+    pub fn add(&self, n: u64) {
+        if !try_add(self.cached_route(), n) {
+            self.add_slowly(n);
+        }
+    }
+
+    #[inline(never)]
+    fn add_slowly(&self, n: u64) {
+        self.apply([Update::Add { slot: self.first_slot(), n }].into_iter());
+    }
+
+    /// Adds to a counter of floats.
+    #[inline(always)]
+    pub fn add_float(&self, value: f64) {
+        if !try_add_float(self.cached_route(), value) {
+            self.add_float_slowly(value);
+        }
+    }
+
+    #[inline(never)]
+    fn add_float_slowly(&self, value: f64) {
+        self.apply([Update::AddFloat { slot: self.first_slot(), value }].into_iter());
+    }
+
+    /// Applies `updates` atomically, on the general path.
+    #[inline(always)]
+    fn apply(&self, updates: impl Iterator<Item = Update> + Clone) {
+        if self.first_slot() == NO_SLOT {
+            return self.apply_locked(updates);
+        }
+        if self.cached_route() & SPARSE != 0 {
+            if let Some(epoch) = apply_shared(updates.clone()) {
+                if is_sampled() {
+                    self.series.count_updates(epoch, SAMPLE_EVERY);
+                    self.route.store(self.series.route(), Ordering::Release);
+                }
+                return;
+            }
+            self.series.make_dense();
+            self.route.store(self.series.slot, Ordering::Release);
+        }
+        let access = Access::enter();
+        for update in updates {
+            access.apply(update);
+        }
+    }
+
+    #[cold]
+    fn apply_locked(&self, updates: impl Iterator<Item = Update>) {
+        let Some(mut words) = self.series.locked() else { return };
+        for update in updates {
+            match update {
+                Update::Add { slot, n } => {
+                    let word = &mut words[(slot - NO_SLOT) as usize];
+                    *word = word.wrapping_add(n);
+                }
+                Update::AddFloat { value, .. } => {
+                    words[0] = GaugeChange::Add(value).apply(words[0]);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// Replaces the bits of a gauge.
+    #[inline(always)]
+    pub fn set(&self, bits: u64) {
+        self.change_gauge(GaugeChange::Set(bits));
+    }
+
+    /// Adds to a gauge of floats.
+    #[inline(always)]
+    pub fn add_to_gauge(&self, value: f64) {
+        self.change_gauge(GaugeChange::Add(value));
+    }
+
+    /// Adds to a gauge of integers, wrapping.
+    #[inline(always)]
+    pub fn add_to_integer_gauge(&self, n: u64) {
+        self.change_gauge(GaugeChange::AddInteger(n));
+    }
+
+    #[inline(always)]
+    fn change_gauge(&self, change: GaugeChange) {
+        // A gauge that has a slot is never sparse.
+        if !try_change_gauge(self.cached_route(), change) {
+            self.change_gauge_slowly(change);
+        }
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn change_gauge_slowly(&self, change: GaugeChange) {
+        match self.series.locked() {
+            Some(mut words) => words[0] = change.apply(words[0]),
+            None => gauge::change(self.series.slot, change),
+        }
+    }
+}
+
+/// A [`Handle`] of a histogram.
+#[derive(Clone)]
+pub struct HistogramHandle {
+    handle: Handle,
+    /// Points to the `Common` that the series keeps alive. A second `Arc` would make all threads
+    /// that look up series of one metric contend for its reference count.
+    common: NonNull<Common>,
+}
+
+#[allow(unsafe_code)]
+// SAFETY: the pointer stands for a `&Common`, and `Common` is `Sync`.
+unsafe impl Send for HistogramHandle {}
+#[allow(unsafe_code)]
+// SAFETY: as above.
+unsafe impl Sync for HistogramHandle {}
+
+// A panic leaves no update half done.
+impl std::panic::UnwindSafe for HistogramHandle {}
+impl std::panic::RefUnwindSafe for HistogramHandle {}
+
+impl From<Arc<Series>> for HistogramHandle {
+    #[inline(always)]
+    fn from(series: Arc<Series>) -> HistogramHandle {
+        HistogramHandle { common: NonNull::from(&*series.common), handle: series.into() }
+    }
+}
+
+impl Deref for HistogramHandle {
+    type Target = Arc<Series>;
+
+    #[inline(always)]
+    fn deref(&self) -> &Arc<Series> {
+        &self.handle.series
+    }
+}
+
+impl fmt::Debug for HistogramHandle {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.handle.fmt(f)
+    }
+}
+
+impl HistogramHandle {
+    #[inline(always)]
+    #[allow(unsafe_code)]
+    fn common(&self) -> &Common {
+        // SAFETY: `self.handle` owns the series, whose `common` field is never replaced.
+        unsafe { self.common.as_ref() }
+    }
+
+    /// Adds a value.
+    #[inline(always)]
+    pub fn observe(&self, value: f64) {
+        if !self.cells(self.handle.cached_route()).try_observe(&self.common().bounds, value) {
+            self.observe_slowly(value);
+        }
+    }
+
+    #[inline(never)]
+    fn observe_slowly(&self, value: f64) {
+        let cells = self.cells(self.handle.first_slot());
+        self.handle.apply(cells.updates(&self.common().bounds, value, 1));
+    }
+
+    /// Adds values that were counted elsewhere, as one update. `counts` has one entry for each
+    /// bucket, and `detail` has seen the same values.
+    pub fn add_buckets(
+        &self,
+        sum: f64,
+        counts: impl Iterator<Item = u64> + Clone,
+        detail: &LocalDetail,
+    ) {
+        let cells = self.cells(self.handle.first_slot());
+        let slots = cells.slot + 1..cells.slot + self.common().of.words() as u32;
+        let used = slots.zip(counts).filter(|(_, n)| *n != 0);
+        let sum = Update::AddFloat { slot: cells.slot, value: sum };
+        let buckets = used.map(|(slot, n)| Update::Add { slot, n });
+        self.handle.apply([sum].into_iter().chain(buckets).chain(detail.updates(cells.detail)));
+    }
+
+    #[inline(always)]
+    fn cells(&self, slot: u32) -> BucketCells {
+        let mut detail = self.handle.detail.load(Ordering::Acquire);
+        if detail == NO_DETAIL && self.common().is_included.load(Ordering::Relaxed) {
+            detail = self.reload_detail();
+        }
+        BucketCells { slot, detail, scale: self.common().scale }
+    }
+
+    #[cold]
+    fn reload_detail(&self) -> u32 {
+        let detail = self.handle.series.detail.load(Ordering::Acquire);
+        // A series that has no detail must not make its threads contend for the handle.
+        if detail != NO_DETAIL {
+            self.handle.detail.store(detail, Ordering::Release);
+        }
+        detail
+    }
+}
+
+/// Returns `true` once in [`SAMPLE_EVERY`] calls on average, in no regular pattern.
+#[inline]
+fn is_sampled() -> bool {
+    thread_local!(static STATE: Cell<u32> = const { Cell::new(0) });
+    // The high bits of a linear congruential generator.
+    let state = STATE.get().wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
+    STATE.set(state);
+    state <= u32::MAX / SAMPLE_EVERY
+}
