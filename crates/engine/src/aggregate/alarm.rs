@@ -49,6 +49,10 @@ pub(super) struct Sleeper {
     period: Duration,
     /// [`Cutter::journals_read`](tachometer_kernel::cut::Cutter::journals_read) when the previous sleep began.
     journals_read: f64,
+    /// The number of discarded pools at that time.
+    discarded_pools: u64,
+    /// Whether journals were read during the previous sleep because they were busy.
+    was_busy: bool,
     _watcher: Arc<dyn Fn() + Send + Sync>,
 }
 
@@ -66,14 +70,33 @@ impl Sleeper {
             true => watcher(),
             false => slots.watch_histograms(Arc::downgrade(&watcher)),
         }
-        Sleeper { alarm, period: SHORTEST_POLL, journals_read: 0.0, _watcher: watcher }
+        Sleeper {
+            alarm,
+            period: SHORTEST_POLL,
+            journals_read: 0.0,
+            discarded_pools: 0,
+            was_busy: false,
+            _watcher: watcher,
+        }
+    }
+
+    /// Returns whether journals are busy enough to be read during the next sleep.
+    ///
+    /// A full journal makes its thread switch to dense buckets, which are faster for a few busy
+    /// histograms. Reading therefore begins only after a cut has discarded such buckets.
+    fn check_journals(&mut self) -> bool {
+        let cutter = locks::cutter();
+        let read_before = std::mem::replace(&mut self.journals_read, cutter.journals_read());
+        let discarded = std::mem::replace(&mut self.discarded_pools, cutter.discarded_pools());
+        self.was_busy = self.journals_read - read_before >= BUSY_FILL
+            && (self.was_busy || self.discarded_pools > discarded);
+        self.was_busy
     }
 
     /// Sleeps until `due`, or for ever if that is `None`. Returns `true` if the engine is stopping.
     pub(super) fn sleep_until(&mut self, due: Option<Instant>) -> bool {
         const LONG: Duration = Duration::from_secs(86_400);
-        let before = std::mem::replace(&mut self.journals_read, locks::cutter().journals_read());
-        let is_busy = self.journals_read - before >= BUSY_FILL;
+        let is_busy = self.check_journals();
         loop {
             let left = due.map_or(LONG, |due| due.saturating_duration_since(Instant::now()));
             let state = self.alarm.lock();

@@ -80,6 +80,8 @@ pub struct Cutter {
     retired: Retired,
     /// The bytes that were read from all journals.
     journal_bytes: u64,
+    /// The number of times that a thread's dense buckets were discarded.
+    discarded_pools: u64,
     /// Ranges that were reset and can be allocated again.
     pub(crate) recycled: Vec<Range>,
 }
@@ -106,6 +108,7 @@ impl Cutter {
             undrained: [None; 2],
             retired: Retired::new(),
             journal_bytes: 0,
+            discarded_pools: 0,
             recycled: Vec::new(),
         }
     }
@@ -268,6 +271,7 @@ impl Cutter {
         }
         let prefers_journal = pool.used() > CACHED_POOL_BYTES && values < SATURATED_VALUES;
         if values <= HOT_VALUES * blocks || prefers_journal {
+            self.discarded_pools += u64::from(blocks > 0);
             pool.clear();
         }
         bank.shard.free_bank(bank.index);
@@ -327,6 +331,12 @@ impl Cutter {
     /// journal's capacity.
     pub fn journals_read(&self) -> f64 {
         self.journal_bytes as f64 / JOURNAL_BYTES as f64
+    }
+
+    /// Returns how often a cut has discarded a thread's dense buckets, because they were too many
+    /// or too rarely used to be faster than its journal.
+    pub fn discarded_pools(&self) -> u64 {
+        self.discarded_pools
     }
 
     /// The total of a counter, or the bits of a gauge.
