@@ -11,7 +11,7 @@ use tachometer::{
     Encoder as _, Engine, HistogramSnapshot, Kind, ManualClock, ProtobufEncoder, Registry,
     RemoteWriteEncoder, RemoteWriteVersion, SeriesView, Snapshot, Value,
 };
-use tachometer_export::remote_write::older;
+use tachometer_export::remote_write::downgrade;
 use test_support::protobuf::{self, Request, Series};
 
 /// The fuzz input.
@@ -216,7 +216,7 @@ fn expected(snapshot: &Snapshot, classic: bool) -> BTreeMap<(bool, Labels), Opti
 
 /// Checks that a 2.0 request keeps its contents when converted to 1.0.
 fn check_older(newer: &Request, body: &[u8]) {
-    let older = older::body(body).expect("a request");
+    let older = downgrade::body(body).expect("a request");
     let message = snap::raw::Decoder::new().decompress_vec(&older).expect("snappy");
     let older = read(RemoteWriteVersion::V1, &message);
     assert_eq!(older.series.len(), newer.series.len());

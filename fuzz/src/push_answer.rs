@@ -6,7 +6,7 @@ use opentelemetry_proto::tonic::collector::metrics::v1::{
     ExportMetricsPartialSuccess, ExportMetricsServiceResponse,
 };
 use prost::Message as _;
-use tachometer_export::remote_write::older;
+use tachometer_export::remote_write::downgrade;
 use tachometer_push::response;
 
 /// The fuzz input.
@@ -27,9 +27,9 @@ pub fn run(plan: &Answer) {
     match plan {
         Answer::Raw(json, bytes) => _ = response::otlp_answer(*json, bytes),
         Answer::Request(bytes) => {
-            let _ = older::body(bytes);
+            let _ = downgrade::body(bytes);
             let compressed = snap::raw::Encoder::new().compress_vec(bytes).expect("memory");
-            if let Some(older) = older::body(&compressed) {
+            if let Some(older) = downgrade::body(&compressed) {
                 assert!(snap::raw::Decoder::new().decompress_vec(&older).is_ok());
             }
         }

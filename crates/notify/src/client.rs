@@ -5,7 +5,7 @@ use super::worker::Outcome;
 use std::time::Duration;
 use tachometer_engine::Error;
 use tachometer_engine::runtime::unix_now;
-use tachometer_net::client::{Client, Method, Why};
+use tachometer_net::client::{Client, FailureKind, Method};
 use tachometer_net::retry::retry_after;
 use tachometer_net::url::Url;
 
@@ -21,8 +21,8 @@ pub(super) fn post(client: &Client, body: &[u8], timeout: Duration) -> Outcome {
     let mut response = match client.send(Method::POST, "", &headers, body, timeout) {
         Ok(response) => response,
         Err(error) => {
-            let message = format!("{origin}: {}", error.said);
-            return Outcome::Failed { reason: failure(error.why), message, retry_after: None };
+            let message = format!("{origin}: {}", error.message);
+            return Outcome::Failed { reason: failure(error.kind), message, retry_after: None };
         }
     };
     let status = response.status();
@@ -50,13 +50,13 @@ pub(super) fn post(client: &Client, body: &[u8], timeout: Duration) -> Outcome {
     Outcome::Refused { message, split: matches!(status, 400 | 413 | 422) }
 }
 
-fn failure(why: Why) -> Failure {
-    match why {
-        Why::Resolve => Failure::Resolve,
-        Why::Connect => Failure::Connect,
-        Why::Tls => Failure::Tls,
-        Why::Timeout => Failure::Timeout,
-        Why::Closed => Failure::Closed,
-        Why::Malformed | Why::TooLarge => Failure::Malformed,
+fn failure(kind: FailureKind) -> Failure {
+    match kind {
+        FailureKind::Resolve => Failure::Resolve,
+        FailureKind::Connect => Failure::Connect,
+        FailureKind::Tls => Failure::Tls,
+        FailureKind::Timeout => Failure::Timeout,
+        FailureKind::Closed => Failure::Closed,
+        FailureKind::Malformed | FailureKind::TooLarge => Failure::Malformed,
     }
 }

@@ -5,7 +5,7 @@ use super::outcome::Outcome;
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use tachometer_export::end_of_lines;
-use tachometer_net::client::{Deadline, Dialer, Failure, Why};
+use tachometer_net::client::{Deadline, Dialer, Failure, FailureKind};
 use tachometer_support::limits::{PUSH_DATAGRAMS_AT_ONCE, PUSH_DATAGRAMS_PAUSE};
 
 /// Sends `lines` in datagrams of at most `max_bytes`. They are sent in short bursts, because UDP
@@ -38,9 +38,9 @@ pub(super) fn send(
     };
     let Err(error) = send_all() else { return Ok(Outcome::delivered()) };
     let failure = Failure::of_io(&error, "while sending datagrams");
-    let outcome = match failure.why {
+    let outcome = match failure.kind {
         _ if sent == 0 => return Err(failure),
-        Why::Closed => Outcome::Failed(metrics::Failure::Partial, failure.said),
+        FailureKind::Closed => Outcome::Failed(metrics::Failure::Partial, failure.message),
         _ => failure.into(),
     };
     Ok(Outcome::PartlySent(sent, Box::new(outcome)))
@@ -59,7 +59,7 @@ fn connect(addresses: &[SocketAddr]) -> Result<UdpSocket, Failure> {
             Err(error) => last_error = format!("{address}: {error}"),
         }
     }
-    Err(Failure::new(Why::Connect, format!("cannot connect to {last_error}")))
+    Err(Failure::new(FailureKind::Connect, format!("cannot connect to {last_error}")))
 }
 
 /// Returns the length of the whole lines that fit in `max_bytes`, or of the first line if none

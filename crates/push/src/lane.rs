@@ -77,7 +77,7 @@ pub(super) struct DueSnapshot {
     pub(super) snapshot: Arc<Snapshot>,
     /// The same snapshot with the series that ended before it, if only the worst groups are
     /// exported.
-    pub(super) seen: Option<SumState>,
+    pub(super) sum_state: Option<SumState>,
 }
 
 /// The state of the engine when the pusher starts.
@@ -202,8 +202,8 @@ impl Lane {
     /// Returns the series to export. The selection of the worst groups advances only here, so that
     /// the target receives the first and last value of each group's series.
     fn exported(&mut self, offer: &DueSnapshot) -> Arc<Snapshot> {
-        match (&mut self.sums, &offer.seen) {
-            (Some(sums), Some(seen)) => sums.of_state(seen),
+        match (&mut self.sums, &offer.sum_state) {
+            (Some(sums), Some(sum_state)) => sums.of_state(sum_state),
             _ => offer.snapshot.clone(),
         }
     }

@@ -3,7 +3,7 @@
 use super::outcome::Outcome;
 use std::io::{self, Read as _, Write as _};
 use std::net::Shutdown;
-use tachometer_net::client::{Deadline, Dialer, Failure, Why};
+use tachometer_net::client::{Deadline, Dialer, Failure, FailureKind};
 use tachometer_support::limits::MAX_PUSH_RESPONSE_BYTES;
 
 /// Writes `lines` and waits for the peer to close its side, which confirms that it has read them. A
@@ -17,7 +17,10 @@ pub(super) fn send(dialer: &Dialer, lines: &[u8], deadline: Deadline) -> Result<
     let limit = MAX_PUSH_RESPONSE_BYTES as u64;
     match io::copy(&mut socket.take(limit + 1), &mut io::sink()) {
         Ok(received) if received <= limit => Ok(Outcome::delivered()),
-        Ok(_) => Err(Failure::new(Why::Malformed, "the server keeps sending data; check its port")),
+        Ok(_) => Err(Failure::new(
+            FailureKind::Malformed,
+            "the server keeps sending data; check its port",
+        )),
         Err(error) => Err(Failure::of_io(&error, "while waiting for the server to finish")),
     }
 }

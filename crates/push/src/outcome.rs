@@ -3,7 +3,7 @@
 use super::metrics::Failure;
 use super::protocol::Answer;
 use std::time::Duration;
-use tachometer_net::client::{self, Why};
+use tachometer_net::client::{self, FailureKind};
 use tachometer_net::secret::Redactor;
 
 /// How an attempt ended.
@@ -49,15 +49,15 @@ impl Outcome {
 }
 
 impl From<client::Failure> for Outcome {
-    fn from(client::Failure { why, said }: client::Failure) -> Outcome {
-        let failure = match why {
-            Why::Resolve => Failure::Resolve,
-            Why::Connect => Failure::Connect,
-            Why::Tls => Failure::Tls,
-            Why::Timeout => Failure::Timeout,
-            Why::Closed => Failure::Closed,
-            Why::Malformed | Why::TooLarge => Failure::Malformed,
+    fn from(client::Failure { kind, message }: client::Failure) -> Outcome {
+        let failure = match kind {
+            FailureKind::Resolve => Failure::Resolve,
+            FailureKind::Connect => Failure::Connect,
+            FailureKind::Tls => Failure::Tls,
+            FailureKind::Timeout => Failure::Timeout,
+            FailureKind::Closed => Failure::Closed,
+            FailureKind::Malformed | FailureKind::TooLarge => Failure::Malformed,
         };
-        Outcome::Failed(failure, said)
+        Outcome::Failed(failure, message)
     }
 }

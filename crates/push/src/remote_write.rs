@@ -5,7 +5,7 @@ use super::protocol::{Answer, Part, Payload, Protocol, Verdict};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use tachometer_engine::Snapshot;
-use tachometer_export::remote_write::{SentOnce, fall_back_to_classic, older};
+use tachometer_export::remote_write::{SentOnce, downgrade, fall_back_to_classic};
 use tachometer_export::{RemoteWriteAnswer, RemoteWriteEncoder, RemoteWriteVersion};
 
 /// Encodes each snapshot once, with its own timestamp. A retry sends the same bytes.
@@ -64,7 +64,7 @@ fn rejected(payload: &Payload, answer: &Answer<'_>) -> Option<u64> {
     if answer.status != 400 || written == 0 || version_of(payload) == RemoteWriteVersion::V1 {
         return None;
     }
-    older::points(&payload.body)?.checked_sub(written)
+    downgrade::points(&payload.body)?.checked_sub(written)
 }
 
 impl Protocol for RemoteWrite {
@@ -102,7 +102,7 @@ impl Protocol for RemoteWrite {
             }
             RemoteWriteAnswer::FallBack => {
                 self.encoder.set_version(RemoteWriteVersion::V1);
-                let older = older::body(&payload.body);
+                let older = downgrade::body(&payload.body);
                 let fallback = older.map(|body| self::payload(RemoteWriteVersion::V1, body));
                 fallback.map_or(Verdict::Refused, Verdict::Instead)
             }

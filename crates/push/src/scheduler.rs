@@ -63,8 +63,8 @@ impl Shared {
     /// Returns the latest snapshot, and the series that ended since the last call for this target.
     fn take(&self, target: usize) -> (DueSnapshot, RemovedSeries) {
         let Pending { latest, ended, tracker, .. } = &mut *self.pending.lock();
-        let seen = tracker.as_ref().map(|tracker| tracker.advance(latest.clone()));
-        (DueSnapshot { snapshot: latest.clone(), seen }, std::mem::take(&mut ended[target]))
+        let sum_state = tracker.as_ref().map(|tracker| tracker.advance(latest.clone()));
+        (DueSnapshot { snapshot: latest.clone(), sum_state }, std::mem::take(&mut ended[target]))
     }
 }
 

@@ -4,7 +4,7 @@ use super::{PollLimits, SourceError};
 use flate2::read::MultiGzDecoder;
 use std::path::Path;
 use tachometer_engine::Error;
-use tachometer_net::client::{Client, Failure, Method, Options, Why};
+use tachometer_net::client::{Client, Failure, FailureKind, Method, Options};
 use tachometer_net::settings::Settings;
 use tachometer_net::url::Url;
 use tachometer_support::input::read_at_most;
@@ -31,11 +31,11 @@ pub(super) fn get(
     limits: &PollLimits,
 ) -> Result<Response, SourceError> {
     let failed = |failure: Failure| {
-        let reason = format!("{}: {}", client.origin(), failure.said);
-        match failure.why {
-            Why::Timeout => SourceError::TimedOut { limit: limits.time },
-            Why::TooLarge => SourceError::TooLarge { limit: limits.bytes },
-            Why::Malformed => SourceError::malformed(reason),
+        let reason = format!("{}: {}", client.origin(), failure.message);
+        match failure.kind {
+            FailureKind::Timeout => SourceError::TimedOut { limit: limits.time },
+            FailureKind::TooLarge => SourceError::TooLarge { limit: limits.bytes },
+            FailureKind::Malformed => SourceError::malformed(reason),
             _ => SourceError::Unreachable { reason },
         }
     };

@@ -17,5 +17,5 @@ pub fn write(payloads: &[(u64, Payload)], settled: &[u64]) -> Vec<u8> {
 /// Returns the queued payloads and the length up to the first damage, or `None` for another format.
 pub fn read(bytes: &[u8]) -> Option<(Vec<(u64, Payload)>, usize)> {
     let contents = spool_format::read(bytes)?;
-    Some((contents.waiting.into_iter().collect(), contents.sound))
+    Some((contents.waiting.into_iter().collect(), contents.valid_len))
 }

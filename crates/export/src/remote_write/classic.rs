@@ -5,7 +5,7 @@
 //! It therefore never exceeds a later sample of the same histogram, which a receiver would
 //! interpret as a reset.
 
-use super::{RemoteWriteEncoder, RemoteWriteVersion, older};
+use super::{RemoteWriteEncoder, RemoteWriteVersion, downgrade};
 use crate::fields::{Fields, Value};
 use crate::number::canonical;
 use crate::wire::Wire as _;
@@ -21,8 +21,8 @@ pub fn fall_back_to_classic(
 ) -> Option<Vec<u8>> {
     encoder.messages.form.classic = true;
     let (layout, is_v2) = (&encoder.messages.layout, version == RemoteWriteVersion::V2);
-    let message = older::decompress(body)?;
-    let native = if is_v2 { older::message(&message)? } else { message };
+    let message = downgrade::decompress(body)?;
+    let native = if is_v2 { downgrade::message(&message)? } else { message };
     let (mut out, mut found) = (Vec::with_capacity(native.len() * 2), false);
     for field in Fields::of(&native) {
         let series = field.bytes(1);

@@ -6,9 +6,9 @@
 //! have ended, and the `ledger` tracks which exemplars were sent.
 
 mod classic;
+pub mod downgrade;
 mod ends;
 mod ledger;
-pub mod older;
 mod once;
 mod plan;
 mod request;

@@ -7,7 +7,7 @@ use tachometer::{
     Kind, OpenMetricsEncoder, OtlpEncoder, ProtobufEncoder, Registry, RemoteWriteEncoder,
     RemoteWriteVersion, Snapshot, StatsdEncoder, SummarySettings, Temporality,
 };
-use tachometer_export::remote_write::older;
+use tachometer_export::remote_write::downgrade;
 use test_support::floats::{self, BOUNDS, Operation};
 use test_support::random::Random;
 use test_support::{by_hand, protobuf};
@@ -178,7 +178,7 @@ fn remote_write_describes_a_summary_once_after_falling_back() {
     let engine = by_hand(&registry);
     registry.summary("queue_count", "Queued.", SummarySettings::new()).unwrap().record(2.0);
     let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V2);
-    let body = older::body(encoder.encode(&engine.refresh()).next().unwrap()).unwrap();
+    let body = downgrade::body(encoder.encode(&engine.refresh()).next().unwrap()).unwrap();
     let message = snap::raw::Decoder::new().decompress_vec(&body).unwrap();
     let metadata = protobuf::request_v1(&message).unwrap().metadata;
     assert_eq!(metadata, [("queue_count".to_owned(), 5, "Queued.".to_owned(), String::new())]);

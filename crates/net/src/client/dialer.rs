@@ -3,7 +3,7 @@
 use super::proxy::Proxy;
 use super::resolve::{Lookup, Resolver};
 use super::socket::{Deadline, Socket, Stream};
-use super::{Failure, Why};
+use super::{Failure, FailureKind};
 use crate::settings::Settings;
 #[cfg(feature = "tls")]
 use crate::tls::TlsClient;
@@ -146,7 +146,7 @@ impl Dialer {
             }
         }
         let peer = if self.proxy.is_some() { "the proxy at " } else { "" };
-        Err(Failure::new(Why::Connect, format!("cannot connect to {peer}{last_error}")))
+        Err(Failure::new(FailureKind::Connect, format!("cannot connect to {peer}{last_error}")))
     }
 
     /// Replaces the sender that is dropped as soon as the next TCP connection is established.

@@ -9,14 +9,14 @@ use tachometer_support::limits::MAX_NOTIFY_MESSAGE_BYTES;
 #[derive(Clone, Debug)]
 pub struct Failure {
     /// The kind of failure.
-    pub why: Why,
+    pub kind: FailureKind,
     /// A description that does not name the server.
-    pub said: String,
+    pub message: String,
 }
 
 /// The kinds of [`Failure`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Why {
+pub enum FailureKind {
     /// The hostname could not be resolved.
     Resolve,
     /// No address accepted the connection, or the proxy refused it.
@@ -35,8 +35,8 @@ pub enum Why {
 
 impl Failure {
     /// Creates a failure with the given description.
-    pub fn new(why: Why, message: impl Into<String>) -> Failure {
-        Failure { why, said: message.into() }
+    pub fn new(kind: FailureKind, message: impl Into<String>) -> Failure {
+        Failure { kind, message: message.into() }
     }
 
     /// Classifies the error of a connection. `during` completes "the timeout expired …".
@@ -47,16 +47,20 @@ impl Failure {
         }
         #[cfg(feature = "tls")]
         if let Some(error) = inner.and_then(|inner| inner.downcast_ref::<rustls::Error>()) {
-            return Failure::new(Why::Tls, crate::tls::describe_error(error));
+            return Failure::new(FailureKind::Tls, crate::tls::describe_error(error));
         }
         match error.kind() {
             ErrorKind::TimedOut | ErrorKind::WouldBlock => {
-                Failure::new(Why::Timeout, format!("the timeout expired {during}"))
+                Failure::new(FailureKind::Timeout, format!("the timeout expired {during}"))
             }
-            ErrorKind::UnexpectedEof => {
-                Failure::new(Why::Closed, format!("the server closed the connection {during}"))
-            }
-            _ => Failure::new(Why::Closed, format!("the connection failed {during}: {error}")),
+            ErrorKind::UnexpectedEof => Failure::new(
+                FailureKind::Closed,
+                format!("the server closed the connection {during}"),
+            ),
+            _ => Failure::new(
+                FailureKind::Closed,
+                format!("the connection failed {during}: {error}"),
+            ),
         }
     }
 
@@ -69,20 +73,20 @@ impl Failure {
             ureq::Error::Protocol(error) => {
                 let message =
                     format!("the response is not HTTP: {}", sanitize_message(&error.to_string()));
-                Failure::new(Why::Malformed, message)
+                Failure::new(FailureKind::Malformed, message)
             }
             ureq::Error::LargeResponseHeader(_, limit) => {
                 let message = format!("the response's headers are larger than {limit} bytes");
-                Failure::new(Why::Malformed, message)
+                Failure::new(FailureKind::Malformed, message)
             }
-            _ => Failure::new(Why::Malformed, "the response is not HTTP"),
+            _ => Failure::new(FailureKind::Malformed, "the response is not HTTP"),
         }
     }
 }
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.said)
+        f.write_str(&self.message)
     }
 }
 

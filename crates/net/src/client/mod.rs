@@ -12,7 +12,7 @@ mod socket;
 mod transport;
 
 pub use dialer::{Dialer, Protocol};
-pub use failure::{Failure, Why, sanitize_message};
+pub use failure::{Failure, FailureKind, sanitize_message};
 pub use headers::Headers;
 pub use http::Method;
 pub use resolve::Lookup;
@@ -164,7 +164,7 @@ impl Client {
         let mut request = Request::new(());
         let uri = Uri::try_from(format!("{}{rest}", self.base));
         *request.uri_mut() =
-            uri.map_err(|error| Failure::new(Why::Malformed, error.to_string()))?;
+            uri.map_err(|error| Failure::new(FailureKind::Malformed, error.to_string()))?;
         *request.method_mut() = method;
         let redactor = self.fill_headers(request.headers_mut(), headers);
         let deadline = Deadline::after(timeout);
@@ -174,7 +174,8 @@ impl Client {
         }
         let result = result.map_err(|error| Failure::of_ureq(&error));
         if !result.as_ref().is_ok_and(|response| response.status().is_success()) {
-            let timed_out = result.as_ref().is_err_and(|failure| failure.why == Why::Timeout);
+            let timed_out =
+                result.as_ref().is_err_and(|failure| failure.kind == FailureKind::Timeout);
             self.dialer().inspect(|dialer| dialer.failed(timed_out));
         }
         Ok(ClientResponse { response: result?, redactor, can_change: self.headers.can_change() })
@@ -262,7 +263,10 @@ impl ClientResponse {
     pub fn body(&mut self, limit: usize) -> Result<Vec<u8>, Failure> {
         let body = read_at_most(self.response.body_mut().as_reader(), limit);
         body.map_err(|error| Failure::of_ureq(&error.into()))?.ok_or_else(|| {
-            Failure::new(Why::TooLarge, format!("the response is larger than {limit} bytes"))
+            Failure::new(
+                FailureKind::TooLarge,
+                format!("the response is larger than {limit} bytes"),
+            )
         })
     }
 

@@ -1,7 +1,7 @@
 //! Selects the HTTP proxy for a URL, and opens tunnels through it.
 
 use super::socket::Socket;
-use super::{Failure, Why};
+use super::{Failure, FailureKind};
 use crate::secret::{Secret, basic_pair};
 use crate::url::{Authority, Url};
 use ipnet::IpNet;
@@ -40,7 +40,7 @@ impl Proxy {
         if bypasses(&url.authority, &either_case("NO_PROXY").unwrap_or_default()) {
             return None;
         }
-        let warn = |why| tell(Level::Warn, format_args!("{name} is ignored: {why}"));
+        let warn = |reason| tell(Level::Warn, format_args!("{name} is ignored: {reason}"));
         Proxy::parse(&text).map_err(warn).ok()
     }
 
@@ -51,7 +51,8 @@ impl Proxy {
             return Err(format!("only http:// proxies are supported; {HINT}"));
         }
         let (credentials, host) = rest.rsplit_once('@').unwrap_or(("", rest));
-        let url = Url::parse(&format!("http://{host}")).map_err(|why| format!("{why}; {HINT}"))?;
+        let url =
+            Url::parse(&format!("http://{host}")).map_err(|reason| format!("{reason}; {HINT}"))?;
         let authorization = (!credentials.is_empty()).then(|| {
             let (user, password) = credentials.split_once(':').unwrap_or((credentials, ""));
             let decoded = |text| percent_decode_str(text).decode_utf8_lossy();
@@ -82,7 +83,10 @@ impl Proxy {
             (_, Some(status)) => format!("responded with {status}"),
             (_, None) => "does not speak HTTP".to_owned(),
         };
-        Err(Failure::new(Why::Connect, format!("the proxy at {} {problem}", self.authority)))
+        Err(Failure::new(
+            FailureKind::Connect,
+            format!("the proxy at {} {problem}", self.authority),
+        ))
     }
 }
 

@@ -3,7 +3,7 @@
 //! The system resolver cannot be interrupted, so it runs on its own thread, at most one per name.
 
 use super::socket::Deadline;
-use super::{Failure, Why};
+use super::{Failure, FailureKind};
 use crate::url::Authority;
 use std::io;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs as _};
@@ -53,8 +53,11 @@ impl Resolver {
         if let Ok(address) = self.authority.host.parse::<IpAddr>() {
             return Ok(vec![SocketAddr::new(address, self.authority.port)]);
         }
-        let failed = |why: &dyn std::fmt::Display| {
-            Failure::new(Why::Resolve, format!("the hostname could not be resolved: {why}"))
+        let failed = |reason: &dyn std::fmt::Display| {
+            Failure::new(
+                FailureKind::Resolve,
+                format!("the hostname could not be resolved: {reason}"),
+            )
         };
         let mut state = self.shared.state.lock();
         if state.expires.is_none_or(|expires| expires <= Instant::now()) {
@@ -69,7 +72,7 @@ impl Resolver {
                 return Err(failed(&"the timeout expired"));
             }
         }
-        let mut addresses = state.result.clone().map_err(|why| failed(&why))?;
+        let mut addresses = state.result.clone().map_err(|reason| failed(&reason))?;
         let first = state.first.checked_rem(addresses.len());
         addresses.rotate_left(first.ok_or_else(|| failed(&"it has no address"))?);
         Ok(addresses)

@@ -46,7 +46,7 @@ impl Route {
                 Ok(unix) => {
                     Ok(Box::new(Socket { stream: super::socket::Stream::Unix(unix), deadline }))
                 }
-                Err(error) => Err(Failure::new(super::Why::Connect, error.to_string())),
+                Err(error) => Err(Failure::new(super::FailureKind::Connect, error.to_string())),
             },
         }
     }

@@ -1,7 +1,7 @@
 //! TLS for clients: what to trust, the client certificate, and errors with advice.
 
 use super::{certificates, key, provider, unusable};
-use crate::client::{Failure, Protocol, Socket, Why};
+use crate::client::{Failure, FailureKind, Protocol, Socket};
 use crate::reload::Reloading;
 use crate::settings::Settings;
 use crate::url::Authority;
@@ -52,7 +52,7 @@ impl TlsClient {
     ) -> Result<StreamOwned<ClientConnection, Socket>, Failure> {
         let (config, server) = self.current();
         let mut session = ClientConnection::new(config, server)
-            .map_err(|error| Failure::new(Why::Tls, describe_error(&error)))?;
+            .map_err(|error| Failure::new(FailureKind::Tls, describe_error(&error)))?;
         while session.is_handshaking() {
             session.complete_io(&mut socket).map_err(|error| Self::handshake_failure(&error))?;
         }
@@ -62,8 +62,8 @@ impl TlsClient {
     /// Classifies an error during the handshake.
     pub fn handshake_failure(error: &io::Error) -> Failure {
         match Failure::of_io(error, "during the TLS handshake") {
-            Failure { why: Why::Closed, said } => {
-                Failure::new(Why::Tls, format!("{said}; {NOT_TLS}"))
+            Failure { kind: FailureKind::Closed, message } => {
+                Failure::new(FailureKind::Tls, format!("{message}; {NOT_TLS}"))
             }
             failure => failure,
         }
@@ -105,9 +105,9 @@ fn system_roots() -> Result<RootCertStore, Error> {
     // Systems include old certificates that cannot be parsed.
     roots.add_parsable_certificates(found.certs);
     if roots.is_empty() {
-        let why = found.errors.first().map_or(String::new(), |error| format!(" ({error})"));
+        let reason = found.errors.first().map_or(String::new(), |error| format!(" ({error})"));
         let reason = format!(
-            "this system has no certificate authorities{why}; install them (on Debian, the package \
+            "this system has no certificate authorities{reason}; install them (on Debian, the package \
              ca-certificates), or set `ca_file`"
         );
         return Err(Error::InvalidSetting { setting: "ca_file", reason });

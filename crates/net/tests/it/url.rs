@@ -45,8 +45,8 @@ fn invalid_urls_get_specific_errors_without_secrets() {
         ("http://h/#x", "fragment"),
         ("http://user:hunter2@h/", "credentials"),
     ] {
-        let why = Url::parse(text).unwrap_err();
-        assert!(why.contains(word) && !why.contains("hunter2"), "{text}: {why}");
+        let reason = Url::parse(text).unwrap_err();
+        assert!(reason.contains(word) && !reason.contains("hunter2"), "{text}: {reason}");
     }
     assert!(Authority::parse("h").unwrap_err().contains("port"));
     assert!(Authority::parse("tcp://h:1").unwrap_err().contains("scheme"));

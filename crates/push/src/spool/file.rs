@@ -46,8 +46,8 @@ impl SpoolFile {
             let message = "it is not a spool file and was left unchanged; choose another path";
             return Err(io::Error::new(ErrorKind::InvalidData, message));
         };
-        let is_damaged = contents.sound > 0 && bytes.len() > contents.sound;
-        let log = LogFile::open(file, contents.sound as u64).and_then(with_magic)?;
+        let is_damaged = contents.valid_len > 0 && bytes.len() > contents.valid_len;
+        let log = LogFile::open(file, contents.valid_len as u64).and_then(with_magic)?;
         let (path, unwritten) = (path.to_owned(), Vec::new());
         let spool = SpoolFile { log, path, _owner: owner, lock, unwritten };
         Ok((spool, contents, is_damaged))

@@ -22,7 +22,7 @@ pub struct Contents {
     /// The next unused payload number.
     pub next: u64,
     /// The length of the valid prefix of the file.
-    pub sound: usize,
+    pub valid_len: usize,
 }
 
 /// Appends the record of a queued payload.
@@ -69,7 +69,7 @@ pub fn read(bytes: &[u8]) -> Option<Contents> {
     let scanned = scan(records, file, Checksum::Payload, usize::MAX, |record| {
         apply_record(Reader(record), &mut contents).ok_or("the record is not a valid spool entry")
     });
-    contents.sound = scanned.end as usize;
+    contents.valid_len = scanned.end as usize;
     Some(contents)
 }
 

@@ -3,7 +3,7 @@
 use super::{Backend, BackendError, read};
 use std::time::{Duration, Instant};
 use tachometer_engine::diagnostics::escape;
-use tachometer_net::client::{Client, Failure, Method, Why};
+use tachometer_net::client::{Client, Failure, FailureKind, Method};
 use tachometer_net::url::form;
 
 /// The maximum number of characters of a response that an error message quotes.
@@ -42,12 +42,12 @@ impl Server {
         is_post: bool,
         limit: Duration,
     ) -> Result<(u16, Vec<u8>), BackendError> {
-        let failed = |Failure { why, said: reason }| {
+        let failed = |Failure { kind, message: reason }| {
             let address = self.address.clone();
-            match why {
-                Why::Timeout => BackendError::TimedOut { address, limit },
-                Why::TooLarge => BackendError::TooLarge { limit: self.max_bytes },
-                Why::Malformed => BackendError::Malformed { address, reason },
+            match kind {
+                FailureKind::Timeout => BackendError::TimedOut { address, limit },
+                FailureKind::TooLarge => BackendError::TooLarge { limit: self.max_bytes },
+                FailureKind::Malformed => BackendError::Malformed { address, reason },
                 _ => BackendError::Unreachable { address, reason },
             }
         };
