@@ -37,6 +37,7 @@ mod removal;
 mod safety;
 mod shapes;
 mod stages;
+mod standalone;
 mod stragglers;
 mod summaries;
 mod typed;

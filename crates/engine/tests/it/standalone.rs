@@ -1,0 +1,54 @@
+//! Handles of standalone series, which keep copies of their series' slots.
+
+use tachometer_engine::standalone::{
+    Description, Handle, HistogramHandle, Inclusion, Metric, Totals, Type,
+};
+use tachometer_engine::{Engine, ManualClock, Registry};
+use test_support::own_process;
+
+const NO_LABELS: &[&str] = &[];
+
+#[test]
+fn handles_count_every_update_while_a_sparse_series_becomes_dense() {
+    own_process(|| {
+        // Takes the slots whose series start out dense.
+        let bounds = (0..20_000).map(f64::from).collect();
+        let _filler = Metric::series_of(Type::Histogram(bounds), (), NO_LABELS);
+        // The first counters may fill a gap below the histogram.
+        let all: Vec<_> =
+            (0..1_000).map(|_| Metric::series_of(Type::Counter, (), NO_LABELS)).collect();
+        let series = all.last().unwrap();
+        let [early, shared] = [(); 2].map(|()| Handle::from(series.clone()));
+        std::thread::scope(|scope| {
+            for _ in 0..3 {
+                scope.spawn(|| {
+                    for done in 1..=5_000 {
+                        shared.add(1);
+                        assert!(series.bits() >= done);
+                    }
+                });
+            }
+        });
+        early.add(7);
+        assert_eq!(series.bits(), 15_007);
+        assert_eq!(Totals::of_all().number(series), 15_007.0);
+    });
+}
+
+#[test]
+fn a_handle_from_before_the_inclusion_records_precise_quantiles() {
+    let series = Metric::series_of(Type::Histogram(vec![1.0, 100.0]), (), NO_LABELS);
+    let handle = HistogramHandle::from(series.clone());
+    let registry = Registry::new();
+    let (name, help) = ("wait_seconds".to_owned(), "Waits.".to_owned());
+    let description = Description { name, help, constant: Vec::new(), keys: Vec::new() };
+    let _inclusion = Inclusion::new(&registry, Metric::One(series), description);
+    let clock = ManualClock::at(std::time::Duration::from_secs(1_800_000_000));
+    let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
+    for value in [2.0, 3.0, 50.0] {
+        handle.observe(value);
+    }
+    let snapshot = engine.refresh();
+    let histogram = snapshot.histogram("wait_seconds").unwrap();
+    assert_eq!((histogram.count(), histogram.max()), (3, Some(50_000_000_000)));
+}
