@@ -156,9 +156,9 @@ pub use tachometer_engine::{
     Histogram, HistogramRef, HistogramSnapshot, Kind, LabelEnum, LabelSet, LabelValue, Lookup,
     ManualClock, Metric, MetricBuilder, Mode, Moment, Precision, ProcessSettings, Registry,
     RegistrySettings, Rejected, SampledTimer, Sampler, SeriesView, Snapshot, Stamp, StateSet,
-    Straggler, Summary, SummarySettings, Timer, TypedFamily, TypedLabels, Unit, Unregister,
-    UpDownCounter, UpDownCounterRef, Value, WeakRegistry, barrier_mode, bundle, group, labels,
-    prepare_thread,
+    Straggler, Summary, SummarySettings, Timer, TimerClock, TypedFamily, TypedLabels, Unit,
+    Unregister, UpDownCounter, UpDownCounterRef, Value, WeakRegistry, barrier_mode, bundle, group,
+    labels, prepare_thread,
 };
 #[doc(inline)]
 pub use tachometer_engine::{Combine, PeakGauge, Peaks, Worst};
@@ -221,3 +221,7 @@ struct Bundles;
 #[cfg(doctest)]
 #[doc = include_str!("../docs/recording.md")]
 struct Recording;
+
+#[cfg(doctest)]
+#[doc = include_str!("../docs/simulation.md")]
+struct Simulation;

@@ -6,7 +6,7 @@ use crate::core::{Collector, Desc, Metric, MetricVec, MetricVecBuilder};
 use crate::proto::{self, MetricType};
 use crate::{Error, HistogramOpts, Result};
 use std::sync::Arc;
-use std::time::Instant;
+use tachometer_engine::adapter::TimerInstant;
 use tachometer_engine::standalone::{Series, Type};
 
 /// The default bounds, which suit the response times of a network service in seconds.
@@ -115,7 +115,7 @@ timer! {
 /// When a timer started.
 #[derive(Debug)]
 pub(crate) enum Start {
-    System(Instant),
+    System(TimerInstant),
     #[cfg(feature = "nightly")]
     Coarse(tachometer_engine::Stamp),
 }
@@ -123,7 +123,7 @@ pub(crate) enum Start {
 impl Start {
     #[inline]
     pub(crate) fn now() -> Start {
-        Start::System(Instant::now())
+        Start::System(TimerInstant::now())
     }
 
     #[cfg(feature = "nightly")]

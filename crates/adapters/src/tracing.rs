@@ -53,7 +53,8 @@ use super::trace::hex;
 use std::fmt;
 use std::hash::BuildHasher as _;
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tachometer_engine::adapter::TimerInstant;
 use tachometer_engine::{Counter, Error, Histogram, Kind, Registry};
 use tracing_core::dispatcher::WeakDispatch;
 use tracing_core::field::{Field, Visit};
@@ -217,8 +218,8 @@ struct Durations {
 /// The state of a span from its creation to its close.
 struct Timing {
     key: SpanKey,
-    began: Instant,
-    entered: Option<Instant>,
+    began: TimerInstant,
+    entered: Option<TimerInstant>,
     /// Open entries: several threads may be in a span at once.
     depth: u32,
     busy: Duration,
@@ -374,7 +375,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
         let trace = self.settings.exemplars.then_some(&mut fields);
         attributes.record(&mut Pick { fields: &self.settings.fields, values: &mut values, trace });
         let key = SpanKey { name: attributes.metadata().name(), values };
-        let (began, entered, depth, busy) = (Instant::now(), None, 0, Duration::ZERO);
+        let (began, entered, depth, busy) = (TimerInstant::now(), None, 0, Duration::ZERO);
         let timing = Timing { key, began, entered, depth, busy, trace: None, fields };
         span.extensions_mut().replace(timing);
     }
@@ -393,7 +394,7 @@ impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for MetricsLayer {
         let Some(span) = context.span(id).filter(|_| self.settings.busy) else { return };
         if let Some(timing) = span.extensions_mut().get_mut::<Timing>() {
             timing.depth += 1;
-            timing.entered.get_or_insert_with(Instant::now);
+            timing.entered.get_or_insert_with(TimerInstant::now);
         }
     }
 

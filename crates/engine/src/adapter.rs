@@ -10,7 +10,7 @@ pub use crate::aggregate::losses::ADAPTER_REFUSALS;
 pub use crate::record::builder::register_slot;
 pub use crate::record::family::lookup::record_duration_with_exemplar;
 pub use crate::record::lease::{Lease, LeasedBuckets};
-pub use crate::record::manual_time::wall_time;
+pub use crate::record::manual_time::{TimerInstant, wall_time};
 pub use crate::registry::attached::attached;
 pub use crate::registry::collectors::{add_collector_of, add_named_collector, when_running};
 pub use crate::registry::expiry::{Generation, Idle, Step, Sweep, add_sweeper, unbind};

@@ -64,6 +64,7 @@ pub use crate::record::float::handles::{FloatCounter, FloatHistogram};
 pub use crate::record::gauge::{Gauge, GaugeRef};
 pub use crate::record::group::{Group, group};
 pub use crate::record::histogram::{Histogram, HistogramRef};
+pub use crate::record::manual_time::TimerClock;
 pub use crate::record::operations::{Operation, Operations};
 pub use crate::record::owned_timer::{LookupTimer, OwnedTimer};
 pub use crate::record::prepare::prepare_thread;

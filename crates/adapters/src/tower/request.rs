@@ -5,8 +5,8 @@ use super::{Durations, HttpLayer, HttpMetrics, TraceContext};
 use http::header::CONTENT_LENGTH;
 use http::{HeaderMap, Method, Request, Response, StatusCode};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
-use tachometer_engine::adapter::record_duration_with_exemplar;
+use std::time::Duration;
+use tachometer_engine::adapter::{TimerInstant, record_duration_with_exemplar};
 use tachometer_engine::{Histogram, Lookup, UpDownCounter};
 
 /// The route of a request without a template.
@@ -30,7 +30,7 @@ pub(super) struct Open {
     /// Whether `route` is the path of a gRPC call.
     is_path: bool,
     trace: Option<TraceContext>,
-    began: Instant,
+    began: TimerInstant,
     pub(super) phase: Phase,
 }
 
@@ -42,7 +42,7 @@ impl Open {
         let trace = layer.trace.and_then(|of| of(request.headers(), request.extensions()));
         let metrics = layer.metrics.clone();
         metrics.in_flight.iter().for_each(UpDownCounter::inc);
-        let (method, began) = (method_of(request.method()), Instant::now());
+        let (method, began) = (method_of(request.method()), TimerInstant::now());
         Open { metrics, method, route: route.into(), is_path, trace, began, phase: Phase::Inside }
     }
 

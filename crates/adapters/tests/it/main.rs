@@ -10,6 +10,7 @@ mod metrics_versions;
 mod openraft;
 mod openraft_0_10;
 mod opentelemetry;
+mod paused_time;
 mod process;
 mod raft;
 mod raft_stages;

@@ -235,12 +235,11 @@ fn reading() -> Reading {
     (0..8).map(one).min_by_key(|(width, _)| *width).expect("eight readings").1
 }
 
-/// The system's monotonic clock, or the manual clock that replaces it on this thread. Never zero,
+/// The system's monotonic clock, or the clock that replaces it on this thread. Never zero,
 /// which callers use for "no time".
 #[inline(never)]
 fn system_ns() -> u64 {
-    let manual = super::manual_time::now();
-    manual.map_or_else(tachometer_kernel::monotonic, |now| now.elapsed).as_nanos() as u64 + 1
+    super::manual_time::TimerInstant::now().0.as_nanos() as u64 + 1
 }
 
 #[cfg(target_arch = "x86_64")]

@@ -1,4 +1,4 @@
-//! Lets a [`ManualClock`] replace the clock of timers on one thread.
+//! Replaces the clock of timers on one thread, for tests and simulations.
 //!
 //! A timer's fast path is unaffected. Only the fallback that reads the system clock checks for a
 //! replacement.
@@ -6,20 +6,99 @@
 use super::clock;
 use crate::aggregate::time::unix_now;
 use crate::{Clock as _, ManualClock, Moment};
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
+use std::fmt;
+use std::hash::{BuildHasher as _, DefaultHasher, Hasher as _, RandomState};
+use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
+use tachometer_kernel::record::{Access, sampling_word};
 
-/// Whether any thread has ever replaced its clock. Until then `CLOCK` is not touched, because its
+/// Whether any thread has ever replaced its clock. Until then `CLOCKS` is not touched, because its
 /// first use may allocate.
 static IS_USED: AtomicBool = AtomicBool::new(false);
 
-thread_local!(static CLOCK: RefCell<Option<ManualClock>> = const { RefCell::new(None) });
+thread_local! {
+    /// This thread's installed clocks. The last one is in use.
+    static CLOCKS: RefCell<Vec<Rc<Installed>>> = const { RefCell::new(Vec::new()) };
+}
+
+struct Installed {
+    now: Box<dyn Fn() -> Moment>,
+    /// The number of samplers that were created under this clock.
+    samplers: Cell<u64>,
+}
+
+/// A guard that replaces the clock of the calling thread's timers until it is dropped.
+///
+/// It applies to timers, [stamps](crate::Stamp), [stages](crate::Stages),
+/// [operations](crate::Operations), the adapters and the `prometheus` drop-in, but not to the
+/// timestamps of snapshots. It is meant for simulated time, such as tokio's paused time.
+///
+/// ```
+/// use std::{cell::Cell, rc::Rc, time::Duration};
+/// use tachometer::{Registry, TimerClock};
+/// let latency = Registry::new().histogram("latency", "Latency.")?;
+/// let time = Rc::new(Cell::new(Duration::ZERO));
+/// let _clock = TimerClock::install({
+///     let time = time.clone();
+///     move || time.get()
+/// });
+/// let timer = latency.start();
+/// time.set(Duration::from_secs(3));
+/// assert_eq!(timer.stop(), Duration::from_secs(3));
+/// # Ok::<(), tachometer::Error>(())
+/// ```
+///
+/// So that a simulation is repeatable, [sampled timers](crate::SampledTimer) time every call while
+/// a clock is installed, and new [samplers](crate::Sampler) get the same seeds in every run.
+///
+/// A measurement must start and end on the same clock, so install it on each thread that takes part
+/// in one. If a thread has several guards, the newest applies.
+///
+/// The first guard permanently switches the timers of the whole process from the processor's
+/// counter to the system's monotonic clock, which is slower to read. A timer that is running on any
+/// thread at that moment measures a wrong duration.
+#[must_use = "the clock is removed when the guard is dropped"]
+pub struct TimerClock(Rc<Installed>);
+
+impl TimerClock {
+    /// Makes the calling thread's timers read `now`, which returns the time since any fixed origin.
+    ///
+    /// An adapter that exports a point in time treats that origin as the Unix epoch.
+    pub fn install(now: impl Fn() -> Duration + 'static) -> TimerClock {
+        TimerClock::with_wall_time(move || {
+            let elapsed = now();
+            Moment { unix: elapsed, elapsed }
+        })
+    }
+
+    fn with_wall_time(now: impl Fn() -> Moment + 'static) -> TimerClock {
+        clock::use_system_clock();
+        reset_sampled_timers();
+        // Relaxed: only this thread depends on seeing it.
+        IS_USED.store(true, Ordering::Relaxed);
+        let clock = Rc::new(Installed { now: Box::new(now), samplers: Cell::new(0) });
+        CLOCKS.with_borrow_mut(|clocks| clocks.push(clock.clone()));
+        TimerClock(clock)
+    }
+}
+
+impl Drop for TimerClock {
+    fn drop(&mut self) {
+        // The list is already gone if this guard is in a thread-local that is destroyed later.
+        let _ = CLOCKS.try_with(|clocks| clocks.borrow_mut().retain(|it| !Rc::ptr_eq(it, &self.0)));
+    }
+}
+
+impl fmt::Debug for TimerClock {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("TimerClock").finish_non_exhaustive()
+    }
+}
 
 impl ManualClock {
-    /// Runs `body` with this clock as the calling thread's clock for timers,
-    /// [stamps](crate::Stamp), [operations](crate::Operations) and the Raft adapters. It is meant
-    /// for tests and simulations.
+    /// Runs `body` with this clock as the calling thread's [`TimerClock`].
     ///
     /// ```
     /// use std::time::Duration;
@@ -33,39 +112,83 @@ impl ManualClock {
     /// });
     /// # Ok::<(), tachometer::Error>(())
     /// ```
-    ///
-    /// A measurement must start and end on the same clock, so call this on each thread that takes
-    /// part in one.
-    ///
-    /// The first call permanently switches the timers of the whole process from the processor's
-    /// counter to the system's monotonic clock, which is slower to read. A timer that is running on
-    /// any thread at that moment measures a wrong duration.
     pub fn drive_timers<T>(&self, body: impl FnOnce() -> T) -> T {
-        struct Restore(Option<ManualClock>);
-        impl Drop for Restore {
-            fn drop(&mut self) {
-                CLOCK.set(self.0.take());
-            }
-        }
-        clock::use_system_clock();
-        // Relaxed: only this thread depends on seeing it.
-        IS_USED.store(true, Ordering::Relaxed);
-        let _restore = Restore(CLOCK.replace(Some(self.clone())));
+        let clock = self.clone();
+        let _guard = TimerClock::with_wall_time(move || clock.now());
         body()
     }
 }
 
-/// Returns the time of the clock that drives this thread's timers, if one does.
-pub(super) fn now() -> Option<Moment> {
-    // Relaxed: see `drive_timers`.
+/// Clears the countdowns of this thread's sampled timers, so that each of their calls takes the
+/// slow path, which checks for an installed clock.
+fn reset_sampled_timers() {
+    // Claim a shard now, because it may hold the countdowns of a thread that has exited.
+    drop(Access::enter());
+    for word in (0..).map_while(sampling_word) {
+        // Relaxed: the word belongs to this thread. Reading first keeps unused pages clean.
+        if word.load(Ordering::Relaxed) != 0 {
+            word.store(0, Ordering::Relaxed);
+        }
+    }
+}
+
+/// Calls `f` with this thread's installed clock, if it has one.
+#[inline]
+fn with_installed<T>(f: impl FnOnce(&Installed) -> T) -> Option<T> {
+    // Relaxed: see `with_wall_time`.
     if !IS_USED.load(Ordering::Relaxed) {
         return None;
     }
-    CLOCK.try_with(|clock| clock.borrow().as_ref().map(ManualClock::now)).ok()?
+    // The list is in use if the clock's function or the allocator starts a timer. That timer reads
+    // the system clock instead of recursing.
+    CLOCKS.try_with(|clocks| clocks.try_borrow_mut().ok()?.last().map(|clock| f(clock))).ok()?
 }
 
-/// Returns the time since the Unix epoch, by the clock that [drives](ManualClock::drive_timers)
-/// this thread's timers or else by the system's.
+/// Returns whether this thread has an installed clock.
+pub(super) fn is_installed() -> bool {
+    with_installed(|_| ()).is_some()
+}
+
+/// Returns a random seed, which in a simulation is the same in every run.
+pub(super) fn sampler_seed() -> u64 {
+    if let Some(number) = with_installed(|clock| clock.samplers.replace(clock.samplers.get() + 1)) {
+        let mut hasher = DefaultHasher::new();
+        hasher.write_u64(number);
+        return hasher.finish();
+    }
+    // madsim answers this from the simulation's generator. `RandomState` would also depend on the
+    // number of hash maps that the thread has created, including those of one-time setup.
+    #[cfg(all(madsim, unix))]
+    {
+        let mut seed = [0u8; 8];
+        // SAFETY: writes only to `seed`.
+        if unsafe { libc::getentropy(seed.as_mut_ptr().cast(), seed.len()) } == 0 {
+            return u64::from_ne_bytes(seed);
+        }
+    }
+    RandomState::new().build_hasher().finish()
+}
+
+/// Like `Instant`, but follows the thread's [`TimerClock`] if it has one.
+#[derive(Clone, Copy, Debug)]
+pub struct TimerInstant(pub(super) Duration);
+
+impl TimerInstant {
+    /// Returns the current time.
+    #[inline]
+    pub fn now() -> TimerInstant {
+        let installed = with_installed(|clock| (clock.now)().elapsed);
+        TimerInstant(installed.unwrap_or_else(tachometer_kernel::monotonic))
+    }
+
+    /// Returns the time since this instant, or zero if it is in the future.
+    #[inline]
+    pub fn elapsed(&self) -> Duration {
+        TimerInstant::now().0.saturating_sub(self.0)
+    }
+}
+
+/// Returns the time since the Unix epoch, by this thread's [`TimerClock`] or else by the system's.
 pub fn wall_time() -> Duration {
-    now().map_or_else(unix_now, |now| now.unix)
+    with_installed(|clock| (clock.now)().unix).unwrap_or_else(unix_now)
 }

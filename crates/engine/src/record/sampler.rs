@@ -1,8 +1,7 @@
 //! `Sampler`: selects one in N events on average.
 
+use super::manual_time::sampler_seed;
 use super::timer::first_gap;
-use std::collections::hash_map::RandomState;
-use std::hash::{BuildHasher as _, Hasher as _};
 use std::num::NonZeroU32;
 
 /// Selects one in N events on average. Each selected event then represents N events.
@@ -45,11 +44,7 @@ impl Sampler {
     /// at [`MAX_SAMPLE_EVERY`](crate::limits::MAX_SAMPLE_EVERY).
     pub fn one_in(n: NonZeroU32) -> Self {
         let max = const { NonZeroU32::new(crate::limits::MAX_SAMPLE_EVERY).unwrap() };
-        let mut sampler = Sampler {
-            remaining: 0,
-            one_in: n.min(max),
-            random: RandomState::new().build_hasher().finish() | 1,
-        };
+        let mut sampler = Sampler { remaining: 0, one_in: n.min(max), random: sampler_seed() | 1 };
         let n = u64::from(sampler.one_in.get());
         // At most 2N − 1, which fits.
         sampler.remaining = first_gap(sampler.next_random(), n) as u32;

@@ -1,7 +1,7 @@
 //! Timers, which record the duration of every call, or of one call in N, in a histogram.
 
-use super::clock;
 use super::histogram::HistogramRef;
+use super::{clock, manual_time};
 use crate::limits::MAX_SAMPLE_EVERY;
 use std::cell::Cell;
 use std::mem;
@@ -118,7 +118,8 @@ impl Drop for Timer<'_> {
 /// the first call is as likely to be sampled as any other. The count and sum are therefore unbiased
 /// estimates, even for a timer that is rarely started.
 ///
-/// A thread without a shard times every call. N is capped at [`MAX_SAMPLE_EVERY`].
+/// N is capped at [`MAX_SAMPLE_EVERY`]. Every call is timed on a thread without a shard, and in a
+/// simulation: under madsim, or with a [`TimerClock`](crate::TimerClock).
 #[derive(Debug)]
 #[must_use = "a timer that is dropped immediately measures nothing"]
 pub struct SampledTimer<'a> {
@@ -183,6 +184,10 @@ fn draw(slot: u32, one_in: u32) -> u32 {
 #[cold]
 #[inline(never)]
 fn next_gap(slot: u32, one_in: u32, left: u64) -> u32 {
+    // Countdowns outlive threads and histograms, so sampling would differ between two runs.
+    if cfg!(madsim) || manual_time::is_installed() {
+        return 1;
+    }
     let Some(skip) = sampling_word(slot) else { return 1 };
     // The gap must fit in the low 32 bits.
     let one_in = one_in.min(MAX_SAMPLE_EVERY);
