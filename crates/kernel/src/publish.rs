@@ -51,7 +51,8 @@ impl<T> Publisher<T> {
             loop {
                 let left =
                     deadline.map_or(limit, |at| at.saturating_duration_since(Instant::now()));
-                if left.is_zero() {
+                // Under madsim, neither time nor any other task advances while this thread waits.
+                if left.is_zero() || cfg!(madsim) {
                     return None;
                 }
                 // Check again: a value published since the last check sent its notification before

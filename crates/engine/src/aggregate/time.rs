@@ -44,7 +44,8 @@ fn read_system() -> Reading {
 
 /// Returns the time since the Unix epoch, as seen by engines that use the system clocks.
 pub fn unix_now() -> Duration {
-    Duration::from_nanos(steady().time(read_system))
+    // Each simulation has its own clocks, so their readings must not be compared.
+    Duration::from_nanos(if cfg!(madsim) { read_system().wall } else { steady().time(read_system) })
 }
 
 /// The system's wall clock and monotonic clock.

@@ -122,6 +122,8 @@ impl Waiter {
         let banks = banks.iter().map(|&bank| (bank, UPDATING)).collect();
         let mut stuck = Stuck { banks, guests: Some(Visit::Update) };
         let (began, mut spins, mut sleep) = (Instant::now(), 0, SHORTEST_SLEEP);
+        // madsim's clock stands still during a cut, so there the sleeps measure the wait.
+        let mut sleep_left = timeout.saturating_add(MAX_PREEMPTION);
         while stuck.look(epoch) {
             if cfg!(tachometer_loom) && timeout.is_zero() {
                 break;
@@ -134,12 +136,15 @@ impl Waiter {
             if spins < SPINS || cfg!(tachometer_loom) {
                 spins += 1;
                 relax();
-            } else if self.are_all_stuck(&stuck, epoch, began, timeout) {
+            } else if self.are_all_stuck(&stuck, epoch, began, timeout)
+                || cfg!(madsim) && sleep_left.is_zero()
+            {
                 // A thread may have left before it went to sleep.
                 stuck.look(epoch);
                 break;
             } else {
                 std::thread::sleep(sleep);
+                sleep_left = sleep_left.saturating_sub(sleep);
                 sleep = (2 * sleep).min(LONGEST_SLEEP);
             }
         }
