@@ -8,5 +8,7 @@ fn main() {
     let is_64_bit = var("CARGO_CFG_TARGET_POINTER_WIDTH").is_ok_and(|width| width == "64");
     if !is_64_bit || !(has("UNIX") || has("WINDOWS")) || has("MIRI") {
         println!("cargo::rustc-cfg=tachometer_portable");
+        // For the engine's build script.
+        println!("cargo::metadata=portable=true");
     }
 }

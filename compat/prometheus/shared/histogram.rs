@@ -6,7 +6,7 @@ use crate::core::{Collector, Desc, Metric, MetricVec, MetricVecBuilder};
 use crate::proto::{self, MetricType};
 use crate::{Error, HistogramOpts, Result};
 use std::sync::Arc;
-use std::time::Instant;
+use tachometer_engine::runtime::Instant;
 use tachometer_engine::standalone::{Series, Type};
 
 /// The default bounds, which suit the response times of a network service in seconds.

@@ -2,9 +2,9 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{LazyLock, Once};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tachometer_engine::diagnostics::{Level, tell};
-use tachometer_engine::runtime::spawn_thread;
+use tachometer_engine::runtime::{HAS_THREADS, Instant, spawn_thread};
 
 const UPDATE_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -23,15 +23,18 @@ pub fn now_millis() -> u64 {
     RECENT.fetch_max(now, Ordering::Relaxed).max(now)
 }
 
-/// Returns the latest result of [`now_millis`].
+/// Returns the latest result of [`now_millis`]. Where no thread can update it, this reads the clock.
 #[inline]
 pub fn recent_millis() -> u64 {
-    RECENT.load(Ordering::Relaxed)
+    if HAS_THREADS { RECENT.load(Ordering::Relaxed) } else { now_millis() }
 }
 
 /// Starts a thread that keeps [`recent_millis`] up to date, unless it is running.
 pub fn ensure_updater() {
     static STARTED: Once = Once::new();
+    if !HAS_THREADS {
+        return;
+    }
     STARTED.call_once(|| {
         let started = spawn_thread("time updater", || {
             loop {

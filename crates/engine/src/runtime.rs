@@ -15,4 +15,5 @@ pub use crate::registry::{is_registered, registry_age, registry_id};
 pub use crate::sums::worst::{DEFAULT_WORST_HANDOVER, DEFAULT_WORST_HOLD, configure_worst};
 pub use crate::sums::{ActiveAlerts, Urgency};
 pub use crate::thread::OwnThread;
-pub use tachometer_kernel::spawn_thread;
+pub use tachometer_kernel::time::Instant;
+pub use tachometer_kernel::{HAS_THREADS, spawn_thread};

@@ -103,6 +103,7 @@ pub use domain::{Usage, count, has_recorded, statistic};
 #[cfg(tachometer_loom)]
 use model::sizes;
 pub use platform::clock::{monotonic, process_time, thread_time, uptime};
-pub use platform::thread::spawn as spawn_thread;
+pub use platform::thread::{HAS_THREADS, spawn as spawn_thread};
+pub use platform::time;
 pub use retired::retire;
 pub use shared::Statistic;

@@ -3,10 +3,12 @@
 //! The swap releases everything that made the snapshot to the threads that load it; arc-swap keeps the old one alive until its
 //! last reader drops it.
 
+use crate::platform::thread::HAS_THREADS;
+use crate::platform::time::Instant;
 use crate::sync::weaken::{Site, is_weak};
 use crate::sync::{ArcSwap, Condvar, Mutex};
 use std::sync::{Arc, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The latest value, and a condition variable for threads that wait for the next.
 #[derive(Debug)]
@@ -38,7 +40,7 @@ impl<T> Publisher<T> {
     }
 
     /// Waits for a published value that satisfies `condition`, starting with the latest one.
-    /// Returns `None` if `limit` elapses first.
+    /// Returns `None` if `limit` elapses first, or if there are no other threads to publish one.
     pub fn wait(&self, limit: Duration, mut condition: impl FnMut(&T) -> bool) -> Option<Arc<T>> {
         let deadline = Instant::now().checked_add(limit);
         loop {
@@ -51,7 +53,7 @@ impl<T> Publisher<T> {
             loop {
                 let left =
                     deadline.map_or(limit, |at| at.saturating_duration_since(Instant::now()));
-                if left.is_zero() {
+                if left.is_zero() || !HAS_THREADS {
                     return None;
                 }
                 // Check again: a value published since the last check sent its notification before

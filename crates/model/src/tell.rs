@@ -37,6 +37,13 @@ fn to_standard_error(line: &str) {
     let _ = std::io::stderr().write_all(format!("tachometer: {line}\n").as_bytes());
 }
 
+/// Where threads cannot be started, passes the queued messages to the application's logger.
+/// Elsewhere it does nothing. The caller must not be inside an update or hold a lock.
+pub fn flush_queue() {
+    #[cfg(any(feature = "log", feature = "tracing"))]
+    host::flush_queue();
+}
+
 /// Waits briefly for pending messages to reach the application's logger. Call this before the
 /// process may exit.
 pub fn settle() {

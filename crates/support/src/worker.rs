@@ -10,21 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::{self, JoinHandle, ThreadId};
 use std::time::{Duration, Instant};
 use std::{io, mem};
-#[cfg(not(target_family = "wasm"))]
 use tachometer_kernel::{locks::forks, spawn_thread};
-
-#[cfg(target_family = "wasm")]
-fn forks() -> u64 {
-    0
-}
-
-#[cfg(target_family = "wasm")]
-fn spawn_thread<T: Send + 'static>(
-    name: &str,
-    run: impl FnOnce() -> T + Send + 'static,
-) -> io::Result<JoinHandle<T>> {
-    thread::Builder::new().name(name.to_owned()).spawn(run)
-}
 
 /// The state that a worker shares with other threads, any of which can wait for it to change.
 /// Clones refer to the same state.

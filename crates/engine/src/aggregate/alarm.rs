@@ -3,8 +3,9 @@
 
 use crate::budget::processor::{Work, Working};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tachometer_kernel::locks;
+use tachometer_kernel::time::Instant;
 
 const SHORTEST_POLL: Duration = Duration::from_millis(5);
 const LONGEST_POLL: Duration = Duration::from_millis(100);

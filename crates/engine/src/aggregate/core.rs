@@ -25,10 +25,12 @@ use crate::{Error, Snapshot};
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tachometer_kernel::HAS_THREADS;
 use tachometer_kernel::locks;
 use tachometer_kernel::publish::Publisher;
 use tachometer_kernel::sync::{Ordering, fence};
+use tachometer_kernel::time::Instant;
 use tachometer_model::layout::Labels;
 use tachometer_model::snapshot::SnapshotExt as _;
 
@@ -125,11 +127,11 @@ impl Core {
         locks::watch_forks();
         let base = registry.inner.claim_engine(locks::forks())?;
         // From here on, dropping the core releases the registry.
-        let manual = clock.is_some();
+        let has_thread = HAS_THREADS && clock.is_none();
         let clock = Arc::new(EngineClock::new(clock));
         let jumps = clock.jumps().0;
         let spent = Processor::now().work.map(|work| work.1);
-        let pulse = (!manual).then(|| Arc::new(Pulse::new()));
+        let pulse = has_thread.then(|| Arc::new(Pulse::new()));
         let conditions = Arc::new(Conditions::new(clock.clone(), interval, Some(&registry)));
         let generations = Generations {
             callbacks: Callbacks::new(pulse.clone(), &conditions),

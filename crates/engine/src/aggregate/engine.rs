@@ -8,17 +8,21 @@ use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_INTERVAL, MIN_INTERVAL};
 use crate::peaks::{HistogramPeaks, Peaks, check_peaks, with_configured};
 use crate::registry::{Kind, Registry, checked_labels};
 use crate::sums::worst::{Worst, check_worst, configured_worst};
-use crate::tell::settle;
+use crate::tell::{flush_queue, settle};
 use crate::thread::OwnThread;
 use crate::{Error, Snapshot};
 use std::sync::Arc;
 use std::time::Duration;
+use tachometer_kernel::HAS_THREADS;
 
 /// Merges the updates of all threads into snapshots, periodically on a background thread and on
 /// demand.
 ///
 /// A registry has at most one running engine. Dropping the engine takes a final snapshot and stops
 /// it.
+///
+/// On WebAssembly and under madsim there is no background thread, so only [`Engine::refresh`] and
+/// [`Engine::stop`] take snapshots.
 ///
 /// ```
 /// use tachometer::{Engine, Registry};
@@ -33,7 +37,7 @@ use std::time::Duration;
 #[must_use = "the engine stops when it is dropped"]
 pub struct Engine {
     pub(super) core: Arc<Core>,
-    /// Empty with a manual clock.
+    /// Empty with a manual clock, and where threads cannot be started.
     thread: OwnThread,
 }
 
@@ -80,7 +84,9 @@ impl Engine {
     /// If the engine has stopped or was inherited through `fork`, this method returns its last
     /// snapshot.
     pub fn refresh(&self) -> Arc<Snapshot> {
-        self.core.refresh()
+        let snapshot = self.core.refresh();
+        flush_queue();
+        snapshot
     }
 
     /// Waits for a snapshot that meets `condition`, starting with the latest one. New snapshots
@@ -129,7 +135,9 @@ impl Engine {
             return self.snapshot();
         }
         // This also runs if the thread panicked.
-        self.core.finish()
+        let last = self.core.finish();
+        flush_queue();
+        last
     }
 
     /// [Stops](Engine::stop) the engine and flushes everything attached to it. Call this before
@@ -244,7 +252,7 @@ impl EngineBuilder {
         core.registry.inner.run_deferred();
         let core = Arc::new(core);
         let thread_core = core.clone();
-        let thread = if manual {
+        let thread = if manual || !HAS_THREADS {
             OwnThread::none()
         } else {
             let attempt = "start the aggregator thread";

@@ -3,7 +3,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
-use std::time::Instant;
+use tachometer_kernel::time::Instant;
 
 /// The number of intervals that the aggregator can be late before it is considered unhealthy.
 pub const LATE_INTERVALS: u32 = 3;

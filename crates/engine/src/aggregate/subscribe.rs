@@ -5,7 +5,7 @@ use crate::Snapshot;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Mutex, PoisonError, Weak, mpsc};
 use std::time::{Duration, Instant};
-use tachometer_kernel::spawn_thread;
+use tachometer_kernel::{HAS_THREADS, spawn_thread};
 
 /// Receives every snapshot until it is dropped.
 pub trait Subscriber: Send + Sync {
@@ -55,8 +55,14 @@ impl Subscribers {
     }
 
     /// Runs every subscriber's [`finish`](Subscriber::finish) in parallel. Returns whether all of
-    /// them completed within `limit`.
+    /// them completed within `limit`. Without threads, it runs them in turn.
     pub(super) fn finish(&self, limit: Duration) -> bool {
+        if !HAS_THREADS {
+            for subscriber in self.alive() {
+                subscriber.finish(limit);
+            }
+            return true;
+        }
         let (start, (done, all)) = (Instant::now(), mpsc::channel());
         let mut all_spawned = true;
         for it in self.alive() {

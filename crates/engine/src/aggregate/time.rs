@@ -8,7 +8,8 @@ use once_cell::race::OnceBox;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
+use tachometer_kernel::time::{Instant, wall_clock};
 use tachometer_kernel::uptime;
 
 /// A source of time for the engine.
@@ -32,8 +33,7 @@ fn steady() -> &'static Steady {
 fn read_system() -> Reading {
     let read = || {
         let before = uptime();
-        // A clock set before 1970 reads as 1970.
-        let wall = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let wall = wall_clock();
         let up = uptime();
         (up.saturating_sub(before), Reading { wall: nanos(wall), up: nanos(up) })
     };

@@ -8,11 +8,12 @@ use std::array::from_fn;
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use tachometer_kernel::sync::Ordering;
 use tachometer_kernel::sync::fork_lock::ForkLock;
 use tachometer_kernel::sync::held::Held;
 use tachometer_kernel::thread_time;
+use tachometer_kernel::time::Instant;
 
 crate::labels! {
     /// A kind of work that the engine's own threads do.
@@ -228,14 +229,17 @@ impl Planner {
 
     /// Refills the token bucket for the time since the last refill.
     fn refill(&mut self, now: Instant) {
-        let since = self.last_refill.replace(now).map_or(Duration::ZERO, |at| now - at);
+        let since = self
+            .last_refill
+            .replace(now)
+            .map_or(Duration::ZERO, |at| now.saturating_duration_since(at));
         let rate = self.plan.queries;
         self.tokens = (self.tokens + rate * since.as_secs_f64()).min(rate * BURST_SECONDS);
     }
 
     /// Folds the counters into the moving averages, and recomputes the plan.
     fn update(&mut self, now: Instant) {
-        let since = self.last_plan.map(|at| now - at);
+        let since = self.last_plan.map(|at| now.saturating_duration_since(at));
         if since.is_some_and(|since| since < PERIOD) {
             return;
         }

@@ -15,7 +15,8 @@
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+use tachometer_kernel::time::Instant;
 
 /// A reading of the clock that timers use. It is a single word, so a request can carry it from
 /// where it starts to where it ends.
@@ -243,7 +244,7 @@ fn system_ns() -> u64 {
     manual.map_or_else(tachometer_kernel::monotonic, |now| now.elapsed).as_nanos() as u64 + 1
 }
 
-#[cfg(target_arch = "x86_64")]
+#[cfg(all(target_arch = "x86_64", not(tachometer_portable)))]
 #[inline(always)]
 fn counter() -> u64 {
     // SAFETY: every x86-64 CPU has the instruction, and `counter_is_usable` has checked that this
@@ -251,7 +252,7 @@ fn counter() -> u64 {
     unsafe { core::arch::x86_64::_rdtsc() }
 }
 
-#[cfg(target_arch = "aarch64")]
+#[cfg(all(target_arch = "aarch64", not(tachometer_portable)))]
 #[inline(always)]
 fn counter() -> u64 {
     let ticks;
@@ -263,7 +264,7 @@ fn counter() -> u64 {
     ticks
 }
 
-#[cfg(not(any(target_arch = "x86_64", target_arch = "aarch64")))]
+#[cfg(any(tachometer_portable, not(any(target_arch = "x86_64", target_arch = "aarch64"))))]
 fn counter() -> u64 {
     system_ns()
 }
@@ -287,7 +288,7 @@ fn counter_is_usable() -> bool {
 }
 
 /// Whether the counter ticks at one rate through all power states (CPUID 8000_0007h, EDX bit 8).
-#[cfg(target_arch = "x86_64")]
+#[cfg(all(target_arch = "x86_64", not(tachometer_portable)))]
 fn counter_is_invariant() -> bool {
     // SAFETY: every x86-64 CPU has the instruction. The function is safe since Rust 1.94.
     #[allow(unused_unsafe)]
@@ -296,7 +297,7 @@ fn counter_is_invariant() -> bool {
 }
 
 /// The generic timer of ARM has a fixed rate, and these systems let applications read it.
-#[cfg(not(target_arch = "x86_64"))]
+#[cfg(any(tachometer_portable, not(target_arch = "x86_64")))]
 fn counter_is_invariant() -> bool {
     cfg!(all(target_arch = "aarch64", any(target_os = "linux", target_os = "macos")))
 }

@@ -196,7 +196,9 @@ pub fn registry_id(registry: &Registry) -> u64 {
     use std::hash::{BuildHasher as _, RandomState};
     let _setup = locks::setup();
     *registry.inner.lock().run.get_or_insert_with(|| {
-        RandomState::new().hash_one((std::process::id(), crate::runtime::unix_now()))
+        // WebAssembly has no process IDs.
+        let process = if cfg!(target_family = "wasm") { 0 } else { std::process::id() };
+        RandomState::new().hash_one((process, crate::runtime::unix_now()))
     })
 }
 

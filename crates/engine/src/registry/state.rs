@@ -16,6 +16,7 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, Weak};
 use tachometer_kernel::locks;
 use tachometer_kernel::sync::held::{Held, lock};
+use tachometer_kernel::time::Instant;
 use tachometer_model::Error;
 use tachometer_model::definition::DefinitionExt as _;
 use tachometer_model::definition::is_cumulative;
@@ -34,11 +35,11 @@ pub(crate) struct Inner {
 
 /// When a registry was created.
 #[derive(Debug)]
-pub(super) struct Created(pub(super) std::time::Instant);
+pub(super) struct Created(pub(super) Instant);
 
 impl Default for Created {
     fn default() -> Self {
-        Created(std::time::Instant::now())
+        Created(Instant::now())
     }
 }
 

@@ -10,6 +10,7 @@ use crate::domain::domain;
 use crate::epoch::parity;
 use crate::histogram::{Extremes, SharedCounts};
 use crate::limits::MAX_STRAGGLERS;
+use crate::platform::time::Instant;
 use crate::retired::{RETIRED, Retired};
 use crate::shard::close_gates;
 use crate::shared::Shared;
@@ -18,7 +19,7 @@ use crate::storage::layout::{DEFERRED, GROUPED, JOURNAL_BYTES, LINE, OVERLAP, TO
 use crate::sync::weaken::{Site, is_weak};
 use crate::sync::{Ordering, barrier, fence};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The maximum number of flips to find a gap between groups. It also limits the flips that end with
 /// a torn bank.

@@ -4,6 +4,7 @@ use crate::domain::domain;
 use crate::epoch::parity;
 use crate::limits::MAX_PREEMPTION;
 use crate::platform::thread::{self, Activity};
+use crate::platform::time::{HAS_CLOCK, Instant};
 use crate::shard::{FREE, Shard};
 use crate::shared::Visit;
 use crate::storage::Cells;
@@ -11,7 +12,7 @@ use crate::storage::layout::{STATE, UPDATING};
 use crate::sync::weaken::{Site, is_weak};
 use crate::sync::{Ordering, relax};
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const SPINS: u32 = 64;
 const SHORTEST_SLEEP: Duration = Duration::from_micros(20);
@@ -134,7 +135,7 @@ impl Waiter {
             if spins < SPINS || cfg!(tachometer_loom) {
                 spins += 1;
                 relax();
-            } else if self.are_all_stuck(&stuck, epoch, began, timeout) {
+            } else if !HAS_CLOCK || self.are_all_stuck(&stuck, epoch, began, timeout) {
                 // A thread may have left before it went to sleep.
                 stuck.look(epoch);
                 break;

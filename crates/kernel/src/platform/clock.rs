@@ -1,7 +1,7 @@
 //! Clocks that the standard library does not offer.
 
 use std::time::Duration;
-#[cfg(windows)]
+#[cfg(all(windows, not(miri)))]
 use windows_sys::Win32::{
     Foundation::{FILETIME, HANDLE},
     System::Threading as threading,
@@ -9,23 +9,27 @@ use windows_sys::Win32::{
 
 /// The CPU time of the calling thread, or zero if the system does not report it.
 pub fn thread_time() -> Duration {
-    #[cfg(unix)]
+    #[cfg(all(unix, not(miri)))]
     return read(libc::CLOCK_THREAD_CPUTIME_ID).unwrap_or_default();
-    #[cfg(windows)]
+    #[cfg(all(windows, not(miri)))]
     // SAFETY: takes no arguments.
-    cpu_time(threading::GetThreadTimes, unsafe { threading::GetCurrentThread() })
+    return cpu_time(threading::GetThreadTimes, unsafe { threading::GetCurrentThread() });
+    #[cfg(any(miri, not(any(unix, windows))))]
+    Duration::ZERO
 }
 
 /// The CPU time of all threads of the process, or zero if the system does not report it.
 pub fn process_time() -> Duration {
-    #[cfg(unix)]
+    #[cfg(all(unix, not(miri)))]
     return read(libc::CLOCK_PROCESS_CPUTIME_ID).unwrap_or_default();
-    #[cfg(windows)]
+    #[cfg(all(windows, not(miri)))]
     // SAFETY: takes no arguments.
-    cpu_time(threading::GetProcessTimes, unsafe { threading::GetCurrentProcess() })
+    return cpu_time(threading::GetProcessTimes, unsafe { threading::GetCurrentProcess() });
+    #[cfg(any(miri, not(any(unix, windows))))]
+    Duration::ZERO
 }
 
-#[cfg(windows)]
+#[cfg(all(windows, not(miri)))]
 type GetTimes = unsafe extern "system" fn(
     HANDLE,
     *mut FILETIME,
@@ -34,7 +38,7 @@ type GetTimes = unsafe extern "system" fn(
     *mut FILETIME,
 ) -> i32;
 
-#[cfg(windows)]
+#[cfg(all(windows, not(miri)))]
 fn cpu_time(get: GetTimes, of: HANDLE) -> Duration {
     let [mut start, mut end, mut system, mut user] = [FILETIME::default(); 4];
     // SAFETY: writes only to the four times, which stay zero if it fails.
@@ -49,7 +53,7 @@ fn cpu_time(get: GetTimes, of: HANDLE) -> Duration {
 ///
 /// It can go back when the process is moved to another machine.
 pub fn uptime() -> Duration {
-    #[cfg(any(target_os = "linux", target_os = "android"))]
+    #[cfg(all(any(target_os = "linux", target_os = "android"), not(miri)))]
     if let Some(time) = read(libc::CLOCK_BOOTTIME) {
         return time;
     }
@@ -58,23 +62,25 @@ pub fn uptime() -> Duration {
 
 /// The clock of `Instant`, as the time since an arbitrary moment. It neither allocates nor locks.
 pub fn monotonic() -> Duration {
-    #[cfg(unix)]
+    #[cfg(all(unix, not(miri)))]
     return read(libc::CLOCK_MONOTONIC).unwrap_or_default();
-    #[cfg(windows)]
+    #[cfg(any(miri, not(unix)))]
     {
-        static START: std::sync::OnceLock<std::time::Instant> = std::sync::OnceLock::new();
-        START.get_or_init(std::time::Instant::now).elapsed()
+        use super::time::Instant;
+        static START: std::sync::OnceLock<Instant> = std::sync::OnceLock::new();
+        START.get_or_init(Instant::now).elapsed()
     }
 }
 
-#[cfg(unix)]
+#[cfg(all(unix, not(miri)))]
 pub(super) fn read(clock: libc::clockid_t) -> Option<Duration> {
     // madsim replaces `clock_gettime`, and panics on CPU clocks. A thread's has a negative ID.
     let cpu_clocks = [libc::CLOCK_THREAD_CPUTIME_ID, libc::CLOCK_PROCESS_CPUTIME_ID];
     if cfg!(madsim) && (cpu_clocks.contains(&clock) || i64::from(clock) < 0) {
         return None;
     }
-    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: the structure is plain data. Some 32-bit targets give it private padding.
+    let mut time: libc::timespec = unsafe { std::mem::zeroed() };
     // SAFETY: writes only to `time`.
     let is_known = unsafe { libc::clock_gettime(clock, &mut time) } == 0;
     is_known.then(|| Duration::new(time.tv_sec as u64, time.tv_nsec as u32))

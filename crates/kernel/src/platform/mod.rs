@@ -12,3 +12,4 @@ pub mod clock;
 #[cfg(not(tachometer_portable))]
 pub(crate) mod memory;
 pub(crate) mod thread;
+pub mod time;

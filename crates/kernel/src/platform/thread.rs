@@ -1,9 +1,14 @@
 //! The start, the identity, the scheduler state and the end of threads.
+//!
+//! Miri lacks most of these system calls, so it is treated like an unknown system.
 
-#[cfg(unix)]
+#[cfg(all(unix, not(miri)))]
 use std::sync::atomic::{AtomicPtr, AtomicUsize, Ordering};
 use std::thread::{Builder, JoinHandle};
 use std::time::Duration;
+
+/// Whether this process can start threads. WebAssembly has none, and madsim forbids them.
+pub const HAS_THREADS: bool = !cfg!(any(target_family = "wasm", madsim));
 
 /// Starts a background thread that blocks asynchronous signals, so that they go to the application's threads.
 ///
@@ -12,16 +17,16 @@ pub fn spawn<T: Send + 'static>(
     name: &str,
     run: impl FnOnce() -> T + Send + 'static,
 ) -> std::io::Result<JoinHandle<T>> {
-    #[cfg(unix)]
+    #[cfg(all(unix, not(miri)))]
     let _blocked = BlockedSignals::new();
     Builder::new().name(name.to_owned()).spawn(run)
 }
 
 /// Blocks asynchronous signals on the calling thread, and restores the previous mask when it is dropped.
-#[cfg(unix)]
+#[cfg(all(unix, not(miri)))]
 struct BlockedSignals(libc::sigset_t);
 
-#[cfg(unix)]
+#[cfg(all(unix, not(miri)))]
 impl BlockedSignals {
     /// The signals that a thread causes itself. Blocking a fault would bypass crash handlers, and blocking a profiling timer would
     /// charge this thread's CPU time to another one.
@@ -51,7 +56,7 @@ impl BlockedSignals {
     }
 }
 
-#[cfg(unix)]
+#[cfg(all(unix, not(miri)))]
 impl Drop for BlockedSignals {
     fn drop(&mut self) {
         // SAFETY: reads the set that `new` has saved.
@@ -61,13 +66,13 @@ impl Drop for BlockedSignals {
 
 /// Returns the operating system's ID for the calling thread, or 1 if no 32-bit ID is available.
 pub(crate) fn id() -> u32 {
-    #[cfg(target_os = "linux")]
+    #[cfg(all(target_os = "linux", not(miri)))]
     // SAFETY: takes no arguments.
     return unsafe { libc::syscall(libc::SYS_gettid) } as u32;
-    #[cfg(windows)]
+    #[cfg(all(windows, not(miri)))]
     // SAFETY: takes no arguments.
     return unsafe { windows_sys::Win32::System::Threading::GetCurrentThreadId() };
-    #[cfg(target_os = "macos")]
+    #[cfg(all(target_os = "macos", not(miri)))]
     {
         let mut id = 0;
         // SAFETY: writes only to `id`.
@@ -75,18 +80,22 @@ pub(crate) fn id() -> u32 {
         // The ID has 64 bits and counts the threads since the system started. Zero stands for no thread.
         (id as u32).max(1)
     }
-    #[cfg(not(any(target_os = "linux", target_os = "macos", windows)))]
+    #[cfg(any(miri, not(any(target_os = "linux", target_os = "macos", windows))))]
     1
 }
 
 /// Whether [`id`] is unique to each thread on this platform.
-pub(crate) const HAS_IDS: bool = cfg!(any(target_os = "linux", target_os = "macos", windows));
+pub(crate) const HAS_IDS: bool =
+    cfg!(all(any(target_os = "linux", target_os = "macos", windows), not(miri)));
 
 /// The scheduling state of a thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Activity {
     /// It runs, waits for a CPU or waits for a page, and has used this much CPU time.
-    #[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only Linux reports it"))]
+    #[cfg_attr(
+        any(miri, not(target_os = "linux")),
+        allow(dead_code, reason = "only Linux reports it")
+    )]
     Runnable(Duration),
     /// It sleeps, is stopped or has ended.
     Blocked,
@@ -94,7 +103,7 @@ pub(crate) enum Activity {
 }
 
 /// The activity of a thread of this process.
-#[cfg(target_os = "linux")]
+#[cfg(all(target_os = "linux", not(miri)))]
 pub(crate) fn activity(thread: u32) -> Activity {
     // The ID of a thread's CPU clock, as `pthread_getcpuclockid` computes it.
     let clock = (!thread << 3 | 6) as libc::clockid_t;
@@ -109,7 +118,7 @@ pub(crate) fn activity(thread: u32) -> Activity {
     }
 }
 
-#[cfg(not(target_os = "linux"))]
+#[cfg(any(miri, not(target_os = "linux")))]
 pub(crate) fn activity(_: u32) -> Activity {
     Activity::Unknown
 }
@@ -120,7 +129,7 @@ pub(crate) fn activity(_: u32) -> Activity {
 ///
 /// A thread-local destructor would allocate when it is registered, which a signal handler must not do. A key does not, if it is
 /// among the first 32 of the process. The token is the key's value, because macOS frees thread-locals before it calls the hook.
-#[cfg(unix)]
+#[cfg(all(unix, not(miri)))]
 pub(crate) fn on_exit(hook: fn(usize), token: usize) -> bool {
     // Relaxed: the value never changes, and each thread stores it before it loads it.
     EXIT_HOOK.store(hook as *mut (), Ordering::Relaxed);
@@ -131,22 +140,22 @@ pub(crate) fn on_exit(hook: fn(usize), token: usize) -> bool {
 }
 
 /// Returns the token that the calling thread has passed to [`on_exit`], until its hook is called.
-#[cfg(unix)]
+#[cfg(all(unix, not(miri)))]
 pub(crate) fn exit_token() -> Option<usize> {
     // SAFETY: the key is valid.
     unsafe { libc::pthread_getspecific(exit_key()?) }.addr().checked_sub(1)
 }
 
 /// Does the work that the first call of [`on_exit`] would otherwise do.
-#[cfg(unix)]
+#[cfg(all(unix, not(miri)))]
 pub(crate) fn prepare_exit_hooks() {
     exit_key();
 }
 
-#[cfg(unix)]
+#[cfg(all(unix, not(miri)))]
 static EXIT_HOOK: AtomicPtr<()> = AtomicPtr::new(std::ptr::null_mut());
 
-#[cfg(unix)]
+#[cfg(all(unix, not(miri)))]
 fn exit_key() -> Option<libc::pthread_key_t> {
     unsafe extern "C" fn run(value: *mut libc::c_void) {
         let hook = EXIT_HOOK.load(Ordering::Relaxed);
@@ -171,7 +180,7 @@ fn exit_key() -> Option<libc::pthread_key_t> {
 }
 
 /// Prevents `dlclose` from unloading the shared library that contains `code`, which threads call when they end.
-#[cfg(unix)]
+#[cfg(all(unix, not(miri)))]
 fn keep_loaded(code: *const libc::c_void) {
     #[cfg(all(target_os = "linux", target_env = "gnu", not(target_feature = "crt-static")))]
     // SAFETY: `dladdr` fills the structure with a valid name, and `RTLD_NOLOAD` runs no code.
@@ -186,7 +195,7 @@ fn keep_loaded(code: *const libc::c_void) {
     let _ = code;
 }
 
-#[cfg(not(unix))]
+#[cfg(any(miri, not(unix)))]
 pub(crate) fn on_exit(hook: fn(usize), token: usize) -> bool {
     struct Hook(std::cell::Cell<(fn(usize), usize)>);
     impl Drop for Hook {
@@ -201,21 +210,21 @@ pub(crate) fn on_exit(hook: fn(usize), token: usize) -> bool {
 }
 
 /// Thread-locals outlive the hook on this platform, so nothing has to be recovered.
-#[cfg(not(unix))]
+#[cfg(any(miri, not(unix)))]
 pub(crate) fn exit_token() -> Option<usize> {
     None
 }
 
-#[cfg(not(unix))]
+#[cfg(any(miri, not(unix)))]
 pub(crate) fn prepare_exit_hooks() {}
 
 /// Has `fork` call `prepare` before it, and `parent` or `child` after it. `child` must be async-signal-safe.
 pub(crate) fn on_fork(prepare: extern "C" fn(), parent: extern "C" fn(), child: extern "C" fn()) {
-    #[cfg(unix)]
+    #[cfg(all(unix, not(miri)))]
     // SAFETY: the handlers are safe functions.
     unsafe {
         libc::pthread_atfork(Some(prepare), Some(parent), Some(child));
     }
-    #[cfg(not(unix))]
+    #[cfg(any(miri, not(unix)))]
     let _ = (prepare, parent, child);
 }

@@ -1,0 +1,101 @@
+//! A user of the `prometheus` crate that runs on every target. See `.ci/prometheus portable`.
+
+use prometheus::{TextEncoder, register_gauge, register_histogram, register_int_counter_vec};
+
+fn main() {
+    #[cfg(feature = "engine")]
+    engine::install_logger();
+
+    let jobs = register_int_counter_vec!("jobs_total", "Jobs.", &["kind"]).unwrap();
+    let depth = register_gauge!("queue_depth", "Queued jobs.").unwrap();
+    let sizes = register_histogram!("job_bytes", "Job sizes.", vec![10.0, 100.0]).unwrap();
+    let durations = register_histogram!("job_seconds", "Job durations.").unwrap();
+
+    // More than 32 bits hold.
+    jobs.with_label_values(&["read"]).inc_by(5_000_000_000);
+    let local = jobs.with_label_values(&["write"]).local();
+    local.inc();
+    local.flush();
+    depth.set(2.5);
+    for size in 0..1_000 {
+        sizes.observe(f64::from(size));
+    }
+    let seconds = durations.start_timer().stop_and_record();
+    assert!(seconds == 0.0 || !cfg!(target_family = "wasm"));
+    prometheus::timer::ensure_updater();
+    assert!(prometheus::timer::recent_millis() <= prometheus::timer::now_millis());
+
+    let text = TextEncoder::new().encode_to_string(&prometheus::gather()).unwrap();
+    assert_has_series(&text);
+    #[cfg(feature = "engine")]
+    engine::check();
+}
+
+fn assert_has_series(text: &str) {
+    for expected in [
+        r#"jobs_total{kind="read"} 5000000000"#,
+        r#"jobs_total{kind="write"} 1"#,
+        "queue_depth 2.5",
+        r#"job_bytes_bucket{le="+Inf"} 1000"#,
+        "job_bytes_sum 499500",
+        "job_seconds_count 1",
+    ] {
+        assert!(text.lines().any(|line| line == expected), "no `{expected}` in:\n{text}");
+    }
+}
+
+/// The same program with tachometer's own API.
+#[cfg(feature = "engine")]
+mod engine {
+    use std::sync::atomic::{AtomicBool, Ordering};
+    use std::time::Duration;
+    use tachometer::{Counter, Engine, Histogram, Registry, Unit};
+
+    static COMMITS: Counter = Counter::new("commits_total", "Commits.");
+    static INVALID: Counter = Counter::new("", "An invalid name, which is logged.");
+    static LATENCY: Histogram = Histogram::new("commit_seconds", "Commits.").unit(Unit::Nanoseconds);
+    static HAS_LOGGED: AtomicBool = AtomicBool::new(false);
+
+    struct Logger;
+
+    impl log::Log for Logger {
+        fn enabled(&self, _: &log::Metadata<'_>) -> bool {
+            true
+        }
+
+        fn log(&self, _: &log::Record<'_>) {
+            HAS_LOGGED.store(true, Ordering::Relaxed);
+        }
+
+        fn flush(&self) {}
+    }
+
+    pub fn install_logger() {
+        log::set_logger(&Logger).unwrap();
+        log::set_max_level(log::LevelFilter::Info);
+    }
+
+    pub fn check() {
+        let engine = Engine::builder().start().unwrap();
+        let _workers = Registry::global().gauge_fn("workers", "Workers.", || 4.0).unwrap();
+        COMMITS.add(3);
+        INVALID.inc();
+        drop(LATENCY.start_timer());
+
+        let snapshot = engine.refresh();
+        assert_eq!(snapshot.counter("commits_total").unwrap(), 3);
+        assert_eq!(snapshot.histogram("commit_seconds").unwrap().count(), 1);
+        assert_eq!(snapshot.gauge("workers").unwrap(), 4.0);
+        super::assert_has_series(&tachometer::export::prometheus(&snapshot));
+
+        // A snapshot cannot wait for a group that its own thread has open.
+        tachometer::group(|| {
+            COMMITS.inc();
+            engine.refresh();
+        });
+        assert_eq!(engine.refresh().counter("commits_total").unwrap(), 4);
+        assert!(engine.wait_for(Duration::from_millis(1), |_| false).is_err());
+        assert!(engine.shutdown(Duration::from_secs(60)));
+        assert!(HAS_LOGGED.load(Ordering::Relaxed));
+    }
+}
