@@ -85,7 +85,7 @@
 //!
 //! # Platforms
 //!
-//! The crate needs a 64-bit Unix or Windows system; `docs/platforms.md` says which have been tested.
+//! The crate needs a target with 64-bit atomics; `docs/platforms.md` says which have been tested.
 //! It uses the `membarrier` system call (Linux 4.14 or later) or the system's equivalent. If
 //! that call is unavailable at startup, every update executes a memory fence instead, which is
 //! slower. [`barrier_mode`] and the `tachometer_info` series report which mode is in use.

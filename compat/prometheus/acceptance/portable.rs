@@ -49,11 +49,12 @@ fn assert_has_series(text: &str) {
 mod engine {
     use std::sync::atomic::{AtomicBool, Ordering};
     use std::time::Duration;
-    use tachometer::{Counter, Engine, Histogram, Registry, Unit};
+    use tachometer::{Counter, Engine, Histogram, Registry, TextEncoder, Unit};
 
     static COMMITS: Counter = Counter::new("commits_total", "Commits.");
-    static INVALID: Counter = Counter::new("", "An invalid name, which is logged.");
-    static LATENCY: Histogram = Histogram::new("commit_seconds", "Commits.").unit(Unit::Nanoseconds);
+    static INVALID: Counter = Counter::new("refused total", "An invalid name, which is logged.");
+    static LATENCY: Histogram =
+        Histogram::new("commit_seconds", "Commits.").unit(Unit::Nanoseconds);
     static HAS_LOGGED: AtomicBool = AtomicBool::new(false);
 
     struct Logger;
@@ -77,22 +78,24 @@ mod engine {
 
     pub fn check() {
         let engine = Engine::builder().start().unwrap();
-        let _workers = Registry::global().gauge_fn("workers", "Workers.", || 4.0).unwrap();
+        Registry::global().metric("workers", "Workers.").gauge_from(|| 4.0).unwrap();
         COMMITS.add(3);
         INVALID.inc();
-        drop(LATENCY.start_timer());
+        drop(LATENCY.start());
 
         let snapshot = engine.refresh();
         assert_eq!(snapshot.counter("commits_total").unwrap(), 3);
         assert_eq!(snapshot.histogram("commit_seconds").unwrap().count(), 1);
         assert_eq!(snapshot.gauge("workers").unwrap(), 4.0);
-        super::assert_has_series(&tachometer::export::prometheus(&snapshot));
+        let mut text = Vec::new();
+        TextEncoder::new().encode(&snapshot, &mut text);
+        super::assert_has_series(&String::from_utf8(text).unwrap());
 
         // A snapshot cannot wait for a group that its own thread has open.
-        tachometer::group(|| {
-            COMMITS.inc();
-            engine.refresh();
-        });
+        let group = tachometer::group();
+        group.add(&COMMITS, 1);
+        assert!(!engine.refresh().is_complete());
+        drop(group);
         assert_eq!(engine.refresh().counter("commits_total").unwrap(), 4);
         assert!(engine.wait_for(Duration::from_millis(1), |_| false).is_err());
         assert!(engine.shutdown(Duration::from_secs(60)));

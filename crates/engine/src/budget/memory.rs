@@ -140,7 +140,7 @@ impl Ledger {
                     (share.max as u128 * available / requested) as usize
                 };
                 share.limit.store(limit, Ordering::Relaxed);
-                claimed += limit;
+                claimed = limit.saturating_add(claimed);
             }
         }
         let rest = self.total.map(|total| total - claimed);

@@ -168,7 +168,8 @@ mod tests {
 
     #[test]
     fn handles_are_small() {
-        assert_eq!((size_of::<Counter>(), size_of::<Histogram>()), (24, 40));
+        assert!(size_of::<Counter>() <= 24);
+        assert!(size_of::<Histogram>() <= 40);
     }
 
     #[test]
