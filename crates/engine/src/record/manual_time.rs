@@ -159,6 +159,7 @@ pub(super) fn sampler_seed() -> u64 {
     // madsim answers this from the simulation's generator. `RandomState` would also depend on the
     // number of hash maps that the thread has created, including those of one-time setup.
     #[cfg(all(madsim, unix))]
+    #[allow(unsafe_code)]
     {
         let mut seed = [0u8; 8];
         // SAFETY: writes only to `seed`.
