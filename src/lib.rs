@@ -85,7 +85,7 @@
 //!
 //! # Platforms
 //!
-//! The crate needs a 64-bit Unix or Windows system; `docs/platforms.md` lists the tested platforms.
+//! The crate needs a target with 64-bit atomics; `docs/platforms.md` says which have been tested.
 //! It uses the `membarrier` system call (Linux 4.14 or later) or the system's equivalent. If
 //! that call is unavailable at startup, every update executes a memory fence instead, which is
 //! slower. [`barrier_mode`] and the `tachometer_info` series report which mode is in use.
@@ -156,9 +156,9 @@ pub use tachometer_engine::{
     Histogram, HistogramRef, HistogramSnapshot, Kind, LabelEnum, LabelSet, LabelValue, Lookup,
     ManualClock, Metric, MetricBuilder, Mode, Moment, Precision, ProcessSettings, Registry,
     RegistrySettings, Rejected, SampledTimer, Sampler, SeriesView, Snapshot, Stamp, StateSet,
-    Straggler, Summary, SummarySettings, Timer, TypedFamily, TypedLabels, Unit, Unregister,
-    UpDownCounter, UpDownCounterRef, Value, WeakRegistry, barrier_mode, bundle, group, labels,
-    prepare_thread,
+    Straggler, Summary, SummarySettings, Timer, TimerClock, TypedFamily, TypedLabels, Unit,
+    Unregister, UpDownCounter, UpDownCounterRef, Value, WeakRegistry, barrier_mode, bundle, group,
+    labels, prepare_thread,
 };
 #[doc(inline)]
 pub use tachometer_engine::{Combine, PeakGauge, Peaks, Worst};
@@ -221,3 +221,7 @@ struct Bundles;
 #[cfg(doctest)]
 #[doc = include_str!("../docs/recording.md")]
 struct Recording;
+
+#[cfg(doctest)]
+#[doc = include_str!("../docs/simulation.md")]
+struct Simulation;
