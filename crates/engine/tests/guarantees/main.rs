@@ -7,9 +7,13 @@ mod consistency;
 mod cost;
 mod gauges;
 mod groups;
+// The portable back end allocates pages while it records, and reserves no address space.
+#[cfg(not(tachometer_portable))]
 mod never_waits;
+#[cfg(not(tachometer_portable))]
 mod process;
 mod scopes;
+#[cfg_attr(tachometer_portable, allow(dead_code))]
 mod support;
 
 #[global_allocator]

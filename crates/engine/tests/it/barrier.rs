@@ -64,6 +64,7 @@ fn a_kernel_without_membarrier_uses_fences() {
 }
 
 #[test]
+#[cfg_attr(tachometer_portable, ignore = "membarrier is never used")]
 fn the_mode_is_chosen_once() {
     own_process(|| {
         assert_eq!(barrier_mode(), Mode::Membarrier, "this kernel has it");
@@ -82,6 +83,7 @@ fn the_mode_is_chosen_once() {
 }
 
 #[test]
+#[cfg_attr(tachometer_portable, ignore = "membarrier is never used")]
 fn losing_membarrier_after_startup_falls_back_to_fences() {
     let logged = test_support::process::stderr_of(|| {
         let registry = Registry::new();

@@ -219,6 +219,7 @@ static NOWHERE_VALUES: Histogram = Histogram::new("nowhere", "There is no cell f
 
 #[test]
 #[cfg(target_os = "linux")]
+#[cfg_attr(tachometer_portable, ignore = "no address space is reserved")]
 fn exhausted_address_space_rejects_metrics_without_panicking() {
     own_process(|| {
         limit_address_space(4 << 20);
@@ -244,7 +245,7 @@ fn exhausted_address_space_rejects_metrics_without_panicking() {
 #[cfg(target_os = "linux")]
 fn limit_address_space(more: u64) {
     let limit = test_support::process::virtual_bytes() + more;
-    let limits = libc::rlimit { rlim_cur: limit, rlim_max: limit };
+    let limits = libc::rlimit { rlim_cur: limit as libc::rlim_t, rlim_max: limit as libc::rlim_t };
     // SAFETY: a valid structure.
     let set = unsafe { libc::setrlimit(libc::RLIMIT_AS, &limits) };
     assert_eq!(set, 0, "{}", std::io::Error::last_os_error());

@@ -247,7 +247,7 @@ fn an_out_of_range_enum_index_records_in_no_series() {
             .map(|at| registry.metric("n_total", "N.").label("at", at.to_string()).counter())
             .collect::<Result<_, _>>()
             .unwrap();
-        for at in [0, 1, 2, 3, 5, 1 << 40, usize::MAX / 8, usize::MAX] {
+        for at in [0, 1, 2, 3, 5, 1 << (usize::BITS - 24), usize::MAX / 8, usize::MAX] {
             counts.at(OutOfRange(at)).inc();
             counts.handle(OutOfRange(at)).inc();
             levels.at(OutOfRange(at)).set(1.0);

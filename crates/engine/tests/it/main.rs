@@ -14,6 +14,8 @@ mod exemplars;
 mod expiry;
 mod floats;
 mod fork;
+// The portable back end reserves no address space.
+#[cfg(not(tachometer_portable))]
 mod frugal;
 mod full_arena;
 mod handles;

@@ -214,7 +214,7 @@ fn an_index_out_of_range_records_in_no_series() {
     let sizes = sizes.enum_family::<Histogram, (Side, Any)>().unwrap();
     let state = registry.state_set::<Any>("state", "Help.").unwrap();
     state.set(Any(1));
-    for wrong in [2, 3, 1 << 40, 1 << 63, usize::MAX].map(Any) {
+    for wrong in [2, 3, 1 << (usize::BITS - 24), 1 << (usize::BITS - 1), usize::MAX].map(Any) {
         for side in [Side::Left, Side::Right] {
             counters.at((side, wrong)).inc();
             counters.handle((side, wrong)).inc();

@@ -1,6 +1,7 @@
 //! Helpers that several modules use.
 
 pub mod allocator;
+#[cfg(not(tachometer_portable))]
 pub mod sandbox;
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
