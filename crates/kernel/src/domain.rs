@@ -200,7 +200,8 @@ pub struct Usage {
     pub shards: usize,
     /// The shards that a thread owns now.
     pub owned: usize,
-    /// The address space of all shards.
+    /// The address space of all shards. The portable back end reserves none, so there it is their
+    /// capacity, which can saturate on a 32-bit target.
     pub reserved_bytes: usize,
 }
 
@@ -210,7 +211,7 @@ impl Usage {
         domain().shards.iter().fold(Usage::default(), |usage, shard| Usage {
             shards: usage.shards + 1,
             owned: usage.owned + usize::from(shard.is_owned()),
-            reserved_bytes: usage.reserved_bytes + shard.arena.plan.bytes(),
+            reserved_bytes: usage.reserved_bytes.saturating_add(shard.arena.plan.bytes()),
         })
     }
 }

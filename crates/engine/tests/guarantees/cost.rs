@@ -95,6 +95,7 @@ fn a_snapshot_does_not_allocate_for_unchanged_series() {
 }
 
 #[test]
+#[cfg_attr(tachometer_portable, ignore = "storage is never freed")]
 fn expiry_lowers_memory() {
     own_process(|| {
         const IDLE: Duration = Duration::from_secs(60);
@@ -128,6 +129,7 @@ fn expiry_lowers_memory() {
 }
 
 #[test]
+#[cfg_attr(tachometer_portable, ignore = "storage is never freed")]
 fn the_memory_of_ended_threads_is_returned() {
     own_process(|| {
         const THREADS: usize = 32;
