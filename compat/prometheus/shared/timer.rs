@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{LazyLock, Once};
 use std::time::Duration;
-use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::runtime::{HAS_THREADS, Instant, spawn_thread};
 
 const UPDATE_INTERVAL: Duration = Duration::from_millis(200);
@@ -44,7 +44,7 @@ pub fn ensure_updater() {
         });
         if let Err(error) = started {
             let effect = "local metrics will not flush themselves";
-            tell(Level::Error, format_args!("cannot start a thread: {error}; {effect}"));
+            log_message(Level::Error, format_args!("cannot start a thread: {error}; {effect}"));
         }
     });
 }

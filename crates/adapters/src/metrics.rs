@@ -93,7 +93,7 @@ use std::time::Duration;
 use summaries::CompatSummaries;
 use table::ThreadCached;
 use tachometer_engine::adapter::{Generation, Sweep, add_sweeper};
-use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Counter, Error, FloatHistogram, Gauge, Histogram, Kind, Registry};
 use tachometer_support::sync::Mutex;
 
@@ -242,7 +242,7 @@ impl Recorder {
                 .to_owned(),
         })?;
         if metrics_0_25::set_global_recorder(shared).is_err() {
-            tell(
+            log_message(
                 Level::Warn,
                 "`metrics` 0.25 already has another recorder, so only `metrics` 0.24 is recorded",
             );

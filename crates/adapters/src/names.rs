@@ -19,7 +19,7 @@ use tachometer_engine::adapter::{
     unbind,
 };
 use tachometer_engine::columns::is_histogram;
-use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::external::is_process_metric;
 use tachometer_engine::limits::{
     DEFAULT_FAMILY_LIMIT, MAX_HELP_BYTES, MAX_LABEL_VALUE_BYTES, MAX_LABELS, MAX_NAME_BYTES,
@@ -383,7 +383,7 @@ fn buckets_of(name: &str, bounds: &[f64], unit: Unit) -> Buckets {
     let bounds: Vec<f64> = bounds.iter().filter(is_kept).map(exported).collect();
     let buckets = Buckets::computed(&bounds);
     check_buckets(buckets, name).map(|()| buckets).unwrap_or_else(|error| {
-        tell(Level::Warn, format_args!("{error}; using the default bounds"));
+        log_message(Level::Warn, format_args!("{error}; using the default bounds"));
         Buckets::Auto
     })
 }

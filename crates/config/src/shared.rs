@@ -9,7 +9,7 @@ use super::{
 use std::collections::BTreeMap;
 use std::path::Path;
 use tachometer_engine::Error;
-use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::diagnostics::{Level, log_message};
 
 /// The process-wide sections that are not fields of [`Config`].
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -97,7 +97,7 @@ impl SharedConfig {
                 "the configuration sets {keys}, which a `Config` cannot hold; unless the application applies these \
                  separately, load the file with `tachometer::start_from_file` or `Config::load_all`"
             );
-            tell(Level::Warn, message);
+            log_message(Level::Warn, message);
         }
     }
 

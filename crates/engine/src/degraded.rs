@@ -14,7 +14,7 @@ use crate::Registry;
 use crate::adapter::attached;
 use crate::aggregate::time::{Clock as _, EngineClock, Moment};
 use crate::limits::{DEFAULT_INTERVAL, DEGRADATION_QUIET, DEGRADATION_RELAPSE};
-use crate::tell::{Level, tell};
+use crate::logging::{Level, log_message};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
@@ -172,7 +172,7 @@ impl Conditions {
         // Unlock before logging, because standard error can block and health reports must not.
         drop(state);
         for (level, line) in lines {
-            tell(level, line);
+            log_message(level, line);
         }
         result
     }

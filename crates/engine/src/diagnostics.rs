@@ -1,10 +1,10 @@
 //! Logs messages and reports degraded monitoring.
 //!
-//! [`tell`] writes one line to the application's log. A problem that lasts, such as dropped data,
+//! [`log_message`] writes one line to the application's log. A problem that lasts, such as dropped data,
 //! is a [`Condition`]: it is logged when it starts and when it ends, and health lists it as a
 //! [`Degradation`] in between.
 
 pub use crate::degraded::{Condition, Degradation, Part, registry_condition};
+pub use crate::logging::escape::{escape, escape_lines, needs_escape};
+pub use crate::logging::{Level, log_message};
 pub use crate::registry::REJECTED_RECORDS;
-pub use crate::tell::escape::{escape, escape_lines, needs_escape};
-pub use crate::tell::{Level, tell};

@@ -43,7 +43,7 @@ mod summary;
 mod sums;
 mod thread;
 
-use tachometer_model::tell;
+use tachometer_model::logging;
 
 pub use crate::aggregate::engine::{Engine, EngineBuilder};
 pub use crate::aggregate::time::{Clock, ManualClock, Moment};

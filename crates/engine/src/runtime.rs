@@ -7,7 +7,7 @@
 pub use crate::aggregate::core::is_tick;
 pub use crate::aggregate::handle::{EngineExt, EngineHandle};
 pub use crate::aggregate::own::{declarations as own_declarations, in_scope, register_own_metrics};
-pub use crate::aggregate::pulse::{LATE_INTERVALS, Vital};
+pub use crate::aggregate::pulse::{EngineStatus, LATE_INTERVALS};
 pub use crate::aggregate::subscribe::Subscriber;
 pub use crate::aggregate::time::{SystemClock, unix_now};
 pub use crate::peaks::{DEFAULT_PEAK_WINDOW, configure_peaks};

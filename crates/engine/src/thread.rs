@@ -5,7 +5,7 @@
 //! started it, and does nothing in a child.
 
 use crate::Error;
-use crate::tell::settle;
+use crate::logging::settle;
 use std::mem;
 use std::sync::{Mutex, PoisonError};
 use std::thread::{self, JoinHandle, ThreadId};

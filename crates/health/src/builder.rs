@@ -113,7 +113,7 @@ impl HealthBuilder {
         let rollup = RollUp::new(self.components, checks, self.rules_every);
         let engine_handle = engine.handle();
         let (manual, threaded) =
-            if engine_handle.is_by_hand() { (calls, Vec::new()) } else { (Vec::new(), calls) };
+            if engine_handle.is_manual() { (calls, Vec::new()) } else { (Vec::new(), calls) };
         let shared = Arc::new(Shared {
             engine: engine_handle,
             rollup: Mutex::new(rollup),

@@ -10,7 +10,7 @@ use super::{METRICS, OTHER};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use tachometer_engine::runtime::{EngineHandle, Vital};
+use tachometer_engine::runtime::{EngineHandle, EngineStatus};
 use tachometer_support::sync::Mutex;
 
 pub(super) struct Shared {
@@ -110,7 +110,7 @@ impl Shared {
     pub(super) fn publish_metrics(&self) {
         let vitals = self.vitals();
         // A deliberate stop is not a failure, so the final snapshot keeps the previous states.
-        if vitals.vital != Vital::Stopped {
+        if vitals.vital != EngineStatus::Stopped {
             self.metrics.publish(&self.prepare(&vitals, None));
         }
     }

@@ -5,12 +5,12 @@ use std::time::Duration;
 use tachometer_engine::Moment;
 use tachometer_engine::diagnostics::Degradation;
 use tachometer_engine::resources::Processor;
-use tachometer_engine::runtime::{EngineHandle, LATE_INTERVALS, Vital};
+use tachometer_engine::runtime::{EngineHandle, EngineStatus, LATE_INTERVALS};
 
 #[derive(Clone, Debug)]
 pub(super) struct Vitals {
     pub(super) now: Moment,
-    pub(super) vital: Vital,
+    pub(super) vital: EngineStatus,
     pub(super) interval: Duration,
     /// The latest snapshot's sequence number. `None` before the first snapshot and after the engine
     /// is dropped.
@@ -28,10 +28,12 @@ impl Vitals {
         let has_snapshot = latest.generation() > 0;
         let snapshot_at = latest.elapsed();
         let mut vital = engine.vital();
-        let has_manual_clock = vital == Vital::ByHand;
+        let has_manual_clock = vital == EngineStatus::Manual;
         // An engine with a manual clock is late if it is not refreshed as the clock advances.
         if has_manual_clock && has_snapshot && Vitals::is_late(now.elapsed, snapshot_at, interval) {
-            vital = Vital::Late(now.elapsed.saturating_sub(snapshot_at).saturating_sub(interval));
+            vital = EngineStatus::Late(
+                now.elapsed.saturating_sub(snapshot_at).saturating_sub(interval),
+            );
         }
         Vitals {
             now,
@@ -46,7 +48,7 @@ impl Vitals {
     }
 
     pub(super) fn stopped(now: Moment, interval: Duration) -> Vitals {
-        let vital = Vital::Stopped;
+        let vital = EngineStatus::Stopped;
         let (degradations, rules_step) = (Vec::new(), Duration::ZERO);
         Vitals {
             now,
@@ -68,12 +70,12 @@ impl Vitals {
 
     /// Returns `true` if the engine is late, has died or was stopped.
     pub(super) fn is_stale(&self) -> bool {
-        matches!(self.vital, Vital::Late(_) | Vital::Died | Vital::Stopped)
+        matches!(self.vital, EngineStatus::Late(_) | EngineStatus::Died | EngineStatus::Stopped)
     }
 
     pub(super) fn why(&self) -> Option<String> {
         match (self.vital, self.age) {
-            (Vital::Late(_), Some(age)) if self.has_manual_clock => Some(format!(
+            (EngineStatus::Late(_), Some(age)) if self.has_manual_clock => Some(format!(
                 "the latest snapshot is {:.3} s old (the interval is {:.3} s); the engine has a \
                  manual clock and is not being refreshed",
                 age.as_secs_f64(),
@@ -86,14 +88,14 @@ impl Vitals {
     /// Describes why the data is stale. The text does not vary with time, so that it can be cached.
     pub(super) fn issue(&self) -> Option<String> {
         match self.vital {
-            Vital::Late(_) => Some(format!(
+            EngineStatus::Late(_) => Some(format!(
                 "the data is stale: no snapshot for more than three intervals of {:?}",
                 self.interval
             )),
-            Vital::Died | Vital::Stopped => {
+            EngineStatus::Died | EngineStatus::Stopped => {
                 self.vital.why(self.interval).map(|why| format!("the data is stale: {why}"))
             }
-            Vital::Running | Vital::ByHand => None,
+            EngineStatus::Running | EngineStatus::Manual => None,
         }
     }
 

@@ -3,7 +3,7 @@
 use crate::log;
 use crate::store::axis::millis;
 use crate::store::{SHORTEST_RETENTION, Store};
-use tachometer_engine::diagnostics::{Condition, Level, Part, tell};
+use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
 use tachometer_engine::runtime::EngineHandle;
 use tachometer_support::limits::{
     DEFAULT_HISTORY_BYTES, DEFAULT_HISTORY_TIERS, HISTORY_BLOCK_ROWS,
@@ -122,7 +122,7 @@ impl Conditions {
                 "the history has reached its default limit of {max_bytes} bytes, and retains about {seconds} s; \
                  to retain more, raise its max_bytes"
             );
-            tell(Level::Warn, message);
+            log_message(Level::Warn, message);
         }
         set(&self.memory, is_full && !is_expected, || {
             format!(

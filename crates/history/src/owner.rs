@@ -104,7 +104,7 @@ impl StoreOwner {
             backlog.generations() > (capacity / snapshot_bytes.max(1)).max(2)
         };
         let must_wait = |backlog: &Backlog| {
-            backlog.engine.is_by_hand()
+            backlog.engine.is_manual()
                 && (backlog.generations() == MANUAL_BACKLOG || is_full(backlog))
         };
         if store.backlog.as_ref().is_some_and(must_wait) {

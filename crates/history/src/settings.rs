@@ -110,7 +110,7 @@ impl HistoryBuilder {
             conditions.unopened(reason);
         }
         // A manual clock cannot measure how long the registry existed before the engine.
-        let zero = if handle.is_by_hand() {
+        let zero = if handle.is_manual() {
             Zero::EngineStart
         } else {
             Zero::At(millis(handle.now().unix.saturating_sub(registry_age(engine.registry()))))
@@ -120,7 +120,7 @@ impl HistoryBuilder {
             owner: Arc::new(StoreOwner::new(store)),
             metrics: OwnMetrics::register(engine.registry(), directory.is_some())?,
             log: OnceLock::new(),
-            is_manual: handle.is_by_hand(),
+            is_manual: handle.is_manual(),
             claim,
             pace: Pace::new(Work::History),
         });
@@ -143,7 +143,7 @@ impl HistoryBuilder {
             let settings = LogSettings { path, disk_bytes: self.disk_bytes, run, queue };
             let _ = shared.log.set(LogThread::start(shared.owner.clone(), settings, directory)?);
             // With a manual clock, only the caller decides when snapshots are taken.
-            if !handle.is_by_hand() {
+            if !handle.is_manual() {
                 panic_hook::watch(handle, &shared);
             }
         }

@@ -2,7 +2,7 @@
 
 use super::{Buckets, Unit};
 use crate::limits::MAX_RECEIVED_BUCKET_LISTS;
-use crate::tell::{Level, tell};
+use crate::logging::{Level, log_message};
 use std::collections::BTreeMap;
 use std::num::NonZeroU16;
 use std::sync::Once;
@@ -30,7 +30,7 @@ impl Received {
                     "other processes have sent more than {MAX_RECEIVED_BUCKET_LISTS} different \
                      lists of bucket bounds; further histograms are exported with default bounds"
                 );
-                tell(Level::Warn, what);
+                log_message(Level::Warn, what);
             });
             return None;
         }

@@ -9,7 +9,7 @@
 //! series of the metric. From then on they show the sum of both slots in billionths, for as long as
 //! the metric is registered.
 
-use crate::tell::{Level, tell};
+use crate::logging::{Level, log_message};
 use crate::{Definition, Kind, Unit};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -145,6 +145,6 @@ fn warn_once(logged: &AtomicBool, message: &str) {
         && let Some(_busy) = Busy::begin()
         && !logged.swap(true, Ordering::Relaxed)
     {
-        tell(Level::Warn, message);
+        log_message(Level::Warn, message);
     }
 }

@@ -14,11 +14,11 @@ mod error;
 pub mod labels;
 pub mod layout;
 pub mod limits;
+pub mod logging;
 mod moment;
 pub mod names;
 pub mod page;
 pub mod snapshot;
-pub mod tell;
 
 pub use definition::{Buckets, Definition, Kind, Precision, Unit};
 pub use error::Error;

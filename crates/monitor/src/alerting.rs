@@ -9,7 +9,7 @@ use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 use tachometer_config::Config;
 use tachometer_engine::declare::Bundle;
-use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::runtime::Subscriber;
 use tachometer_engine::runtime::{EngineExt as _, spawn_thread};
 use tachometer_engine::{Engine, Error, Registry, Snapshot};
@@ -112,7 +112,7 @@ impl Alerting {
             let watch = Arc::new(BundleWatch {
                 seen: Mutex::new(seen),
                 reloaded: Mutex::default(),
-                is_manual: engine.handle().is_by_hand(),
+                is_manual: engine.handle().is_manual(),
                 reload: Arc::new(Reload { registry, rules, mode: Mutex::new(mode) }),
             });
             let subscriber = Arc::downgrade(&watch);
@@ -216,7 +216,7 @@ impl Reload {
                  [alerts] replace them; to evaluate both, pass `RuleFile::of_bundles` to `MonitorBuilder::rules`",
                 bundle.title()
             );
-            tell(Level::Info, message);
+            log_message(Level::Info, message);
         }
     }
 }

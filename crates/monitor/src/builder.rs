@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Instant;
 use tachometer_adapters::process;
 use tachometer_config::{Config, SharedConfig};
-use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::{Error, ManualClock, Peaks, Registry, Worst};
 use tachometer_health::HealthBuilder;
 use tachometer_notify::Handler;
@@ -216,7 +216,10 @@ impl MonitorBuilder {
         {
             // This usually means that the application exports these names itself, which must not
             // prevent startup.
-            tell(Level::Warn, format_args!("the process's metrics are not exported: {error}"));
+            log_message(
+                Level::Warn,
+                format_args!("the process's metrics are not exported: {error}"),
+            );
         }
 
         let mut engine = config.engine.builder().registry(&self.registry);

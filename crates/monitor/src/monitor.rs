@@ -6,7 +6,7 @@ use crate::error::{StartError, in_section};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tachometer_config::Config;
-use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::{Engine, Error, ManualClock};
 use tachometer_health::Health;
@@ -99,7 +99,7 @@ impl Monitor {
         let Config { listener: settings, history, .. } = &self.config;
         let has_dashboard = settings.page && (history.enabled || history.backend.is_some());
         let (what, path) = if has_dashboard { ("dashboard", "/") } else { ("metrics", "/metrics") };
-        tell(Level::Info, format_args!("{what} at {}", settings.location(listener, path)));
+        log_message(Level::Info, format_args!("{what} at {}", settings.location(listener, path)));
     }
 
     /// Returns the settings in effect.
@@ -197,7 +197,7 @@ impl Monitor {
                     .notifier()
                     .is_none_or(|notifier| notifier.shutdown(Duration::ZERO).is_complete());
             if !is_flushed {
-                tell(
+                log_message(
                     Level::Warn,
                     format_args!("the final flush did not finish within {timeout:?}"),
                 );
@@ -211,7 +211,7 @@ impl Drop for Monitor {
     fn drop(&mut self) {
         let is_early = self.started.is_some_and(|started| started.elapsed() < EARLY_DROP);
         if is_early && self.flushed.get().is_none() && !std::thread::panicking() {
-            tell(
+            log_message(
                 Level::Warn,
                 "the monitor was dropped right after it started, so nothing is served or exported; \
                  keep it in a variable in `main` or call `keep_running`, or call `stop` if this is \

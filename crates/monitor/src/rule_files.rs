@@ -4,8 +4,8 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer_config::RulesConfig;
-use tachometer_engine::diagnostics::{Condition, Level, Part, tell};
-use tachometer_engine::runtime::{EngineHandle, Subscriber, Vital};
+use tachometer_engine::diagnostics::{Condition, Level, Part, log_message};
+use tachometer_engine::runtime::{EngineHandle, EngineStatus, Subscriber};
 use tachometer_engine::{Error, Snapshot};
 use tachometer_net::caller::Caller;
 use tachometer_rules::{RuleFile, RuleManager};
@@ -78,12 +78,12 @@ impl FileWatch {
             fingerprints,
         });
         let weak = Arc::downgrade(&reloader);
-        if engine.is_by_hand() {
+        if engine.is_manual() {
             engine.subscribe(weak, |_, _| {});
             return Ok(FileWatch { _thread: None, _reloader: reloader });
         }
         let poll = move || {
-            weak.upgrade().filter(|_| engine.vital() != Vital::Stopped)?.poll();
+            weak.upgrade().filter(|_| engine.vital() != EngineStatus::Stopped)?.poll();
             Some(POLL_INTERVAL)
         };
         let attempt = "start the thread that watches the rule files";
@@ -110,7 +110,7 @@ impl Reloader {
         match result {
             Ok(files) => {
                 self.rules.replace(files.into_iter().chain(self.other_rules.iter().cloned()));
-                tell(Level::Info, "the rule files were reloaded");
+                log_message(Level::Info, "the rule files were reloaded");
                 self.reload_failure.clear();
             }
             Err(error) => {

@@ -4,7 +4,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 use tachometer_engine::Error;
-use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_support::input::read_file;
 use tachometer_support::sync::Mutex;
 
@@ -88,7 +88,7 @@ impl<T: Clone> Reloading<T> {
             Ok(value) => {
                 state.value = value;
                 let paths: Vec<_> = self.paths.iter().map(|path| path.to_string_lossy()).collect();
-                tell(Level::Info, format_args!("reloaded {}", paths.join(", ")));
+                log_message(Level::Info, format_args!("reloaded {}", paths.join(", ")));
             }
             Err(_) if had_failed => {}
             Err(error) => {
@@ -99,7 +99,7 @@ impl<T: Clone> Reloading<T> {
                     other => other.to_string(),
                 };
                 let message = format!("reload failed: {reason}; the previous contents stay in use");
-                tell(Level::Warn, message);
+                log_message(Level::Warn, message);
             }
         }
     }

@@ -51,7 +51,7 @@ impl Callback {
 
     /// Reports blocked calls to `engine`, unless its clock is manual and so cannot time them.
     pub(super) fn with_watchdog(mut self, name: &str, engine: &EngineHandle) -> Callback {
-        self.watchdog = (!engine.is_by_hand()).then(|| {
+        self.watchdog = (!engine.is_manual()).then(|| {
             let recovery = format!("handler {name:?}: the callback is no longer blocked");
             let message = format!(
                 "handler {name:?} does not receive alerts: its callback has not returned for \

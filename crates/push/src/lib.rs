@@ -52,7 +52,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, mpsc};
 use std::time::{Duration, Instant};
 use tachometer_engine::columns::{SumOver, SumTracker};
-use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::runtime::EngineExt as _;
 use tachometer_engine::runtime::{EngineHandle, Subscriber, register_own_metrics};
 use tachometer_engine::{Engine, Error, Snapshot};
@@ -308,7 +308,7 @@ impl PusherBuilder {
         let mut orders = HashMap::<_, order::Order>::new();
         let enabled = self.targets.into_iter().filter(|(name, target)| {
             let Some(cause) = target.environment.disabled_by else { return true };
-            tell(Level::Info, format_args!("push target {name:?} is turned off by {cause}"));
+            log_message(Level::Info, format_args!("push target {name:?} is turned off by {cause}"));
             false
         });
         for (number, (name, target)) in enabled.enumerate() {

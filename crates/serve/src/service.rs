@@ -17,7 +17,7 @@ use std::sync::atomic::Ordering;
 use std::time::Instant;
 use tachometer_engine::Engine;
 use tachometer_engine::resources::Room;
-use tachometer_engine::runtime::{EngineHandle, Vital};
+use tachometer_engine::runtime::{EngineHandle, EngineStatus};
 
 #[derive(Default)]
 pub(super) struct Service {
@@ -163,7 +163,7 @@ impl Service {
     /// includes every update that happened before this call.
     pub(super) fn snapshot(&self, allow_cached: bool) -> Option<TimedSnapshot> {
         let latest = self.engine.latest();
-        let is_usable = latest.generation() > 0 && self.engine.vital() != Vital::Stopped;
+        let is_usable = latest.generation() > 0 && self.engine.vital() != EngineStatus::Stopped;
         let snapshot = if allow_cached && is_usable {
             latest
         } else {
@@ -301,13 +301,13 @@ impl Service {
         let reason = vital.why(interval.unwrap_or_default());
         // A deliberately stopped engine is not ready, but the process is still live.
         let (is_healthy, state, reason) = match vital {
-            Vital::Running if is_starting => {
+            EngineStatus::Running if is_starting => {
                 let reason = "the first snapshot has not been taken yet".to_owned();
                 (probe == Probe::Live, "starting", Some(reason))
             }
-            Vital::Running | Vital::ByHand => (true, vital.state(), None),
-            Vital::Late(_) | Vital::Died => (false, vital.state(), reason),
-            Vital::Stopped => (probe == Probe::Live, vital.state(), reason),
+            EngineStatus::Running | EngineStatus::Manual => (true, vital.state(), None),
+            EngineStatus::Late(_) | EngineStatus::Died => (false, vital.state(), reason),
+            EngineStatus::Stopped => (probe == Probe::Live, vital.state(), reason),
         };
         let code = if is_healthy { Code::Ok } else { Code::Unavailable };
         let published = latest.as_ref().filter(|_| !is_starting);

@@ -103,7 +103,7 @@ impl SourcesBuilder {
         });
         let guard = Arc::new(StopGuard { shared: shared.clone(), workers: Mutex::default() });
         let sources = Sources { shared: shared.clone(), guard };
-        if !shared.engine.is_by_hand() {
+        if !shared.engine.is_manual() {
             let set = shared.clone();
             let check = move || set.engine.there().map(|_| set.check());
             let watchdog = Caller::start("tachometer-sources", "start the sources' thread", check)?;
@@ -172,7 +172,7 @@ impl Sources {
             entries.push(entry.clone());
             entry
         };
-        if shared.engine.is_by_hand() {
+        if shared.engine.is_manual() {
             return Ok(());
         }
         let set = shared.clone();
@@ -231,7 +231,7 @@ impl Sources {
     /// If a source never returns, neither does this method. A poll that exceeds its timeout, as
     /// measured by the engine's clock, still counts as failed.
     pub fn poll_due(&self) {
-        if self.shared.engine.is_by_hand() {
+        if self.shared.engine.is_manual() {
             let now = self.shared.engine.now().elapsed;
             let entries = self.shared.entries();
             for entry in entries.iter().filter(|entry| entry.due() <= now) {
@@ -270,7 +270,7 @@ impl SourceSet {
         let limits = entry.settings.limits;
         let result = catch_unwind(AssertUnwindSafe(|| source.poll(&limits)));
         let result = result.unwrap_or(Err(SourceError::Panicked));
-        let completed = entry.end(self.engine.now(), result, self.engine.is_by_hand());
+        let completed = entry.end(self.engine.now(), result, self.engine.is_manual());
         self.wake_watchdog(entry);
         if let Some(CompletedPoll { started: time, took, result, ended }) = completed {
             let polled = Polled { source: &entry.name, time, took, outcome: result.as_ref() };
@@ -324,7 +324,7 @@ impl SourceSet {
             }
             return;
         }
-        if self.engine.is_by_hand() {
+        if self.engine.is_manual() {
             self.check();
         }
         let now = self.engine.now().elapsed;

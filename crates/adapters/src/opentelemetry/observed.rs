@@ -13,7 +13,7 @@ use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, Once};
 use tachometer_engine::Kind;
 use tachometer_engine::adapter::{add_collector_of, attached};
-use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_engine::external::{ExternalValue, Origin, SeriesKey, Table};
 use tachometer_support::sync::Mutex;
 
@@ -134,7 +134,7 @@ impl Observed {
                      observations newer ones replace. Build an observable instrument once",
                     self.name
                 );
-                tell(Level::Warn, format_args!("{message}"));
+                log_message(Level::Warn, format_args!("{message}"));
             });
         }
     }

@@ -9,18 +9,18 @@ use super::callbacks::Callbacks;
 use super::generation::{Generation, Generations};
 use super::losses::Losses;
 use super::own::OwnMetrics;
-use super::pulse::{Pulse, Vital};
+use super::pulse::{EngineStatus, Pulse};
 use super::stragglers::Stragglers;
 use super::subscribe::{Subscriber, Subscribers};
 use super::time::{Clock, EngineClock, ManualClock, Moment};
 use crate::budget::processor::{self, KINDS, Processor, Work, Working};
 use crate::degraded::Conditions;
 use crate::limits::CLOCK_PATIENCE;
+use crate::logging::{Level, log_message};
 use crate::peaks::HistogramPeaks;
 use crate::record::clock;
 use crate::registry::Registry;
 use crate::sums::{ActiveAlerts, Worst};
-use crate::tell::{Level, tell};
 use crate::{Error, Snapshot};
 use std::cell::Cell;
 use std::sync::atomic::{AtomicBool, AtomicU64};
@@ -88,7 +88,7 @@ impl State {
         self.jump_logged_at = Some(now);
         let consequence =
             format!("metric timestamps follow the change only if it lasts for {CLOCK_PATIENCE:?}");
-        tell(
+        log_message(
             Level::Warn,
             format_args!("the system clock jumped and is now {offset:+.0} s off: {consequence}"),
         );
@@ -260,10 +260,10 @@ impl Core {
         self.lock().generations.constant.clone()
     }
 
-    pub(super) fn vital(&self) -> Vital {
+    pub(super) fn vital(&self) -> EngineStatus {
         match &self.pulse {
-            _ if self.is_stopped() || self.is_foreign() => Vital::Stopped,
-            None => Vital::ByHand,
+            _ if self.is_stopped() || self.is_foreign() => EngineStatus::Stopped,
+            None => EngineStatus::Manual,
             Some(pulse) => pulse.vital(self.interval),
         }
     }
@@ -313,7 +313,7 @@ impl Core {
         if cut.lost_barrier {
             let message = "the system no longer allows membarrier(): every update now uses a memory fence, \
                            which is slower; allow membarrier() in the sandbox to avoid that";
-            tell(Level::Warn, message);
+            log_message(Level::Warn, message);
         }
         // Read the jumps only once. Otherwise a jump between two reads would be logged but not
         // counted.

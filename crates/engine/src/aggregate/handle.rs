@@ -2,7 +2,7 @@
 //! and sources.
 
 use super::core::Core;
-use super::pulse::Vital;
+use super::pulse::EngineStatus;
 use super::subscribe::Subscriber;
 use super::time::{Clock, EngineClock, Moment};
 use crate::degraded::{Condition, Conditions, Degradation, Part};
@@ -17,7 +17,7 @@ use tachometer_model::layout::Labels;
 use tachometer_model::snapshot::SnapshotExt as _;
 
 /// A weak handle to an engine. After the engine is dropped, [`vital`](EngineHandle::vital) returns
-/// [`Vital::Stopped`] and its final snapshot remains available.
+/// [`EngineStatus::Stopped`] and its final snapshot remains available.
 #[derive(Clone, Debug)]
 pub struct EngineHandle {
     core: Weak<Core>,
@@ -122,8 +122,8 @@ impl EngineHandle {
     }
 
     /// Returns the engine's status without blocking.
-    pub fn vital(&self) -> Vital {
-        self.core.upgrade().map_or(Vital::Stopped, |core| core.vital())
+    pub fn vital(&self) -> EngineStatus {
+        self.core.upgrade().map_or(EngineStatus::Stopped, |core| core.vital())
     }
 
     /// Returns a new condition through which `part` reports one kind of problem. `recovery` is
@@ -140,7 +140,7 @@ impl EngineHandle {
 
     /// Returns `true` if the engine has no thread, so that each snapshot is taken by the thread
     /// that requests it.
-    pub fn is_by_hand(&self) -> bool {
+    pub fn is_manual(&self) -> bool {
         self.is_manual
     }
 

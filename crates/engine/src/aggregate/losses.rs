@@ -2,8 +2,8 @@
 
 use crate::budget::processor;
 use crate::degraded::{Condition, Conditions, Part};
+use crate::logging::Level;
 use crate::registry::REJECTED_RECORDS;
-use crate::tell::Level;
 use crate::{Snapshot, Value};
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -20,11 +20,11 @@ pub(crate) struct Pulse {
 
 /// The status of an engine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Vital {
+pub enum EngineStatus {
     /// The aggregator takes snapshots on time.
     Running,
     /// The engine has a manual clock and no thread.
-    ByHand,
+    Manual,
     /// The next snapshot is overdue by this duration.
     Late(Duration),
     /// Its thread panicked.
@@ -33,34 +33,36 @@ pub enum Vital {
     Stopped,
 }
 
-impl Vital {
+impl EngineStatus {
     /// Returns a short name for the status.
     pub fn state(self) -> &'static str {
         match self {
-            Vital::Running => "running",
-            Vital::ByHand => "by hand",
-            Vital::Late(_) => "late",
-            Vital::Died => "died",
-            Vital::Stopped => "stopped",
+            EngineStatus::Running => "running",
+            EngineStatus::Manual => "by hand",
+            EngineStatus::Late(_) => "late",
+            EngineStatus::Died => "died",
+            EngineStatus::Stopped => "stopped",
         }
     }
 
     /// Describes the problem, if there is one. `interval` is the engine's snapshot interval.
     pub fn why(self, interval: Duration) -> Option<String> {
         match self {
-            Vital::Running | Vital::ByHand => None,
-            Vital::Late(by) => {
+            EngineStatus::Running | EngineStatus::Manual => None,
+            EngineStatus::Late(by) => {
                 let (by, seconds) = (by.as_secs_f64(), interval.as_secs_f64());
                 Some(format!(
                     "the aggregator is {by:.3} s late (its interval is {seconds:.3} s): the \
                      machine may be short of CPU time"
                 ))
             }
-            Vital::Died => {
+            EngineStatus::Died => {
                 let why = "the aggregator thread panicked; see the panic message on standard error";
                 Some(why.to_owned())
             }
-            Vital::Stopped => Some("the metrics engine of this process was stopped".to_owned()),
+            EngineStatus::Stopped => {
+                Some("the metrics engine of this process was stopped".to_owned())
+            }
         }
     }
 }
@@ -84,17 +86,17 @@ impl Pulse {
         self.beat_ns.store(self.started.elapsed().as_nanos() as u64, Ordering::Relaxed);
     }
 
-    pub(crate) fn vital(&self, interval: Duration) -> Vital {
+    pub(crate) fn vital(&self, interval: Duration) -> EngineStatus {
         // Relaxed: no other data is read on the basis of these values.
         if self.died.load(Ordering::Relaxed) {
-            return Vital::Died;
+            return EngineStatus::Died;
         }
         let beat = Duration::from_nanos(self.beat_ns.load(Ordering::Relaxed));
         let overdue = self.started.elapsed().saturating_sub(beat).saturating_sub(interval);
         if overdue > interval.saturating_mul(LATE_INTERVALS) {
-            return Vital::Late(overdue);
+            return EngineStatus::Late(overdue);
         }
-        Vital::Running
+        EngineStatus::Running
     }
 }
 
@@ -115,13 +117,13 @@ mod tests {
     fn a_late_or_panicked_thread_is_detected() {
         let pulse = Pulse::new();
         let interval = Duration::from_secs(60);
-        assert_eq!(pulse.vital(interval), Vital::Running);
+        assert_eq!(pulse.vital(interval), EngineStatus::Running);
         let short = Duration::from_millis(1);
         std::thread::sleep(5 * short);
-        assert!(matches!(pulse.vital(short), Vital::Late(by) if by >= 4 * short));
-        assert_eq!(pulse.vital(Duration::MAX), Vital::Running);
+        assert!(matches!(pulse.vital(short), EngineStatus::Late(by) if by >= 4 * short));
+        assert_eq!(pulse.vital(Duration::MAX), EngineStatus::Running);
         std::thread::scope(|scope| scope.spawn(|| drop(pulse.watch())).join()).unwrap();
-        assert_eq!(pulse.vital(interval), Vital::Running, "a normal exit is not a panic");
+        assert_eq!(pulse.vital(interval), EngineStatus::Running, "a normal exit is not a panic");
         let died = std::thread::scope(|scope| {
             let thread = scope.spawn(|| {
                 let _watch = pulse.watch();
@@ -130,6 +132,6 @@ mod tests {
             thread.join()
         });
         assert!(died.is_err());
-        assert_eq!(pulse.vital(interval), Vital::Died);
+        assert_eq!(pulse.vital(interval), EngineStatus::Died);
     }
 }

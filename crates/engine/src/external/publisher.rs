@@ -3,7 +3,7 @@
 use super::{Cause, Collected, CollectedFamily, Refusal};
 use crate::Registry;
 use crate::degraded::{Condition, Part, registry_condition};
-use crate::tell::Level;
+use crate::logging::Level;
 use std::sync::Arc;
 use tachometer_kernel::locks;
 use tachometer_support::sync::Mutex;

@@ -7,9 +7,9 @@
 use super::{DEFAULT_PEAK_WINDOW, Peaks};
 use crate::degraded::{Condition, Part, registry_condition};
 use crate::external::{CollectedFamily, CollectedValue, Publisher};
+use crate::logging::{Level, log_message};
 use crate::recent::RecentMax;
 use crate::sums::{family, matches_pattern};
-use crate::tell::{Level, tell};
 use crate::{HistogramSnapshot, Registry};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -91,7 +91,7 @@ impl HistogramPeaks {
             let message = format!(
                 "peaks are kept for {window:?} instead of {own:?}, so that the history's coarsest tier has them"
             );
-            tell(Level::Info, message);
+            log_message(Level::Info, message);
         }
         self.settings.window = own.max(window);
     }
@@ -108,7 +108,10 @@ impl HistogramPeaks {
         if now >= self.settings.window && !std::mem::replace(&mut self.is_checked, true) {
             for pattern in &self.settings.histograms {
                 if !self.tracked.keys().any(|name| matches_pattern(pattern, name)) {
-                    tell(Level::Warn, format!("no histogram for peaks matches {pattern:?} so far"));
+                    log_message(
+                        Level::Warn,
+                        format!("no histogram for peaks matches {pattern:?} so far"),
+                    );
                 }
             }
         }

@@ -3,7 +3,7 @@
 //! Setters are `const fn` and cannot log. They record the call here and divert the handle's next
 //! use to its slow path, which logs it.
 
-use crate::tell::{Level, tell};
+use crate::logging::{Level, log_message};
 use std::collections::BTreeSet;
 use std::panic::Location;
 use std::sync::Mutex;
@@ -65,7 +65,7 @@ impl IgnoredSetters {
                  on `Registry::metric`, or before the handle's first use",
                 called.join(" and ")
             );
-            tell(Level::Warn, message);
+            log_message(Level::Warn, message);
         }
     }
 }

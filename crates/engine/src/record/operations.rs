@@ -3,7 +3,7 @@
 
 use super::clock;
 use crate::adapter::{add_collector_of, attached};
-use crate::tell::{Level, tell};
+use crate::logging::{Level, log_message};
 use crate::{Error, Gauge, Registry, Unit};
 use std::borrow::Cow;
 use std::fmt;
@@ -68,7 +68,7 @@ impl Exported {
                      raise the capacity in `Operations::register`",
                     self.name
                 );
-                tell(Level::Warn, message);
+                log_message(Level::Warn, message);
             });
         }
     }

@@ -4,7 +4,7 @@ use super::held::{Allocation, Flag, class_of};
 use super::interner::borrowed;
 use super::{Definition, HeldSlot, Kind, REJECTED_RECORDS, Registration, Registry, Rejected, Unit};
 use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_LABELS, MAX_REJECTED};
-use crate::tell::{Level, tell};
+use crate::logging::{Level, log_message};
 use std::sync::Arc;
 use tachometer_kernel::binding::Route;
 use tachometer_kernel::locks::{self, reclaim};
@@ -180,7 +180,7 @@ impl Registry {
         let refused = format!("the metric {:?} is refused: {error}", definition.name);
         let (bound, is_new) = self.bind_refused(definition, len, error);
         if is_new {
-            tell(
+            log_message(
                 Level::Error,
                 format_args!("{refused} (its updates are counted in {REJECTED_RECORDS})"),
             );

@@ -3,7 +3,7 @@
 
 use super::scan::{CHUNK, Cursor, Progress, after};
 use super::{Definition, Inner, Unit};
-use crate::tell::{Level, tell};
+use crate::logging::{Level, log_message};
 use std::sync::Arc;
 use tachometer_model::durations::second_of_pair;
 use tachometer_model::layout::ValueSource;
@@ -59,7 +59,7 @@ impl Inner {
                  whole units, and its snapshots are in `Unit::{unit:?}` from now on; declare \
                  that unit to keep it fixed"
             );
-            tell(Level::Warn, message);
+            log_message(Level::Warn, message);
         }
     }
 

@@ -13,8 +13,8 @@ use super::interner::Key;
 use super::scan::CHUNK;
 use super::scope::Contents;
 use super::{HeldSlot, Hook, Inner, Kind, Registration, Registry, Tables, checked_labels};
+use crate::logging::{Level, log_message};
 use crate::standalone::{BorrowedSlots, Type};
-use crate::tell::{Level, tell};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use tachometer_kernel::cut::Cutter;
@@ -68,7 +68,7 @@ impl Registry {
         if self.scope.is_empty() {
             let message = "ignored `unregister` on a registry without labels; call it on a scope, \
                            a bundle or a handle";
-            return tell(Level::Warn, message);
+            return log_message(Level::Warn, message);
         }
         self.inner.unregister(|tables, removed| {
             for contents in tables.scopes.remove_within(&self.scope) {

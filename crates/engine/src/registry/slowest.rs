@@ -4,7 +4,7 @@
 use super::held::Flag;
 use super::{HeldSlot, Inner};
 use crate::limits::{MAX_STAGES, SLOWEST_OPERATIONS};
-use crate::tell::{Level, tell};
+use crate::logging::{Level, log_message};
 use crate::{Error, SlowOperation, Stamp};
 use std::cmp::Reverse;
 use std::sync::{Arc, Once};
@@ -118,7 +118,7 @@ impl DrainedOperations {
                     "{missed} operations of {name} were left out of its slowest, because {threads} \
                      other threads were adding one at the same time"
                 );
-                slowest.warning.call_once(|| tell(Level::Warn, message));
+                slowest.warning.call_once(|| log_message(Level::Warn, message));
             }
             (!records.is_empty()).then(|| (slowest.metric.clone(), records))
         };

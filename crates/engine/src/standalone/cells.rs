@@ -9,13 +9,13 @@ use super::metric::{Common, Type};
 use super::totals::next_birth;
 use crate::Precision;
 use crate::limits::{DEFAULT_CUT_TIMEOUT, MAX_SCALARS};
+use crate::logging::{Level, log_message};
 use crate::record::float::bounds::Bounds;
 use crate::record::float::cells::{BucketCells, accumulate};
 use crate::record::gauge;
 use crate::registry::held::{NO_DETAIL, retire_detail};
 use crate::registry::members::key::{Field, Packed, bytes_of, hash_of, key_of, values_of};
 use crate::registry::resume::note_discontinuity;
-use crate::tell::{Level, tell};
 use std::any::Any;
 use std::fmt;
 use std::ops::Range;
@@ -303,6 +303,6 @@ fn warn_of_locks() {
     if !WARNED.swap(true, Ordering::Relaxed) {
         let message = "the storage for counters and buckets is full, so further series take a lock for each \
                        update and are not part of the consistent cut; remove series that are no longer needed";
-        tell(Level::Warn, message);
+        log_message(Level::Warn, message);
     }
 }

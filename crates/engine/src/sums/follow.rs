@@ -10,7 +10,7 @@ use crate::aggregate::handle::EngineHandle;
 use crate::aggregate::subscribe::Subscriber;
 use crate::degraded::{Condition, Part};
 use crate::limits::MAX_ENDED_SUMS;
-use crate::tell::Level;
+use crate::logging::Level;
 use crate::{Definition, HistogramSnapshot, Kind};
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;

@@ -15,8 +15,8 @@ use super::worst::Worst;
 use crate::aggregate::handle::EngineHandle;
 use crate::declare::Bundle;
 use crate::degraded::{Condition, Part};
+use crate::logging::{Level, log_message};
 use crate::recent::RecentMax;
-use crate::tell::{Level, tell};
 use crate::{Snapshot, Value};
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -147,7 +147,7 @@ impl Ranking {
         };
         if let Some(doubt) = doubt.filter(|_| !self.has_warned) {
             self.has_warned = true;
-            tell(Level::Warn, format!("the worst values of {label:?} {doubt}"));
+            log_message(Level::Warn, format!("the worst values of {label:?} {doubt}"));
         }
         match by.and_then(|(name, lowest)| Some((labelled(name)?, lowest))) {
             Some((family, lowest)) => {

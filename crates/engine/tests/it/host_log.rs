@@ -164,8 +164,8 @@ fn stop_waits_for_a_slow_logger_and_survives_its_panic() {
 
 #[test]
 fn a_log_line_has_no_raw_control_characters() {
-    use tachometer_engine::diagnostics::{Level, tell};
-    let log = || tell(Level::Warn, "a\x1b[2J\u{202e}\nb");
+    use tachometer_engine::diagnostics::{Level, log_message};
+    let log = || log_message(Level::Warn, "a\x1b[2J\u{202e}\nb");
     if let Some(stderr) = test_support::process::stderr_of(log) {
         assert_eq!(stderr, "tachometer: a\\u001b[2J\\u202e\\nb\n");
     }

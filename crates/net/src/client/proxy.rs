@@ -9,7 +9,7 @@ use percent_encoding::percent_decode_str;
 use std::io::{Read as _, Write as _};
 use std::net::IpAddr;
 use tachometer_engine::Error;
-use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_support::limits::{MAX_PUSH_RESPONSE_HEAD_BYTES, MAX_PUSH_RESPONSE_HEADERS};
 
 #[derive(Debug)]
@@ -40,7 +40,7 @@ impl Proxy {
         if bypasses(&url.authority, &either_case("NO_PROXY").unwrap_or_default()) {
             return None;
         }
-        let warn = |reason| tell(Level::Warn, format_args!("{name} is ignored: {reason}"));
+        let warn = |reason| log_message(Level::Warn, format_args!("{name} is ignored: {reason}"));
         Proxy::parse(&text).map_err(warn).ok()
     }
 

@@ -6,7 +6,7 @@ use crate::metrics::{DropReason, Failure};
 use crate::outcome::Response;
 use crate::protocol::Verdict;
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_support::limits::MAX_PUSH_MESSAGE_BYTES;
 
 impl Lane {
@@ -83,7 +83,7 @@ impl Lane {
             "the payload is sent again in a format that the server accepts",
         );
         if !std::mem::replace(&mut self.logged_fallback, true) {
-            tell(Level::Warn, format_args!("push target {:?}: {reason}", self.target.name));
+            log_message(Level::Warn, format_args!("push target {:?}: {reason}", self.target.name));
         }
         self.record_failure(Failure::Refused, reason);
     }

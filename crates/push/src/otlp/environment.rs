@@ -6,7 +6,7 @@ use percent_encoding::percent_decode_str;
 use std::path::PathBuf;
 use std::time::Duration;
 use tachometer_engine::Error;
-use tachometer_engine::diagnostics::{Level, tell};
+use tachometer_engine::diagnostics::{Level, log_message};
 use tachometer_export::Temporality;
 use tachometer_support::limits::MIN_PUSH_INTERVAL;
 
@@ -184,7 +184,7 @@ fn exporter_variable(key: &str) -> String {
 
 /// Logs that a variable is invalid. The warning omits the value, which may be secret.
 fn warn_invalid(name: &str) {
-    tell(Level::Warn, format_args!("{name} has an invalid value and is ignored"));
+    log_message(Level::Warn, format_args!("{name} has an invalid value and is ignored"));
 }
 
 fn parse_variable<T>(name: &str, parse: impl FnOnce(&str) -> Option<T>) -> Option<T> {

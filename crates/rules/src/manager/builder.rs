@@ -197,7 +197,7 @@ impl RuleManagerBuilder {
         });
         evaluator.adopt(&mut evaluator.rules());
         let thread =
-            if handle.is_by_hand() { OwnThread::none() } else { evaluator.clone().spawn()? };
+            if handle.is_manual() { OwnThread::none() } else { evaluator.clone().spawn()? };
         let subscriber = Arc::downgrade(&evaluator);
         handle.rank_by_alerts(subscriber.clone());
         handle.subscribe(subscriber, |_, _| {});

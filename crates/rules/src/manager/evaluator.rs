@@ -19,7 +19,7 @@ use std::sync::Arc;
 use std::sync::Weak;
 use std::time::{Duration, Instant};
 use tachometer_engine::runtime::{
-    ActiveAlerts, EngineHandle, OwnThread, Subscriber, Urgency, Vital,
+    ActiveAlerts, EngineHandle, EngineStatus, OwnThread, Subscriber, Urgency,
 };
 use tachometer_engine::{Counter, Error, Snapshot};
 use tachometer_history::History;
@@ -86,12 +86,12 @@ impl Subscriber for Evaluator {
         if self.mailbox.is_stopping() {
             return;
         }
-        if self.engine.vital() == Vital::Stopped {
+        if self.engine.vital() == EngineStatus::Stopped {
             self.mailbox.close_soon();
         }
         let elapsed = snapshot.elapsed();
         *self.last.lock() = Some((now_ms, elapsed));
-        if self.engine.is_by_hand() {
+        if self.engine.is_manual() {
             self.evaluate(Some(snapshot.generation()), now_ms);
             return;
         }
@@ -248,7 +248,7 @@ impl Evaluator {
         }
         let active = rules.alerts().any(|(_, _, alert)| alert.state != AlertState::Resolved);
         // With a manual clock, a `stop` during this evaluation could not write the state.
-        let last = self.engine.is_by_hand() && self.mailbox.is_stopping();
+        let last = self.engine.is_manual() && self.mailbox.is_stopping();
         if !last && !file.is_due(now_ms, active) {
             return;
         }
@@ -319,7 +319,7 @@ impl Evaluator {
         let Some(file) = &self.state else { return };
         let rules = match self.rules.try_lock() {
             Some(rules) => rules,
-            None if self.engine.is_by_hand() => return,
+            None if self.engine.is_manual() => return,
             None => self.rules(),
         };
         self.write(file, rules, self.clock_ms());

@@ -28,7 +28,7 @@ use crate::service::NodeHealth;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 use tachometer_engine::declare::Bundle;
-use tachometer_engine::runtime::{EngineHandle, Vital};
+use tachometer_engine::runtime::{EngineHandle, EngineStatus};
 use tachometer_query::{Context, Request};
 use tachometer_query::{Query, QueryError, Settings};
 use tachometer_support::limits::{
@@ -83,7 +83,7 @@ impl Dashboard {
             return health.report(true).json;
         }
         let vital = self.engine.vital();
-        let is_healthy = matches!(vital, Vital::Running | Vital::ByHand);
+        let is_healthy = matches!(vital, EngineStatus::Running | EngineStatus::Manual);
         let reason = vital.why(self.engine.interval());
         let degraded = self.engine.degradations();
         let status = if !is_healthy {

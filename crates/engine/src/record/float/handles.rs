@@ -2,9 +2,9 @@
 
 use super::bounds::Bounds;
 use super::cells::{BucketCells, accumulate};
+use crate::logging::{Level, log_message};
 use crate::record::read::{latest, with_cut};
 use crate::registry::HeldSlot;
-use crate::tell::{Level, tell};
 use crate::{Kind, Stamp};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -68,7 +68,7 @@ fn warn_invalid(value: f64) {
         && !WARNED.swap(true, Ordering::Relaxed)
     {
         let advice = "use a gauge for a value that can decrease";
-        tell(Level::Warn, format_args!("a float counter ignored {value}; {advice}"));
+        log_message(Level::Warn, format_args!("a float counter ignored {value}; {advice}"));
     }
 }
 

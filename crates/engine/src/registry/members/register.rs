@@ -3,12 +3,12 @@
 use super::encoding::Encoding;
 use super::{Members, NONE};
 use crate::limits::{DEFAULT_CUT_TIMEOUT, DEFAULT_FAMILY_LIMIT};
+use crate::logging::{Level, log_message};
 use crate::registry::held::{Allocation, Flag};
 use crate::registry::interner::Key;
 use crate::registry::scope::Scope;
 use crate::registry::settings::configured_buckets;
 use crate::registry::{Buckets, Definition, HeldSlot, Kind, Precision, Registry, Tables};
-use crate::tell::{Level, tell};
 use crate::{Error, Unit};
 use once_cell::race::OnceBox;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -141,7 +141,7 @@ impl Members {
                  limit of {} and an expiry of {:?}; use the same settings in each registration",
                 self.definition.name, self.limit, self.expire_after
             );
-            tell(Level::Warn, message);
+            log_message(Level::Warn, message);
         }
     }
 

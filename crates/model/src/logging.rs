@@ -21,7 +21,7 @@ pub enum Level {
 /// Logs `what` as one line. Callers may be inside an update and hold locks.
 ///
 /// This is for one-time notices. A problem that lasts or recurs is reported through a `Condition`.
-pub fn tell(level: Level, what: impl Display) {
+pub fn log_message(level: Level, what: impl Display) {
     let line = escape::escape(&what.to_string()).into_owned();
     #[cfg(any(feature = "log", feature = "tracing"))]
     if host::listens() {
