@@ -26,6 +26,7 @@ fn start(registry: &Registry) -> Engine {
 }
 
 #[test]
+#[cfg_attr(tachometer_portable, ignore = "the heap also holds the shared storage")]
 fn a_raft_group_takes_under_50_kb_even_after_it_was_exported() {
     own_process(|| {
         let (registry, before) = (Registry::new(), heap_bytes());

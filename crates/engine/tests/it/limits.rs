@@ -113,6 +113,7 @@ fn a_label_value_that_is_too_long_counts_in_the_overflow_series() {
 /// Uses more counters than an arena commits in one step, and more series than small arenas hold, on
 /// threads that start both before and after registration.
 #[test]
+#[cfg_attr(tachometer_portable, ignore = "fewer histograms fit")]
 fn more_than_a_hundred_thousand_series_are_exact() {
     own_process(|| {
         const COUNTERS: usize = (1 << 17) + 1_000;

@@ -289,6 +289,7 @@ fn unregistered_groups_leak_no_slots_or_names() {
 }
 
 #[test]
+#[cfg_attr(tachometer_portable, ignore = "fewer histograms fit")]
 fn the_twenty_thousandth_group_fits_with_default_settings() {
     own_process(|| {
         // The slots of 19,999 groups of five replicas.
