@@ -20,8 +20,8 @@ pub struct Caller {
 #[derive(Debug, Default)]
 struct State {
     is_calling: bool,
-    /// When the next call is due. During a call, this is the earliest deadline requested since it
-    /// began.
+    /// When the next call is due. During a call, this is the earliest deadline requested since that
+    /// call began.
     due: Option<Instant>,
 }
 
@@ -29,8 +29,8 @@ impl Caller {
     /// Starts a thread that calls `call`, waits for the delay that it returns, and repeats until it
     /// returns `None`.
     ///
-    /// `attempt` describes the operation if the thread cannot be spawned: "start the thread that
-    /// …".
+    /// `attempt` describes the operation in the error if spawning fails, for example "start the
+    /// thread of a source".
     pub fn start(
         name: &str,
         attempt: &str,

@@ -22,10 +22,10 @@ fn hostname() -> String {
     std::env::var("COMPUTERNAME").unwrap_or_default()
 }
 
-/// Adds the `instance` label to `labels`, unless they or the `engine`'s labels set it. Other labels
-/// do not replace it, because several processes may share them.
-pub fn add_instance(labels: &mut Vec<(String, String)>, engine: &[(String, String)]) {
-    if !labels.iter().chain(engine).any(|(name, _)| name == INSTANCE) {
+/// Adds the `instance` label to `labels`, unless it is already in `labels` or `engine_labels`. No
+/// other label is a substitute, because several processes may share its value.
+pub fn add_instance(labels: &mut Vec<(String, String)>, engine_labels: &[(String, String)]) {
+    if !labels.iter().chain(engine_labels).any(|(name, _)| name == INSTANCE) {
         labels.push((INSTANCE.to_owned(), instance()));
     }
 }

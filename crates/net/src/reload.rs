@@ -92,8 +92,8 @@ impl<T: Clone> Reloading<T> {
             }
             Err(_) if had_failed => {}
             Err(error) => {
-                // The reason names the file. The builder's setting may not be the configuration's
-                // key.
+                // The reason already names the file. Omit the setting's name, which may differ from
+                // the configuration key.
                 let reason = match error {
                     Error::InvalidSetting { reason, .. } => reason,
                     other => other.to_string(),
@@ -161,8 +161,8 @@ mod tests {
     use std::fs;
     use test_support::process::stderr_of;
 
-    /// A new directory that contains the file `token`, and a value that follows that file.
-    fn token(name: &str) -> (PathBuf, Reloading<String>) {
+    /// A new directory that contains the file `token_file`, and a value that follows that file.
+    fn token_file(name: &str) -> (PathBuf, Reloading<String>) {
         let directory = std::env::temp_dir().join(format!("reload-{name}-{}", std::process::id()));
         fs::create_dir_all(&directory).unwrap();
         fs::write(directory.join("token"), "one").unwrap();
@@ -178,7 +178,7 @@ mod tests {
 
     #[test]
     fn contents_are_read_only_until_the_metadata_has_settled() {
-        let (directory, value) = token("settled");
+        let (directory, value) = token_file("settled");
         let start = value.state.lock().unsettled_since.unwrap();
         // Simulates a write that leaves the metadata unchanged.
         let rewrite = |text: &str, now: Instant| {
@@ -192,10 +192,10 @@ mod tests {
         fs::remove_dir_all(directory).unwrap();
     }
 
-    /// Kubernetes links `token` to `data/token`, and replaces the link `data`.
+    /// Kubernetes links `token_file` to `data/token`, and replaces the link `data`.
     #[test]
     fn a_swapped_link_is_followed_even_if_size_and_time_are_equal() {
-        let (directory, value) = token("link");
+        let (directory, value) = token_file("link");
         let swap = |text: &str| {
             let file = directory.join(text).join("token");
             fs::create_dir(directory.join(text)).unwrap();
@@ -217,7 +217,7 @@ mod tests {
     #[test]
     fn each_rotation_and_the_first_failure_are_logged() {
         let Some(log) = stderr_of(|| {
-            let (directory, value) = token("log");
+            let (directory, value) = token_file("log");
             settle(&value);
             for (text, expected) in
                 [("second", "second"), ("", "second"), (" ", "second"), ("third", "third")]

@@ -28,12 +28,12 @@ impl Secret {
         &self.0
     }
 
-    /// Returns `true` if `given` equals the secret. The running time depends only on the length of
-    /// `given`.
-    pub fn is(&self, given: &[u8]) -> bool {
+    /// Returns `true` if `candidate` equals the secret. The running time depends only on the length of
+    /// `candidate`.
+    pub fn is(&self, candidate: &[u8]) -> bool {
         let secret = self.0.as_bytes();
-        let mut differences = u8::from(given.len() != secret.len());
-        for (index, byte) in given.iter().enumerate() {
+        let mut differences = u8::from(candidate.len() != secret.len());
+        for (index, byte) in candidate.iter().enumerate() {
             let expected = secret.get(index % secret.len().max(1)).copied().unwrap_or_default();
             // `black_box` keeps the compiler from ending the loop early.
             differences |= std::hint::black_box(byte ^ expected);
@@ -63,7 +63,8 @@ impl Credential {
         Credential::Text(Secret::new(text))
     }
 
-    /// Returns the secret as converted by `convert`, which also validates it.
+    /// Returns a value that `convert` builds from the secret, and rebuilds when the secret's file
+    /// changes. `convert` also validates the secret.
     ///
     /// # Errors
     /// Returns an error for `setting` if the file cannot be read or is empty, or `convert` fails.

@@ -65,8 +65,8 @@ impl Settings {
 /// Adds the setters of [`Settings`] to a type that has them in a field named `http`.
 #[macro_export]
 macro_rules! http_settings {
-    ($of:ident) => {
-        impl $crate::settings::HasSettings for $of {
+    ($builder:ident) => {
+        impl $crate::settings::HasSettings for $builder {
             fn http_mut(&mut self) -> &mut $crate::settings::Settings {
                 &mut self.http
             }
@@ -77,7 +77,7 @@ macro_rules! http_settings {
         /// Files are read again when they change. While a file is missing or invalid, its previous
         /// contents stay in use and a warning is logged. Secrets never appear in messages, metrics
         /// or `Debug` output.
-        impl $of {
+        impl $builder {
             /// Sends a username and password with each request, using HTTP basic authentication.
             #[must_use]
             pub fn basic_auth(mut self, user: &str, password: &str) -> Self {

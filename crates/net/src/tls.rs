@@ -23,9 +23,9 @@ pub fn provider() -> Arc<CryptoProvider> {
 
 /// Reads a PEM file and puts each `BEGIN` marker on its own line, because `cat` may have joined
 /// files that lack a final newline.
-fn read(what: &str, path: &Path) -> Result<Vec<u8>, Error> {
+fn read_pem(what: &str, path: &Path) -> Result<Vec<u8>, Error> {
     let bytes = read_file(path, MAX_PEM_BYTES)
-        .map_err(|error| unreadable(what, path, &pem::Error::Io(error)))?;
+        .map_err(|error| read_error(what, path, &pem::Error::Io(error)))?;
     // Each of the joined files may have had a byte order mark.
     let text = String::from_utf8_lossy(&utf8(&bytes)).replace('\u{feff}', "");
     Ok(text.replace("----------BEGIN", "-----\n-----BEGIN").into_bytes())
@@ -33,10 +33,10 @@ fn read(what: &str, path: &Path) -> Result<Vec<u8>, Error> {
 
 /// Reads all certificates from a PEM file. Fails if there are none, or if any cannot be parsed.
 pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
-    let text = read("certificate", path)?;
+    let text = read_pem("certificate", path)?;
     let all: Result<Vec<CertificateDer<'static>>, _> =
         CertificateDer::pem_slice_iter(&text).collect();
-    let all = all.map_err(|error| unreadable("certificate", path, &error))?;
+    let all = all.map_err(|error| read_error("certificate", path, &error))?;
     let marker_count = String::from_utf8_lossy(&text).matches(BEGIN).count();
     if marker_count > all.len() {
         let reason = format!(
@@ -47,7 +47,7 @@ pub fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> 
         return Err(Error::InvalidSetting { setting: "tls", reason });
     }
     if all.is_empty() {
-        Err(unreadable("certificate", path, &pem::Error::NoItemsFound))
+        Err(read_error("certificate", path, &pem::Error::NoItemsFound))
     } else {
         Ok(all)
     }
@@ -57,8 +57,8 @@ const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
 
 /// Reads the first private key from a PEM file.
 pub fn key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
-    let text = read("key", path)?;
-    PrivateKeyDer::from_pem_slice(&text).map_err(|error| unreadable("key", path, &error))
+    let text = read_pem("key", path)?;
+    PrivateKeyDer::from_pem_slice(&text).map_err(|error| read_error("key", path, &error))
 }
 
 /// Returns the error for a certificate and key that rustls rejects.
@@ -77,7 +77,7 @@ pub fn unusable(certificate: &Path, key: &Path, error: &rustls::Error) -> Error 
     Error::InvalidSetting { setting: "tls", reason }
 }
 
-fn unreadable(what: &str, path: &Path, error: &pem::Error) -> Error {
+fn read_error(what: &str, path: &Path, error: &pem::Error) -> Error {
     let path = path.display();
     match error {
         pem::Error::Io(error) => Error::Io {

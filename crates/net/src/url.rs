@@ -49,7 +49,7 @@ impl Url {
         if text.contains('#') {
             return Err("a fragment (#…) is never sent to a server; remove it".to_owned());
         }
-        // The parser tolerates some of these, but servers and proxies do not.
+        // The parser tolerates some of these characters, but servers and proxies do not.
         if let Some(at) = text.find(|c: char| !c.is_ascii_graphic() || r#""<>\^`{|}"#.contains(c)) {
             let at = at + 1;
             return Err(format!(
@@ -115,10 +115,10 @@ impl Authority {
         }
         let (host, port) = (parsed.host(), &parsed.as_str()[parsed.host().len()..]);
         let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
-        let is_name = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
+        let is_hostname_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
         let is_valid = match address {
             Some(address) => address.parse::<std::net::Ipv6Addr>().is_ok(),
-            None => (1..=MAX_HOST_BYTES).contains(&host.len()) && host.bytes().all(is_name),
+            None => (1..=MAX_HOST_BYTES).contains(&host.len()) && host.bytes().all(is_hostname_byte),
         };
         if !is_valid {
             return Err(

@@ -54,13 +54,13 @@ impl MediaType {
 ///
 /// Each format takes the weight of its most specific range, and the highest weight wins. Ties are
 /// broken by specificity, then by order in the header, then by order in `formats`.
-pub(super) fn format<'a>(
+pub(super) fn preferred_format<'a>(
     accept: &str,
     formats: impl Iterator<Item = &'a MediaType> + Clone,
 ) -> usize {
     let ranges: Vec<(MediaType, Weight)> =
-        split(accept, ',').filter_map(parse_media_range).collect();
-    let mut best = ((0, 0, 0), 0);
+        split_unquoted(accept, ',').filter_map(parse_media_range).collect();
+    let (mut best_score, mut best_index) = ((0, 0, 0), 0);
     for (index, format) in formats.enumerate() {
         let matches = ranges.iter().enumerate().filter_map(|(rank, (range, weight))| {
             // Earlier ranges rank higher.
@@ -68,25 +68,28 @@ pub(super) fn format<'a>(
         });
         // Among equally specific ranges, the higher weight wins.
         let Some((specificity, weight, rank)) = matches.max() else { continue };
-        if weight > 0 && (weight, specificity, rank) > best.0 {
-            best = ((weight, specificity, rank), index);
-        }
-    }
-    best.1
+        // Between formats, the weight counts before the specificity.
+let score = (weight, specificity, rank);
+if weight > 0 && score > best_score {
+(best_score, best_index) = (score, index);
+}
+}
+best_index
 }
 
 /// Returns the coding that an `Accept-Encoding` header prefers, or `None` if it rejects all of
 /// them, including identity. Ties go to the best compression: zstd, then gzip, then identity.
-pub(super) fn coding(accept: Option<&str>) -> Option<Coding> {
+pub(super) fn preferred_coding(accept: Option<&str>) -> Option<Coding> {
     let Some(accept) = accept else { return Some(Coding::Identity) };
-    let elements: Vec<_> = split(accept, ',').filter_map(parse_element).collect();
+    let elements: Vec<_> = split_unquoted(accept, ',').filter_map(parse_element).collect();
     let first_weight = |predicate: &dyn Fn(&str) -> bool| {
         elements.iter().find(|(name, ..)| predicate(name)).map(|(.., weight)| *weight)
     };
     let wildcard = first_weight(&|name| name == "*");
     let listed_weight = |coding: Coding| first_weight(&|name| coding.has_name(name)).or(wildcard);
     let weight = |coding: Coding| match (listed_weight(coding), coding) {
-        (Some(weight), _) => u32::from(weight) * 2,
+        // Doubled, to leave room for unlisted identity below the lowest weight.
+(Some(weight), _) => u32::from(weight) * 2,
         // Unlisted identity is acceptable, but ranks below every listed coding.
         (None, Coding::Identity) => 1,
         (None, _) => 0,
@@ -109,13 +112,13 @@ fn parse_media_range(text: &str) -> Option<(MediaType, Weight)> {
 
 /// Parses a list element into its name, parameters (with lowercase names) and weight.
 fn parse_element(text: &str) -> Option<(&str, Parameters, Weight)> {
-    let mut parts = split(text, ';');
+    let mut parts = split_unquoted(text, ';');
     let name = parts.next()?.trim();
     let (mut parameters, mut weight) = (Vec::new(), MAX_WEIGHT);
     for part in parts {
         let Some((name, value)) = part.trim().split_once('=') else { continue };
         match name.trim().to_ascii_lowercase() {
-            name if name == "q" => weight = quality(value.trim())?,
+            name if name == "q" => weight = parse_quality(value.trim())?,
             name => parameters.push((name, unquote(value.trim()))),
         }
     }
@@ -123,7 +126,7 @@ fn parse_element(text: &str) -> Option<(&str, Parameters, Weight)> {
 }
 
 /// Parses a quality value: `0` to `1`, with up to three decimal places.
-fn quality(text: &str) -> Option<Weight> {
+fn parse_quality(text: &str) -> Option<Weight> {
     let (integer, fraction) = text.split_once('.').unwrap_or((text, ""));
     let integer: Weight = match integer {
         "0" => 0,
@@ -151,16 +154,16 @@ fn unquote(value: &str) -> String {
 }
 
 /// Splits at `separator`, but not within quotes.
-fn split(text: &str, separator: char) -> impl Iterator<Item = &str> {
+fn split_unquoted(text: &str, separator: char) -> impl Iterator<Item = &str> {
     let (mut quoted, mut escaped) = (false, false);
     text.split(move |char| {
-        let end = char == separator && !quoted;
+        let is_separator = char == separator && !quoted;
         match char {
             _ if escaped => escaped = false,
             '\\' if quoted => escaped = true,
             '"' => quoted = !quoted,
             _ => {}
         }
-        end
+        is_separator
     })
 }

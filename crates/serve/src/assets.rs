@@ -3,7 +3,7 @@
 //! whose content depends on the request path.
 //!
 //! Clients revalidate cached files on every use (`ETag`, `Cache-Control: no-cache`), so the
-//! dashboard never mixes files from two versions. [`POLICY`] grants only the permissions it needs.
+//! dashboard never mixes files from two versions. [`CONTENT_SECURITY_POLICY`] grants only the permissions it needs.
 
 use super::coding::Coding;
 use super::metrics::Code;
@@ -11,7 +11,7 @@ use super::service::{Body, Reply};
 use std::sync::{Arc, OnceLock};
 
 /// Allows only this listener's scripts, styles and data, and no frames or forms.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
+const CONTENT_SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
 /// The index page's placeholder for the relative path to its files.
@@ -27,8 +27,8 @@ const IMAGE: &str = "image/svg+xml";
 type File = (&'static str, &'static str, &'static [u8]);
 
 macro_rules! files {
-    ($($name:literal is $kind:expr),+ $(,)?) => {
-        &[$(($name, $kind, include_bytes!(concat!("assets/", $name)))),+]
+    ($($name:literal is $content_type:expr),+ $(,)?) => {
+        &[$(($name, $content_type, include_bytes!(concat!("assets/", $name)))),+]
     };
 }
 
@@ -110,46 +110,46 @@ impl Asset {
 /// A compressed file and its `ETag`.
 struct Compressed {
     bytes: Arc<Vec<u8>>,
-    tag: String,
+    etag: String,
 }
 
 fn compress(content: &[u8], coding: Coding) -> Option<Compressed> {
-    let tag = format!("\"{:08x}-{}\"", crc32fast::hash(content), coding.name().unwrap_or("plain"));
-    Some(Compressed { bytes: Arc::new(coding.compress(content)?), tag })
+    let etag = format!("\"{:08x}-{}\"", crc32fast::hash(content), coding.name().unwrap_or("plain"));
+    Some(Compressed { bytes: Arc::new(coding.compress(content)?), etag })
 }
 
 /// Returns the compressed form of `FILES[index]`.
-fn file(index: usize, coding: Coding) -> Option<&'static Compressed> {
+fn compressed_file(index: usize, coding: Coding) -> Option<&'static Compressed> {
     /// Indexed by file and coding.
     static CACHE: [[OnceLock<Option<Compressed>>; Coding::ALL.len()]; FILES.len()] =
         [const { [const { OnceLock::new() }; Coding::ALL.len()] }; FILES.len()];
-    let at = Coding::ALL.iter().position(|candidate| *candidate == coding)?;
-    CACHE.get(index)?[at].get_or_init(|| compress(FILES[index].2, coding)).as_ref()
+    let coding_index = Coding::ALL.iter().position(|candidate| *candidate == coding)?;
+    CACHE.get(index)?[coding_index].get_or_init(|| compress(FILES[index].2, coding)).as_ref()
 }
 
 pub(super) fn reply(request: &AssetRequest) -> Reply {
-    let (kind, bytes, tag) = match &request.asset {
+    let (content_type, bytes, etag) = match &request.asset {
         Asset::Index { root } => {
             let page = INDEX.replace(ROOT, root);
             let Some(page) = compress(page.as_bytes(), request.coding) else {
                 return out_of_memory();
             };
-            (HTML, page.bytes, page.tag)
+            (HTML, page.bytes, page.etag)
         }
-        Asset::File(index) => match file(*index, request.coding) {
-            Some(file) => (FILES[*index].1, file.bytes.clone(), file.tag.clone()),
+        Asset::File(index) => match compressed_file(*index, request.coding) {
+            Some(file) => (FILES[*index].1, file.bytes.clone(), file.etag.clone()),
             None => return out_of_memory(),
         },
     };
     let is_cached = request
         .if_none_match
         .as_deref()
-        .is_some_and(|if_none_match| matches_etag(&tag, if_none_match));
+        .is_some_and(|if_none_match| matches_etag(&etag, if_none_match));
     let mut headers = vec![
-        ("ETag", tag),
+        ("ETag", etag),
         ("Cache-Control", "no-cache".to_owned()),
         ("Vary", "Accept-Encoding".to_owned()),
-        ("Content-Security-Policy", POLICY.to_owned()),
+        ("Content-Security-Policy", CONTENT_SECURITY_POLICY.to_owned()),
         ("X-Content-Type-Options", "nosniff".to_owned()),
         ("Referrer-Policy", "no-referrer".to_owned()),
     ];
@@ -161,7 +161,7 @@ pub(super) fn reply(request: &AssetRequest) -> Reply {
             reservation: None,
         };
     }
-    headers.push(("Content-Type", kind.to_owned()));
+    headers.push(("Content-Type", content_type.to_owned()));
     if let Some(coding) = request.coding.name() {
         headers.push(("Content-Encoding", coding.to_owned()));
     }
@@ -172,11 +172,11 @@ fn out_of_memory() -> Reply {
     Reply::error(Code::Unavailable, "not enough memory to compress the dashboard")
 }
 
-/// Whether `tag` matches an `If-None-Match` list by weak comparison (RFC 9110, 13.1.2).
-fn matches_etag(tag: &str, if_none_match: &str) -> bool {
+/// Whether `etag` matches an `If-None-Match` list by weak comparison (RFC 9110, 13.1.2).
+fn matches_etag(etag: &str, if_none_match: &str) -> bool {
     let mut tags =
         if_none_match.split(',').map(|candidate| candidate.trim().trim_start_matches("W/"));
-    tags.any(|candidate| candidate == "*" || candidate == tag)
+    tags.any(|candidate| candidate == "*" || candidate == etag)
 }
 
 #[cfg(all(test, feature = "page"))]

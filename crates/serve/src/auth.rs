@@ -25,16 +25,16 @@ impl Auth {
         if !self.is_enabled() {
             return true;
         }
-        let Some(given) = authorization.map(<[u8]>::trim_ascii) else { return false };
-        let Some(space) = given.iter().position(|&byte| byte == b' ') else { return false };
-        let (scheme, given) = (&given[..space], given[space..].trim_ascii());
+        let Some(header) = authorization.map(<[u8]>::trim_ascii) else { return false };
+        let Some(space) = header.iter().position(|&byte| byte == b' ') else { return false };
+        let (scheme, credentials) = (&header[..space], header[space..].trim_ascii());
         let secrets = match scheme {
             _ if scheme.eq_ignore_ascii_case(b"basic") => &self.basic,
             _ if scheme.eq_ignore_ascii_case(b"bearer") => &self.bearer,
             _ => return false,
         };
         // Compare with every secret, so that timing does not reveal which one matched.
-        secrets.iter().fold(false, |matched, secret| matched | secret.get().is(given))
+        secrets.iter().fold(false, |matched, secret| matched | secret.get().is(credentials))
     }
 
     /// Describes the kinds of credentials that are accepted.

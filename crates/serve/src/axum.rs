@@ -57,8 +57,8 @@ impl ListenerBuilder {
         if has_calls {
             paths.extend(["/api/v1/{*rest}", "/metrics/aggregated"]);
         }
-        let is_covered = |path: &str| has_calls && path.starts_with("/api/v1/");
-        paths.extend(config.custom.paths().filter(|path| !is_covered(path)));
+        let matches_api_wildcard = |path: &str| has_calls && path.starts_with("/api/v1/");
+        paths.extend(config.custom.paths().filter(|path| !matches_api_wildcard(path)));
         if config.has_dashboard() {
             paths.push("/page/{file}");
             if !config.custom.has("/graph") {
@@ -74,16 +74,16 @@ impl ListenerBuilder {
         let prefixed = |path: &str| format!("{}{path}", config.prefix);
         let mut router = Router::new();
         if config.alerts {
-            router = router.route(&prefixed("/api/v1/events"), axum::routing::any(events::answer));
+            router = router.route(&prefixed("/api/v1/events"), axum::routing::any(events::handle_request));
         }
         for path in paths {
-            router = router.route(&prefixed(path), axum::routing::any(answer));
+            router = router.route(&prefixed(path), axum::routing::any(handle_request));
         }
         Ok(router.with_state(responder))
     }
 }
 
-async fn answer(State(responder): State<Responder>, request: Request) -> Response {
+async fn handle_request(State(responder): State<Responder>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
     // Only API calls read a body, as in the listener.
     let is_call = parts.method == "POST" && parts.uri.path().contains("/api/v1/");
@@ -103,13 +103,13 @@ async fn answer(State(responder): State<Responder>, request: Request) -> Respons
         responder.respond_to(parts.method.as_str(), target, headers, body, Some(requester))
     };
     match tokio::task::spawn_blocking(respond).await {
-        Ok(answer) => response(answer),
+        Ok(answer) => to_response(answer),
         // The runtime is shutting down, or the task panicked and the panic hook reported it.
         Err(_) => StatusCode::SERVICE_UNAVAILABLE.into_response(),
     }
 }
 
-fn response(answer: Answer) -> Response {
+fn to_response(answer: Answer) -> Response {
     let status = StatusCode::from_u16(answer.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR);
     let mut response = Response::new(Body::empty());
     *response.status_mut() = status;

@@ -61,9 +61,9 @@ impl ListenerBuilder {
     pub fn prefix(mut self, prefix: impl Into<String>) -> Self {
         let prefix = prefix.into();
         let prefix = prefix.strip_suffix('/').unwrap_or(&prefix);
-        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte);
+        let is_path_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte);
         let is_path = prefix.is_empty() || (prefix.starts_with('/') && !prefix.contains("//"));
-        if !is_path || !prefix.bytes().all(is_allowed) {
+        if !is_path || !prefix.bytes().all(is_path_byte) {
             let reason = format!(
                 "{prefix:?} is invalid; use a path that begins with a slash and contains only letters, digits, '-', '.', '_' and '~', such as /internal"
             );
@@ -79,8 +79,8 @@ impl ListenerBuilder {
     /// Prometheus 2 and 3 store each of these lines as a separate series unless started with
     /// `--enable-feature=created-timestamp-zero-ingestion`. Turn them off if your server does not
     /// use that flag.
-    pub fn created(self, wanted: bool) -> Self {
-        self.format(OPENMETRICS, move || Box::new(OpenMetricsEncoder::new().created(wanted)))
+    pub fn created(self, enabled: bool) -> Self {
+        self.format(OPENMETRICS, move || Box::new(OpenMetricsEncoder::new().created(enabled)))
     }
 
     /// Adds a custom format for clients that list `media_type` in their `Accept` header, replacing
@@ -150,20 +150,20 @@ impl ListenerBuilder {
     tachometer_engine::setters! {
         /// Sets the maximum number of concurrent connections. Defaults to
         /// [`MAX_HTTP_CONNECTIONS`](tachometer_support::limits::MAX_HTTP_CONNECTIONS).
-        connections(most: usize) => limits.connections;
+        connections(max: usize) => limits.connections;
         /// Sets the maximum size of the request line and headers, in bytes. Defaults to
         /// [`MAX_HTTP_HEADER_BYTES`](tachometer_support::limits::MAX_HTTP_HEADER_BYTES).
-        header_bytes(most: usize) => limits.header_bytes;
+        header_bytes(max: usize) => limits.header_bytes;
         /// Sets the timeout for receiving a request, from its first byte to its last, including the
         /// TLS handshake. Defaults to
         /// [`HTTP_HEADER_TIMEOUT`](tachometer_support::limits::HTTP_HEADER_TIMEOUT).
-        request_time(most: Duration) => limits.request_time;
+        request_time(max: Duration) => limits.request_time;
         /// Sets how many distinct scrape responses (by format, content encoding and filter) are
         /// rendered at a time. Further scrapes wait.
         ///
         /// Defaults to [`MAX_HTTP_RENDERS`](tachometer_support::limits::MAX_HTTP_RENDERS) and must
         /// not exceed [`MAX_HTTP_PAGES`](tachometer_support::limits::MAX_HTTP_PAGES).
-        concurrent_renders(most: usize) => limits.renders;
+        concurrent_renders(max: usize) => limits.renders;
     }
 
     /// Adds `network` to the allow list. Can be called multiple times.
@@ -244,8 +244,8 @@ impl ListenerBuilder {
     ///
     /// By default, any client that may connect can read them, because probes rarely have
     /// credentials and only learn whether the engine is working.
-    pub fn protect_health(mut self, wanted: bool) -> Self {
-        self.config.auth.protect_health = wanted;
+    pub fn protect_health(mut self, enabled: bool) -> Self {
+        self.config.auth.protect_health = enabled;
         self
     }
 

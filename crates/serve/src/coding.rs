@@ -40,7 +40,7 @@ impl Coding {
 
     /// Compresses `body`. Returns `None` if the encoder runs out of memory.
     pub(super) fn compress(self, body: &[u8]) -> Option<Vec<u8>> {
-        // A typical compression ratio.
+        // Reserve space for a typical compression ratio.
         let output = Vec::with_capacity(body.len() / 8);
         match self {
             Coding::Identity => Some(body.to_vec()),

@@ -26,9 +26,9 @@
 //!   does not overtake the response.
 //!
 //! The stream is non-blocking and readiness is edge-triggered. `Progress::Waiting` means that the
-//! stream returned `WouldBlock`. After `Progress::Again` it has not, so the worker must step the
-//! connection again without an event. Each step handles at most one request, so a client that
-//! pipelines cannot starve the others.
+//! stream returned `WouldBlock`. After `Progress::Again` the stream has not blocked, so the worker
+//! must step the connection again without an event. Each step handles at most one request, so a
+//! client that pipelines cannot starve the others.
 //!
 //! Time is an argument and the stream is a trait, so tests need neither sockets nor sleeps.
 
@@ -75,11 +75,13 @@ pub(super) struct Connection<S> {
     limits: Limits,
     /// Bytes of the next request, and of any pipelined ones.
     buffer: Box<[u8]>,
-    filled: usize,
+    /// The number of bytes in use at the start of `buffer`.
+filled: usize,
     /// Whether the client has closed its write half.
     read_closed: bool,
-    responses: u32,
-    /// Over the limit on connections. Its first request decides whether it is admitted.
+    responses_started: u32,
+    /// Whether the connection was accepted beyond the connection limit. If so, its first request
+    /// decides whether it is admitted.
     is_extra: bool,
     /// When the connection was accepted, or its last response was sent.
     idle_since: Instant,
@@ -127,7 +129,7 @@ impl<S: Stream> Connection<S> {
             buffer: Box::default(),
             filled: 0,
             read_closed: false,
-            responses: 0,
+            responses_started: 0,
             is_extra: false,
             idle_since: now,
             state: State::Reading,
@@ -207,8 +209,8 @@ impl<S: Stream> Connection<S> {
         now: Instant,
         service: &Service,
     ) -> Progress {
-        self.responses += 1;
-        if request.keep_alive && self.responses == MAX_HTTP_REQUESTS {
+        self.responses_started += 1;
+        if request.keep_alive && self.responses_started == MAX_HTTP_REQUESTS {
             service.metrics.record_closed(Limit::Requests);
             request.keep_alive = false;
         }
@@ -216,7 +218,7 @@ impl<S: Stream> Connection<S> {
         self.send(now, &service.metrics)
     }
 
-    /// Acts on the deadline, if it has passed.
+    /// Handles the current state's timeout, if the deadline has passed.
     pub(super) fn expire(&mut self, now: Instant, service: &Service) -> Progress {
         if now < self.deadline {
             return Progress::Waiting;
@@ -325,13 +327,13 @@ impl<S: Stream> Connection<S> {
                     self.state = State::RequestReady { request, since: now };
                     return Progress::RequestReady;
                 }
-                Parsed::Head(mut request, len, form) => {
-                    let buffered = form.min(self.filled - len);
+                Parsed::Head(mut request, len, form_len) => {
+                    let buffered = form_len.min(self.filled - len);
                     let Route::Api(call) = &mut request.route else { return Progress::Ended };
                     call.body.extend_from_slice(&self.buffer[len..len + buffered]);
                     self.buffer.copy_within(len + buffered..self.filled, 0);
                     self.filled -= len + buffered;
-                    self.state = State::Form { request, missing: form - buffered };
+                    self.state = State::Form { request, missing: form_len - buffered };
                     return self.read_form(now, service);
                 }
                 Parsed::Refused(code, reason) => {
@@ -347,7 +349,7 @@ impl<S: Stream> Connection<S> {
             match self.stream.read(&mut self.buffer[self.filled..]) {
                 Ok(0) => self.read_closed = true,
                 Ok(len) => {
-                    if self.filled == 0 && self.responses > 0 {
+                    if self.filled == 0 && self.responses_started > 0 {
                         self.deadline = now + self.limits.request_time;
                     }
                     self.filled += len;

@@ -22,7 +22,7 @@ pub(super) const PREAMBLE: &[u8] = b"retry: 1000\n\n";
 /// A comment, which clients ignore.
 pub(super) const HEARTBEAT: &[u8] = b":\n\n";
 
-/// Is woken when there are new events, and then polls its own streams.
+/// A thread or task that is woken when there are new events, and then polls its streams.
 pub(super) trait Subscriber: Send + Sync {
     fn wake(&self);
 }
@@ -46,14 +46,16 @@ struct Inner {
     next: u64,
     /// The value of `next` before the last evaluation.
     evaluation_start: u64,
-    /// The number of `generation` events so far, and the latest one.
-    generation: (u64, Option<LazyEvent>),
+    /// The number of `generation` events so far.
+generation_count: u64,
+latest_generation: Option<LazyEvent>,
     subscribers: Vec<Weak<dyn Subscriber>>,
-    streams: usize,
+    open_streams: usize,
 }
 
 impl Inner {
-    fn first(&self) -> u64 {
+    /// Returns the sequence number of the oldest event in the ring.
+fn first(&self) -> u64 {
         self.next - self.ring.len() as u64
     }
 
@@ -79,15 +81,16 @@ impl Events {
         let mut inner = self.inner.lock();
         inner.evaluation_start = inner.next;
         for text in changes {
-            let number = inner.next;
-            inner.push(format!("id: {}-{number}\n{text}", self.run_id));
+            let sequence_number = inner.next;
+            inner.push(format!("id: {}-{sequence_number}\n{text}", self.run_id));
         }
         if generation.is_some() {
-            inner.generation = (inner.generation.0 + 1, generation);
+            inner.generation_count += 1;
+inner.latest_generation = generation;
         }
         inner.subscribers.retain(|subscriber| subscriber.strong_count() > 0);
         // Do not wake subscribers while no stream is open.
-        let subscribers = inner.subscribers.iter().filter(|_| inner.streams > 0);
+        let subscribers = inner.subscribers.iter().filter(|_| inner.open_streams > 0);
         let subscribers: Vec<_> = subscribers.filter_map(Weak::upgrade).collect();
         drop(inner);
         for subscriber in &subscribers {
@@ -104,16 +107,16 @@ impl Events {
     /// Returns `None` if too many streams are open.
     pub(super) fn stream(self: &Arc<Self>, last: Option<&str>) -> Option<EventStream> {
         let mut inner = self.inner.lock();
-        if inner.streams >= MAX_HTTP_EVENT_STREAMS {
+        if inner.open_streams >= MAX_HTTP_EVENT_STREAMS {
             return None;
         }
-        inner.streams += 1;
-        let mut stream = EventStream { events: self.clone(), next: 0, generation: 0, missed: None };
-        let number =
+        inner.open_streams += 1;
+        let mut stream = EventStream { events: self.clone(), next: 0, generation_count: 0, missed: None };
+        let sequence_number =
             |id: &str| id.strip_prefix(&*self.run_id)?.strip_prefix('-')?.parse::<u64>().ok();
         stream.next = match last {
             None => inner.next,
-            Some(id) => match number(id).and_then(|last| last.checked_add(1)) {
+            Some(id) => match sequence_number(id).and_then(|last| last.checked_add(1)) {
                 Some(next) if next <= inner.next => {
                     let missed = inner.first().saturating_sub(next);
                     stream.missed = (missed > 0).then(|| missed.to_string());
@@ -145,7 +148,7 @@ pub(super) struct EventStream {
     /// The sequence number of the next event to read.
     next: u64,
     /// The number of `generation` events when this stream last read one.
-    generation: u64,
+generation_count: u64,
     /// The count for a pending `missed` event, as JSON.
     missed: Option<String>,
 }
@@ -163,7 +166,7 @@ impl EventStream {
     }
 
     /// Appends up to one batch of pending events to `out`.
-    pub(super) fn take(&mut self, out: &mut Vec<u8>) -> ReadOutcome {
+    pub(super) fn read_batch(&mut self, out: &mut Vec<u8>) -> ReadOutcome {
         let inner = self.events.inner.lock();
         let first = inner.first();
         if self.next < first {
@@ -184,9 +187,9 @@ impl EventStream {
             self.next += 1;
         }
         // A `generation` event follows all changes up to that snapshot.
-        if self.next == inner.next && self.generation < inner.generation.0 {
-            self.generation = inner.generation.0;
-            let text = inner.generation.1.as_ref().map(|serialize| serialize());
+        if self.next == inner.next && self.generation_count < inner.generation_count {
+self.generation_count = inner.generation_count;
+let text = inner.latest_generation.as_ref().map(|serialize| serialize());
             out.extend_from_slice(text.unwrap_or_default().as_bytes());
         }
         if out.is_empty() { ReadOutcome::Empty } else { ReadOutcome::Events }
@@ -195,6 +198,6 @@ impl EventStream {
 
 impl Drop for EventStream {
     fn drop(&mut self) {
-        self.events.inner.lock().streams -= 1;
+        self.events.inner.lock().open_streams -= 1;
     }
 }

@@ -81,12 +81,12 @@ impl Formats {
         self.0.len()
     }
 
-    /// The index of the format that a client with this `Accept` prefers.
+    /// Returns the index of the format that a client with this `Accept` header prefers.
     pub(super) fn choose(&self, accept: &str) -> usize {
-        accept::format(accept, self.0.iter().map(|format| &format.media))
+        accept::preferred_format(accept, self.0.iter().map(|format| &format.media))
     }
 
-    /// A new encoder of the format at `index`.
+    /// Creates an encoder for the format at `index`.
     pub(super) fn encoder(&self, index: usize) -> Box<dyn Encoder> {
         (self.0[index].encoder)()
     }

@@ -39,7 +39,8 @@ impl Json {
         self
     }
 
-    /// Writes a comma, unless a list or object was just opened. No value ends with `{` or `[`.
+    /// Writes a comma, unless a list or object was just opened. Checking the last character is
+    /// enough, because no complete value ends with `{` or `[`.
     pub(super) fn separate(&mut self) {
         if !self.text.ends_with(['{', '[']) {
             self.text.push(',');

@@ -1,9 +1,8 @@
 //! The HTTP listener of tachometer.
 //!
 //! Applications use `tachometer::serve`, which has the overview. That module does not re-export
-//! the following items.
-//!
-//! [`configure`] is for `tachometer-config`, and [`own_declarations`] for the metrics reference.
+//! [`configure`], which is for `tachometer-config`, or [`own_declarations`], which is for the
+//! metrics reference.
 //!
 //! # Implementation
 //!
@@ -22,7 +21,7 @@
 #![warn(missing_docs)]
 #![cfg_attr(
     not(all(feature = "health", feature = "history", feature = "rules")),
-    allow(dead_code, reason = "only queries, rules and health need some of it")
+    allow(dead_code, reason = "only queries, rules and health use some items")
 )]
 
 mod accept;
@@ -138,7 +137,7 @@ impl fmt::Display for Address {
 ///
 /// [`Listener::bind`] provides neither encryption nor authentication. Use it only on a loopback
 /// address, or on a network where every host may read the metrics. [`Listener::builder`] supports
-/// both.
+/// both encryption and authentication.
 ///
 /// # Examples
 ///

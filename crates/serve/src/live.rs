@@ -21,12 +21,12 @@ pub(super) struct Pace {
 }
 
 impl Pace {
-    /// Returns the pace for an engine's snapshot `interval`. A stream that is not woken by rule
-    /// evaluations polls at that interval.
-    pub(super) fn new(interval: Option<Duration>, is_woken: bool, uses_backend: bool) -> Pace {
+    /// Returns the pace for an engine's snapshot `interval`. With rules, each evaluation wakes the
+    /// stream. Without them, the stream polls at that interval.
+    pub(super) fn new(interval: Option<Duration>, has_rules: bool, uses_backend: bool) -> Pace {
         let min_gap = if uses_backend { HTTP_LIVE_BACKEND_GAP } else { HTTP_LIVE_GAP };
         let poll_interval = interval.unwrap_or(HTTP_LIVE_PATIENCE).min(HTTP_LIVE_PATIENCE);
-        let max_gap = if is_woken { HTTP_LIVE_PATIENCE } else { poll_interval };
+        let max_gap = if has_rules { HTTP_LIVE_PATIENCE } else { poll_interval };
         Pace { min_gap, max_gap: max_gap.max(min_gap) }
     }
 }
@@ -60,8 +60,8 @@ mod tests {
 
     #[test]
     fn stream_without_rules_polls_at_the_snapshot_interval() {
-        let pace = |ms, woken, backend| {
-            let pace = Pace::new(Some(Duration::from_millis(ms)), woken, backend);
+        let pace = |ms, has_rules, uses_backend| {
+            let pace = Pace::new(Some(Duration::from_millis(ms)), has_rules, uses_backend);
             (pace.min_gap, pace.max_gap)
         };
         assert_eq!(pace(1_000, true, false), (HTTP_LIVE_GAP, HTTP_LIVE_PATIENCE));

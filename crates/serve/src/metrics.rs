@@ -114,7 +114,7 @@ impl ListenerMetrics {
         Ok(ListenerMetrics { handles, totals: Totals::default(), scrape_failures: Some(failures) })
     }
 
-    /// Reports that a limit keeps a scraper from getting its data.
+    /// Reports that a scrape failed because a limit was reached.
     pub(super) fn scrape_failed(&self, reason: &str) {
         if let Some(failures) = &self.scrape_failures {
             failures.occurred(Level::Warn, format_args!("scrapes fail: {reason}"));

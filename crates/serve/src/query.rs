@@ -3,8 +3,8 @@
 //! | parameter | meaning |
 //! |---|---|
 //! | `refresh=0` | the latest snapshot instead of a fresh one; `refresh=1` is the default |
-//! | `name[]=requests_total` | only metrics of this name; may be repeated, for any of several |
-//! | `label[peer]=a` | only series whose label `peer` is `a`; repeated for one label, any of the values; for several labels, all of them |
+//! | `name[]=requests_total` | only metrics of this name; repeat it to select several |
+//! | `label[peer]=a` | only series whose label `peer` is `a`; a series must have one of the given values for each given label |
 //!
 //! Names and values are percent-decoded, and `+` is a space. Unknown parameters are errors, so that
 //! a typo does not silently return the wrong series.
@@ -32,20 +32,20 @@ impl Filter {
     }
 
     pub(super) fn matches(&self, name: &str, labels: &[(String, String)]) -> bool {
-        let has = |(wanted, values): &(String, Vec<String>)| {
+        let matches_label = |(label_name, values): &(String, Vec<String>)| {
             // An empty value matches a missing label, as in PromQL.
-            let value = labels.iter().find(|label| label.0 == *wanted).map_or("", |label| &label.1);
+            let value = labels.iter().find(|label| label.0 == *label_name).map_or("", |label| &label.1);
             values.iter().any(|wanted| wanted == value)
         };
         (self.names.is_empty() || self.names.iter().any(|wanted| wanted == name))
-            && self.labels.iter().all(has)
+            && self.labels.iter().all(matches_label)
     }
 }
 
 /// Parses a query string. An error is a message for the client.
 pub(super) fn parse(query: &str) -> Result<Query, String> {
     let mut parsed = Query::default();
-    let mut filters = 0;
+    let mut filter_count = 0;
     for pair in pairs(query) {
         let (key, value) = pair?;
         let label = key.strip_prefix("label[").and_then(|rest| rest.strip_suffix(']'));
@@ -79,8 +79,8 @@ pub(super) fn parse(query: &str) -> Result<Query, String> {
                 ));
             }
         }
-        filters += 1;
-        if filters > MAX_HTTP_FILTERS {
+        filter_count += 1;
+        if filter_count > MAX_HTTP_FILTERS {
             return Err(format!("more than {MAX_HTTP_FILTERS} name[] and label[NAME] filters"));
         }
     }

@@ -14,7 +14,7 @@ use tachometer_support::limits::{MAX_HTTP_FORM_BYTES, MAX_HTTP_HEADERS};
 pub(super) const GET_OR_POST: &str = "only GET, HEAD and POST are supported";
 
 /// The error message for a client that accepts no coding.
-const NO_CODING: &str = "Accept-Encoding rejects every supported encoding, including identity";
+const NO_CODING_MESSAGE: &str = "Accept-Encoding rejects every supported encoding, including identity";
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ServiceConfig {
@@ -45,10 +45,10 @@ impl ServiceConfig {
         if self.custom.has(path) {
             return Some(Endpoint::Custom(path.to_owned()));
         }
-        Endpoint::from_path(path).filter(|endpoint| self.has(endpoint))
+        Endpoint::from_path(path).filter(|endpoint| self.is_enabled(endpoint))
     }
 
-    fn has(&self, endpoint: &Endpoint) -> bool {
+    fn is_enabled(&self, endpoint: &Endpoint) -> bool {
         match endpoint {
             Endpoint::Rules | Endpoint::Alerts => self.alerts || self.has_backend,
             Endpoint::Bundles | Endpoint::Heatmap | Endpoint::Live => self.has_dashboard(),
@@ -124,11 +124,11 @@ pub(super) enum Probe {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Parsed {
     Partial,
-    /// A request and its length.
+    /// A request and its length in bytes.
     Complete(Request, usize),
-    /// A request's head, its length, and the length of the form that follows.
+    /// A request whose form has yet to be read, the length of its head, and the length of the form.
     Head(Request, usize, usize),
-    /// Not a valid request; the connection has to close.
+    /// An invalid request, after which the connection must close.
     Refused(Code, &'static str),
 }
 
@@ -148,24 +148,24 @@ pub(super) fn parse(bytes: &[u8], config: &ServiceConfig) -> Parsed {
     let is_http_10 = request.version == Some(0);
     let mut keep_alive = !is_http_10;
     let mut host_headers = 0;
-    let (mut chunked, mut length) = (false, Ok(0));
+    let (mut chunked, mut content_length) = (false, Ok(0));
     for header in request.headers.iter() {
         let is_named = |name: &str| header.name.eq_ignore_ascii_case(name);
         if is_named("host") {
             host_headers += 1;
         } else if is_named("connection") {
-            let has = |token: &[u8]| {
+            let has_token = |token: &[u8]| {
                 let mut tokens = header.value.split(|&byte| byte == b',');
                 tokens.any(|t| t.trim_ascii().eq_ignore_ascii_case(token))
             };
-            keep_alive = (keep_alive || has(b"keep-alive")) && !has(b"close");
+            keep_alive = (keep_alive || has_token(b"keep-alive")) && !has_token(b"close");
         } else if is_named("content-length") {
             let value = std::str::from_utf8(header.value.trim_ascii()).unwrap_or_default();
-            let digits = !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit());
+            let is_numeric = !value.is_empty() && value.bytes().all(|byte| byte.is_ascii_digit());
             // An overflowing length counts as too large. Conflicting lengths are invalid.
             let parsed =
-                if digits { Ok(value.parse::<usize>().unwrap_or(usize::MAX)) } else { Err(()) };
-            length = if length == Ok(0) || length == parsed { parsed } else { Err(()) };
+                if is_numeric { Ok(value.parse::<usize>().unwrap_or(usize::MAX)) } else { Err(()) };
+            content_length = if content_length == Ok(0) || content_length == parsed { parsed } else { Err(()) };
         } else if is_named("transfer-encoding") {
             chunked = true;
         }
@@ -185,20 +185,20 @@ pub(super) fn parse(bytes: &[u8], config: &ServiceConfig) -> Parsed {
             let route = Route::Refused(code, reason.to_owned());
             Parsed::Complete(Request { route, keep_alive: false, ..request.clone() }, len)
         };
-        return match length {
+        return match content_length {
             _ if chunked => {
                 refused(Code::LengthRequired, "a form body requires a Content-Length header")
             }
             Err(()) => refused(Code::BadRequest, "Content-Length must be a single number"),
-            Ok(form) if form > MAX_HTTP_FORM_BYTES => refused(
+            Ok(form_len) if form_len > MAX_HTTP_FORM_BYTES => refused(
                 Code::ContentTooLarge,
                 &format!("a form body must not exceed {MAX_HTTP_FORM_BYTES} bytes"),
             ),
-            Ok(form) => Parsed::Head(request, len, form),
+            Ok(form_len) => Parsed::Head(request, len, form_len),
         };
     }
     // No other endpoint reads a body. Close after responding instead of skipping it.
-    let keep_alive = keep_alive && !chunked && length == Ok(0);
+    let keep_alive = keep_alive && !chunked && content_length == Ok(0);
     Parsed::Complete(Request { keep_alive, ..request }, len)
 }
 
@@ -253,10 +253,10 @@ pub(super) fn route_request(
             let reason = if accepts_post { GET_OR_POST } else { "only GET and HEAD are supported" };
             return refused(path, Code::MethodNotAllowed, reason.to_owned());
         }
-        let kind = header_values(headers, "content-type").next().unwrap_or_default();
-        let kind = kind.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii();
-        let form = kind.eq_ignore_ascii_case(b"application/x-www-form-urlencoded");
-        let has_form = form && method == "POST";
+        let content_type = header_values(headers, "content-type").next().unwrap_or_default();
+        let content_type = content_type.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii();
+        let is_form = content_type.eq_ignore_ascii_case(b"application/x-www-form-urlencoded");
+        let has_form = is_form && method == "POST";
         let (query, body) = (query.to_owned(), Vec::new());
         let call = Call { endpoint, query, has_form, body, is_slow: false };
         return Request { route: Route::Api(call), ..base(path) };
@@ -268,9 +268,9 @@ pub(super) fn route_request(
     if let Some(asset) = asset {
         let if_none_match = joined_header(headers, "if-none-match");
         let accept = joined_header(headers, "accept-encoding");
-        let route = match accept::coding(accept.as_deref()) {
+        let route = match accept::preferred_coding(accept.as_deref()) {
             Some(coding) => Route::Asset(AssetRequest { asset, coding, if_none_match }),
-            None => Route::Refused(Code::NotAcceptable, NO_CODING.to_owned()),
+            None => Route::Refused(Code::NotAcceptable, NO_CODING_MESSAGE.to_owned()),
         };
         return Request { route, ..base(path) };
     }
@@ -302,8 +302,8 @@ fn scrape_key(
     let accept = joined_header(headers, "accept").unwrap_or_default();
     let format = config.formats.choose(&accept);
     let accept = joined_header(headers, "accept-encoding");
-    let coding = accept::coding(accept.as_deref());
-    let coding = coding.ok_or_else(|| (Code::NotAcceptable, NO_CODING.to_owned()))?;
+    let coding = accept::preferred_coding(accept.as_deref());
+    let coding = coding.ok_or_else(|| (Code::NotAcceptable, NO_CODING_MESSAGE.to_owned()))?;
     Ok(ScrapeKey { format, coding, query })
 }
 
@@ -314,7 +314,7 @@ fn header_values<'a>(headers: &Headers<'a>, name: &str) -> impl Iterator<Item = 
         .map(|(_, value)| *value)
 }
 
-/// All values of a header, joined to one list.
+/// Returns all values of a header as one comma-separated list.
 fn joined_header(headers: &Headers<'_>, name: &str) -> Option<String> {
     let values: Vec<_> = header_values(headers, name).map(String::from_utf8_lossy).collect();
     (!values.is_empty()).then(|| values.join(","))

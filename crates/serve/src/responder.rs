@@ -16,8 +16,8 @@ use tachometer_support::sync::Mutex;
 /// Handles requests like a [`Listener`](crate::Listener), for use in an existing HTTP server.
 /// Requires the `http` feature.
 ///
-/// Clones share the same state. Listener settings that do not concern connections apply: the
-/// prefix, formats, sums and credentials.
+/// Clones share the same state. The listener settings that do not concern connections also apply to
+/// a responder: the prefix, formats, sums and credentials.
 ///
 /// [`Responder::respond`] takes and encodes a snapshot on the calling thread, which takes
 /// microseconds to milliseconds. In an async runtime, call it where blocking is allowed. Concurrent

@@ -22,7 +22,8 @@ pub(super) struct Outbox {
     scrape_id: Option<u64>,
     /// A body with more chunks to generate, and the position of the next one.
     streaming: Option<(Arc<dyn StreamingBody>, Position)>,
-    sent: usize,
+    /// The number of bytes of `text` and `shared_body` that have been sent.
+sent: usize,
     /// The share of the request memory budget that this response holds.
     reservation: Option<Arc<Room>>,
 }
@@ -60,7 +61,7 @@ impl Outbox {
         // A 304 response has no body, and a `Content-Length` would have to be that of the full
         // file.
         let length = (reply.code != Code::NotModified).then(|| reply.body.length());
-        let text = head(&reply, length, keep_alive);
+        let text = format_head(&reply, length, keep_alive);
         let mut out = Outbox {
             text,
             shared_body: None,
@@ -87,7 +88,7 @@ impl Outbox {
 
     /// Starts a response that ends when the connection closes.
     pub(super) fn stream(reply: &Reply, preamble: &[u8]) -> Outbox {
-        let text = [&head(reply, None, false), preamble].concat();
+        let text = [&format_head(reply, None, false), preamble].concat();
         Outbox {
             text,
             shared_body: None,
@@ -98,7 +99,7 @@ impl Outbox {
         }
     }
 
-    /// Returns the ID of the scrape response that this keeps in memory.
+    /// Returns the ID of the scrape response that this outbox keeps in memory.
     pub(super) fn scrape_id(&self) -> Option<u64> {
         self.scrape_id
     }
@@ -112,8 +113,8 @@ impl Outbox {
         &mut self.text
     }
 
-    /// Generates the next chunk, or returns `false` if there is none. The caller sends it in a
-    /// later turn, so that other clients are served in between.
+    /// Generates the next chunk, or returns `false` if there is none. The caller sends the chunk in
+    /// a later iteration of the event loop, so that other clients are served in between.
     pub(super) fn refill(&mut self) -> bool {
         let Some((streaming, position)) = self.streaming.take() else {
             self.reservation = None;
@@ -152,7 +153,7 @@ impl Outbox {
     }
 }
 
-fn head(reply: &Reply, length: Option<usize>, keep_alive: bool) -> Vec<u8> {
+fn format_head(reply: &Reply, length: Option<usize>, keep_alive: bool) -> Vec<u8> {
     // HTTP dates cannot represent times before 1970.
     let now = httpdate::HttpDate::from(SystemTime::now().max(UNIX_EPOCH));
     let mut head = format!("HTTP/1.1 {}\r\nDate: {now}\r\n", reply.code.phrase());

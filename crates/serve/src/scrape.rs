@@ -60,7 +60,8 @@ pub(super) struct ScrapeRenderer {
     encoders: Vec<Option<Box<dyn Encoder>>>,
     sums: Option<LabelSums>,
     cache: Arc<ScrapeCache>,
-    rendered: u64,
+    /// The number of responses rendered so far, which is also the ID of the latest one.
+rendered: u64,
 }
 
 /// The last response for each format and coding. Cleared when another request needs the memory.
@@ -126,8 +127,8 @@ impl ScrapeRenderer {
         let filtered = snapshot.0.filtered(|name, labels| filter.matches(name, labels));
         let mut encoder = self.formats.encoder(key.format);
         let bytes = encoder.to_vec(&filtered);
-        let plain = self.new_scrape(bytes, encoder.content_type().into(), snapshot);
-        self.compress(&plain, key.coding).unwrap_or(plain)
+        let uncompressed = self.new_scrape(bytes, encoder.content_type().into(), snapshot);
+        self.compress(&uncompressed, key.coding).unwrap_or(uncompressed)
     }
 
     fn render_unfiltered(
@@ -143,10 +144,10 @@ impl ScrapeRenderer {
         let scrape = if coding == Coding::Identity {
             self.encode(snapshot, format)
         } else {
-            let plain = self.render_unfiltered(snapshot, format, Coding::Identity);
-            match self.compress(&plain, coding) {
+            let uncompressed = self.render_unfiltered(snapshot, format, Coding::Identity);
+            match self.compress(&uncompressed, coding) {
                 Some(scrape) => scrape,
-                None => return plain,
+                None => return uncompressed,
             }
         };
         self.cache.remove(format, coding);
@@ -171,14 +172,14 @@ impl ScrapeRenderer {
         self.new_scrape(bytes, content_type, snapshot)
     }
 
-    fn compress(&mut self, plain: &Scrape, coding: Coding) -> Option<Scrape> {
+    fn compress(&mut self, uncompressed: &Scrape, coding: Coding) -> Option<Scrape> {
         // A response without a reservation has no bytes, and must not become an empty success.
-        if coding == plain.coding || plain.reservation.is_none() {
+        if coding == uncompressed.coding || uncompressed.reservation.is_none() {
             return None;
         }
-        let (bytes, reservation) = reserve(coding.compress(&plain.bytes)?);
+        let (bytes, reservation) = reserve(coding.compress(&uncompressed.bytes)?);
         self.rendered += 1;
-        Some(Scrape { id: self.rendered, bytes, coding, reservation, ..plain.clone() })
+        Some(Scrape { id: self.rendered, bytes, coding, reservation, ..uncompressed.clone() })
     }
 
     fn new_scrape(

@@ -212,7 +212,7 @@ impl Service {
                 let reason = "events are streamed, which requires a listener or a router";
                 Reply::error(Code::NotImplemented, reason)
             }
-            Route::Refused(code, reason) => self.refusal(*code, reason),
+            Route::Refused(code, reason) => self.error_reply(*code, reason),
         };
         self.metrics.record_response(request.path, reply.code);
         if matches!(reply.body, Body::Scrape(_)) {
@@ -245,7 +245,7 @@ impl Service {
         opened
     }
 
-    fn refusal(&self, code: Code, reason: &str) -> Reply {
+    fn error_reply(&self, code: Code, reason: &str) -> Reply {
         let reply = Reply::error(code, reason);
         match code {
             Code::MethodNotAllowed if reason == GET_OR_POST => {
@@ -294,20 +294,20 @@ impl Service {
             return Reply::text(code, "application/json", json + "\n");
         }
         let engine = self.engine.there();
-        let vital = self.engine.vital();
+        let engine_status = self.engine.vital();
         let latest = engine.map(EngineHandle::latest);
         let is_starting = latest.as_ref().is_none_or(|snapshot| snapshot.generation() == 0);
         let interval = engine.map(EngineHandle::interval);
-        let reason = vital.why(interval.unwrap_or_default());
+        let reason = engine_status.why(interval.unwrap_or_default());
         // A deliberately stopped engine is not ready, but the process is still live.
-        let (is_healthy, state, reason) = match vital {
+        let (is_healthy, state, reason) = match engine_status {
             EngineStatus::Running if is_starting => {
                 let reason = "the first snapshot has not been taken yet".to_owned();
                 (probe == Probe::Live, "starting", Some(reason))
             }
-            EngineStatus::Running | EngineStatus::Manual => (true, vital.state(), None),
-            EngineStatus::Late(_) | EngineStatus::Died => (false, vital.state(), reason),
-            EngineStatus::Stopped => (probe == Probe::Live, vital.state(), reason),
+            EngineStatus::Running | EngineStatus::Manual => (true, engine_status.state(), None),
+            EngineStatus::Late(_) | EngineStatus::Died => (false, engine_status.state(), reason),
+            EngineStatus::Stopped => (probe == Probe::Live, engine_status.state(), reason),
         };
         let code = if is_healthy { Code::Ok } else { Code::Unavailable };
         let published = latest.as_ref().filter(|_| !is_starting);
@@ -326,7 +326,8 @@ impl Service {
                 .field("generation", published.map(|snapshot| snapshot.generation()))
                 .field("age_seconds", published.map(|snapshot| self.engine.age(snapshot)))
                 .field("interval_seconds", interval);
-            // Only the full report needs credentials, and descriptions contain paths and addresses.
+            // Descriptions contain paths and addresses, so only the full report, which requires
+            // credentials, includes them.
             if !degraded.is_empty() {
                 out.field("degraded", stats::degraded(degraded, probe == Probe::Report));
             }

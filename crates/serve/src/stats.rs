@@ -13,18 +13,18 @@ use tachometer_engine::runtime::EngineHandle;
 use tachometer_engine::{LabelEnum, Snapshot};
 
 pub(super) fn report(service: &Service, handle: Option<&EngineHandle>) -> impl Value {
-    let used = ShardUse::now();
+    let usage = ShardUse::now();
     let shards = object(move |out| {
-        out.field("all", used.shards)
-            .field("in_use", used.in_use)
-            .field("arena_bytes", used.arena_bytes)
-            .field("reserved_bytes", used.reserved_bytes)
+        out.field("all", usage.shards)
+            .field("in_use", usage.in_use)
+            .field("arena_bytes", usage.arena_bytes)
+            .field("reserved_bytes", usage.reserved_bytes)
     });
     let overflow = object(move |out| {
-        out.field("records", used.overflow_records).field("series_records", used.overflow_series)
+        out.field("records", usage.overflow_records).field("series_records", usage.overflow_series)
     });
     let limits = object(move |out| {
-        out.field("shards", used.max_shards)
+        out.field("shards", usage.max_shards)
             .field("scalars", tachometer_engine::limits::MAX_SCALARS)
             .field("histograms", tachometer_engine::limits::MAX_HISTOGRAMS);
         service.limits.write(out)
@@ -56,9 +56,9 @@ fn label_value<L: LabelEnum>(value: L) -> &'static str {
 
 /// The memory usage and limits of histories, queues and requests.
 fn memory() -> impl Value {
-    let now = Memory::now();
+    let usage = Memory::now();
     object(move |out| {
-        now.parts.iter().fold(out.field("limit_bytes", now.limit), |out, &(part, bytes, limit)| {
+        usage.parts.iter().fold(out.field("limit_bytes", usage.limit), |out, &(part, bytes, limit)| {
             out.field(
                 label_value(part),
                 object(move |out| out.field("bytes", bytes).field("limit_bytes", limit)),
@@ -69,12 +69,12 @@ fn memory() -> impl Value {
 
 /// The CPU time of the engine's threads, and the throttling that keeps it within the budget.
 fn cpu() -> impl Value {
-    let now = Processor::now();
+    let usage = Processor::now();
     object(move |out| {
-        let out = out.field("limit", now.budget).field("queries_wait", now.queries_wait);
-        let out = out.field("rules_every_seconds", now.rules_step);
-        let out = out.field("rows_every_seconds", now.rows_step);
-        now.work.iter().fold(out, |out, &(work, spent, load)| {
+        let out = out.field("limit", usage.budget).field("queries_wait", usage.queries_wait);
+        let out = out.field("rules_every_seconds", usage.rules_step);
+        let out = out.field("rows_every_seconds", usage.rows_step);
+        usage.work.iter().fold(out, |out, &(work, spent, load)| {
             out.field(
                 label_value(work),
                 object(move |out| out.field("seconds", spent).field("now", load)),

@@ -14,11 +14,12 @@ use tachometer_support::limits::{
     HTTP_HEADER_TIMEOUT, HTTP_IDLE_TIMEOUT, HTTP_LINGER, HTTP_WRITE_TIMEOUT, MAX_HTTP_REQUESTS,
 };
 
-/// An in-memory client. It accepts `capacity` more bytes before writes to it block.
+/// An in-memory client, as the listener sees it. Reads return `input`, and writes block after
+/// `capacity` more bytes.
 #[derive(Debug, Default)]
 struct Client {
-    to_send: Vec<u8>,
-    hangs_up: bool,
+    input: Vec<u8>,
+    closes_after_input: bool,
     received: Vec<u8>,
     capacity: usize,
     is_shut_down: Cell<bool>,
@@ -26,12 +27,12 @@ struct Client {
 
 impl Read for Client {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.to_send.is_empty() && !self.hangs_up {
+        if self.input.is_empty() && !self.closes_after_input {
             return Err(ErrorKind::WouldBlock.into());
         }
-        let len = buffer.len().min(self.to_send.len());
-        buffer[..len].copy_from_slice(&self.to_send[..len]);
-        self.to_send.drain(..len);
+        let len = buffer.len().min(self.input.len());
+        buffer[..len].copy_from_slice(&self.input[..len]);
+        self.input.drain(..len);
         Ok(len)
     }
 }
@@ -61,8 +62,8 @@ impl Stream for Client {
 const GET: &[u8] = b"GET / HTTP/1.1\r\nHost: h\r\n\r\n";
 const SECOND: Duration = Duration::from_secs(1);
 
-fn connect(to_send: &[u8], capacity: usize, now: Instant) -> Connection<Client> {
-    let client = Client { to_send: to_send.to_vec(), capacity, ..Client::default() };
+fn connect(input: &[u8], capacity: usize, now: Instant) -> Connection<Client> {
+    let client = Client { input: input.to_vec(), capacity, ..Client::default() };
     Connection::new(client, Limits::default(), now)
 }
 
@@ -114,7 +115,7 @@ fn slow_request_does_not_extend_the_deadline() {
     let mut now = start;
     for byte in GET {
         now += HTTP_HEADER_TIMEOUT / 20;
-        connection.stream().to_send.push(*byte);
+        connection.stream().input.push(*byte);
         assert_eq!(run(&mut connection, now), Progress::Waiting);
         if now >= start + HTTP_HEADER_TIMEOUT {
             break;
@@ -123,9 +124,9 @@ fn slow_request_does_not_extend_the_deadline() {
     assert_eq!(expire(&mut connection, now), Progress::Again);
     assert!(received(&mut connection).starts_with("HTTP/1.1 408 "));
     // The remaining input is discarded, until the linger timeout.
-    connection.stream().to_send = vec![b'x'; 100_000];
+    connection.stream().input = vec![b'x'; 100_000];
     assert_eq!(run(&mut connection, now), Progress::Waiting);
-    assert!(connection.stream().to_send.is_empty());
+    assert!(connection.stream().input.is_empty());
     assert_eq!(expire(&mut connection, now + HTTP_LINGER), Progress::Ended);
 }
 
@@ -136,15 +137,15 @@ fn idle_timeout_applies_between_requests_and_header_timeout_within_one() {
     assert_eq!(run(&mut connection, now), Progress::Waiting);
     assert_eq!(expire(&mut connection, now + HTTP_IDLE_TIMEOUT - SECOND), Progress::Waiting);
     now += HTTP_IDLE_TIMEOUT / 2;
-    connection.stream().to_send = b"GET".to_vec();
+    connection.stream().input = b"GET".to_vec();
     assert_eq!(run(&mut connection, now), Progress::Waiting);
     assert_eq!(connection.deadline(), now + HTTP_HEADER_TIMEOUT);
 
     let mut idle = connect(GET, 9999, now);
     run(&mut idle, now);
-    let answered = received(&mut idle);
+    let before_timeout = received(&mut idle);
     assert_eq!(expire(&mut idle, now + HTTP_IDLE_TIMEOUT), Progress::Ended);
-    assert_eq!(received(&mut idle), answered);
+    assert_eq!(received(&mut idle), before_timeout);
 }
 
 #[test]
@@ -166,8 +167,8 @@ fn client_that_does_not_read_is_dropped_at_the_write_timeout() {
 fn each_step_handles_one_request_until_the_request_limit() {
     let now = Instant::now();
     let service = service();
-    let many = MAX_HTTP_REQUESTS as usize + 5;
-    let mut connection = connect(&GET.repeat(many), usize::MAX, now);
+    let request_count = MAX_HTTP_REQUESTS as usize + 5;
+    let mut connection = connect(&GET.repeat(request_count), usize::MAX, now);
     assert_eq!(connection.step(now, &service), Progress::RequestReady);
     assert_eq!(connection.answer(None, now, &service), Progress::Again);
     assert_eq!(received(&mut connection).matches("HTTP/1.1 200 OK").count(), 1);
@@ -245,8 +246,8 @@ fn event_stream_sends_heartbeats_and_drops_a_stalled_client() {
     connection.stream().capacity = 0;
     engine.refresh();
     assert_eq!(connection.step(now, &service), Progress::Waiting);
-    let last = now + HTTP_WRITE_TIMEOUT;
+    let deadline = now + HTTP_WRITE_TIMEOUT;
     engine.refresh();
-    assert_eq!(connection.step(last - SECOND, &service), Progress::Waiting);
-    assert_eq!((connection.deadline(), connection.expire(last, &service)), (last, Progress::Ended));
+    assert_eq!(connection.step(deadline - SECOND, &service), Progress::Waiting);
+    assert_eq!((connection.deadline(), connection.expire(deadline, &service)), (deadline, Progress::Ended));
 }

@@ -10,13 +10,13 @@ use tachometer_engine::Error;
 /// The file of a listening socket. It is removed on drop, unless it has been replaced.
 pub(super) struct SocketFile {
     path: PathBuf,
-    /// Device and inode.
-    file: (u64, u64),
+    /// The device and inode numbers.
+identity: (u64, u64),
 }
 
 impl Drop for SocketFile {
     fn drop(&mut self) {
-        if identity(&self.path).is_ok_and(|file| file == self.file) {
+        if identity(&self.path).is_ok_and(|current| current == self.identity) {
             // If this fails, the next listener removes the stale file.
             let _ = fs::remove_file(&self.path);
         }
@@ -44,7 +44,7 @@ pub(super) fn bind(path: &Path, mode: u32) -> Result<(UnixListener, SocketFile),
         bound => bound,
     };
     let socket = socket.map_err(bind_error)?;
-    let file = SocketFile { path: path.to_owned(), file: identity(path).map_err(bind_error)? };
+    let file = SocketFile { path: path.to_owned(), identity: identity(path).map_err(bind_error)? };
     fs::set_permissions(path, fs::Permissions::from_mode(mode)).map_err(bind_error)?;
     Ok((socket, file))
 }

@@ -20,14 +20,14 @@ pub struct Dialer {
     target: Authority,
     pub(super) proxy: Option<Proxy>,
     /// Whether to open a tunnel through the proxy, instead of sending it the requests.
-    tunnels: bool,
+    uses_tunnel: bool,
     /// Resolves the proxy if there is one, and otherwise the server.
     resolver: Resolver,
     #[cfg(feature = "tls")]
     tls: Option<TlsClient>,
-    /// The number of failures. A connection is not reused after one.
+    /// The number of failed requests. A connection opened before a failure is not reused.
     failures: AtomicU64,
-    latest: Mutex<Weak<TcpStream>>,
+    latest_stream: Mutex<Weak<TcpStream>>,
     is_aborted: AtomicBool,
     on_connect: Mutex<Option<mpsc::Sender<()>>>,
 }
@@ -50,11 +50,11 @@ impl Dialer {
             resolver: Resolver::new(target.clone(), lookup),
             target,
             proxy: None,
-            tunnels: false,
+            uses_tunnel: false,
             #[cfg(feature = "tls")]
             tls: None,
             failures: AtomicU64::new(0),
-            latest: Mutex::default(),
+            latest_stream: Mutex::default(),
             is_aborted: AtomicBool::new(false),
             on_connect: Mutex::default(),
         }
@@ -62,7 +62,8 @@ impl Dialer {
 
     /// Creates a dialer for the server at `url`, and reads the TLS files in `settings`.
     ///
-    /// With a `lookup`, the environment's proxy is not used, because it would not know those names.
+    /// With a `lookup`, the environment's proxy is not used, because the proxy could not resolve
+    /// the names that only `lookup` resolves.
     ///
     /// # Errors
     /// Returns an error if a setting or a file is invalid.
@@ -81,7 +82,7 @@ impl Dialer {
         Ok(Dialer {
             resolver: Resolver::new(first_hop.clone(), lookup),
             proxy,
-            tunnels: url.encrypted || protocol == Protocol::Http2,
+            uses_tunnel: url.encrypted || protocol == Protocol::Http2,
             #[cfg(feature = "tls")]
             tls: (url.encrypted)
                 .then(|| TlsClient::new(&url.authority, settings, protocol))
@@ -124,7 +125,7 @@ impl Dialer {
         self.resolver.addresses(deadline)
     }
 
-    /// Connects to the first address that accepts. This does not start TLS.
+    /// Tries each address until a connection succeeds. This does not start TLS.
     ///
     /// # Errors
     /// Returns an error if no address accepts the connection before the deadline.
@@ -134,10 +135,10 @@ impl Dialer {
         for (tried, address) in addresses.iter().enumerate() {
             // Each address gets only part of the time, so that an unresponsive one leaves time for
             // the rest.
-            let share = deadline
+            let timeout = deadline
                 .remaining()
                 .map(|remaining| remaining / (addresses.len() - tried).min(2) as u32);
-            match share.and_then(|share| TcpStream::connect_timeout(address, share)) {
+            match timeout.and_then(|timeout| TcpStream::connect_timeout(address, timeout)) {
                 Ok(stream) => return self.prepare(stream, deadline),
                 Err(_) if deadline.remaining().is_err() => {
                     return Err(Failure::of_io(&ErrorKind::TimedOut.into(), "while connecting"));
@@ -159,13 +160,13 @@ impl Dialer {
         // Ignore a failure, which only adds latency.
         let _ = stream.set_nodelay(true);
         let stream = Arc::new(stream);
-        *self.latest.lock() = Arc::downgrade(&stream);
+        *self.latest_stream.lock() = Arc::downgrade(&stream);
         if self.is_aborted() {
             let error = io::Error::from(ErrorKind::ConnectionAborted);
             return Err(Failure::of_io(&error, "while connecting"));
         }
         let mut socket = Socket { stream: Stream::Tcp(stream), deadline };
-        if let Some(proxy) = self.proxy.as_ref().filter(|_| self.tunnels) {
+        if let Some(proxy) = self.proxy.as_ref().filter(|_| self.uses_tunnel) {
             proxy.tunnel(&mut socket, &self.target)?;
         }
         Ok(socket)
@@ -173,12 +174,13 @@ impl Dialer {
 
     /// Returns the proxy that requests are sent to, if they do not go through a tunnel.
     pub(super) fn forwarding_proxy(&self) -> Option<&Proxy> {
-        self.proxy.as_ref().filter(|_| !self.tunnels)
+        self.proxy.as_ref().filter(|_| !self.uses_tunnel)
     }
 
-    /// Records a failed request. The next one resolves the name again and uses a new connection.
+    /// Records a failed request. The next request resolves the name again and uses a new
+    /// connection.
     pub fn failed(&self, timed_out: bool) {
-        self.resolver.forget(timed_out);
+        self.resolver.invalidate(timed_out);
         self.failures.fetch_add(1, Ordering::Relaxed);
     }
 
@@ -190,7 +192,7 @@ impl Dialer {
     pub fn abort(&self) {
         // The lock orders this flag with the registration of a connection in `prepare`.
         self.is_aborted.store(true, Ordering::Relaxed);
-        if let Some(stream) = self.latest.lock().upgrade() {
+        if let Some(stream) = self.latest_stream.lock().upgrade() {
             let _ = stream.shutdown(Shutdown::Both);
         }
     }

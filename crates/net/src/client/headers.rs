@@ -28,9 +28,9 @@ impl Headers {
     /// Returns an error if a name or value is invalid, or a file cannot be read.
     pub fn new(headers: &[Header], redactor: Redactor) -> Result<Headers, Error> {
         let mut values = Vec::new();
-        for Header { name: given, scheme, secret } in headers {
-            let name = HeaderName::try_from(given.as_str()).map_err(|_| {
-                let reason = format!("{given:?}: a name must consist of letters, digits and '-'");
+        for Header { name: raw_name, scheme, secret } in headers {
+            let name = HeaderName::try_from(raw_name.as_str()).map_err(|_| {
+                let reason = format!("{raw_name:?}: a name must consist of letters, digits and '-'");
                 Error::InvalidSetting { setting: "header", reason }
             })?;
             let (header_name, scheme) = (name.clone(), scheme.clone());
@@ -69,7 +69,7 @@ fn header_value(name: &HeaderName, scheme: &Scheme, secret: &str) -> Result<Valu
         Scheme::Token(word) => format!("{word} {secret}"),
         Scheme::Basic(user) => format!("Basic {}", basic_pair(user, secret)),
     };
-    // A server may repeat the credentials without the word that precedes them.
+    // A server may repeat the credentials without the scheme, such as `Bearer`, that precedes them.
     secrets.extend(text.split_once(' ').map(|(_, credentials)| Secret::new(credentials)));
     let mut header = HeaderValue::from_str(&text)
         .map_err(|_| format!("the value of {name} must be one line of text"))?;

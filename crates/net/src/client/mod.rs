@@ -35,7 +35,7 @@ use transport::{NoResolver, Route};
 use ureq::{Agent, Body};
 
 /// The headers that a client which reuses connections must control.
-const RESERVED: [&str; 5] =
+const RESERVED_HEADERS: [&str; 5] =
     ["content-length", "transfer-encoding", "connection", "host", "accept-encoding"];
 
 /// How a client treats its connections.
@@ -114,7 +114,7 @@ impl Client {
     ) -> Result<Client, Error> {
         let Options { keep_alive, secrets, .. } = options;
         let mut names = settings.headers.iter().map(|header| &header.name);
-        let is_reserved = |name: &&String| RESERVED.contains(&&*name.to_ascii_lowercase());
+        let is_reserved = |name: &&String| RESERVED_HEADERS.contains(&&*name.to_ascii_lowercase());
         if let Some(name) = names.find(is_reserved).filter(|_| keep_alive) {
             let reason = format!("{name:?}: the client sets this header itself");
             return Err(Error::InvalidSetting { setting: "header", reason });
@@ -148,21 +148,22 @@ impl Client {
         self.route.dialer()
     }
 
-    /// Sends a request to the client's URL followed by `rest`. The configured headers override
-    /// `headers`, of which invalid ones are skipped. `timeout` includes reading the response body.
+    /// Sends a request to the client's URL followed by `suffix`. Invalid entries of `headers` are
+    /// skipped, and the configured headers override the others. `timeout` includes reading the
+    /// response body.
     ///
     /// # Errors
-    /// Returns an error if there is no response. Any status is a response.
+    /// Returns an error if there is no response. A response with an error status is `Ok`.
     pub fn send(
         &self,
         method: Method,
-        rest: &str,
+        suffix: &str,
         headers: &[(&str, &str)],
         body: &[u8],
         timeout: Duration,
     ) -> Result<ClientResponse, Failure> {
         let mut request = Request::new(());
-        let uri = Uri::try_from(format!("{}{rest}", self.base));
+        let uri = Uri::try_from(format!("{}{suffix}", self.base));
         *request.uri_mut() =
             uri.map_err(|error| Failure::new(FailureKind::Malformed, error.to_string()))?;
         *request.method_mut() = method;
@@ -178,7 +179,7 @@ impl Client {
                 result.as_ref().is_err_and(|failure| failure.kind == FailureKind::Timeout);
             self.dialer().inspect(|dialer| dialer.failed(timed_out));
         }
-        Ok(ClientResponse { response: result?, redactor, can_change: self.headers.can_change() })
+        Ok(ClientResponse { response: result?, redactor, credentials_can_change: self.headers.can_change() })
     }
 
     fn fill_headers(&self, map: &mut HeaderMap, headers: &[(&str, &str)]) -> Redactor {
@@ -225,7 +226,7 @@ fn is_closed(error: &ureq::Error) -> bool {
 pub struct ClientResponse {
     response: Response<Body>,
     redactor: Redactor,
-    can_change: bool,
+    credentials_can_change: bool,
 }
 
 impl ClientResponse {
@@ -237,7 +238,7 @@ impl ClientResponse {
     /// Returns `true` if the server rejected credentials that come from a file. The request may
     /// succeed once their rotation is complete.
     pub fn awaits_credentials(&self) -> bool {
-        self.can_change && matches!(self.status(), 401 | 403)
+        self.credentials_can_change && matches!(self.status(), 401 | 403)
     }
 
     /// Returns the headers whose values are text.

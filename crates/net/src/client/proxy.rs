@@ -31,13 +31,13 @@ impl Proxy {
     }
 
     fn from_environment(url: &Url, variable: impl Fn(&str) -> Option<String>) -> Option<Proxy> {
-        let either_case = |name: &str| {
+        let read_either_case = |name: &str| {
             let names = [name.to_ascii_lowercase(), name.to_owned()];
             names.iter().find_map(|name| variable(name).filter(|value| !value.is_empty()))
         };
         let name = if url.encrypted { "HTTPS_PROXY" } else { "HTTP_PROXY" };
-        let text = either_case(name)?;
-        if bypasses(&url.authority, &either_case("NO_PROXY").unwrap_or_default()) {
+        let text = read_either_case(name)?;
+        if bypasses(&url.authority, &read_either_case("NO_PROXY").unwrap_or_default()) {
             return None;
         }
         let warn = |reason| log_message(Level::Warn, format_args!("{name} is ignored: {reason}"));
@@ -63,16 +63,16 @@ impl Proxy {
 
     /// Asks the proxy at the other end of `socket` for a tunnel to `target`.
     pub(super) fn tunnel(&self, socket: &mut Socket, target: &Authority) -> Result<(), Failure> {
-        let failed = |error| Failure::of_io(&error, "while waiting for the proxy");
+        let to_failure = |error| Failure::of_io(&error, "while waiting for the proxy");
         let mut request = format!("CONNECT {target} HTTP/1.1\r\nHost: {target}\r\n");
         if let Some(value) = &self.authorization {
             request += &format!("Proxy-Authorization: {}\r\n", value.reveal());
         }
-        socket.write_all(format!("{request}\r\n").as_bytes()).map_err(failed)?;
+        socket.write_all(format!("{request}\r\n").as_bytes()).map_err(to_failure)?;
         // Read one byte at a time, because the data after the headers belongs to the tunnel.
         let (mut head, mut byte) = (Vec::new(), [0]);
         while !head.ends_with(b"\r\n\r\n") && head.len() < MAX_PUSH_RESPONSE_HEAD_BYTES {
-            socket.read_exact(&mut byte).map_err(failed)?;
+            socket.read_exact(&mut byte).map_err(to_failure)?;
             head.extend(byte);
         }
         let mut headers = [httparse::EMPTY_HEADER; MAX_PUSH_RESPONSE_HEADERS];

@@ -1,4 +1,5 @@
-//! Resolves a hostname within a deadline, and caches the result until it fails or ages.
+//! Resolves a hostname within a deadline, and caches the result until a request fails or the result
+//! expires.
 //!
 //! The system resolver cannot be interrupted, so it runs on its own thread, at most one per name.
 
@@ -53,7 +54,7 @@ impl Resolver {
         if let Ok(address) = self.authority.host.parse::<IpAddr>() {
             return Ok(vec![SocketAddr::new(address, self.authority.port)]);
         }
-        let failed = |reason: &dyn std::fmt::Display| {
+        let to_failure = |reason: &dyn std::fmt::Display| {
             Failure::new(
                 FailureKind::Resolve,
                 format!("the hostname could not be resolved: {reason}"),
@@ -62,25 +63,25 @@ impl Resolver {
         let mut state = self.shared.state.lock();
         if state.expires.is_none_or(|expires| expires <= Instant::now()) {
             if !state.is_running {
-                self.spawn().map_err(|error| failed(&error))?;
+                self.spawn().map_err(|error| to_failure(&error))?;
                 state.is_running = true;
             }
             let remaining = deadline.remaining().unwrap_or_default();
             state =
                 self.shared.resolved.wait_timeout_while(state, remaining, |state| state.is_running);
             if state.is_running {
-                return Err(failed(&"the timeout expired"));
+                return Err(to_failure(&"the timeout expired"));
             }
         }
-        let mut addresses = state.result.clone().map_err(|reason| failed(&reason))?;
+        let mut addresses = state.result.clone().map_err(|reason| to_failure(&reason))?;
         let first = state.first.checked_rem(addresses.len());
-        addresses.rotate_left(first.ok_or_else(|| failed(&"it has no address"))?);
+        addresses.rotate_left(first.ok_or_else(|| to_failure(&"it has no address"))?);
         Ok(addresses)
     }
 
     /// Makes the next connection resolve the name again. After a timeout, it also starts with
     /// another address, so that an unresponsive one does not hide the others.
-    pub(super) fn forget(&self, timed_out: bool) {
+    pub(super) fn invalidate(&self, timed_out: bool) {
         let mut state = self.shared.state.lock();
         state.expires = None;
         state.first += usize::from(timed_out);

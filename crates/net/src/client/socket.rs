@@ -44,7 +44,7 @@ pub(super) enum Stream {
 }
 
 /// Evaluates `$body` with `$stream` bound to a reference to either kind of stream.
-macro_rules! either {
+macro_rules! with_stream {
     ($socket:expr, |$stream:ident| $body:expr) => {
         match &$socket.stream {
             Stream::Tcp(tcp) => {
@@ -80,7 +80,7 @@ impl Socket {
     }
 
     /// Repeats `operation` with the remaining time until it completes or the deadline passes.
-    fn until_deadline(
+    fn retry_until_deadline(
         &self,
         mut operation: impl FnMut(Option<Duration>) -> io::Result<usize>,
     ) -> io::Result<usize> {
@@ -98,8 +98,8 @@ impl Socket {
 // connection, and the socket then cannot block.
 impl Read for Socket {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.until_deadline(|remaining| {
-            either!(self, |stream| {
+        self.retry_until_deadline(|remaining| {
+            with_stream!(self, |stream| {
                 let _ = stream.set_read_timeout(remaining);
                 stream.read(buffer)
             })
@@ -109,8 +109,8 @@ impl Read for Socket {
 
 impl Write for Socket {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.until_deadline(|remaining| {
-            either!(self, |stream| {
+        self.retry_until_deadline(|remaining| {
+            with_stream!(self, |stream| {
                 let _ = stream.set_write_timeout(remaining);
                 stream.write(bytes)
             })

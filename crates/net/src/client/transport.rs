@@ -1,4 +1,4 @@
-//! Gives `ureq` its connections. Its own connectors cannot reload certificates, trust a
+//! A connector for `ureq`. The built-in connectors cannot reload certificates, trust a
 //! self-signed one, use a Unix socket, or send a plain request to a proxy.
 
 use super::Failure;
@@ -68,7 +68,7 @@ impl Connector for Route {
         let (config, uri) = (details.config, details.uri);
         let is_forwarded = self.dialer().is_some_and(|dialer| dialer.forwarding_proxy().is_some());
         Ok(Some(Connection {
-            failures: self.dialer().map_or(0, Dialer::failures),
+            failures_at_open: self.dialer().map_or(0, Dialer::failures),
             stream: self.open(deadline(details.timeout)).map_err(io::Error::other)?,
             route: self.clone(),
             buffers: LazyBuffers::new(config.input_buffer_size(), config.output_buffer_size()),
@@ -137,7 +137,7 @@ pub(super) struct Connection {
     stream: Box<dyn ByteStream>,
     route: Route,
     /// The dialer's number of failures when this connection was opened.
-    failures: u64,
+    failures_at_open: u64,
     buffers: LazyBuffers,
     is_tls: bool,
     /// The text to insert before the request's path, because a proxy needs the absolute URL.
@@ -189,7 +189,7 @@ impl Transport for Connection {
     fn is_open(&mut self) -> bool {
         self.is_reusable
             && !self.has_write_failed
-            && self.route.dialer().is_some_and(|dialer| dialer.failures() == self.failures)
+            && self.route.dialer().is_some_and(|dialer| dialer.failures() == self.failures_at_open)
             && self.stream.socket().is_idle()
     }
 

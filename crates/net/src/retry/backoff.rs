@@ -7,26 +7,26 @@ use std::time::Duration;
 /// The delays between the attempts of one sender.
 #[derive(Clone, Debug)]
 pub struct Backoff {
-    first: Duration,
-    longest: Duration,
+    initial_delay: Duration,
+    max_delay: Duration,
     failures: u32,
     /// The state of a xorshift generator, which must not be zero.
     random: u64,
 }
 
 impl Backoff {
-    /// Creates a backoff that doubles from `first` up to `longest`.
-    pub fn new(first: Duration, longest: Duration) -> Backoff {
+    /// Creates a backoff that doubles from `initial_delay` up to `max_delay`.
+    pub fn new(initial_delay: Duration, max_delay: Duration) -> Backoff {
         // `RandomState` gives each backoff a different seed.
         let random = RandomState::new().hash_one(0) | 1;
-        Backoff { first, longest, failures: 0, random }
+        Backoff { initial_delay, max_delay, failures: 0, random }
     }
 
     /// Records a failure and returns the delay before the next attempt, without jitter.
     fn next_max_delay(&mut self) -> Duration {
-        let doubled = self.first.saturating_mul(1 << self.failures.min(30));
+        let doubled = self.initial_delay.saturating_mul(1 << self.failures.min(30));
         self.failures = self.failures.saturating_add(1);
-        doubled.min(self.longest)
+        doubled.min(self.max_delay)
     }
 
     /// Records a failure and returns the delay before the next attempt, with jitter.
@@ -40,8 +40,8 @@ impl Backoff {
         self.random ^= self.random << 13;
         self.random ^= self.random >> 7;
         self.random ^= self.random << 17;
-        let part = (self.random >> 40) as f64 / (1 << 24) as f64;
-        max.mul_f64(0.5 + part / 2.0)
+        let fraction = (self.random >> 40) as f64 / (1 << 24) as f64;
+        max.mul_f64(0.5 + fraction / 2.0)
     }
 
     /// Resets the delay after a successful attempt.

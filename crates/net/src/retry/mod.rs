@@ -22,7 +22,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn retry_after_as_seconds_and_as_a_date() {
+    fn retry_after_accepts_seconds_and_dates() {
         let now = Duration::from_secs(784_111_777);
         assert_eq!(retry_after("120", now), Some(Duration::from_secs(120)));
         let date = "Sun, 06 Nov 1994 08:50:00 GMT";

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use tachometer_engine::Error;
 
-/// The TLS settings for one server. They also hold its sessions, so that those can be resumed.
+/// The TLS settings for one server. They include a session cache, so that sessions can be resumed.
 #[derive(Debug)]
 pub struct TlsClient {
     config: Reloading<Arc<ClientConfig>>,
@@ -63,7 +63,7 @@ impl TlsClient {
     pub fn handshake_failure(error: &io::Error) -> Failure {
         match Failure::of_io(error, "during the TLS handshake") {
             Failure { kind: FailureKind::Closed, message } => {
-                Failure::new(FailureKind::Tls, format!("{message}; {NOT_TLS}"))
+                Failure::new(FailureKind::Tls, format!("{message}; {NOT_TLS_ADVICE}"))
             }
             failure => failure,
         }
@@ -81,8 +81,8 @@ fn config(
     };
     let listed = ca.map(certificates).transpose()?.unwrap_or_default();
     let roots = ca.map_or_else(system_roots, |path| listed_roots(&listed, path))?;
-    let chains = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build();
-    let verifier = Verifier { chains: chains.map_err(|error| invalid(&error))?, listed };
+    let webpki = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build();
+    let verifier = Verifier { webpki: webpki.map_err(|error| invalid(&error))?, listed };
     let builder = ClientConfig::builder_with_provider(provider())
         .with_safe_default_protocol_versions()
         .map_err(|error| invalid(&error))?
@@ -90,9 +90,9 @@ fn config(
         .with_custom_certificate_verifier(Arc::new(verifier));
     let mut config = match identity {
         None => builder.with_no_client_auth(),
-        Some((certificate, secret)) => builder
-            .with_client_auth_cert(certificates(certificate)?, key(secret)?)
-            .map_err(|error| unusable(certificate, secret, &error))?,
+        Some((certificate, key_path)) => builder
+            .with_client_auth_cert(certificates(certificate)?, key(key_path)?)
+            .map_err(|error| unusable(certificate, key_path, &error))?,
     };
     let name = if protocol == Protocol::Http2 { "h2" } else { "http/1.1" };
     config.alpn_protocols = vec![name.into()];
@@ -130,11 +130,12 @@ fn listed_roots(listed: &[CertificateDer<'static>], path: &Path) -> Result<RootC
 /// an authority, which is what `openssl req -x509` creates.
 #[derive(Debug)]
 struct Verifier {
-    chains: Arc<WebPkiServerVerifier>,
-    listed: Vec<CertificateDer<'static>>,
+    webpki: Arc<WebPkiServerVerifier>,
+    /// The certificates in `ca_file`.
+listed: Vec<CertificateDer<'static>>,
 }
 
-fn is_authority(error: &rustls::Error) -> bool {
+fn is_ca_used_as_end_entity(error: &rustls::Error) -> bool {
     matches!(error, rustls::Error::InvalidCertificate(CertificateError::Other(other))
         if format!("{other:?}").contains("CaUsedAsEndEntity"))
 }
@@ -148,9 +149,9 @@ impl ServerCertVerifier for Verifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
-        match self.chains.verify_server_cert(certificate, intermediates, name, ocsp, now) {
+        match self.webpki.verify_server_cert(certificate, intermediates, name, ocsp, now) {
             // The validity period is checked before this error can occur; the name is not.
-            Err(error) if is_authority(&error) && self.listed.contains(certificate) => {
+            Err(error) if is_ca_used_as_end_entity(&error) && self.listed.contains(certificate) => {
                 verify_server_name(&certificate.try_into()?, name)?;
                 Ok(ServerCertVerified::assertion())
             }
@@ -164,7 +165,7 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.chains.verify_tls12_signature(message, certificate, signed)
+        self.webpki.verify_tls12_signature(message, certificate, signed)
     }
 
     fn verify_tls13_signature(
@@ -173,15 +174,15 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.chains.verify_tls13_signature(message, certificate, signed)
+        self.webpki.verify_tls13_signature(message, certificate, signed)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.chains.supported_verify_schemes()
+        self.webpki.supported_verify_schemes()
     }
 }
 
-const NOT_TLS: &str = "check that the server uses TLS on this port, or use http://";
+const NOT_TLS_ADVICE: &str = "check that the server uses TLS on this port, or use http://";
 
 /// Describes a TLS error and what to do about it.
 pub fn describe_error(error: &rustls::Error) -> String {
@@ -189,7 +190,7 @@ pub fn describe_error(error: &rustls::Error) -> String {
     use CertificateError as Certificate;
     use rustls::Error::{self as Tls, AlertReceived, InvalidCertificate};
     let advice = match error {
-        _ if is_authority(error) => "to trust this self-signed certificate, add it to `ca_file`",
+        _ if is_ca_used_as_end_entity(error) => "to trust this self-signed certificate, add it to `ca_file`",
         InvalidCertificate(Certificate::UnknownIssuer | Certificate::BadSignature) => {
             "no trusted authority signed the certificate; set `ca_file` to the certificate of its issuer"
         }
@@ -203,7 +204,7 @@ pub fn describe_error(error: &rustls::Error) -> String {
             Certificate::NotValidForName | Certificate::NotValidForNameContext { .. },
         ) => "use a name in the URL that the certificate lists as a subject alternative name",
         InvalidCertificate(_) => "the server needs a different certificate",
-        Tls::InvalidMessage(_) | Tls::InappropriateMessage { .. } => NOT_TLS,
+        Tls::InvalidMessage(_) | Tls::InappropriateMessage { .. } => NOT_TLS_ADVICE,
         AlertReceived(Alert::CertificateRequired) => {
             "the server requires a client certificate; set `client_certificate`"
         }

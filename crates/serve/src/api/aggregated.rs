@@ -59,12 +59,12 @@ pub(super) fn render(
     let counters =
         metadata.iter().filter(|entry| entry.kind == "counter").map(|entry| &*entry.metric);
     let counters: HashSet<&str> = counters.collect();
-    let known: HashSet<&str> = metadata.iter().map(|entry| &*entry.metric).collect();
+    let with_metadata: HashSet<&str> = metadata.iter().map(|entry| &*entry.metric).collect();
     let is_counter = |name: &str| {
         let family = name.strip_suffix("_total");
         counters.contains(name)
             || family.is_some_and(|family| counters.contains(family))
-            || (family.is_some() && !known.contains(name))
+            || (family.is_some() && !with_metadata.contains(name))
     };
     let mut groups: BTreeMap<(String, Labels), Group> = BTreeMap::new();
     for series in source.select(&[], reader.from, reader.to)? {
@@ -83,7 +83,7 @@ pub(super) fn render(
     let groups: Vec<_> =
         groups.iter_mut().filter_map(|(key, group)| Some((key, group.statistics()?))).collect();
     for metric in groups.chunk_by(|a, b| a.0.0 == b.0.0) {
-        write(&mut out, metric, window)?;
+        write_metric(&mut out, metric, window)?;
     }
     Ok(out)
 }
@@ -112,12 +112,12 @@ impl Reader<'_> {
             floats.retain(|(_, value)| !is_stale(*value));
         }
         group.values.reserve(floats.len());
-        let mut read = floats.len();
+        let mut samples_read = floats.len();
         if is_counter {
             for pair in floats.windows(2) {
-                let [(before, old), (time, new)] = [pair[0], pair[1]];
+                let [(old_time, old), (new_time, new)] = [pair[0], pair[1]];
                 let delta = if new < old { new } else { new - old };
-                group.values.push(delta / ((time - before) as f64 / 1000.0));
+                group.values.push(delta / ((new_time - old_time) as f64 / 1000.0));
                 *group.sum.get_or_insert(0.0) += delta;
             }
         } else {
@@ -126,11 +126,11 @@ impl Reader<'_> {
         if series.content() != Content::Floats
             && let Some(increase) = series.increase(self.from, self.to)
         {
-            read += increase.delta.buckets().len() + 1;
+            samples_read += increase.delta.buckets().len() + 1;
             group.histogram.add(&increase.delta);
         }
         self.request.take(group.bytes().saturating_sub(previous_size))?;
-        self.request.read(read)?;
+        self.request.read(samples_read)?;
         self.request.check()
     }
 }
@@ -179,7 +179,7 @@ impl Group {
 /// A metric's name and labels, and its statistics.
 type Row<'a> = (&'a (String, Labels), [Option<f64>; 7]);
 
-fn write(out: &mut String, groups: &[Row<'_>], window_ms: i64) -> Result<(), QueryError> {
+fn write_metric(out: &mut String, groups: &[Row<'_>], window_ms: i64) -> Result<(), QueryError> {
     let Some(((name, _), _)) = groups.first() else { return Ok(()) };
     let label_texts: Vec<String> =
         groups.iter().map(|((_, labels), _)| format_labels(labels)).collect();
@@ -209,10 +209,10 @@ fn write(out: &mut String, groups: &[Row<'_>], window_ms: i64) -> Result<(), Que
 fn format_labels(labels: &Labels) -> String {
     let mut out = String::new();
     for (index, (label, value)) in labels.iter().enumerate() {
-        let before = if index == 0 { '{' } else { ',' };
+        let separator = if index == 0 { '{' } else { ',' };
         let value = value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
         // Writing to a string does not fail.
-        let _ = write!(out, "{before}{label}=\"{value}\"");
+        let _ = write!(out, "{separator}{label}=\"{value}\"");
     }
     if !labels.is_empty() {
         out.push('}');

@@ -37,7 +37,7 @@ impl Api {
         let ((start, end), step_ms) = parse_range(form)?;
         let context = with_client_limits(context, form)?;
         let limit = limit(form)?;
-        // With a limit on series, only a part of the result is written.
+        // Reject an oversized response during evaluation, unless `limit` may shorten it.
         if let Some(request) = current::request().filter(|_| limit == usize::MAX) {
             let max_bytes = MAX_HTTP_QUERY_ANSWER_BYTES;
             let error = response_too_large(max_bytes);
@@ -89,7 +89,7 @@ const MAX_BUFFERED_BYTES: usize = 1 << 20;
 /// Writes a query's `data` from `position`, without the closing brace. Stops once `out` has `size`
 /// bytes, and then returns the position to resume from.
 fn write(answer: &Answer, position: Position, size: usize, out: &mut Json) -> Option<Position> {
-    let (kind, list) = match answer {
+    let (kind, opening) = match answer {
         Answer::Scalar { .. } => ("scalar", ""),
         Answer::Text { .. } => ("string", ""),
         Answer::Vector(_) => ("vector", "["),
@@ -97,7 +97,7 @@ fn write(answer: &Answer, position: Position, size: usize, out: &mut Json) -> Op
     };
     if position == (0, 0) {
         out.text.push('{');
-        out.field("resultType", kind).field("result", raw(list));
+        out.field("resultType", kind).field("result", raw(opening));
     }
     match answer {
         Answer::Scalar { time_ms, value } => {
@@ -124,7 +124,7 @@ fn write(answer: &Answer, position: Position, size: usize, out: &mut Json) -> Op
             }
         }
     }
-    out.text.push_str(if list.is_empty() { "" } else { "]" });
+    out.text.push_str(if opening.is_empty() { "" } else { "]" });
     None
 }
 
@@ -240,13 +240,13 @@ pub(super) fn body(
 }
 
 fn memory_size(answer: &Answer) -> usize {
-    let distribution = |value: &Arc<Distribution>| size_of::<(i64, usize)>() + value.bytes();
+    let histogram_bytes = |value: &Arc<Distribution>| size_of::<(i64, usize)>() + value.bytes();
     match answer {
         Answer::Vector(samples) => samples
             .iter()
             .map(|series| {
                 let value = match &series.value {
-                    Sample::Histogram(value) => distribution(value),
+                    Sample::Histogram(value) => histogram_bytes(value),
                     Sample::Float(_) => 0,
                 };
                 size_of_val(series) + series.labels.bytes() + value
@@ -255,7 +255,7 @@ fn memory_size(answer: &Answer) -> usize {
         Answer::Matrix(ranges) => ranges
             .iter()
             .map(|series| {
-                let histograms = series.histograms.iter().map(|(_, value)| distribution(value));
+                let histograms = series.histograms.iter().map(|(_, value)| histogram_bytes(value));
                 let floats = series.floats.capacity() * size_of::<(i64, f64)>();
                 size_of_val(series) + series.labels.bytes() + floats + histograms.sum::<usize>()
             })

@@ -44,17 +44,17 @@ fn bundle_json(bundle: &Bundle) -> Value {
         "prefix": bundle.prefix(),
         "help": bundle.help(),
         "sections": bundle.sections().into_iter().map(section).collect::<Vec<_>>(),
-        "alerts": bundle.alerts().map(alert).collect::<Vec<_>>(),
+        "alerts": bundle.alerts().map(alert_json).collect::<Vec<_>>(),
     })
 }
 
 /// Returns the series' main panel, and one more for each additional unit.
 fn panels(series: &Series) -> Vec<Value> {
     let panels = series.panels().into_iter().enumerate();
-    panels.map(|(index, declared)| panel(series, declared, index)).collect()
+    panels.map(|(index, declared)| panel_json(series, declared, index)).collect()
 }
 
-fn panel(series: &Series, panel: Panel, index: usize) -> Value {
+fn panel_json(series: &Series, panel: Panel, index: usize) -> Value {
     let Panel { title, question, kind, unit, targets, thresholds, states, histogram } = panel;
     let labels = series.labels().iter();
     let labels: Vec<Value> =
@@ -90,7 +90,7 @@ fn panel(series: &Series, panel: Panel, index: usize) -> Value {
     })
 }
 
-fn alert(alert: &Alert) -> Value {
+fn alert_json(alert: &Alert) -> Value {
     let bound = alert.bound();
     json!({
         "name": alert.name,

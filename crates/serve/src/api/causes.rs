@@ -33,11 +33,11 @@ struct RuleAlerts<'a> {
     alerts: Vec<usize>,
 }
 
-/// Groups `entries` by cause. `alert` writes the entry with the given index.
+/// Groups `entries` by cause. `alert_json` writes the entry with the given index.
 pub(super) fn summarize<V: Value>(
     entries: &[Entry<'_>],
     listing: Listing<'_>,
-    alert: impl Fn(usize) -> V,
+    alert_json: impl Fn(usize) -> V,
 ) -> Result<ActiveAlerts, ApiError> {
     let labels: Vec<&Labels> = entries.iter().map(|entry| entry.labels).collect();
     let states: Vec<_> = entries.iter().map(|entry| (entry.labels, entry.state)).collect();
@@ -49,7 +49,7 @@ pub(super) fn summarize<V: Value>(
     };
     let mut listed = Vec::new();
     let causes = causes_by_state(&states).into_iter().map(|cause| {
-        let rules = by_rule(&cause, entries);
+        let rules = group_by_rule(&cause, entries);
         let start = listed.len();
         for rule in &rules {
             listed.extend(rule.alerts.iter().copied().filter(is_wanted).take(listing.per_rule));
@@ -65,16 +65,16 @@ pub(super) fn summarize<V: Value>(
                 .field("severity", worst.labels.get("severity"))
                 .field("since", &*rfc3339(since_ms))
                 .field("groups", groups)
-                .field("rules", list(rules.iter().map(|rule| counts(rule, entries))))
+                .field("rules", list(rules.iter().map(|rule| counts_json(rule, entries))))
                 .field("alerts", list(positions))
         })
     });
     let causes = to_json(list(causes))?;
-    Ok(ActiveAlerts { causes, alerts: to_json(list(listed.into_iter().map(alert)))? })
+    Ok(ActiveAlerts { causes, alerts: to_json(list(listed.into_iter().map(alert_json)))? })
 }
 
 /// Splits a cause's alerts by rule, in the order of each rule's first alert.
-fn by_rule<'a>(cause: &Cause, entries: &[Entry<'a>]) -> Vec<RuleAlerts<'a>> {
+fn group_by_rule<'a>(cause: &Cause, entries: &[Entry<'a>]) -> Vec<RuleAlerts<'a>> {
     let mut rules: Vec<RuleAlerts<'a>> = Vec::new();
     for &index in &cause.alerts {
         let name = entries[index].labels.get("alertname").unwrap_or_default();
@@ -93,7 +93,7 @@ fn by_rule<'a>(cause: &Cause, entries: &[Entry<'a>]) -> Vec<RuleAlerts<'a>> {
     rules
 }
 
-fn counts(rule: &RuleAlerts<'_>, entries: &[Entry<'_>]) -> impl Value {
+fn counts_json(rule: &RuleAlerts<'_>, entries: &[Entry<'_>]) -> impl Value {
     let firing = rule.alerts.partition_point(|index| entries[*index].state == AlertState::Firing);
     let pending = rule.alerts.len() - firing;
     object(move |out| {

@@ -58,15 +58,15 @@ impl Api {
 }
 
 fn exemplar_json(exemplar: &Exemplar, divisor: f64) -> Value {
-    let text = |bytes: &[u8]| {
+    let to_hex = |bytes: &[u8]| {
         let mut text = vec![0; 2 * bytes.len()];
-        hex(&mut text, bytes);
-        String::from_utf8(text).unwrap_or_default()
+hex(&mut text, bytes);
+String::from_utf8(text).unwrap_or_default()
     };
     let mut value = String::new();
     number(&mut value, exemplar.value as f64 / divisor);
     json!({
-        "labels": { "trace_id": text(&exemplar.trace_id), "span_id": text(&exemplar.span_id) },
+        "labels": { "trace_id": to_hex(&exemplar.trace_id), "span_id": to_hex(&exemplar.span_id) },
         "value": value,
         "timestamp": exemplar.unix_time.as_millis() as f64 / 1_000.0,
     })

@@ -22,16 +22,17 @@ pub(super) fn answer(
 ) -> Result<Option<Reply>, ApiError> {
     const LIST_PARAMETERS: &[&str] = &["start", "end", "limit"];
     let (owned_path, timeout);
-    let (path, shape, names): (_, _, &[&'static str]) = match &call.endpoint {
+    let (path, shape, parameter_names): (_, _, &[&'static str]) = match &call.endpoint {
         Endpoint::Query => ("query", Shape::Result, &["query", "time", "limit", "stats"]),
         Endpoint::QueryRange => {
             parse_range(form)?;
-            let names = &["query", "start", "end", "step", "limit", "stats"];
-            ("query_range", Shape::Result, names)
+            let parameter_names = &["query", "start", "end", "step", "limit", "stats"];
+            ("query_range", Shape::Result, parameter_names)
         }
         Endpoint::Series => ("series", Shape::List, LIST_PARAMETERS),
         Endpoint::Labels => ("labels", Shape::List, LIST_PARAMETERS),
-        // The name goes into a URL path. Names with other characters must arrive escaped.
+        // The name goes into a URL path. The client must escape any characters that a plain label
+        // name cannot contain.
         Endpoint::LabelValues(name) if !is_label_name(name) => {
             return Err(ApiError::bad_data(format!("invalid label name: {}", excerpt(name))));
         }
@@ -49,8 +50,8 @@ pub(super) fn answer(
             (&*owned_path, Shape::Object, &["limit"])
         }
         Endpoint::Rules => {
-            let names = &["type", "exclude_alerts", "group_limit", "group_next_token"];
-            ("rules", Shape::Object, names)
+            let parameter_names = &["type", "exclude_alerts", "group_limit", "group_next_token"];
+            ("rules", Shape::Object, parameter_names)
         }
         Endpoint::Alerts => ("alerts", Shape::Object, &[]),
         // These are dispatched before the backend is consulted.
@@ -61,13 +62,13 @@ pub(super) fn answer(
         // A Prometheus server does not store the slowest operations.
         Endpoint::Slowest => return Ok(None),
     };
-    for name in ["time", "start", "end"].iter().filter(|name| names.contains(name)) {
+    for name in ["time", "start", "end"].iter().filter(|name| parameter_names.contains(name)) {
         time(form, name)?;
     }
     let mut parameters: Vec<(&str, &str)> =
-        names.iter().filter_map(|name| Some((*name, form.first(name)?))).collect();
+        parameter_names.iter().filter_map(|name| Some((*name, form.first(name)?))).collect();
     let is_too_long = |query: &str| query.len() > MAX_QUERY_BYTES;
-    if names.contains(&"query") && form.first("query").is_some_and(is_too_long) {
+    if parameter_names.contains(&"query") && form.first("query").is_some_and(is_too_long) {
         let reason = format!("more than {MAX_QUERY_BYTES} bytes in a query; split it");
         return Err(ApiError::parameter("query", reason));
     }
@@ -80,13 +81,13 @@ pub(super) fn answer(
     }
     let repeated: &[&str] = match call.endpoint {
         Endpoint::Rules => &["rule_name[]", "rule_group[]", "file[]", "match[]"],
-        _ if names == LIST_PARAMETERS => &["match[]"],
+        _ if parameter_names == LIST_PARAMETERS => &["match[]"],
         _ => &[],
     };
     for name in repeated {
         parameters.extend(form.all(name).map(|text| (*name, text)));
     }
-    if names == LIST_PARAMETERS {
+    if parameter_names == LIST_PARAMETERS {
         limit(form)?;
         if call.endpoint == Endpoint::Series && form.all("match[]").next().is_none() {
             return Err(ApiError::bad_data("no match[] parameter provided"));
@@ -97,7 +98,7 @@ pub(super) fn answer(
     let (code, text) = match backend.call(&path, &parameters, post, settings.time_limit, check) {
         Ok(body) => (Code::Ok, body),
         Err(failure) => match (&failure.error, failure.text) {
-            (BackendError::Answered { status, .. }, Some(text)) => (code(*status), text),
+            (BackendError::Answered { status, .. }, Some(text)) => (closest_code(*status), text),
             (error, _) => {
                 return Err(ApiError { kind: error.transport_kind(), reason: error.to_string() });
             }
@@ -107,7 +108,7 @@ pub(super) fn answer(
 }
 
 /// Maps a backend's error status to the closest one that the listener supports.
-fn code(status: u16) -> Code {
+fn closest_code(status: u16) -> Code {
     match status {
         400 => Code::BadRequest,
         404 => Code::NotFound,

@@ -27,6 +27,7 @@ use tachometer_query::{
 };
 use tachometer_support::limits::MAX_HEATMAP_COLUMNS;
 
+/// The number of rows per power of two.
 const RESOLUTION: f64 = 4.0;
 
 /// The merged distribution of all series at each step.
@@ -59,7 +60,7 @@ pub(super) fn quantiles(form: &Form) -> Result<Vec<f64>, ApiError> {
 
 /// Converts a query result to columns. Fails if it has floats that are not histogram buckets.
 pub(super) fn columns(answer: &Answer) -> Result<Columns, QueryError> {
-    let (mut columns, mut classic) = (Columns::new(), Classic::new());
+    let (mut columns, mut classic) = (Columns::new(), ClassicHistograms::new());
     match answer {
         Answer::Matrix(ranges) => {
             for range in ranges {
@@ -101,7 +102,7 @@ fn no_buckets() -> QueryError {
 }
 
 /// Upper bounds and cumulative counts, keyed by time and the labels other than `le`.
-type Classic = BTreeMap<(i64, Labels), Vec<(f64, f64)>>;
+type ClassicHistograms = BTreeMap<(i64, Labels), Vec<(f64, f64)>>;
 
 /// Returns the upper bound of a classic histogram's bucket, and its other labels.
 fn split_bound(labels: &Labels) -> Result<(f64, Labels), QueryError> {
@@ -111,7 +112,7 @@ fn split_bound(labels: &Labels) -> Result<(f64, Labels), QueryError> {
 }
 
 fn add_bucket(
-    classic: &mut Classic,
+    classic: &mut ClassicHistograms,
     time: i64,
     (bound, others): &(f64, Labels),
     value: f64,
@@ -119,7 +120,7 @@ fn add_bucket(
     let bounds = classic.entry((time, others.clone())).or_default();
     let old_capacity = bounds.capacity();
     bounds.push((*bound, value));
-    // A new list also costs a map entry.
+    // A new list also adds a map entry, of about 96 bytes.
     take(
         (bounds.capacity() - old_capacity) * size_of::<(f64, f64)>()
             + if old_capacity == 0 { 96 } else { 0 },
@@ -129,7 +130,7 @@ fn add_bucket(
 fn from_cumulative(mut bounds: Vec<(f64, f64)>) -> Distribution {
     bounds.retain(|(_, count)| count.is_finite());
     bounds.sort_by(|a, b| a.0.total_cmp(&b.0));
-    let (mut lower, mut before) = (0.0, 0.0);
+    let (mut lower, mut previous_count) = (0.0, 0.0);
     let mut buckets = Vec::with_capacity(bounds.len());
     for (bound, count) in bounds {
         // The `+Inf` bucket has no known extent, so collapse it onto its lower bound.
@@ -137,11 +138,11 @@ fn from_cumulative(mut bounds: Vec<(f64, f64)>) -> Distribution {
         buckets.push(Bucket {
             lower: f64::min(lower, upper),
             upper,
-            count: f64::max(count - before, 0.0),
+            count: f64::max(count - previous_count, 0.0),
         });
-        (lower, before) = (upper, f64::max(count, before));
+        (lower, previous_count) = (upper, f64::max(count, previous_count));
     }
-    Distribution::new(before, f64::NAN, buckets)
+    Distribution::new(previous_count, f64::NAN, buckets)
 }
 
 /// Returns the count of non-positive values, the first row, and the counts from that row on.
@@ -166,8 +167,8 @@ fn rows(column: &Distribution) -> (f64, i32, Vec<f64>) {
             continue;
         }
         for row in first..=last {
-            let part = (to.min(f64::from(row) + 1.0) - from.max(f64::from(row))) / (to - from);
-            *rows.entry(row).or_default() += bucket.count * part;
+            let fraction = (to.min(f64::from(row) + 1.0) - from.max(f64::from(row))) / (to - from);
+            *rows.entry(row).or_default() += bucket.count * fraction;
         }
     }
     let (Some(first), Some(last)) = (rows.keys().next().copied(), rows.keys().next_back().copied())

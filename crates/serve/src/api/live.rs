@@ -56,7 +56,7 @@ pub(super) struct ResultCache {
     texts: HashMap<CacheKey, Arc<str>>,
 }
 
-/// The bits of the quantiles, if this is a heat map, and the expression.
+/// For a heat map, its quantiles as `f64` bits; and the expression.
 type CacheKey = (Option<Vec<u64>>, String);
 
 impl Dashboard {
@@ -69,7 +69,8 @@ impl Dashboard {
         bundles.filter(|bundle| seen.insert((bundle.name(), bundle.prefix().to_owned()))).collect()
     }
 
-    /// Returns the service and instance from the engine's labels, or an empty string.
+    /// Returns the service and instance from the engine's labels, separated by a space, or an empty
+    /// string.
     fn instance_name(&self) -> String {
         let labels = self.engine.labels();
         let label = |name: &str| labels.iter().find(|(label, _)| label == name);
@@ -82,9 +83,9 @@ impl Dashboard {
         if let Some(health) = &self.health {
             return health.report(true).json;
         }
-        let vital = self.engine.vital();
-        let is_healthy = matches!(vital, EngineStatus::Running | EngineStatus::Manual);
-        let reason = vital.why(self.engine.interval());
+        let engine_status = self.engine.vital();
+        let is_healthy = matches!(engine_status, EngineStatus::Running | EngineStatus::Manual);
+        let reason = engine_status.why(self.engine.interval());
         let degraded = self.engine.degradations();
         let status = if !is_healthy {
             "failing"
@@ -98,7 +99,7 @@ impl Dashboard {
         Json::of(object(|out| {
             out.field("status", status)
                 .field("degraded", list(degraded))
-                .field("state", vital.state())
+                .field("state", engine_status.state())
                 .field("why", reason.as_deref())
         }))
         .text
@@ -164,7 +165,7 @@ impl Api {
         let listing = Listing { per_rule: limit(form)?, group: form.first("group") };
         let ActiveAlerts { alerts, causes } = match &self.rules {
             Some(rules) => rules.active(listing)?,
-            None => self.remote_active(time_ms, listing)?,
+            None => self.remote_alerts_with_causes(time_ms, listing)?,
         };
         let notes = self.rules.as_ref().map(|rules| rules.notes()).transpose()?;
         let evaluate_all = |texts: Vec<_>, quantiles: Option<_>| {
@@ -206,7 +207,7 @@ impl Api {
 
     /// The backend's alerts, with their causes if this build can derive them.
     #[cfg_attr(not(all(feature = "history", feature = "rules")), allow(unused_variables))]
-    fn remote_active(&self, time_ms: i64, listing: Listing<'_>) -> Result<ActiveAlerts, ApiError> {
+    fn remote_alerts_with_causes(&self, time_ms: i64, listing: Listing<'_>) -> Result<ActiveAlerts, ApiError> {
         let alerts = self.remote_alerts(time_ms);
         #[cfg(all(feature = "history", feature = "rules"))]
         if let Some(active) = super::causes::summarize_json(&alerts, listing) {

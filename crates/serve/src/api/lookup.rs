@@ -17,14 +17,14 @@ impl Api {
         let mut all = BTreeSet::new();
         for matchers in &matchers {
             request.check()?;
-            let (before, mut retained) = (request.bytes(), 0);
+            let (bytes_before, mut retained) = (request.bytes(), 0);
             // Only the labels stay allocated, not the series' data.
             for series in self.source.select(matchers, range.0, range.1)? {
                 if all.insert(series.labels().clone()) {
                     retained += series.labels().bytes() + SET_ENTRY_BYTES;
                 }
             }
-            request.settle(before, retained)?;
+            request.settle(bytes_before, retained)?;
         }
         warn_if_truncated(all.len(), limit);
         Ok(to_json(list(all.iter().take(limit)))?)
@@ -41,7 +41,7 @@ impl Api {
         let mut all = BTreeSet::new();
         for matchers in &matchers {
             request.check()?;
-            let (before, mut retained) = (request.bytes(), 0);
+            let (bytes_before, mut retained) = (request.bytes(), 0);
             let found = match &label {
                 None => self.source.label_names(matchers, from, to)?,
                 Some(name) => self.source.label_values(name, matchers, from, to)?,
@@ -50,7 +50,7 @@ impl Api {
                 let bytes = text.len() + SET_ENTRY_BYTES;
                 retained += if all.insert(text) { bytes } else { 0 };
             }
-            request.settle(before, retained)?;
+            request.settle(bytes_before, retained)?;
         }
         warn_if_truncated(all.len(), limit);
         Ok(to_json(list(all.iter().take(limit).map(|name| &**name)))?)

@@ -113,7 +113,7 @@ pub(super) struct QueryConfig {
     /// Takes precedence over `source`.
     #[cfg(feature = "backend")]
     pub(super) backend: Option<Backend>,
-    /// The rules to serve, and their source, which the dashboard uses if there is no other.
+    /// The rules to serve, and their data source, which queries use if `source` is `None`.
     pub(super) rules: Option<(Arc<dyn RulesProvider>, Arc<dyn Source>)>,
     /// Bundles for the dashboard, in addition to those of the registry.
     pub(super) bundles: Vec<Arc<Bundle>>,
@@ -137,13 +137,13 @@ pub(super) trait RulesProvider: Send + Sync {
     fn events(&self) -> &Arc<Events>;
 
     /// Records the URL at which the rules are served.
-    fn served_at(&self, url: &str);
+    fn set_url(&self, url: &str);
 }
 
 /// Alerts and their causes, each as a JSON array.
 pub(super) struct ActiveAlerts {
     pub(super) alerts: String,
-    /// Each cause refers to its alerts by their positions in the other list.
+    /// Each cause refers to its alerts by their positions in `alerts`.
     pub(super) causes: String,
 }
 
@@ -183,7 +183,7 @@ struct Api {
 }
 
 /// The API handler and the event log.
-type Started = (Option<Box<dyn QueryHandler>>, Option<Arc<Events>>);
+type ApiParts = (Option<Box<dyn QueryHandler>>, Option<Arc<Events>>);
 
 impl fmt::Debug for QueryConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -197,7 +197,7 @@ impl QueryConfig {
         self,
         engine: &Engine,
         health: Option<Arc<dyn NodeHealth>>,
-    ) -> Result<Started, Error> {
+    ) -> Result<ApiParts, Error> {
         let (rules, rules_source) = self.rules.unzip();
         let events = rules.as_ref().map(|rules| rules.events().clone());
         let source = self.source.or(rules_source.map(|source| (source, Settings::default())));

@@ -85,8 +85,8 @@ pub(super) fn selection(form: &Form) -> Result<Selection, ApiError> {
     let matchers = texts.into_iter().map(|text| {
         let invalid = |reason: String| ApiError::parameter("match[]", reason);
         let query = Query::parse(text).map_err(|error| invalid(error.to_string()))?;
-        let parentheses = text.trim_start().starts_with('(');
-        let matchers = query.matchers().filter(|_| !parentheses);
+        let is_parenthesized = text.trim_start().starts_with('(');
+        let matchers = query.matchers().filter(|_| !is_parenthesized);
         let matchers = matchers
             .ok_or_else(|| invalid(format!("{} is not a series selector", excerpt(text))))?;
         if matchers.iter().all(|matcher| matcher.matches_value("")) {

@@ -14,8 +14,9 @@ use tachometer_support::sync::Mutex;
 
 /// The number of local metrics that a probe looks for.
 const PROBED_METRICS: usize = 10;
-/// The time between probes once the spacing is known, and while it is not.
+/// The time between probes once the spacing is known.
 const PROBE_INTERVAL: Duration = Duration::from_secs(60);
+/// The time between probes while the spacing is unknown.
 const PROBE_RETRY_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(super) struct RemoteBackend {
@@ -36,12 +37,11 @@ impl Remote for RemoteBackend {
     }
 
     fn spacing(&self, engine: &EngineHandle, now_ms: i64) -> Option<Duration> {
-        let spacing = || self.spacing.lock();
         {
-            let (probed_at, found) = &mut *spacing();
-            let interval = if found.is_some() { PROBE_INTERVAL } else { PROBE_RETRY_INTERVAL };
+            let (probed_at, last_spacing) = &mut *self.spacing.lock();
+            let interval = if last_spacing.is_some() { PROBE_INTERVAL } else { PROBE_RETRY_INTERVAL };
             if probed_at.is_some_and(|probed_at| probed_at.elapsed() < interval) {
-                return *found;
+                return *last_spacing;
             }
             // Other threads use the cached value while this one probes.
             *probed_at = Some(Instant::now());
@@ -52,10 +52,10 @@ impl Remote for RemoteBackend {
         let names: Vec<&str> =
             scalars.map(|metric| metric.name.as_str()).take(PROBED_METRICS).collect();
         let answer = self.backend.spacing(&names, now_ms, HTTP_LIVE_TIME_LIMIT);
-        let found = &mut spacing().1;
+        let last_spacing = &mut self.spacing.lock().1;
         // Keep the previous value if the backend does not respond.
-        *found = answer.unwrap_or(*found);
-        *found
+        *last_spacing = answer.unwrap_or(*last_spacing);
+        *last_spacing
     }
 
     fn alerts(&self) -> Option<String> {

@@ -36,7 +36,7 @@ impl RulesProvider for RulesApi {
         &self.events
     }
 
-    fn served_at(&self, url: &str) {
+    fn set_url(&self, url: &str) {
         self.rules.served_at(url);
     }
 
@@ -132,10 +132,11 @@ struct RuleFilter<'a> {
     files: Vec<&'a str>,
     /// A rule's labels must match one of these selectors.
     labels: Vec<Vec<Matcher>>,
-    without_alerts: bool,
-    /// The page size, in groups. `first` is the token of the page's first group.
-    limit: Option<usize>,
-    first: Option<&'a str>,
+    exclude_alerts: bool,
+    /// The page size, in groups.
+limit: Option<usize>,
+/// The token of the page's first group.
+page_token: Option<&'a str>,
 }
 
 impl<'a> RuleFilter<'a> {
@@ -151,7 +152,7 @@ impl<'a> RuleFilter<'a> {
         };
         let all = |name| form.all(name).collect();
         let (names, groups, files) = (all("rule_name[]"), all("rule_group[]"), all("file[]"));
-        let without_alerts =
+        let exclude_alerts =
             match form.first("exclude_alerts").map(str::to_ascii_lowercase).as_deref() {
                 None | Some("false" | "f" | "0") => false,
                 Some("true" | "t" | "1") => true,
@@ -166,22 +167,22 @@ impl<'a> RuleFilter<'a> {
                 ApiError::parameter("group_limit", "the value must be a number greater than 0")
             })
         });
-        let (limit, first) = (limit.transpose()?, form.first("group_next_token"));
-        if first.is_some() && limit.is_none() {
+        let (limit, page_token) = (limit.transpose()?, form.first("group_next_token"));
+        if page_token.is_some() && limit.is_none() {
             return Err(ApiError::parameter(
                 "group_limit",
                 "the parameter is required with group_next_token",
             ));
         }
         let labels = selection(form)?.0;
-        Ok(RuleFilter { alerts, names, groups, files, labels, without_alerts, limit, first })
+        Ok(RuleFilter { alerts, names, groups, files, labels, exclude_alerts, limit, page_token })
     }
 
     /// Reduces `groups` to the requested page, and returns the token of the next page, if any.
     fn paginate(&self, groups: &mut Vec<&GroupState>) -> Result<Option<String>, ApiError> {
         let token = |group: &GroupState| format!("{};{}", group.file, group.group.name());
-        if let Some(first) = self.first {
-            let index = groups.iter().position(|group| token(group) == first);
+        if let Some(page_token) = self.page_token {
+            let index = groups.iter().position(|group| token(group) == page_token);
             let missing = || ApiError::parameter("group_next_token", "the group no longer exists");
             groups.drain(..index.ok_or_else(missing)?);
         }
@@ -230,7 +231,7 @@ fn group_json(group: &GroupState, filter: &RuleFilter<'_>) -> impl Value {
         let rules = rules.filter(|(rule, _)| filter.matches_rule(rule));
         out.field("name", group.group.name())
             .field("file", &*group.file)
-            .field("rules", list(rules.map(|(rule, view)| rule_json(rule, view, filter))))
+            .field("rules", list(rules.map(|(rule, state)| rule_json(rule, state, filter))))
             .field("interval", group.interval)
             .field("limit", group.group.limit());
         let (last, elapsed) = group.last.unzip();
@@ -239,7 +240,7 @@ fn group_json(group: &GroupState, filter: &RuleFilter<'_>) -> impl Value {
 }
 
 fn rule_json(rule: &Rule, view: &RuleState, filter: &RuleFilter<'_>) -> impl Value {
-    let alerts = active(view).filter(|_| !filter.without_alerts);
+    let alerts = active(view).filter(|_| !filter.exclude_alerts);
     object(|out| {
         if rule.is_alert() {
             let states = active(view).map(|alert| alert.state);

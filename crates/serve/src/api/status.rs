@@ -79,7 +79,8 @@ impl Api {
             *pairs.entry(pair).or_default() += 1;
         }
         request.settle(before, pairs.len() * SET_ENTRY_BYTES)?;
-        let mut labels: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
+        // For each label name, the number of values and their total length.
+let mut labels: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
         for (name, value) in pairs.keys() {
             let (values, bytes) = labels.entry(name).or_default();
             (*values, *bytes) = (*values + 1, *bytes + value.len());

@@ -91,7 +91,7 @@ fn matching(Binary { op, matching, .. }: &Binary) -> Value {
 fn selector(expr: &Selector, kind: &str) -> Value {
     let matcher =
         |m: &Matcher| json!({ "name": m.name(), "value": m.value(), "type": m.op().as_str() });
-    // Prometheus lists the matcher for a name before the braces last.
+    // If the metric name precedes the braces, Prometheus lists its matcher last.
     let (name, others) = expr.matchers.split_at(usize::from(expr.is_named));
     let (timestamp, edge) = at_modifier(&expr.shift);
     json!({

@@ -2,8 +2,8 @@
 
 use tachometer_query::{calendar, duration as units};
 
-/// The range of accepted times, in milliseconds since the Unix epoch. It is wide enough for any
-/// clock, and narrow enough that adding a window cannot overflow.
+/// The start of the range of accepted times, in milliseconds since the Unix epoch. The range is
+/// wide enough for any clock, and narrow enough that adding a window cannot overflow.
 pub(super) const EARLIEST_MS: i64 = -(1 << 53);
 pub(super) const LATEST_MS: i64 = 1 << 53;
 

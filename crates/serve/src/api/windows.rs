@@ -27,17 +27,17 @@ impl Api {
         if !form.any_value_contains(WINDOW) {
             return Ok(None);
         }
-        let length = |name| {
-            let length = form.first(name).map(times::duration).transpose();
-            let length = length.map_err(|reason| ApiError::parameter(name, reason))?;
-            Ok::<i64, ApiError>(length.unwrap_or(0).max(0) / 1_000_000)
+        let duration_ms = |name| {
+            let duration_ms = form.first(name).map(times::duration).transpose();
+            let duration_ms = duration_ms.map_err(|reason| ApiError::parameter(name, reason))?;
+            Ok::<i64, ApiError>(duration_ms.unwrap_or(0).max(0) / 1_000_000)
         };
         let ((start, end), step_ms) = match call.endpoint {
             Endpoint::QueryRange | Endpoint::Heatmap => parse_range(form)?,
             // A tick is evaluated at the end of the dashboard's time range.
             _ => {
                 let now = time(form, "time")?.unwrap_or_else(|| self.now());
-                ((now.saturating_sub(length("range")?), now), length("step")?)
+                ((now.saturating_sub(duration_ms("range")?), now), duration_ms("step")?)
             }
         };
         let step = Duration::from_millis(step_ms.unsigned_abs());
@@ -61,7 +61,8 @@ impl Api {
             let is_column = name == "heatmap" || call.endpoint == Endpoint::Heatmap;
             let chart = if is_column { Chart::Column } else { Chart::Line };
             let text = duration::format(window::fit_window(spacing_from, start, step, chart));
-            // Pad to the placeholder's width to preserve error columns.
+            // Pad to the placeholder's width, so that errors report positions in the original
+            // query.
             value.replace(WINDOW, &format!("{:1$}", text.unwrap_or_default(), WINDOW.len()))
         })))
     }
@@ -93,8 +94,8 @@ impl Api {
             scalars.take(PROBED_SERIES).find_map(|series| {
                 let labels = series.labels.iter().map(|(name, value)| (&**name, &**value));
                 let pairs = labels.chain([(METRIC_NAME, &*series.definition.name)]);
-                let equal = |(name, value)| Matcher::new(name, MatchOp::Equal, value);
-                let matchers = pairs.map(equal).collect::<Result<Vec<_>, _>>().ok()?;
+                let equality_matcher = |(name, value)| Matcher::new(name, MatchOp::Equal, value);
+                let matchers = pairs.map(equality_matcher).collect::<Result<Vec<_>, _>>().ok()?;
                 window::min_spacing(&*self.source, &matchers, range)
             })
         };

@@ -9,8 +9,8 @@ use tachometer_support::limits::MAX_HTTP_ANSWER_BYTES;
 
 pub(super) type JsonResult = Result<String, QueryError>;
 
-/// Serializes `value`, unless it exceeds the response limit or the request's memory limit. A
-/// growing buffer can use twice its length.
+/// Serializes `value`, unless it exceeds the response limit or the request's memory limit. The text
+/// may use only half of the available memory, because a growing buffer can use twice its length.
 pub(super) fn to_json(value: impl Value) -> JsonResult {
     let available = current::request().map_or(usize::MAX, |request| request.left());
     let Json { text, is_truncated, .. } =
@@ -87,10 +87,10 @@ impl Value for &Distribution {
 impl Value for &Bucket {
     fn write(self, out: &mut Json) {
         out.text.push('[');
-        boundaries(self).write(out);
-        for bound in [self.lower, self.upper, self.count] {
+        boundary_rule(self).write(out);
+        for value in [self.lower, self.upper, self.count] {
             out.text.push(',');
-            quoted(number, bound).write(out);
+            quoted(number, value).write(out);
         }
         out.text.push(']');
     }
@@ -98,7 +98,7 @@ impl Value for &Bucket {
 
 /// Returns Prometheus's code for the inclusive bounds: upper for positive buckets (0), lower for
 /// negative ones (1), and both for the bucket around zero (3).
-fn boundaries(bucket: &Bucket) -> u64 {
+fn boundary_rule(bucket: &Bucket) -> u64 {
     match (bucket.lower, bucket.upper) {
         (lower, upper) if lower == upper => 3,
         (lower, _) if lower >= 0.0 => 0,

@@ -12,10 +12,11 @@ fn dashboard_download_stays_within_its_size_limit() {
     let assets = assets.chain([Asset::Index { root: "./".to_owned() }]);
     let size = |coding| -> usize {
         let replies = assets.clone().map(|asset| reply(&request(asset, coding)));
-        let head = |reply: &Reply| {
+        let header_bytes = |reply: &Reply| {
             reply.headers.iter().map(|(name, value)| name.len() + value.len() + 4).sum::<usize>()
         };
-        replies.map(|reply| reply.body.length() + head(&reply) + 100).sum()
+        // 100 bytes cover the status line and the headers that the listener adds.
+replies.map(|reply| reply.body.length() + header_bytes(&reply) + 100).sum()
     };
     let (plain, gzip) = (size(Coding::Identity), size(Coding::Gzip));
     assert!(gzip > 10_000 && gzip < LIMIT && gzip < plain, "{gzip} of {plain} bytes");
@@ -56,11 +57,11 @@ fn referenced_files_exist_and_none_are_external() {
 /// The relative luminance (WCAG 2.2) of a theme's colour.
 fn luminance(theme: &str, name: &str) -> f64 {
     let (_, rest) = theme.split_once(&format!("--{name}: #")).unwrap_or_else(|| panic!("{name}"));
-    let part = |at: usize| f64::from(u8::from_str_radix(&rest[at..at + 2], 16).unwrap()) / 255.0;
-    let linear = |part: f64| {
-        if part <= 0.04045 { part / 12.92 } else { ((part + 0.055) / 1.055).powf(2.4) }
+    let channel = |at: usize| f64::from(u8::from_str_radix(&rest[at..at + 2], 16).unwrap()) / 255.0;
+    let linear = |channel: f64| {
+        if channel <= 0.04045 { channel / 12.92 } else { ((channel + 0.055) / 1.055).powf(2.4) }
     };
-    0.2126 * linear(part(0)) + 0.7152 * linear(part(2)) + 0.0722 * linear(part(4))
+    0.2126 * linear(channel(0)) + 0.7152 * linear(channel(2)) + 0.0722 * linear(channel(4))
 }
 
 #[test]

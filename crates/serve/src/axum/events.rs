@@ -1,6 +1,6 @@
 //! Streams events as the body of an axum response.
 
-use super::response;
+use super::to_response;
 use crate::Responder;
 use crate::events::{EventStream, PREAMBLE, ReadOutcome, Subscriber};
 use axum::body::{Body, Bytes};
@@ -15,15 +15,15 @@ use tachometer_support::sync::Mutex;
 
 /// The waker of the task that is waiting for events, if any.
 #[derive(Default)]
-struct Task(Mutex<Option<Waker>>);
+struct TaskWaker(Mutex<Option<Waker>>);
 
-impl Task {
+impl TaskWaker {
     fn register(&self, waker: &Waker) {
         *self.0.lock() = Some(waker.clone());
     }
 }
 
-impl Subscriber for Task {
+impl Subscriber for TaskWaker {
     fn wake(&self) {
         let waker = self.0.lock().take();
         if let Some(waker) = waker {
@@ -34,9 +34,9 @@ impl Subscriber for Task {
 
 struct EventBody {
     events: EventStream,
-    task: Arc<Task>,
+    task: Arc<TaskWaker>,
     responder: Responder,
-    started: bool,
+    has_sent_preamble: bool,
 }
 
 impl Stream for EventBody {
@@ -45,9 +45,9 @@ impl Stream for EventBody {
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         // Register before reading, so that an event published after the read wakes the task.
         self.task.register(context.waker());
-        let started = std::mem::replace(&mut self.started, true);
-        let mut out = if started { Vec::new() } else { PREAMBLE.to_vec() };
-        match self.events.take(&mut out) {
+        let has_sent_preamble = std::mem::replace(&mut self.has_sent_preamble, true);
+        let mut out = if has_sent_preamble { Vec::new() } else { PREAMBLE.to_vec() };
+        match self.events.read_batch(&mut out) {
             ReadOutcome::Empty if out.is_empty() => Poll::Pending,
             ReadOutcome::Empty | ReadOutcome::Events => Poll::Ready(Some(Ok(out.into()))),
             ReadOutcome::Lagged => {
@@ -59,20 +59,20 @@ impl Stream for EventBody {
 }
 
 /// Handles a request for the event stream. This never blocks, because events are in memory.
-pub(super) async fn answer(State(responder): State<Responder>, request: Request) -> Response {
+pub(super) async fn handle_request(State(responder): State<Responder>, request: Request) -> Response {
     let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
     let headers = request.headers().iter();
     let headers: Vec<_> = headers.map(|(name, value)| (name.as_str(), value.as_bytes())).collect();
     match responder.stream(request.method().as_str(), target, &headers) {
-        Err(answer) => response(answer),
+        Err(answer) => to_response(answer),
         Ok((events, head)) => {
-            let task = Arc::<Task>::default();
+            let task = Arc::<TaskWaker>::default();
             let subscriber: Arc<dyn Subscriber> = task.clone();
             let weak: Weak<dyn Subscriber> = Arc::downgrade(&subscriber);
             events.subscribe(weak);
-            let mut response = response(head);
+            let mut response = to_response(head);
             *response.body_mut() =
-                Body::from_stream(EventBody { events, task, responder, started: false });
+                Body::from_stream(EventBody { events, task, responder, has_sent_preamble: false });
             response
         }
     }

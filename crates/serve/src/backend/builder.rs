@@ -66,7 +66,7 @@ impl BackendBuilder {
         /// Defaults to [`DEFAULT_QUERY_TIME_LIMIT`].
         time_limit(limit: Duration) => time_limit;
         /// Sets the maximum size of a response, in bytes. Defaults to [`MAX_HTTP_ANSWER_BYTES`].
-        max_bytes(most: usize) => max_bytes;
+        max_bytes(max: usize) => max_bytes;
     }
 
     /// Validates the settings and builds the client, without connecting to the backend.

@@ -42,7 +42,7 @@ impl Server {
         is_post: bool,
         limit: Duration,
     ) -> Result<(u16, Vec<u8>), BackendError> {
-        let failed = |Failure { kind, message: reason }| {
+        let to_backend_error = |Failure { kind, message: reason }| {
             let address = self.address.clone();
             match kind {
                 FailureKind::Timeout => BackendError::TimedOut { address, limit },
@@ -54,9 +54,9 @@ impl Server {
         let defaults = self.parameters.iter().map(|(name, value)| (&**name, &**value));
         let form = form(defaults.chain(pairs.iter().copied()));
         let accept = ("accept", "application/json");
-        let answer = if is_post {
-            let kind = ("content-type", "application/x-www-form-urlencoded");
-            self.client.send(Method::POST, path, &[accept, kind], form.as_bytes(), limit)
+        let response = if is_post {
+            let content_type = ("content-type", "application/x-www-form-urlencoded");
+            self.client.send(Method::POST, path, &[accept, content_type], form.as_bytes(), limit)
         } else {
             let separator = if form.is_empty() { "" } else { "?" };
             self.client.send(
@@ -67,10 +67,10 @@ impl Server {
                 limit,
             )
         };
-        let mut answer = answer.map_err(failed)?;
-        let (status, mut body) = (answer.status(), answer.body(self.max_bytes).map_err(failed)?);
+        let mut response = response.map_err(to_backend_error)?;
+        let (status, mut body) = (response.status(), response.body(self.max_bytes).map_err(to_backend_error)?);
         if status != 200 {
-            body = answer.redactor().redact(&String::from_utf8_lossy(&body)).into_bytes();
+            body = response.redactor().redact(&String::from_utf8_lossy(&body)).into_bytes();
         }
         // Strip a byte order mark, which is invalid in JSON, because the body may be forwarded.
         Ok((status, body.strip_prefix("\u{feff}".as_bytes()).map(<[u8]>::to_vec).unwrap_or(body)))
@@ -80,7 +80,8 @@ impl Server {
         BackendError::Malformed { address: self.address.clone(), reason: reason.into() }
     }
 
-    /// Returns the body of a successful response, without checking that it is JSON, or the error.
+    /// Returns the body if the status is 200, without checking that it is JSON. Converts any other
+    /// status to an error.
     fn classify(&self, status: u16, body: Vec<u8>) -> Result<String, CallError> {
         let text = String::from_utf8(body);
         if status == 200 {
@@ -129,7 +130,7 @@ impl Backend {
         let started = Instant::now();
         let limit = limit.min(self.server.time_limit);
         let sent = self.server.send(path, form, is_post, limit);
-        let answer = sent.map_err(CallError::from).and_then(|(status, body)| {
+        let response = sent.map_err(CallError::from).and_then(|(status, body)| {
             let body = self.server.classify(status, body)?;
             match check(&body) {
                 Ok(()) => Ok(body),
@@ -139,9 +140,9 @@ impl Backend {
             }
         });
         if let Some(metrics) = &self.metrics {
-            metrics.record(answer.as_ref().err().map(|failure| &failure.error), started.elapsed());
+            metrics.record(response.as_ref().err().map(|failure| &failure.error), started.elapsed());
         }
-        answer
+        response
     }
 }
 

@@ -28,11 +28,11 @@ impl Shape {
                 data.as_object().map(drop).ok_or_else(|| type_error("data", "an object"))
             }
         };
-        success(text, check).map(drop)
+        parse_success(text, check).map(drop)
     }
 }
 
-/// The type and the message of an error response.
+/// Parses the type and the message of an error response.
 pub(super) fn error(text: &str) -> Option<(String, String)> {
     let document = Document::parse(text.as_bytes()).ok()?;
     let text = |name| document.root().get(name).and_then(Json::as_str).unwrap_or_default();
@@ -40,30 +40,30 @@ pub(super) fn error(text: &str) -> Option<(String, String)> {
         .then(|| (text("errorType").to_owned(), text("error").to_owned()))
 }
 
-/// The alerts of a response, as a JSON array.
+/// Extracts the alerts of a response, as a JSON array.
 pub(super) fn alerts(text: &str) -> Result<String, String> {
     let read = |data: Json<'_>, _: &Allowance| {
         let alerts = field(data, "alerts")?;
         list(alerts, "alerts").map(|_| alerts.to_string())
     };
-    success(text, read).map(|(alerts, _)| alerts)
+    parse_success(text, read).map(|(alerts, _)| alerts)
 }
 
-/// Reads the `data` of a successful response. Also returns why series may be missing from it.
-fn success<T>(
+/// Reads the `data` of a successful response. If the data is partial, also returns the reason.
+fn parse_success<T>(
     text: &str,
     read: impl FnOnce(Json<'_>, &Allowance) -> Result<T, String>,
 ) -> Result<(T, Option<String>), String> {
     let document = Document::parse(text.as_bytes()).map_err(parse_error)?;
     let (root, allowance) = (document.root(), Allowance::for_input(text.len(), 0));
     let status = string(field(root, "status")?, "status")?;
-    let mut partial = None;
+    let mut partial_reason = None;
     for warning in optional_list(root, "warnings")? {
         let warning = string(warning, "a warning")?;
         warn(|| warning.to_owned());
         // Warnings without this prefix concern storage, such as an unresponsive Thanos store.
-        if partial.is_none() && !warning.starts_with("PromQL ") {
-            partial = Some(warning.to_owned());
+        if partial_reason.is_none() && !warning.starts_with("PromQL ") {
+            partial_reason = Some(warning.to_owned());
         }
     }
     for info in optional_list(root, "infos")? {
@@ -72,10 +72,10 @@ fn success<T>(
     }
     // VictoriaMetrics: a node did not respond.
     if root.get("isPartial").and_then(Json::as_bool) == Some(true) {
-        partial.get_or_insert_with(|| "isPartial is true".to_owned());
+        partial_reason.get_or_insert_with(|| "isPartial is true".to_owned());
     }
-    match optional(root, "data") {
-        Some(data) if status == "success" => Ok((read(data, &allowance)?, partial)),
+    match optional_field(root, "data") {
+        Some(data) if status == "success" => Ok((read(data, &allowance)?, partial_reason)),
         _ => Err(format!("the response has status {status:.30?} or no data")),
     }
 }
@@ -92,7 +92,7 @@ fn field<'a>(object: Json<'a>, name: &str) -> Result<Json<'a>, String> {
     object.get(name).ok_or_else(|| parse_error(format_args!("missing field `{name}`")))
 }
 
-fn optional<'a>(object: Json<'a>, name: &str) -> Option<Json<'a>> {
+fn optional_field<'a>(object: Json<'a>, name: &str) -> Option<Json<'a>> {
     object.get(name).filter(|value| !value.is_null())
 }
 
@@ -105,7 +105,7 @@ fn list<'a>(value: Json<'a>, what: &str) -> Result<Items<'a>, String> {
 }
 
 fn optional_list<'a>(object: Json<'a>, name: &str) -> Result<Items<'a>, String> {
-    optional(object, name).map_or(Ok(Items::default()), |value| list(value, name))
+    optional_field(object, name).map_or(Ok(Items::default()), |value| list(value, name))
 }
 
 /// Reads all `items`, and charges their size to `allowance`.
@@ -123,14 +123,14 @@ fn read_all<'a, T>(
     Ok(all)
 }
 
-/// The type of a query's result, and the result.
+/// Returns the `resultType` and the `result` of a query response.
 fn result(data: Json<'_>) -> Result<(&str, Items<'_>), String> {
     Ok((string(field(data, "resultType")?, "resultType")?, list(field(data, "result")?, "result")?))
 }
 
-/// The result of a query, and why series may be missing from it.
+/// Parses the result of a query. If the result is partial, also returns the reason.
 pub(super) fn answer(text: &str) -> Result<(Answer, Option<String>), String> {
-    success(text, |data, allowance| {
+    parse_success(text, |data, allowance| {
         let (kind, result) = result(data)?;
         Ok(match kind {
             "scalar" => {
@@ -142,17 +142,17 @@ pub(super) fn answer(text: &str) -> Result<(Answer, Option<String>), String> {
                 Answer::Text { time_ms, value: string(value, "the result")?.to_owned() }
             }
             "vector" => {
-                Answer::Vector(read_all(result, allowance, |series| instant(series, allowance))?)
+                Answer::Vector(read_all(result, allowance, |series| instant_sample(series, allowance))?)
             }
             "matrix" => {
-                Answer::Matrix(read_all(result, allowance, |series| range(series, allowance))?)
+                Answer::Matrix(read_all(result, allowance, |series| sample_range(series, allowance))?)
             }
             other => return Err(format!("{other:.30?} is not a result type")),
         })
     })
 }
 
-/// A time in milliseconds, and the value at that time.
+/// Parses a `[seconds, value]` pair, and converts the time to milliseconds.
 fn point(mut pair: Items<'_>) -> Result<(i64, Json<'_>), String> {
     let seconds = pair.next().and_then(|time| time.as_number()?.as_f64());
     match (seconds, pair.next(), pair.next()) {
@@ -166,7 +166,7 @@ fn float_point(pair: Json<'_>) -> Result<(i64, f64), String> {
     Ok((time_ms, number(value)?))
 }
 
-/// A sample of a native histogram.
+/// Parses a sample of a native histogram.
 fn histogram_point(
     pair: Json<'_>,
     allowance: &Allowance,
@@ -199,9 +199,9 @@ fn labels(series: Json<'_>, allowance: &Allowance) -> Result<Labels, String> {
     Ok(Labels::new(pairs))
 }
 
-fn instant(series: Json<'_>, allowance: &Allowance) -> Result<InstantSample, String> {
+fn instant_sample(series: Json<'_>, allowance: &Allowance) -> Result<InstantSample, String> {
     let labels = labels(series, allowance)?;
-    let (time_ms, value) = match (optional(series, "value"), optional(series, "histogram")) {
+    let (time_ms, value) = match (optional_field(series, "value"), optional_field(series, "histogram")) {
         (Some(pair), None) => {
             float_point(pair).map(|(time, value)| (time, Sample::Float(value)))?
         }
@@ -212,7 +212,7 @@ fn instant(series: Json<'_>, allowance: &Allowance) -> Result<InstantSample, Str
     Ok(InstantSample { labels, time_ms, value })
 }
 
-fn range(series: Json<'_>, allowance: &Allowance) -> Result<SampleRange, String> {
+fn sample_range(series: Json<'_>, allowance: &Allowance) -> Result<SampleRange, String> {
     let labels = labels(series, allowance)?;
     let floats = read_all(optional_list(series, "values")?, allowance, float_point)?;
     let histograms = optional_list(series, "histograms")?;
@@ -224,22 +224,22 @@ fn range(series: Json<'_>, allowance: &Allowance) -> Result<SampleRange, String>
     Ok(SampleRange { labels, floats, histograms })
 }
 
-/// The API writes values as strings.
+/// Parses a sample value, which the API writes as a string.
 fn number(value: Json<'_>) -> Result<f64, String> {
     let text = string(value, "a value")?;
     text.parse().map_err(|_| format!("{text:.30?} is not a number"))
 }
 
-/// Label names or values, sorted.
+/// Parses and sorts a list of label names or values.
 pub(super) fn names(text: &str) -> Result<Vec<String>, String> {
-    let (mut names, _) = success(text, |data, allowance| {
+    let (mut names, _) = parse_success(text, |data, allowance| {
         read_all(list(data, "data")?, allowance, |name| string(name, "a name").map(str::to_owned))
     })?;
     names.sort();
     Ok(names)
 }
 
-/// The metadata of metrics.
+/// Parses a response of `/api/v1/metadata`.
 pub(super) fn metadata(text: &str) -> Result<Vec<Metadata>, String> {
     const KINDS: [&str; 6] = ["counter", "gauge", "histogram", "summary", "info", "stateset"];
     let read = |data: Json<'_>, allowance: &Allowance| {
@@ -249,7 +249,7 @@ pub(super) fn metadata(text: &str) -> Result<Vec<Metadata>, String> {
         {
             all.extend(read_all(list(entries, "a metric's metadata")?, allowance, |entry| {
                 allowance.take(metric.len())?;
-                let text = |name| optional(entry, name).map_or(Ok(""), |text| string(text, name));
+                let text = |name| optional_field(entry, name).map_or(Ok(""), |text| string(text, name));
                 let kind = string(field(entry, "type")?, "type")?;
                 Ok(Metadata {
                     metric: metric.to_owned(),
@@ -261,7 +261,7 @@ pub(super) fn metadata(text: &str) -> Result<Vec<Metadata>, String> {
         }
         Ok(all)
     };
-    success(text, read).map(|(all, _)| all)
+    parse_success(text, read).map(|(all, _)| all)
 }
 
 #[cfg(test)]

@@ -24,20 +24,20 @@ impl Source for Backend {
         // Prometheus 3 and VictoriaMetrics exclude the start of a range.
         let window = to_ms.saturating_sub(from_ms).clamp(0, MAX_BACKEND_WINDOW_MS) + 1;
         let selector = selector(matchers)?;
-        let ranges = match self.complete_instant(&format!("{selector}[{window}ms]"), to_ms)? {
+        let ranges = match self.query_instant_complete(&format!("{selector}[{window}ms]"), to_ms)? {
             Answer::Matrix(ranges) if ranges.is_empty() => return Ok(Vec::new()),
             Answer::Matrix(ranges) => ranges,
-            _ => return Err(self.unexpected("samples of a range")),
+            _ => return Err(self.unexpected_result_type("samples of a range")),
         };
-        let Answer::Vector(present) = self.complete_instant(&selector, to_ms)? else {
-            return Err(self.unexpected("series at a moment"));
+        let Answer::Vector(present) = self.query_instant_complete(&selector, to_ms)? else {
+            return Err(self.unexpected_result_type("series at a moment"));
         };
         let present: HashSet<Labels> = present.into_iter().map(|sample| sample.labels).collect();
-        let fetched = |range: SampleRange| {
+        let to_series = |range: SampleRange| {
             let is_present = present.contains(&range.labels);
             Arc::new(FetchedSeries::new(range, is_present, to_ms)) as Arc<dyn Series>
         };
-        Ok(ranges.into_iter().map(fetched).collect())
+        Ok(ranges.into_iter().map(to_series).collect())
     }
 
     fn label_names(
@@ -46,7 +46,7 @@ impl Source for Backend {
         from_ms: i64,
         to_ms: i64,
     ) -> Result<Vec<String>, QueryError> {
-        self.names("/api/v1/labels", true, matchers, (from_ms, to_ms))
+        self.fetch_names("/api/v1/labels", true, matchers, (from_ms, to_ms))
     }
 
     fn label_values(
@@ -62,7 +62,7 @@ impl Source for Backend {
             });
         }
         let path = format!("/api/v1/label/{name}/values");
-        self.names(&path, false, matchers, (from_ms, to_ms))
+        self.fetch_names(&path, false, matchers, (from_ms, to_ms))
     }
 
     /// Returns the backend's metadata, or an empty list if the request fails.
@@ -97,7 +97,7 @@ impl Source for Backend {
 
 impl Backend {
     /// Runs an instant query, and fails if the result is partial.
-    fn complete_instant(&self, query: &str, time_ms: i64) -> Result<Answer, QueryError> {
+    fn query_instant_complete(&self, query: &str, time_ms: i64) -> Result<Answer, QueryError> {
         let times = Some(Times::Instant(time_ms));
         self.reject_partial(self.run_query(query, times, self.time_limit(), None))
     }
@@ -115,11 +115,11 @@ impl Backend {
         }
     }
 
-    fn unexpected(&self, expected: &str) -> QueryError {
+    fn unexpected_result_type(&self, expected: &str) -> QueryError {
         QueryError::Source { reason: format!("{} has no {expected}", self.address()) }
     }
 
-    fn names(
+    fn fetch_names(
         &self,
         path: &str,
         is_post: bool,
@@ -178,7 +178,7 @@ impl FetchedSeries {
 }
 
 /// Returns the samples from `from_ms` to `to_ms` inclusive.
-fn within<T>(samples: &[(i64, T)], from_ms: i64, to_ms: i64) -> &[(i64, T)] {
+fn samples_between<T>(samples: &[(i64, T)], from_ms: i64, to_ms: i64) -> &[(i64, T)] {
     let from = samples.partition_point(|(time, _)| *time < from_ms);
     let to = samples.partition_point(|(time, _)| *time <= to_ms);
     &samples[from..to.max(from)]
@@ -198,11 +198,11 @@ impl Series for FetchedSeries {
     }
 
     fn floats(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, f64)>) {
-        out.extend_from_slice(within(&self.0.floats, from_ms, to_ms));
+        out.extend_from_slice(samples_between(&self.0.floats, from_ms, to_ms));
     }
 
     fn histograms(&self, from_ms: i64, to_ms: i64, out: &mut Vec<(i64, Arc<Distribution>)>) {
-        out.extend_from_slice(within(&self.0.histograms, from_ms, to_ms));
+        out.extend_from_slice(samples_between(&self.0.histograms, from_ms, to_ms));
     }
 }
 

@@ -31,9 +31,9 @@ impl ListenerBuilder {
     ) -> Result<Listener, Error> {
         self.check(engine)?;
         let socket = TcpListener::bind(&address).map_err(|error| bind_error(&address, error))?;
-        let failed = |error| start_error(&format!("{address:?}"), error);
-        socket.set_nonblocking(true).map_err(failed)?;
-        let bound = Address::Tcp(socket.local_addr().map_err(failed)?);
+        let to_error = |error| start_error(&format!("{address:?}"), error);
+        socket.set_nonblocking(true).map_err(to_error)?;
+        let bound = Address::Tcp(socket.local_addr().map_err(to_error)?);
         let socket = Socket::Tcp(mio::net::TcpListener::from_std(socket));
         self.start(engine, socket, bound)
     }
@@ -54,8 +54,8 @@ impl ListenerBuilder {
         #[cfg(unix)]
         {
             let (socket, file) = crate::unix::bind(path, self.socket_mode.unwrap_or(0o600))?;
-            let failed = |error| start_error(&path.display().to_string(), error);
-            socket.set_nonblocking(true).map_err(failed)?;
+            let to_error = |error| start_error(&path.display().to_string(), error);
+            socket.set_nonblocking(true).map_err(to_error)?;
             let socket = Socket::Unix(mio::net::UnixListener::from_std(socket), file);
             self.start(engine, socket, Address::Unix(path.to_owned()))
         }
@@ -112,7 +112,7 @@ impl ListenerBuilder {
         #[cfg(feature = "promql")]
         if let (Some((rules, _)), Address::Tcp(local)) = (&self.queries.rules, &address) {
             let scheme = if encryption.is_some() { "https" } else { "http" };
-            rules.served_at(&format!(
+            rules.set_url(&format!(
                 "{scheme}://{}{}",
                 advertised_address(*local),
                 self.config.prefix

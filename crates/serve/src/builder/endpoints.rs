@@ -66,13 +66,13 @@ impl ListenerBuilder {
     /// request that exceeds it receives an error that names the limit. Defaults to the value in the
     /// process-wide [`Bounds`](tachometer_query::Bounds).
     #[cfg(feature = "promql")]
-    pub fn query_bytes(mut self, most: usize) -> Self {
-        self.queries.max_bytes = Some(most);
+    pub fn query_bytes(mut self, max: usize) -> Self {
+        self.queries.max_bytes = Some(max);
         self
     }
 
     /// Adds a custom endpoint that handles `GET` and `HEAD` requests for `path` by calling
-    /// `answer`.
+    /// `handler`.
     ///
     /// The path is relative to the [prefix](ListenerBuilder::prefix). Any client that may read
     /// `/metrics` can use the endpoint.
@@ -111,12 +111,12 @@ impl ListenerBuilder {
     pub fn endpoint(
         mut self,
         path: impl Into<String>,
-        answer: impl Fn(&EndpointRequest<'_>) -> Result<EndpointAnswer, EndpointError>
+        handler: impl Fn(&EndpointRequest<'_>) -> Result<EndpointAnswer, EndpointError>
         + Send
         + Sync
         + 'static,
     ) -> Self {
-        if let Err(error) = self.config.custom.add(path.into(), Arc::new(answer)) {
+        if let Err(error) = self.config.custom.add(path.into(), Arc::new(handler)) {
             self.first_error.get_or_insert(error);
         }
         self
@@ -206,7 +206,7 @@ impl ListenerBuilder {
     ///
     /// Use this when the history does not fit in the memory of the process. A server that receives
     /// the same series through remote write evaluates the queries, transparently to clients. If
-    /// both methods are called, the last call takes effect.
+    /// both this method and `query` are called, the last call takes effect.
     ///
     /// Request parameters are validated as usual. The backend's data, errors and version (in
     /// `status/buildinfo`) are passed through. If the backend is down, is too slow or sends an
@@ -272,8 +272,8 @@ impl ListenerBuilder {
     /// # Ok::<(), Box<dyn std::error::Error>>(())
     /// ```
     #[cfg(feature = "page")]
-    pub fn page(mut self, wanted: bool) -> Self {
-        self.config.dashboard_disabled = !wanted;
+    pub fn page(mut self, enabled: bool) -> Self {
+        self.config.dashboard_disabled = !enabled;
         self
     }
 

@@ -106,7 +106,7 @@ impl Call {
         }
     }
 
-    /// Whether the call is repeated to feed a stream.
+    /// Whether the call is repeated for each event of a stream.
     pub(crate) fn is_repeated(&self) -> bool {
         self.endpoint == Endpoint::Live
     }

@@ -115,11 +115,11 @@ type Handler = dyn Fn(&EndpointRequest<'_>) -> Result<EndpointAnswer, EndpointEr
 pub(crate) struct CustomEndpoints(Arc<BTreeMap<String, Arc<Handler>>>);
 
 impl CustomEndpoints {
-    pub(crate) fn add(&mut self, path: String, answer: Arc<Handler>) -> Result<(), Error> {
+    pub(crate) fn add(&mut self, path: String, handler: Arc<Handler>) -> Result<(), Error> {
         let invalid = |reason: String| Err(Error::InvalidSetting { setting: "endpoint", reason });
-        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte);
+        let is_path_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"/-._~".contains(&byte);
         let is_path = path.starts_with('/') && path.len() > 1 && !path.contains("//");
-        if !is_path || path.ends_with('/') || !path.bytes().all(is_allowed) {
+        if !is_path || path.ends_with('/') || !path.bytes().all(is_path_byte) {
             return invalid(format!(
                 "{path:?} is not a valid path; use letters, digits, '-', '.', '_' and '~', as in /api/v1/nodes"
             ));
@@ -138,7 +138,7 @@ impl CustomEndpoints {
                 advice: "combine several endpoints into one that takes a parameter",
             });
         }
-        Arc::make_mut(&mut self.0).insert(path, answer);
+        Arc::make_mut(&mut self.0).insert(path, handler);
         Ok(())
     }
 

@@ -6,7 +6,7 @@ use crate::service::Reply;
 use std::fmt;
 use tachometer_support::limits::{MAX_HTTP_LIVE_STREAMS, MAX_HTTP_QUERIES};
 
-/// An API error. `kind` is the Prometheus error type.
+/// An API error. `kind` is the Prometheus error type, such as `bad_data`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ApiError {
     pub(crate) kind: &'static str,

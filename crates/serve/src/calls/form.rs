@@ -10,7 +10,7 @@ pub(crate) struct Form(Vec<(String, String)>);
 
 impl Form {
     /// Parses a body and a query string. An error is a message for the client.
-    pub(crate) fn read(body: &[u8], query: &str) -> Result<Form, String> {
+    pub(crate) fn parse(body: &[u8], query: &str) -> Result<Form, String> {
         let body = std::str::from_utf8(body)
             .map_err(|_| "the request body is not valid UTF-8".to_owned())?;
         let mut all = Vec::new();
@@ -32,9 +32,9 @@ impl Form {
         self.0.iter().any(|pair| pair.1.contains(text))
     }
 
-    /// Returns a copy with each value replaced by `value(name, old_value)`.
-    pub(crate) fn map(&self, value: impl Fn(&str, &str) -> String) -> Form {
-        Form(self.0.iter().map(|(name, old)| (name.clone(), value(name, old))).collect())
+    /// Returns a copy with each value replaced by `replace(name, old_value)`.
+    pub(crate) fn map(&self, replace: impl Fn(&str, &str) -> String) -> Form {
+        Form(self.0.iter().map(|(name, old)| (name.clone(), replace(name, old))).collect())
     }
 
     pub(crate) fn all(&self, name: &str) -> impl Iterator<Item = &str> {

@@ -24,7 +24,8 @@ use tachometer_support::limits::{
     HTTP_QUERY_THREADS, MAX_HTTP_QUERIES,
 };
 
-/// Stays alive while the client waits for the response. `None` if the call cannot be cancelled.
+/// A reference that can be upgraded for as long as the client waits for the response. `None` if the
+/// call cannot be cancelled.
 pub(crate) type Requester = Option<Weak<()>>;
 
 /// Handles calls to the query API.
@@ -106,7 +107,7 @@ impl Calls {
     /// Handles a call within `timeout`. Fails soon after `requester` is dropped.
     fn answer(&self, call: &Call, requester: Requester, timeout: Duration) -> Reply {
         let body = if call.has_form { &call.body[..] } else { &[] };
-        let form = Form::read(body, &call.query)
+        let form = Form::parse(body, &call.query)
             .map_err(|reason| ApiError::bad_data(format!("error parsing form values: {reason}")));
         let answer = form.and_then(|form| match (&call.endpoint, &self.api) {
             (Endpoint::Custom(path), _) => self.custom.answer(path, &form),

@@ -20,7 +20,8 @@ use tachometer_engine::resources::{Work, Working};
 use tachometer_engine::runtime::spawn_thread;
 use tachometer_support::limits::HTTP_LIVE_GAP;
 
-/// A call with the token of its connection. `requester` dies when the client stops waiting.
+/// A call with the token of its connection. `requester` has no strong references once the client
+/// stops waiting.
 pub(crate) struct Job {
     pub(crate) connection: usize,
     pub(crate) call: Call,
@@ -113,8 +114,10 @@ impl Shared {
             job.call.is_slow = job.call.is_repeated()
                 && !self.calls.uses_backend()
                 && started.elapsed() >= HTTP_LIVE_GAP;
-            let reply = (was_slow || !job.call.is_slow).then_some(reply);
-            // Both fail only if the listener has stopped.
+            // A tick that has just become slow may have timed out, so it is retried in the query
+            // lane.
+let reply = (was_slow || !job.call.is_slow).then_some(reply);
+            // Sending and waking fail only if the listener has stopped.
             let _ = self.done.send((job, reply));
             let _ = self.waker.wake();
         }

@@ -88,7 +88,7 @@ impl<S: Stream> Connection<S> {
         }
     }
 
-    /// Sends the response to a call. For a tick, `is_slow` selects the lane of the next one.
+    /// Sends the response to a call. For a tick, `is_slow` selects the lane of the next tick.
     pub(crate) fn deliver(
         &mut self,
         reply: Reply,

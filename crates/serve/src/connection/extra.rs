@@ -38,7 +38,7 @@ impl<S: Stream> Connection<S> {
         (is_idle && self.idle_since + self.limits.request_time <= now).then_some(self.idle_since)
     }
 
-    /// Returns `true` if the waiting request is a health probe, and then closes the connection
+    /// Returns `true` if the waiting request is a health probe. In that case, the connection closes
     /// after the response.
     pub(crate) fn allow_probe(&mut self) -> bool {
         let State::RequestReady { request, .. } = &mut self.state else { return false };

@@ -22,7 +22,7 @@ impl<S: Stream> Connection<S> {
                 Err(_) if events.is_lagging() => break,
                 Err(_) => return Progress::Waiting,
             }
-            match events.take(out.text()) {
+            match events.read_batch(out.text()) {
                 // Each new batch gets the full write timeout.
                 ReadOutcome::Events => self.deadline = now + HTTP_WRITE_TIMEOUT,
                 ReadOutcome::Empty => {
@@ -67,7 +67,7 @@ impl<S: Stream> Connection<S> {
     }
 
     /// Returns the call for the next tick if it is due, for the pool to handle by `deadline`. The
-    /// returned reference dies when the client stops waiting.
+    /// returned reference can be upgraded only while the client is waiting.
     pub(crate) fn tick(
         &mut self,
         now: Instant,

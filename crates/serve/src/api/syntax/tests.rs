@@ -47,23 +47,23 @@ fn binary_operators_include_vector_matching() {
     );
     assert_eq!(matching("a unless on (x) b"), expected_matching("many-to-many", true, &["x"], &[]));
     assert_eq!(matching("a + 1"), Value::Null);
-    let less = parse_tree("-time() < bool 2");
+    let comparison = parse_tree("-time() < bool 2");
     assert_eq!(
-        (&less["op"], &less["bool"], &less["lhs"]["type"]),
+        (&comparison["op"], &comparison["bool"], &comparison["lhs"]["type"]),
         (&json!("<"), &json!(true), &json!("unaryExpr"))
     );
-    assert_eq!(less["rhs"], json!({ "type": "numberLiteral", "val": "2" }));
+    assert_eq!(comparison["rhs"], json!({ "type": "numberLiteral", "val": "2" }));
 }
 
 #[test]
 fn calls_and_aggregations_include_their_parameters() {
-    let sum = parse_tree("topk without (x) (3, (a))");
+    let topk = parse_tree("topk without (x) (3, (a))");
     assert_eq!(
-        (&sum["op"], &sum["without"], &sum["grouping"]),
+        (&topk["op"], &topk["without"], &topk["grouping"]),
         (&json!("topk"), &json!(true), &json!(["x"]))
     );
-    assert_eq!(sum["param"], json!({ "type": "numberLiteral", "val": "3" }));
-    assert_eq!(sum["expr"], json!({ "type": "parenExpr", "expr": selector_json("a") }));
+    assert_eq!(topk["param"], json!({ "type": "numberLiteral", "val": "3" }));
+    assert_eq!(topk["expr"], json!({ "type": "parenExpr", "expr": selector_json("a") }));
     let ungrouped = parse_tree("sum(a)");
     assert_eq!(
         (&ungrouped["param"], &ungrouped["without"], &ungrouped["grouping"]),
