@@ -118,7 +118,9 @@ impl Authority {
         let is_hostname_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
         let is_valid = match address {
             Some(address) => address.parse::<std::net::Ipv6Addr>().is_ok(),
-            None => (1..=MAX_HOST_BYTES).contains(&host.len()) && host.bytes().all(is_hostname_byte),
+            None => {
+                (1..=MAX_HOST_BYTES).contains(&host.len()) && host.bytes().all(is_hostname_byte)
+            }
         };
         if !is_valid {
             return Err(

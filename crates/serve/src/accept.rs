@@ -69,12 +69,12 @@ pub(super) fn preferred_format<'a>(
         // Among equally specific ranges, the higher weight wins.
         let Some((specificity, weight, rank)) = matches.max() else { continue };
         // Between formats, the weight counts before the specificity.
-let score = (weight, specificity, rank);
-if weight > 0 && score > best_score {
-(best_score, best_index) = (score, index);
-}
-}
-best_index
+        let score = (weight, specificity, rank);
+        if weight > 0 && score > best_score {
+            (best_score, best_index) = (score, index);
+        }
+    }
+    best_index
 }
 
 /// Returns the coding that an `Accept-Encoding` header prefers, or `None` if it rejects all of
@@ -89,7 +89,7 @@ pub(super) fn preferred_coding(accept: Option<&str>) -> Option<Coding> {
     let listed_weight = |coding: Coding| first_weight(&|name| coding.has_name(name)).or(wildcard);
     let weight = |coding: Coding| match (listed_weight(coding), coding) {
         // Doubled, to leave room for unlisted identity below the lowest weight.
-(Some(weight), _) => u32::from(weight) * 2,
+        (Some(weight), _) => u32::from(weight) * 2,
         // Unlisted identity is acceptable, but ranks below every listed coding.
         (None, Coding::Identity) => 1,
         (None, _) => 0,

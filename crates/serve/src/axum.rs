@@ -74,7 +74,8 @@ impl ListenerBuilder {
         let prefixed = |path: &str| format!("{}{path}", config.prefix);
         let mut router = Router::new();
         if config.alerts {
-            router = router.route(&prefixed("/api/v1/events"), axum::routing::any(events::handle_request));
+            router = router
+                .route(&prefixed("/api/v1/events"), axum::routing::any(events::handle_request));
         }
         for path in paths {
             router = router.route(&prefixed(path), axum::routing::any(handle_request));

@@ -76,7 +76,7 @@ pub(super) struct Connection<S> {
     /// Bytes of the next request, and of any pipelined ones.
     buffer: Box<[u8]>,
     /// The number of bytes in use at the start of `buffer`.
-filled: usize,
+    filled: usize,
     /// Whether the client has closed its write half.
     read_closed: bool,
     responses_started: u32,

@@ -47,15 +47,15 @@ struct Inner {
     /// The value of `next` before the last evaluation.
     evaluation_start: u64,
     /// The number of `generation` events so far.
-generation_count: u64,
-latest_generation: Option<LazyEvent>,
+    generation_count: u64,
+    latest_generation: Option<LazyEvent>,
     subscribers: Vec<Weak<dyn Subscriber>>,
     open_streams: usize,
 }
 
 impl Inner {
     /// Returns the sequence number of the oldest event in the ring.
-fn first(&self) -> u64 {
+    fn first(&self) -> u64 {
         self.next - self.ring.len() as u64
     }
 
@@ -86,7 +86,7 @@ impl Events {
         }
         if generation.is_some() {
             inner.generation_count += 1;
-inner.latest_generation = generation;
+            inner.latest_generation = generation;
         }
         inner.subscribers.retain(|subscriber| subscriber.strong_count() > 0);
         // Do not wake subscribers while no stream is open.
@@ -111,7 +111,8 @@ inner.latest_generation = generation;
             return None;
         }
         inner.open_streams += 1;
-        let mut stream = EventStream { events: self.clone(), next: 0, generation_count: 0, missed: None };
+        let mut stream =
+            EventStream { events: self.clone(), next: 0, generation_count: 0, missed: None };
         let sequence_number =
             |id: &str| id.strip_prefix(&*self.run_id)?.strip_prefix('-')?.parse::<u64>().ok();
         stream.next = match last {
@@ -148,7 +149,7 @@ pub(super) struct EventStream {
     /// The sequence number of the next event to read.
     next: u64,
     /// The number of `generation` events when this stream last read one.
-generation_count: u64,
+    generation_count: u64,
     /// The count for a pending `missed` event, as JSON.
     missed: Option<String>,
 }
@@ -188,8 +189,8 @@ impl EventStream {
         }
         // A `generation` event follows all changes up to that snapshot.
         if self.next == inner.next && self.generation_count < inner.generation_count {
-self.generation_count = inner.generation_count;
-let text = inner.latest_generation.as_ref().map(|serialize| serialize());
+            self.generation_count = inner.generation_count;
+            let text = inner.latest_generation.as_ref().map(|serialize| serialize());
             out.extend_from_slice(text.unwrap_or_default().as_bytes());
         }
         if out.is_empty() { ReadOutcome::Empty } else { ReadOutcome::Events }

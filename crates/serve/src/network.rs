@@ -84,8 +84,11 @@ impl FromStr for Network {
         }
         // An IPv4-mapped network is treated as an IPv4 network.
         let address = network.addr().to_canonical();
-        let ipv4_prefix_len = network.prefix_len().checked_sub(96).filter(|_| address != network.addr());
-        Ok(Network(ipv4_prefix_len.and_then(|prefix| IpNet::new(address, prefix).ok()).unwrap_or(network)))
+        let ipv4_prefix_len =
+            network.prefix_len().checked_sub(96).filter(|_| address != network.addr());
+        Ok(Network(
+            ipv4_prefix_len.and_then(|prefix| IpNet::new(address, prefix).ok()).unwrap_or(network),
+        ))
     }
 }
 

@@ -34,7 +34,8 @@ impl Filter {
     pub(super) fn matches(&self, name: &str, labels: &[(String, String)]) -> bool {
         let matches_label = |(label_name, values): &(String, Vec<String>)| {
             // An empty value matches a missing label, as in PromQL.
-            let value = labels.iter().find(|label| label.0 == *label_name).map_or("", |label| &label.1);
+            let value =
+                labels.iter().find(|label| label.0 == *label_name).map_or("", |label| &label.1);
             values.iter().any(|wanted| wanted == value)
         };
         (self.names.is_empty() || self.names.iter().any(|wanted| wanted == name))

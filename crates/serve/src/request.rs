@@ -14,7 +14,8 @@ use tachometer_support::limits::{MAX_HTTP_FORM_BYTES, MAX_HTTP_HEADERS};
 pub(super) const GET_OR_POST: &str = "only GET, HEAD and POST are supported";
 
 /// The error message for a client that accepts no coding.
-const NO_CODING_MESSAGE: &str = "Accept-Encoding rejects every supported encoding, including identity";
+const NO_CODING_MESSAGE: &str =
+    "Accept-Encoding rejects every supported encoding, including identity";
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct ServiceConfig {
@@ -165,7 +166,8 @@ pub(super) fn parse(bytes: &[u8], config: &ServiceConfig) -> Parsed {
             // An overflowing length counts as too large. Conflicting lengths are invalid.
             let parsed =
                 if is_numeric { Ok(value.parse::<usize>().unwrap_or(usize::MAX)) } else { Err(()) };
-            content_length = if content_length == Ok(0) || content_length == parsed { parsed } else { Err(()) };
+            content_length =
+                if content_length == Ok(0) || content_length == parsed { parsed } else { Err(()) };
         } else if is_named("transfer-encoding") {
             chunked = true;
         }
@@ -254,7 +256,8 @@ pub(super) fn route_request(
             return refused(path, Code::MethodNotAllowed, reason.to_owned());
         }
         let content_type = header_values(headers, "content-type").next().unwrap_or_default();
-        let content_type = content_type.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii();
+        let content_type =
+            content_type.split(|byte| *byte == b';').next().unwrap_or_default().trim_ascii();
         let is_form = content_type.eq_ignore_ascii_case(b"application/x-www-form-urlencoded");
         let has_form = is_form && method == "POST";
         let (query, body) = (query.to_owned(), Vec::new());

@@ -23,7 +23,7 @@ pub(super) struct Outbox {
     /// A body with more chunks to generate, and the position of the next one.
     streaming: Option<(Arc<dyn StreamingBody>, Position)>,
     /// The number of bytes of `text` and `shared_body` that have been sent.
-sent: usize,
+    sent: usize,
     /// The share of the request memory budget that this response holds.
     reservation: Option<Arc<Room>>,
 }
@@ -114,7 +114,7 @@ impl Outbox {
     }
 
     /// Generates the next chunk, or returns `false` if there is none. The caller sends the chunk in
-    /// a later iteration of the event loop, so that other clients are served in between.
+    /// a later turn of the event loop, so that other clients are served in between.
     pub(super) fn refill(&mut self) -> bool {
         let Some((streaming, position)) = self.streaming.take() else {
             self.reservation = None;

@@ -61,7 +61,7 @@ pub(super) struct ScrapeRenderer {
     sums: Option<LabelSums>,
     cache: Arc<ScrapeCache>,
     /// The number of responses rendered so far, which is also the ID of the latest one.
-rendered: u64,
+    rendered: u64,
 }
 
 /// The last response for each format and coding. Cleared when another request needs the memory.

@@ -16,7 +16,7 @@ pub(super) struct Limits {
     pub(super) header_bytes: usize,
     /// The timeout from a request's first byte to its last.
     pub(super) request_time: Duration,
-    /// The maximum number of distinct scrape responses rendered in one iteration of the event loop.
+    /// The maximum number of distinct scrape responses rendered in one turn of the event loop.
     pub(super) renders: usize,
 }
 

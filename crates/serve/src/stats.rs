@@ -58,12 +58,15 @@ fn label_value<L: LabelEnum>(value: L) -> &'static str {
 fn memory() -> impl Value {
     let usage = Memory::now();
     object(move |out| {
-        usage.parts.iter().fold(out.field("limit_bytes", usage.limit), |out, &(part, bytes, limit)| {
-            out.field(
-                label_value(part),
-                object(move |out| out.field("bytes", bytes).field("limit_bytes", limit)),
-            )
-        })
+        usage.parts.iter().fold(
+            out.field("limit_bytes", usage.limit),
+            |out, &(part, bytes, limit)| {
+                out.field(
+                    label_value(part),
+                    object(move |out| out.field("bytes", bytes).field("limit_bytes", limit)),
+                )
+            },
+        )
     })
 }
 

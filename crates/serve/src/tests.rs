@@ -249,5 +249,8 @@ fn event_stream_sends_heartbeats_and_drops_a_stalled_client() {
     let deadline = now + HTTP_WRITE_TIMEOUT;
     engine.refresh();
     assert_eq!(connection.step(deadline - SECOND, &service), Progress::Waiting);
-    assert_eq!((connection.deadline(), connection.expire(deadline, &service)), (deadline, Progress::Ended));
+    assert_eq!(
+        (connection.deadline(), connection.expire(deadline, &service)),
+        (deadline, Progress::Ended)
+    );
 }

@@ -11,7 +11,7 @@ use tachometer_engine::Error;
 pub(super) struct SocketFile {
     path: PathBuf,
     /// The device and inode numbers.
-identity: (u64, u64),
+    identity: (u64, u64),
 }
 
 impl Drop for SocketFile {

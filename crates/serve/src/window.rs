@@ -20,7 +20,7 @@ pub(crate) enum Chart {
 /// The maximum number of a metric's series to examine.
 const PROBED_SERIES: usize = 4;
 /// The maximum number of history tiers that a growing window can reach into.
-const TIERS: usize = 4;
+const MAX_TIERS: usize = 4;
 /// Scraped series are examined over at least this many milliseconds, because a shorter time may not
 /// have two scrapes.
 pub(crate) const SCRAPE_LOOKBACK_MS: i64 = 5 * 60_000;
@@ -72,7 +72,7 @@ pub fn rate_window(
 }
 
 /// Returns a window for evaluations that are `step` apart from `start_ms` on. `spacing_from`
-/// returns the sample spacing from a given time on.
+/// returns the spacing of the samples after a given time.
 pub(crate) fn fit_window(
     spacing_from: impl Fn(i64) -> Duration,
     start_ms: i64,
@@ -81,7 +81,7 @@ pub(crate) fn fit_window(
 ) -> Duration {
     let mut window = Duration::ZERO;
     // A longer window starts earlier, where samples may be sparser.
-    for _ in 0..TIERS {
+    for _ in 0..MAX_TIERS {
         let spacing = spacing_from(start_ms.saturating_sub(window.as_millis() as i64));
         let needed = match chart {
             Chart::Line => (step + spacing).max(spacing * 4),
@@ -121,8 +121,8 @@ pub(crate) fn max_spacing(
     query.any_selector(|matchers, back_ms| {
         let selected = (back_ms > 0).then(|| source.select(matchers, from_ms, to_ms).ok());
         let selected = selected.flatten().unwrap_or_default();
-        // All series of a target have the same interval, so one that has enough samples stands for
-        // the others.
+        // All series of a target have the same interval, so it is enough to measure the first one
+        // that has enough samples.
         let mut targets = HashSet::new();
         for series in &selected {
             let target = ["instance", "source"].map(|name| series.labels().get(name));
@@ -156,6 +156,7 @@ pub(crate) fn typical_spacing(samples: &[(i64, f64)]) -> Option<Duration> {
     let mut gaps: Vec<i64> = samples.windows(2).map(|pair| pair[1].0 - pair[0].0).collect();
     gaps.sort_unstable();
     let gap = *gaps.get(gaps.len() / 2)?;
+    // 950 ms is the smallest gap that would round to a whole second.
     let unit = if gap < 950 { 100 } else { 1_000 };
     let ms = ((gap + unit / 2) / unit * unit).max(unit);
     u64::try_from(ms).ok().map(Duration::from_millis)

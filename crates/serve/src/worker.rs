@@ -26,7 +26,7 @@ use tachometer_support::limits::{
     MAX_HTTP_LIVE_STREAMS, MAX_HTTP_PAGES, MAX_HTTP_QUERIES, MAX_HTTP_REFUSALS,
 };
 
-/// Other threads wake the worker to stop it, or to deliver results or events.
+/// The token with which other threads wake the worker to stop it, or to deliver results or events.
 const WAKE: Token = Token(0);
 const ACCEPT: Token = Token(1);
 const FIRST_CONNECTION: usize = 2;
@@ -164,7 +164,7 @@ impl Worker {
         }
         pending.retain(|id| self.admit(*id, now));
         self.dispatch_calls(&mut pending, now);
-        self.answer(pending);
+        self.answer_pending(pending);
         self.tick(now);
         self.expire(now);
         // Relaxed: the value is only a statistic.
@@ -174,10 +174,11 @@ impl Worker {
     /// Accepts pending connections, up to the limit for one turn.
     fn accept(&mut self, ready: &mut Vec<usize>, now: Instant) {
         let mut extras = self.extras();
-        let mut free = self.service.limits.connections - (self.connections.len() - extras.len());
+        let mut free_slots =
+            self.service.limits.connections - (self.connections.len() - extras.len());
         let first_new = self.next_token;
         for _ in 0..self.service.limits.connections {
-            let is_full = free == 0 && extras.len() == MAX_HTTP_REFUSALS;
+            let is_full = free_slots == 0 && extras.len() == MAX_HTTP_REFUSALS;
             if is_full && extras.first().is_some_and(|oldest| *oldest >= first_new) {
                 // Never displace a connection before reading it. The next turn accepts the rest.
                 return;
@@ -190,8 +191,8 @@ impl Worker {
                 Err(error) => {
                     // If descriptors or memory ran out, the connection stays queued. Retry after a
                     // backoff.
-                    let is_waiting = error.kind() != ErrorKind::WouldBlock;
-                    self.accept_at = is_waiting.then(|| now + HTTP_ACCEPT_PAUSE);
+                    let needs_retry = error.kind() != ErrorKind::WouldBlock;
+                    self.accept_at = needs_retry.then(|| now + HTTP_ACCEPT_PAUSE);
                     return;
                 }
             };
@@ -205,7 +206,7 @@ impl Worker {
             };
             // Drop the connection if its TLS session cannot be allocated.
             let Ok(stream) = encrypted else { continue };
-            let mut connection = if free == 0 {
+            let mut connection = if free_slots == 0 {
                 Connection::extra(stream, self.service.limits, now)
             } else {
                 Connection::new(stream, self.service.limits, now)
@@ -223,7 +224,7 @@ impl Worker {
                 }
             }
             extras.extend(connection.is_extra().then_some(id));
-            free = free.saturating_sub(1);
+            free_slots = free_slots.saturating_sub(1);
             self.next_token += 1;
             self.connections.insert(id, connection);
             ready.push(id);
@@ -239,11 +240,11 @@ impl Worker {
             .collect()
     }
 
-    /// Decides whether the request that connection `id` has sent is answered, and rejects it
-    /// otherwise.
+    /// Returns `true` if the waiting request of connection `id` may be answered. Otherwise rejects
+    /// the request.
     ///
-    /// A connection beyond the limit takes a place that has become free, or that of the
-    /// longest-idle connection. Failing that, only a health probe is answered.
+    /// A connection beyond the limit takes a free slot, or replaces the connection that has been
+    /// idle longest. If neither is possible, only a health probe is answered.
     fn admit(&mut self, id: usize, now: Instant) -> bool {
         if !self.connections.get(&id).is_some_and(Connection::is_extra) {
             return true;
@@ -272,7 +273,7 @@ impl Worker {
         true
     }
 
-    /// Delivers the pool's results, and submits the calls among `pending` to it.
+    /// Delivers the pool's results, and moves the calls among `pending` to the pool.
     fn dispatch_calls(&mut self, pending: &mut Vec<usize>, now: Instant) {
         for (Job { connection: id, call, .. }, reply) in
             self.pool.as_ref().map(Pool::take_finished).unwrap_or_default()
@@ -285,24 +286,25 @@ impl Worker {
         let mut refused = Vec::new();
         let limit = self.service.calls.time_limit().saturating_add(HTTP_QUERY_GRACE);
         let deadline = now.checked_add(limit).unwrap_or(now + HTTP_IDLE_TIMEOUT);
-        let mut waiting =
+        let mut query_count =
             self.connections.values().filter(|connection| connection.has_query()).count();
-        let mut live = self.connections.values().filter(|connection| connection.is_live()).count();
+        let mut viewer_count =
+            self.connections.values().filter(|connection| connection.is_live()).count();
         pending.retain(|id| {
             let Some(connection) = self.connections.get_mut(id) else { return false };
             let wants_live_stream = connection.wants_live_stream();
             let Some((call, requester)) = connection.take_call(deadline) else { return true };
             let is_query = call.lane() == Lane::Queries;
-            let refusal = if wants_live_stream && live >= MAX_HTTP_LIVE_STREAMS {
+            let refusal = if wants_live_stream && viewer_count >= MAX_HTTP_LIVE_STREAMS {
                 Some(calls::too_many_viewers())
             } else {
-                (is_query && waiting >= MAX_HTTP_QUERIES).then(calls::too_many_queries)
+                (is_query && query_count >= MAX_HTTP_QUERIES).then(calls::too_many_queries)
             };
             match refusal {
                 Some(reply) => refused.push((*id, reply)),
                 None => {
-                    live += usize::from(connection.is_live());
-                    waiting += usize::from(is_query);
+                    viewer_count += usize::from(connection.is_live());
+                    query_count += usize::from(is_query);
                     pool.submit(Job { connection: *id, call, requester });
                     // The client may already have disconnected.
                     self.runnable.push(*id);
@@ -334,7 +336,7 @@ impl Worker {
 
     /// Responds to the `pending` requests from one snapshot, rendering each combination of format,
     /// coding and filter once. Scrapes beyond the render limit wait for the next turn.
-    fn answer(&mut self, pending: Vec<usize>) {
+    fn answer_pending(&mut self, pending: Vec<usize>) {
         let mut keys: Vec<ScrapeKey> = Vec::new();
         let mut due = Vec::with_capacity(pending.len());
         for id in pending {
@@ -404,7 +406,7 @@ impl Worker {
         }
     }
 
-    /// Applies `act` to a connection if it still exists, and handles the resulting progress.
+    /// Applies `action` to a connection if it still exists, and handles the resulting progress.
     fn with_connection(
         &mut self,
         id: usize,

@@ -30,7 +30,8 @@ impl Headers {
         let mut values = Vec::new();
         for Header { name: raw_name, scheme, secret } in headers {
             let name = HeaderName::try_from(raw_name.as_str()).map_err(|_| {
-                let reason = format!("{raw_name:?}: a name must consist of letters, digits and '-'");
+                let reason =
+                    format!("{raw_name:?}: a name must consist of letters, digits and '-'");
                 Error::InvalidSetting { setting: "header", reason }
             })?;
             let (header_name, scheme) = (name.clone(), scheme.clone());

@@ -179,7 +179,11 @@ impl Client {
                 result.as_ref().is_err_and(|failure| failure.kind == FailureKind::Timeout);
             self.dialer().inspect(|dialer| dialer.failed(timed_out));
         }
-        Ok(ClientResponse { response: result?, redactor, credentials_can_change: self.headers.can_change() })
+        Ok(ClientResponse {
+            response: result?,
+            redactor,
+            credentials_can_change: self.headers.can_change(),
+        })
     }
 
     fn fill_headers(&self, map: &mut HeaderMap, headers: &[(&str, &str)]) -> Redactor {

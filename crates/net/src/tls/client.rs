@@ -132,7 +132,7 @@ fn listed_roots(listed: &[CertificateDer<'static>], path: &Path) -> Result<RootC
 struct Verifier {
     webpki: Arc<WebPkiServerVerifier>,
     /// The certificates in `ca_file`.
-listed: Vec<CertificateDer<'static>>,
+    listed: Vec<CertificateDer<'static>>,
 }
 
 fn is_ca_used_as_end_entity(error: &rustls::Error) -> bool {
@@ -190,7 +190,9 @@ pub fn describe_error(error: &rustls::Error) -> String {
     use CertificateError as Certificate;
     use rustls::Error::{self as Tls, AlertReceived, InvalidCertificate};
     let advice = match error {
-        _ if is_ca_used_as_end_entity(error) => "to trust this self-signed certificate, add it to `ca_file`",
+        _ if is_ca_used_as_end_entity(error) => {
+            "to trust this self-signed certificate, add it to `ca_file`"
+        }
         InvalidCertificate(Certificate::UnknownIssuer | Certificate::BadSignature) => {
             "no trusted authority signed the certificate; set `ca_file` to the certificate of its issuer"
         }

@@ -60,8 +60,8 @@ impl Api {
 fn exemplar_json(exemplar: &Exemplar, divisor: f64) -> Value {
     let to_hex = |bytes: &[u8]| {
         let mut text = vec![0; 2 * bytes.len()];
-hex(&mut text, bytes);
-String::from_utf8(text).unwrap_or_default()
+        hex(&mut text, bytes);
+        String::from_utf8(text).unwrap_or_default()
     };
     let mut value = String::new();
     number(&mut value, exemplar.value as f64 / divisor);

@@ -207,7 +207,11 @@ impl Api {
 
     /// The backend's alerts, with their causes if this build can derive them.
     #[cfg_attr(not(all(feature = "history", feature = "rules")), allow(unused_variables))]
-    fn remote_alerts_with_causes(&self, time_ms: i64, listing: Listing<'_>) -> Result<ActiveAlerts, ApiError> {
+    fn remote_alerts_with_causes(
+        &self,
+        time_ms: i64,
+        listing: Listing<'_>,
+    ) -> Result<ActiveAlerts, ApiError> {
         let alerts = self.remote_alerts(time_ms);
         #[cfg(all(feature = "history", feature = "rules"))]
         if let Some(active) = super::causes::summarize_json(&alerts, listing) {

@@ -39,7 +39,8 @@ impl Remote for RemoteBackend {
     fn spacing(&self, engine: &EngineHandle, now_ms: i64) -> Option<Duration> {
         {
             let (probed_at, last_spacing) = &mut *self.spacing.lock();
-            let interval = if last_spacing.is_some() { PROBE_INTERVAL } else { PROBE_RETRY_INTERVAL };
+            let interval =
+                if last_spacing.is_some() { PROBE_INTERVAL } else { PROBE_RETRY_INTERVAL };
             if probed_at.is_some_and(|probed_at| probed_at.elapsed() < interval) {
                 return *last_spacing;
             }

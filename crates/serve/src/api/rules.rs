@@ -134,9 +134,9 @@ struct RuleFilter<'a> {
     labels: Vec<Vec<Matcher>>,
     exclude_alerts: bool,
     /// The page size, in groups.
-limit: Option<usize>,
-/// The token of the page's first group.
-page_token: Option<&'a str>,
+    limit: Option<usize>,
+    /// The token of the page's first group.
+    page_token: Option<&'a str>,
 }
 
 impl<'a> RuleFilter<'a> {

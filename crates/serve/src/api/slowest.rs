@@ -48,7 +48,8 @@ impl Api {
 
 impl Value for &SlowOperation {
     fn write(self, out: &mut Json) {
-        let labels = object(|out| self.labels().fold(out, |out, (name, value)| out.field(name, value)));
+        let labels =
+            object(|out| self.labels().fold(out, |out, (name, value)| out.field(name, value)));
         let stages = self.stages().map(|(name, duration)| {
             object(move |out| out.field("name", name).field("duration", duration))
         });

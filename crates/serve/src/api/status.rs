@@ -80,7 +80,7 @@ impl Api {
         }
         request.settle(before, pairs.len() * SET_ENTRY_BYTES)?;
         // For each label name, the number of values and their total length.
-let mut labels: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
+        let mut labels: BTreeMap<&str, (usize, usize)> = BTreeMap::new();
         for (name, value) in pairs.keys() {
             let (values, bytes) = labels.entry(name).or_default();
             (*values, *bytes) = (*values + 1, *bytes + value.len());

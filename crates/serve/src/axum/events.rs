@@ -59,7 +59,10 @@ impl Stream for EventBody {
 }
 
 /// Handles a request for the event stream. This never blocks, because events are in memory.
-pub(super) async fn handle_request(State(responder): State<Responder>, request: Request) -> Response {
+pub(super) async fn handle_request(
+    State(responder): State<Responder>,
+    request: Request,
+) -> Response {
     let target = request.uri().path_and_query().map_or("/", |target| target.as_str());
     let headers = request.headers().iter();
     let headers: Vec<_> = headers.map(|(name, value)| (name.as_str(), value.as_bytes())).collect();

@@ -68,7 +68,8 @@ impl Server {
             )
         };
         let mut response = response.map_err(to_backend_error)?;
-        let (status, mut body) = (response.status(), response.body(self.max_bytes).map_err(to_backend_error)?);
+        let (status, mut body) =
+            (response.status(), response.body(self.max_bytes).map_err(to_backend_error)?);
         if status != 200 {
             body = response.redactor().redact(&String::from_utf8_lossy(&body)).into_bytes();
         }
@@ -140,7 +141,8 @@ impl Backend {
             }
         });
         if let Some(metrics) = &self.metrics {
-            metrics.record(response.as_ref().err().map(|failure| &failure.error), started.elapsed());
+            metrics
+                .record(response.as_ref().err().map(|failure| &failure.error), started.elapsed());
         }
         response
     }

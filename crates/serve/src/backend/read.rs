@@ -141,12 +141,12 @@ pub(super) fn answer(text: &str) -> Result<(Answer, Option<String>), String> {
                 let (time_ms, value) = point(result)?;
                 Answer::Text { time_ms, value: string(value, "the result")?.to_owned() }
             }
-            "vector" => {
-                Answer::Vector(read_all(result, allowance, |series| instant_sample(series, allowance))?)
-            }
-            "matrix" => {
-                Answer::Matrix(read_all(result, allowance, |series| sample_range(series, allowance))?)
-            }
+            "vector" => Answer::Vector(read_all(result, allowance, |series| {
+                instant_sample(series, allowance)
+            })?),
+            "matrix" => Answer::Matrix(read_all(result, allowance, |series| {
+                sample_range(series, allowance)
+            })?),
             other => return Err(format!("{other:.30?} is not a result type")),
         })
     })
@@ -201,14 +201,15 @@ fn labels(series: Json<'_>, allowance: &Allowance) -> Result<Labels, String> {
 
 fn instant_sample(series: Json<'_>, allowance: &Allowance) -> Result<InstantSample, String> {
     let labels = labels(series, allowance)?;
-    let (time_ms, value) = match (optional_field(series, "value"), optional_field(series, "histogram")) {
-        (Some(pair), None) => {
-            float_point(pair).map(|(time, value)| (time, Sample::Float(value)))?
-        }
-        (None, Some(pair)) => histogram_point(pair, allowance)
-            .map(|(time, value)| (time, Sample::Histogram(value)))?,
-        _ => return Err("a series has one value".to_owned()),
-    };
+    let (time_ms, value) =
+        match (optional_field(series, "value"), optional_field(series, "histogram")) {
+            (Some(pair), None) => {
+                float_point(pair).map(|(time, value)| (time, Sample::Float(value)))?
+            }
+            (None, Some(pair)) => histogram_point(pair, allowance)
+                .map(|(time, value)| (time, Sample::Histogram(value)))?,
+            _ => return Err("a series has one value".to_owned()),
+        };
     Ok(InstantSample { labels, time_ms, value })
 }
 
@@ -249,7 +250,8 @@ pub(super) fn metadata(text: &str) -> Result<Vec<Metadata>, String> {
         {
             all.extend(read_all(list(entries, "a metric's metadata")?, allowance, |entry| {
                 allowance.take(metric.len())?;
-                let text = |name| optional_field(entry, name).map_or(Ok(""), |text| string(text, name));
+                let text =
+                    |name| optional_field(entry, name).map_or(Ok(""), |text| string(text, name));
                 let kind = string(field(entry, "type")?, "type")?;
                 Ok(Metadata {
                     metric: metric.to_owned(),

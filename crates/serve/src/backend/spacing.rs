@@ -22,10 +22,11 @@ impl Backend {
     ) -> Result<Option<Duration>, BackendError> {
         let run_query =
             |query: &str| self.run_query(query, Some(Times::Instant(time_ms)), limit, None);
-        let sample_query = format!("topk(1, {{__name__=~\"{}\"}}) or topk(1, {UP})", names.join("|"));
+        let sample_query =
+            format!("topk(1, {{__name__=~\"{}\"}}) or topk(1, {UP})", names.join("|"));
         let (Answer::Vector(mut found), _) = run_query(&sample_query)? else { return Ok(None) };
         // Prefer one of `names` to `up`.
-found.sort_by_key(|sample| sample.labels.metric() == Some(UP));
+        found.sort_by_key(|sample| sample.labels.metric() == Some(UP));
         let Some(sample) = found.first() else { return Ok(None) };
         let matchers: Result<Vec<_>, _> = sample
             .labels

@@ -116,7 +116,7 @@ impl Shared {
                 && started.elapsed() >= HTTP_LIVE_GAP;
             // A tick that has just become slow may have timed out, so it is retried in the query
             // lane.
-let reply = (was_slow || !job.call.is_slow).then_some(reply);
+            let reply = (was_slow || !job.call.is_slow).then_some(reply);
             // Sending and waking fail only if the listener has stopped.
             let _ = self.done.send((job, reply));
             let _ = self.waker.wake();

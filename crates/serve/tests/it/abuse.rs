@@ -46,26 +46,27 @@ fn withstands_a_thousand_slow_clients() {
         let address = listener.local_addr();
         let mut scraper = Client::connect(address);
         assert_eq!(scraper.get("/metrics").status, 200);
-        let memory = process::resident_bytes();
+        let baseline_bytes = process::resident_bytes();
         let request = b"GET /metrics HTTP/1.1\r\nHost: slow\r\n\r\n";
-        let mut slow: Vec<_> = (0..1_000).filter_map(|_| connect_nonblocking(address)).collect();
-        assert!(slow.len() > 900, "{}", slow.len());
+        let mut slow_clients: Vec<_> =
+            (0..1_000).filter_map(|_| connect_nonblocking(address)).collect();
+        assert!(slow_clients.len() > 900, "{}", slow_clients.len());
         // Run past the request timeout, so that the first clients are disconnected and replaced.
         let pause = limits::HTTP_HEADER_TIMEOUT / 7;
         for byte in request.iter().cycle().take(8) {
-            for client in &mut slow {
+            for client in &mut slow_clients {
                 send_byte(client, *byte);
             }
             assert_eq!(scraper.get("/metrics").status, 200);
-            for client in slow.iter_mut().step_by(10) {
+            for client in slow_clients.iter_mut().step_by(10) {
                 if let Some(replacement) = connect_nonblocking(address) {
                     *client = replacement;
                 }
             }
             std::thread::sleep(pause);
         }
-        let grown = process::resident_bytes().saturating_sub(memory);
-        assert!(grown < MAX_GROWTH, "{grown} bytes");
+        let growth = process::resident_bytes().saturating_sub(baseline_bytes);
+        assert!(growth < MAX_GROWTH, "{growth} bytes");
         let scrape = scraper.get("/metrics");
         let refused: u64 =
             scrape.value("tachometer_http_connections_refused_total").unwrap().parse().unwrap();
@@ -80,7 +81,7 @@ fn ten_thousand_scrapes_do_not_leak_memory() {
         let (events, _engine, listener) = fixture();
         let address = listener.local_addr();
         let mut client = Client::connect(address);
-        let mut memory = 0;
+        let mut baseline_bytes = 0;
         for round in 1..=10_000_u32 {
             events.inc();
             let query = match round % 4 {
@@ -103,11 +104,11 @@ fn ten_thousand_scrapes_do_not_leak_memory() {
                 client = Client::connect(address);
             }
             if round == 1_000 {
-                memory = process::resident_bytes();
+                baseline_bytes = process::resident_bytes();
             }
         }
-        let grown = process::resident_bytes().saturating_sub(memory);
-        assert!(grown < 8 << 20, "{grown} bytes since the first thousand");
+        let growth = process::resident_bytes().saturating_sub(baseline_bytes);
+        assert!(growth < 8 << 20, "{growth} bytes since the first thousand");
     });
 }
 
@@ -118,7 +119,7 @@ fn withstands_garbage_oversized_headers_and_truncated_requests() {
         let address = listener.local_addr();
         let mut scraper = Client::connect(address);
         assert_eq!(scraper.get("/metrics").status, 200);
-        let memory = process::resident_bytes();
+        let baseline_bytes = process::resident_bytes();
         let noise: Vec<u8> =
             (0..100_000_u32).map(|i| (i.wrapping_mul(2_654_435_761) >> 24) as u8).collect();
         let huge = format!("GET / HTTP/1.1\r\nHost: t\r\nX: {}", "x".repeat(1 << 20));
@@ -149,8 +150,8 @@ fn withstands_garbage_oversized_headers_and_truncated_requests() {
                 assert_eq!(scraper.get("/metrics").status, 200);
             }
         }
-        let grown = process::resident_bytes().saturating_sub(memory);
-        assert!(grown < MAX_GROWTH, "{grown} bytes");
+        let growth = process::resident_bytes().saturating_sub(baseline_bytes);
+        assert!(growth < MAX_GROWTH, "{growth} bytes");
         assert_eq!(get(address, "/health").status, 200);
     });
 }

@@ -60,7 +60,7 @@ fn credentials_are_required_except_for_health() {
         let response = get_with(address, "/metrics", &format!("Authorization: {invalid}\r\n"));
         assert_eq!(response.status, 401, "{invalid}");
     }
-    // ann:p:w é
+    // The Basic credentials are `ann:p:w é` in base64.
     for valid in
         ["Bearer t0ken", "bearer  t0ken ", "Basic YW5uOnA6dyDDqQ==", "BASIC YW5uOnA6dyDDqQ=="]
     {
@@ -78,7 +78,7 @@ fn credentials_are_required_except_for_health() {
     assert!(stats.contains("\"authentication\":true"), "{stats}");
     assert!(["t0ken", "ann", "p:w", "YW5u"].iter().all(|secret| !stats.contains(secret)));
 
-    let (_closed, address) = bind(&engine, builder.protect_health(true));
+    let (_protected, address) = bind(&engine, builder.protect_health(true));
     assert_eq!(get(address, "/health/live").status, 401);
 }
 
@@ -90,8 +90,9 @@ fn curl_authenticates_with_basic_auth() {
     let url = format!("http://{address}/metrics");
     let scrape = tools::curl_text(&["--fail", "--compressed", "--user", "ann:pässword", &url]);
     assert!(scrape.contains("\nevents_total 7\n"), "{scrape}");
-    let old = tools::curl_text(&["--fail", "--http1.0", "--user", "ann:pässword", &url]);
-    assert!(old.contains("\nevents_total 7\n"), "{old}");
+    let http_1_0_scrape =
+        tools::curl_text(&["--fail", "--http1.0", "--user", "ann:pässword", &url]);
+    assert!(http_1_0_scrape.contains("\nevents_total 7\n"), "{http_1_0_scrape}");
     assert!(!tools::curl(&["--fail", "--user", "ann:password", &url]).status.success());
 }
 
@@ -102,9 +103,9 @@ fn allow_list_rejects_other_networks() {
     let (_allowing, allowing) =
         bind(&engine, allow("10.0.0.0/8").allow("127.0.0.1".parse().unwrap()));
     assert_eq!(get(allowing, "/metrics").status, 200);
-    let (_others, others) = bind(&engine, allow("10.0.0.0/8").allow("::/0".parse().unwrap()));
+    let (_rejecting, rejecting) = bind(&engine, allow("10.0.0.0/8").allow("::/0".parse().unwrap()));
     for _ in 0..3 {
-        let mut client = Client::connect(others);
+        let mut client = Client::connect(rejecting);
         client.send("GET /metrics HTTP/1.1\r\nHost: test\r\n\r\n");
         assert!(client.has_ended(), "expected a close without a response");
     }
@@ -203,7 +204,8 @@ fn configured_limits_are_enforced() {
     for client in &mut clients {
         assert_eq!((client.answer().status, client.answer().status), (200, 200));
     }
-    // It sends no request, so it replaces no idle connection, and is rejected at its timeout.
+    // The fourth client sends no request, so it replaces no idle connection, and is rejected at its
+    // timeout.
     let mut fourth = Client::connect(address);
     assert_eq!(fourth.answer().status, 503);
 
@@ -239,7 +241,7 @@ fn network_contains_only_its_addresses() {
             && !contains("fd00::/8", "fe00::1")
     );
     assert!(contains("::1", "::1") && !contains("::1/128", "::2"));
-    // A listener on `[::]` sees IPv4 clients like this.
+    // A listener on `[::]` sees IPv4 clients as IPv4-mapped addresses.
     assert!(contains("127.0.0.0/8", "::ffff:127.0.0.1") && !contains("::/0", "::ffff:127.0.0.1"));
     assert!(contains("::ffff:10.0.0.0/104", "10.1.1.1") && contains("::ffff:10.0.0.1", "10.0.0.1"));
 }
@@ -293,11 +295,11 @@ fn invalid_network_exposes_the_address_error_as_its_source() {
 #[test]
 fn a_401_response_asks_only_for_credentials_that_are_accepted() {
     let engine = engine();
-    let password = || Listener::builder().basic_auth("ann", "secret");
+    let with_password = || Listener::builder().basic_auth("ann", "secret");
     for (builder, expected) in [
         (Listener::builder().bearer_token("t0ken"), "a bearer token"),
-        (password(), "a user name and password"),
-        (password().bearer_token("t0ken"), "a user name and password, or a bearer token"),
+        (with_password(), "a user name and password"),
+        (with_password().bearer_token("t0ken"), "a user name and password, or a bearer token"),
     ] {
         let (_listener, address) = bind(&engine, builder);
         let expected = format!("401 Unauthorized: authentication required: send {expected}\n");

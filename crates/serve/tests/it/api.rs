@@ -18,7 +18,7 @@ const FEATURES: &str =
     "--enable-feature=native-histograms,promql-at-modifier,promql-negative-offset";
 /// The time of the listener's manual clock.
 const NOW: i64 = START + 3_600_000;
-const FORM: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
+const FORM_HEADER: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
 
 /// A listener and a Prometheus with the same samples.
 struct ServerPair {
@@ -53,10 +53,11 @@ impl ServerPair {
         let [ours, theirs] =
             self.addresses().map(|address| ask(address, "GET", &target, "", b"").unwrap());
         let response = assert_equivalent(&target, &ours, &theirs);
-        let posted =
+        let post_endpoints =
             ["query", "query_range", "query_exemplars", "format_query", "series", "labels"];
-        if posted.iter().any(|end| path.ends_with(end)) {
-            let posted = ask(self.addresses()[0], "POST", path, FORM, form.as_bytes()).unwrap();
+        if post_endpoints.iter().any(|end| path.ends_with(end)) {
+            let posted =
+                ask(self.addresses()[0], "POST", path, FORM_HEADER, form.as_bytes()).unwrap();
             assert_eq!(posted, ours, "POST {target}");
         }
         (ours.0, response)
@@ -92,27 +93,27 @@ fn assert_equivalent(target: &str, ours: &(u16, String), theirs: &(u16, String))
 }
 
 /// Describes the first difference between two responses that is not a rounding error.
-fn difference(ours: &Value, theirs: &Value, at: &str) -> Option<String> {
-    let differ = || Some(format!("{at}: {ours:.300}, not {theirs:.300}"));
-    let near = |a: f64, b: f64| (a - b).abs() <= 1e-9 * a.abs().max(b.abs());
+fn difference(ours: &Value, theirs: &Value, path: &str) -> Option<String> {
+    let describe_mismatch = || Some(format!("{path}: {ours:.300}, not {theirs:.300}"));
+    let is_close = |a: f64, b: f64| (a - b).abs() <= 1e-9 * a.abs().max(b.abs());
     match (ours, theirs) {
         (Value::Array(a), Value::Array(b)) if a.len() == b.len() => {
             let mut pairs = a.iter().zip(b).enumerate();
-            pairs.find_map(|(index, (a, b))| difference(a, b, &format!("{at}/{index}")))
+            pairs.find_map(|(index, (a, b))| difference(a, b, &format!("{path}/{index}")))
         }
         (Value::Object(a), Value::Object(b)) if a.keys().eq(b.keys()) => {
-            a.iter().find_map(|(key, a)| difference(a, &b[key], &format!("{at}/{key}")))
+            a.iter().find_map(|(key, a)| difference(a, &b[key], &format!("{path}/{key}")))
         }
         (Value::Number(a), Value::Number(b)) if a.as_f64() == b.as_f64() => None,
         (Value::String(a), Value::String(b)) if a != b => {
             match (a.parse::<f64>(), b.parse::<f64>()) {
                 // Equal numbers must also be formatted identically.
-                (Ok(a), Ok(b)) if a != b && near(a, b) => None,
-                _ => differ(),
+                (Ok(a), Ok(b)) if a != b && is_close(a, b) => None,
+                _ => describe_mismatch(),
             }
         }
         (a, b) if a == b => None,
-        _ => differ(),
+        _ => describe_mismatch(),
     }
 }
 
@@ -153,8 +154,8 @@ fn query_results_match_prometheus() {
         "pod_restarts_total",
         "http_requests_total and on (job) build_info",
     ] {
-        let at = form(&[("query", query), ("time", &now)]);
-        let (status, response) = servers.assert_same("/api/v1/query", &at);
+        let instant_form = form(&[("query", query), ("time", &now)]);
+        let (status, response) = servers.assert_same("/api/v1/query", &instant_form);
         assert_eq!(status, 200, "{query}");
         points += response["data"]["result"].as_array().unwrap().len();
         let range = [("query", query), ("start", &start), ("end", &end), ("step", "1m30s")];
@@ -163,8 +164,8 @@ fn query_results_match_prometheus() {
     }
     assert!(points > 100, "too little to compare: {points}");
     for time in ["2023-11-14T23:40:00Z", "2023-11-15T01:40:00.5+02:00", &now] {
-        let at = [("query", "rare"), ("time", time), ("timeout", "5s")];
-        assert_eq!(servers.assert_same("/api/v1/query", &form(&at)).0, 200);
+        let instant_form = [("query", "rare"), ("time", time), ("timeout", "5s")];
+        assert_eq!(servers.assert_same("/api/v1/query", &form(&instant_form)).0, 200);
     }
     for step in ["1", "0.5", "1m", "1h1m1s1ms", "2d"] {
         let range = [("query", "temperature"), ("start", &now), ("end", &end), ("step", step)];
@@ -184,8 +185,8 @@ fn series_and_labels_match_prometheus() {
         &["irregular"],
     ] {
         let matchers: Vec<_> = matchers.iter().map(|matcher| ("match[]", *matcher)).collect();
-        let between = [("start", "2023-11-14T00:00:00Z"), ("end", "2023-11-16T00:00:00Z")];
-        for form in [form(&matchers), form(&[&matchers[..], &between].concat())] {
+        let time_range = [("start", "2023-11-14T00:00:00Z"), ("end", "2023-11-16T00:00:00Z")];
+        for form in [form(&matchers), form(&[&matchers[..], &time_range].concat())] {
             for path in [
                 "series",
                 "labels",
@@ -246,7 +247,7 @@ fn formatted_expressions_match_prometheus() {
 #[ignore = "needs Prometheus"]
 fn errors_match_prometheus() {
     let servers = ServerPair::new();
-    let labels = "label_replace(temperature, \"room\", \"x\", \"\", \"\")";
+    let duplicate_series_query = "label_replace(temperature, \"room\", \"x\", \"\", \"\")";
     type Case<'a> = (&'a str, &'a [(&'a str, &'a str)], u16);
     let cases: [Case; 38] = [
         ("query", &[], 400),
@@ -259,7 +260,7 @@ fn errors_match_prometheus() {
         ("query", &[("query", "1"), ("time", "yesterday")], 400),
         ("query", &[("query", "1"), ("time", "2023-11-14")], 400),
         ("query", &[("query", "1"), ("timeout", "long")], 400),
-        ("query", &[("query", labels), ("time", "1700006400")], 422),
+        ("query", &[("query", duplicate_series_query), ("time", "1700006400")], 422),
         ("query", &[("query", "queue_length + on (job) build_info"), ("time", "1700006400")], 422),
         ("query", &[("query", "temperature"), ("timeout", "0")], 503),
         ("query_range", &[], 400),
@@ -348,12 +349,15 @@ fn aggregated_statistics_match_prometheus() {
         exposition
     };
     // In `query`, `$` stands for the window that ends at the listener's current time.
-    let check = |exposition: &str, window: &str, series: &str, query: &str| {
+    let assert_matches_query = |exposition: &str, window: &str, series: &str, query: &str| {
         let query = query.replace('$', &format!("[{window}] @ {}", NOW / 1000));
         let (ours, theirs) =
             (sample_value(exposition, series), servers.prometheus.query(&query).unwrap());
-        let near = ours == theirs || (ours - theirs).abs() <= 1e-9 * ours.abs();
-        assert!(near || (ours.is_nan() && theirs.is_nan()), "{series}: {ours}; {query}: {theirs}");
+        let is_close = ours == theirs || (ours - theirs).abs() <= 1e-9 * ours.abs();
+        assert!(
+            is_close || (ours.is_nan() && theirs.is_nan()),
+            "{series}: {ours}; {query}: {theirs}"
+        );
     };
     for (parameters, window) in [("", "5m"), ("window=1h", "1h"), ("window=90", "90s")] {
         let exposition = exposition(parameters);
@@ -368,7 +372,7 @@ fn aggregated_statistics_match_prometheus() {
                 ("p99", "quantile_over_time(0.99, "),
             ] {
                 let series = format!("temperature_{name}{{room=\"{room}\"}}");
-                check(
+                assert_matches_query(
                     &exposition,
                     window,
                     &series,
@@ -380,31 +384,36 @@ fn aggregated_statistics_match_prometheus() {
         let native = "native_seconds{job=\"web\"}";
         let increase = format!("increase({native}$)");
         let mean = format!("histogram_sum({increase}) / histogram_count({increase})");
-        check(&exposition, window, "native_seconds_avg{job=\"web\"}", &mean);
+        assert_matches_query(&exposition, window, "native_seconds_avg{job=\"web\"}", &mean);
         for (name, q) in [("p50", 0.5), ("p95", 0.95), ("p99", 0.99)] {
             let quantile = format!("histogram_quantile({q}, {increase})");
-            check(&exposition, window, &format!("native_seconds_{name}{{job=\"web\"}}"), &quantile);
+            assert_matches_query(
+                &exposition,
+                window,
+                &format!("native_seconds_{name}{{job=\"web\"}}"),
+                &quantile,
+            );
         }
     }
     let by_job = exposition("by=job");
-    check(
+    assert_matches_query(
         &by_job,
         "5m",
         "queue_length_sum{job=\"api\"}",
         "sum(sum_over_time(queue_length{job=\"api\"}$))",
     );
-    check(
+    assert_matches_query(
         &by_job,
         "5m",
         "queue_length_max{job=\"api\"}",
         "max(max_over_time(queue_length{job=\"api\"}$))",
     );
-    check(&by_job, "5m", "temperature_min", "min(min_over_time(temperature$))");
+    assert_matches_query(&by_job, "5m", "temperature_min", "min(min_over_time(temperature$))");
     let counter = "http_requests_total{job=\"db\",instance=\"a\",code=\"500\"}";
     let increase = format!(
         "(max_over_time({counter}$) - min_over_time({counter}$)) / (resets({counter}$) == bool 0)"
     );
-    check(
+    assert_matches_query(
         &exposition("window=2m"),
         "2m",
         "http_requests_total_sum{code=\"500\",instance=\"a\",job=\"db\"}",

@@ -36,7 +36,7 @@ fn router_matches_the_listener() {
     let (_registry, engine) = engine();
     let listener = Listener::bind(&engine, "127.0.0.1:0").unwrap();
     let (_runtime, address) = start_server(serve::router(&engine).unwrap());
-    let compared = ["Content-Type", "Content-Encoding", "Vary", "Cache-Control", "Allow"];
+    let compared_headers = ["Content-Type", "Content-Encoding", "Vary", "Cache-Control", "Allow"];
     for (method, path, headers) in [
         ("GET", "/metrics?refresh=0", ""),
         ("GET", "/metrics?refresh=0", "Accept-Encoding: gzip\r\n"),
@@ -52,7 +52,7 @@ fn router_matches_the_listener() {
         let (direct, direct_body) = send_request(listener.local_addr(), method, path, headers);
         let (routed, routed_body) = send_request(address, method, path, headers);
         assert_eq!((direct.status, direct_body), (routed.status, routed_body), "{method} {path}");
-        for name in compared {
+        for name in compared_headers {
             assert_eq!(direct.header(name), routed.header(name), "{method} {path} {name}");
         }
     }
@@ -85,11 +85,11 @@ fn slow_scrape_does_not_block_the_application() {
     let (entered, has_entered) = std::sync::mpsc::channel();
     let (resume, resumed) = std::sync::mpsc::channel::<()>();
     let channels = std::sync::Mutex::new((entered, resumed));
-    let wait = move || {
+    let blocking_gauge = move || {
         let channels = channels.lock().unwrap();
         (channels.0.send(()).is_ok(), channels.1.recv().is_ok(), 1.0).2
     };
-    registry.metric("gate", "A gate.").gauge_from(wait).unwrap();
+    registry.metric("gate", "A gate.").gauge_from(blocking_gauge).unwrap();
     let (_runtime, address) = start_server(serve::router(&engine).unwrap());
     let mut scrapers: Vec<_> = (0..10).map(|_| Client::connect(address)).collect();
     for client in &mut scrapers {

@@ -19,8 +19,8 @@ use test_support::own_process;
 const MEMORY: usize = 6 << 20;
 const SMALL_MEMORY: usize = 1 << 20;
 
-/// A query with 99,000 points, which need more memory than `MEMORY` leaves for HTTP queries. It
-/// reads no series, because a history that reaches its limit may drop all of its rows.
+/// A query with 99,000 points, which need more memory than `MEMORY` leaves for HTTP queries. The
+/// query reads no series, because a history that reaches its limit may drop all of its rows.
 const LARGE_QUERY: &str = "/api/v1/query?query=vector(time())[99s:1ms]";
 
 fn stats(address: SocketAddr) -> Value {
@@ -28,7 +28,7 @@ fn stats(address: SocketAddr) -> Value {
 }
 
 /// Waits until `/stats` meets `condition`, and returns it.
-fn wait(address: SocketAddr, what: &str, condition: impl Fn(&Value) -> bool) -> Value {
+fn wait_for_stats(address: SocketAddr, what: &str, condition: impl Fn(&Value) -> bool) -> Value {
     wait_for(what, || Some(stats(address)).filter(&condition))
 }
 
@@ -85,9 +85,11 @@ fn engine_stays_within_its_budgets_and_recovers() {
         });
 
         Budget::new().memory(MEMORY).apply().unwrap();
-        let bytes = |stats: &Value| stats["memory"]["history"]["bytes"].as_u64();
+        let history_bytes = |stats: &Value| stats["memory"]["history"]["bytes"].as_u64();
         assert_within(
-            &wait(address, "a history", |stats| bytes(stats) > Some(SMALL_MEMORY as u64 / 2)),
+            &wait_for_stats(address, "a history", |stats| {
+                history_bytes(stats) > Some(SMALL_MEMORY as u64 / 2)
+            }),
             MEMORY,
         );
         for _ in 0..20 {
@@ -103,21 +105,21 @@ fn engine_stays_within_its_budgets_and_recovers() {
         }
 
         Budget::new().memory(SMALL_MEMORY).apply().unwrap();
-        let has_shrunk = |stats: &Value| bytes(stats) <= Some(SMALL_MEMORY as u64 / 2);
-        assert!(bytes(&wait(address, "a shorter history", has_shrunk)) > Some(0));
+        let has_shrunk = |stats: &Value| history_bytes(stats) <= Some(SMALL_MEMORY as u64 / 2);
+        assert!(history_bytes(&wait_for_stats(address, "a shorter history", has_shrunk)) > Some(0));
 
         // Rules are not throttled until their cost is known.
-        wait(address, "the cost of rules", |stats| {
+        wait_for_stats(address, "the cost of rules", |stats| {
             stats["processor"]["rules"]["now"].as_f64() > Some(0.0)
         });
         // Snapshots alone exceed the smallest budget, even on a fast machine.
         Budget::new().processor(MIN_BUDGET_PROCESSOR).apply().unwrap();
         let is_throttled =
             |stats: &Value| stats["processor"]["rows_every_seconds"].as_f64() > Some(1.0);
-        let now = wait(address, "fewer rows", is_throttled);
+        let throttled = wait_for_stats(address, "fewer rows", is_throttled);
         assert_eq!(
-            now["processor"]["rules_every_seconds"], 15.0,
-            "rules are throttled first: {now}"
+            throttled["processor"]["rules_every_seconds"], 15.0,
+            "rules are throttled first: {throttled}"
         );
         wait_for("a query that waits", || {
             let response = get(address, &format!("{LARGE_QUERY}&timeout=2s"));
@@ -135,7 +137,7 @@ fn engine_stays_within_its_budgets_and_recovers() {
                 .iter()
                 .all(|key| stats["processor"][key] == 0.0)
         };
-        wait(address, "throttling ends", is_unthrottled);
+        wait_for_stats(address, "throttling ends", is_unthrottled);
         assert_eq!(get(address, "/api/v1/query?query=count(rate(sizes[10s]))").status, 200);
         done.store(true, Ordering::Relaxed);
         let recorded = recorder.join().unwrap();

@@ -92,8 +92,11 @@ fn scrape_uses_the_preferred_coding() {
         assert!(String::from_utf8(reason).unwrap().contains("Accept-Encoding rejects"));
     }
     // Repeated headers form one list.
-    let two = "Accept-Encoding: identity;q=0.5\r\nAccept-Encoding: gzip\r\n";
-    assert_eq!(fixture.get("/metrics", two).0.header("Content-Encoding"), Some("gzip"));
+    let repeated_headers = "Accept-Encoding: identity;q=0.5\r\nAccept-Encoding: gzip\r\n";
+    assert_eq!(
+        fixture.get("/metrics", repeated_headers).0.header("Content-Encoding"),
+        Some("gzip")
+    );
 }
 
 #[test]
@@ -112,28 +115,36 @@ fn falls_back_to_the_text_format() {
 fn filters_select_series_by_name_and_label() {
     let fixture = fixture();
     let unfiltered = fixture.text("/metrics");
-    let lines = |keep: &dyn Fn(&str) -> bool| -> String {
+    let matching_lines = |keep: &dyn Fn(&str) -> bool| -> String {
         unfiltered.lines().filter(|line| keep(line)).flat_map(|line| [line, "\n"]).collect()
     };
-    assert_eq!(fixture.text("/metrics?name[]=other_total"), lines(&|line| line.contains("other")));
+    assert_eq!(
+        fixture.text("/metrics?name[]=other_total"),
+        matching_lines(&|line| line.contains("other"))
+    );
     assert_eq!(
         fixture.text("/metrics?name%5B%5D=other_total&name[]=events_total"),
-        lines(&|line| !line.contains("wait"))
+        matching_lines(&|line| !line.contains("wait"))
     );
     assert_eq!(
         fixture.text("/metrics?label[peer]=b+%26%20c"),
-        lines(&|line| line.starts_with('#') && !line.contains("other") || line.contains("b & c"))
+        matching_lines(
+            &|line| line.starts_with('#') && !line.contains("other") || line.contains("b & c")
+        )
     );
     assert_eq!(
         fixture.text("/metrics?name[]=events_total&label[peer]=a&label[peer]=%C3%BC"),
-        lines(&|line| line.contains("events") && !line.contains("b & c"))
+        matching_lines(&|line| line.contains("events") && !line.contains("b & c"))
     );
     assert_eq!(fixture.text("/metrics?name[]=none"), "");
     assert_eq!(fixture.text("/metrics?label[none]=a"), "");
     assert_eq!(fixture.text("/metrics?label[peer]=a&label[none]=a"), "", "all labels must match");
     // A filtered response is compressed like any other.
     let (response, bytes) = fixture.get("/metrics?name[]=other_total", "Accept-Encoding: gzip\r\n");
-    assert_eq!(decompress(&response, &bytes), lines(&|line| line.contains("other")).as_bytes());
+    assert_eq!(
+        decompress(&response, &bytes),
+        matching_lines(&|line| line.contains("other")).as_bytes()
+    );
     // Filtering does not affect later unfiltered scrapes.
     assert_eq!(fixture.text("/metrics"), unfiltered);
 }
@@ -173,13 +184,13 @@ fn refresh_0_serves_the_latest_snapshot_with_its_age() {
     let late = fixture.registry.counter("late_total", "Late.").unwrap();
     late.inc();
     fixture.clock.advance(Duration::from_secs(30));
-    let (again, bytes) = fixture.get("/metrics?refresh=0", "");
-    assert_eq!(again.generation(), 1);
+    let (cached, bytes) = fixture.get("/metrics?refresh=0", "");
+    assert_eq!(cached.generation(), 1);
     assert!(!String::from_utf8(bytes).unwrap().contains("late_total"));
     let age = |response: &Answer| -> f64 {
         response.header("X-Tachometer-Age-Seconds").unwrap().parse().unwrap()
     };
-    assert!((30.0..40.0).contains(&age(&again)), "{again:?}");
+    assert!((30.0..40.0).contains(&age(&cached)), "{cached:?}");
     let (fresh, _) = fixture.get("/metrics?refresh=1", "");
     assert_eq!(fresh.generation(), 2);
     assert!(age(&fresh) < 10.0, "{fresh:?}");
@@ -189,7 +200,7 @@ fn refresh_0_serves_the_latest_snapshot_with_its_age() {
 fn the_format_with_the_largest_weight_is_chosen() {
     let fixture = fixture();
     let responder = Responder::new(&fixture.engine).unwrap();
-    let chosen = |accept: &str| {
+    let chosen_format = |accept: &str| {
         let response = responder.respond("GET", "/metrics", [("Accept", accept.as_bytes())]);
         let types =
             ["text/plain", "application/openmetrics", "application/vnd", "application/json"];
@@ -241,7 +252,7 @@ fn the_format_with_the_largest_weight_is_chosen() {
             "protobuf",
         ),
     ] {
-        assert_eq!(chosen(accept), expected, "{accept}");
+        assert_eq!(chosen_format(accept), expected, "{accept}");
     }
 }
 
@@ -250,10 +261,14 @@ fn created_lines_can_be_disabled() {
     let mut fixture = fixture();
     let accept = "Accept: application/openmetrics-text;version=1.0.0\r\n";
     let scrape = |fixture: &Fixture| String::from_utf8(fixture.get("/metrics", accept).1).unwrap();
-    let with = scrape(&fixture);
+    let with_created = scrape(&fixture);
     let builder = Listener::builder().created(false);
     fixture.listener = builder.bind(&fixture.engine, "127.0.0.1:0").unwrap();
-    let without: Vec<String> = scrape(&fixture).lines().map(str::to_owned).collect();
-    assert!(with.lines().filter(|line| !line.contains("_created")).eq(&without));
-    assert_eq!(with.lines().count(), without.len() + 7, "four counters and three histograms");
+    let without_created: Vec<String> = scrape(&fixture).lines().map(str::to_owned).collect();
+    assert!(with_created.lines().filter(|line| !line.contains("_created")).eq(&without_created));
+    assert_eq!(
+        with_created.lines().count(),
+        without_created.len() + 7,
+        "four counters and three histograms"
+    );
 }

@@ -19,7 +19,7 @@ use test_support::loopback::wait_until;
 
 const START: u64 = 1_700_000_000;
 const RULES: &str = "groups: [{name: g, rules: [{alert: High, expr: level > 5}]}]";
-const FORM: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
+const FORM_HEADER: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
 
 /// An engine with a manual clock, a history, and rules over a gauge.
 struct Fixture {
@@ -85,7 +85,7 @@ impl Viewer {
         let len = form.len();
         write!(
             stream,
-            "POST /api/v1/live HTTP/1.1\r\nHost: a\r\n{FORM}Content-Length: {len}\r\n\r\n{form}"
+            "POST /api/v1/live HTTP/1.1\r\nHost: a\r\n{FORM_HEADER}Content-Length: {len}\r\n\r\n{form}"
         )
         .unwrap();
         let mut viewer = Viewer(BufReader::new(stream));
@@ -119,7 +119,7 @@ impl Viewer {
     }
 
     /// Reads ticks until one meets `condition`.
-    fn until(&mut self, condition: impl Fn(&Value) -> bool) -> Value {
+    fn tick_until(&mut self, condition: impl Fn(&Value) -> bool) -> Value {
         loop {
             let tick = self.tick();
             if condition(&tick) {
@@ -151,19 +151,19 @@ fn dashboard_is_served_at_the_root_if_queries_are_enabled() {
         (200, Some("text/javascript; charset=utf-8"))
     );
     // A cached file gets no body, and the connection stays open.
-    let tag = script.header("ETag").unwrap();
-    for if_none_match in [tag, &format!("\"other\", W/{tag}"), "*"] {
+    let etag = script.header("ETag").unwrap();
+    for if_none_match in [etag, &format!("\"other\", W/{etag}"), "*"] {
         client.send(format!(
             "GET /page/app.js HTTP/1.1\r\nHost: a\r\nIf-None-Match: {if_none_match}\r\n\r\n"
         ));
         let cached = client.bare_answer();
         assert_eq!(
             (cached.status, cached.header("Content-Length"), cached.header("ETag")),
-            (304, None, Some(tag))
+            (304, None, Some(etag))
         );
     }
     // The compressed file has a different ETag.
-    let compressed = format!("Accept-Encoding: gzip\r\nIf-None-Match: {tag}\r\n");
+    let compressed = format!("Accept-Encoding: gzip\r\nIf-None-Match: {etag}\r\n");
     client.send(format!("GET /page/app.js HTTP/1.1\r\nHost: a\r\n{compressed}\r\n"));
     assert_eq!(client.answer_bytes().0.status, 200);
     client.send("GET /page/uplot.js HTTP/1.1\r\nHost: a\r\nAccept-Encoding: gzip\r\n\r\n");
@@ -183,9 +183,10 @@ fn dashboard_is_served_at_the_root_if_queries_are_enabled() {
     client.send("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n");
     assert_eq!(client.answer().status, 405);
 
-    let without = fixture.builder().page(false).bind(&fixture.engine, "127.0.0.1:0").unwrap();
-    let plain = Listener::bind(&fixture.engine, "127.0.0.1:0").unwrap();
-    for listener in [without, plain] {
+    let dashboard_disabled =
+        fixture.builder().page(false).bind(&fixture.engine, "127.0.0.1:0").unwrap();
+    let without_queries = Listener::bind(&fixture.engine, "127.0.0.1:0").unwrap();
+    for listener in [dashboard_disabled, without_queries] {
         let index = get(listener.local_addr(), "/");
         assert!(
             index.status == 200 && index.body.contains("the metrics of this process"),
@@ -211,7 +212,7 @@ fn prefix_and_credentials_apply_to_the_dashboard() {
             "{path}: {response:?}"
         );
     }
-    let authorized = |path: &str| {
+    let get_authorized = |path: &str| {
         let mut client = Client::connect(address);
         client.send(format!(
             "GET {path} HTTP/1.1\r\nHost: a\r\nAuthorization: Basic YW5uYTpzZWNyZXQ=\r\n\r\n"
@@ -219,10 +220,10 @@ fn prefix_and_credentials_apply_to_the_dashboard() {
         client.answer()
     };
     // Without a trailing slash, relative URLs resolve against the parent directory.
-    assert!(authorized("/deep/internal").body.contains("src=\"internal/page/app.js\""));
-    assert!(authorized("/deep/internal/").body.contains("src=\"./page/app.js\""));
-    assert_eq!(authorized("/deep/internal/page/app.js").status, 200);
-    assert_eq!((authorized("/page/app.js").status, authorized("/").status), (404, 404));
+    assert!(get_authorized("/deep/internal").body.contains("src=\"internal/page/app.js\""));
+    assert!(get_authorized("/deep/internal/").body.contains("src=\"./page/app.js\""));
+    assert_eq!(get_authorized("/deep/internal/page/app.js").status, 200);
+    assert_eq!((get_authorized("/page/app.js").status, get_authorized("/").status), (404, 404));
 }
 
 #[test]
@@ -268,12 +269,15 @@ fn heat_map_has_one_column_per_step() {
     let address = listener.local_addr();
     let (start, end) = (START + 2, START + 3);
     let span = format!("start={start}&end={end}&step=1");
-    let found = data(
+    let heatmap = data(
         address,
         &format!("/api/v1/heatmap?query=increase(wait_seconds[2s])&quantile=0.5&quantile=1&{span}"),
     );
-    assert_eq!((&found["resolution"], found["columns"].as_array().unwrap().len()), (&json!(4), 2));
-    let column = &found["columns"][0];
+    assert_eq!(
+        (&heatmap["resolution"], heatmap["columns"].as_array().unwrap().len()),
+        (&json!(4), 2)
+    );
+    let column = &heatmap["columns"][0];
     assert_eq!(
         (&column["time"], &column["count"], &column["zero"]),
         (&json!(start), &json!(3), &json!(0))
@@ -289,19 +293,20 @@ fn heat_map_has_one_column_per_step() {
         "{column}"
     );
 
-    let refused = |query: &str| {
+    let request_error = |query: &str| {
         let response = get(address, &format!("/api/v1/heatmap?{query}"));
         let error = json(&response)["error"].as_str().unwrap().to_owned();
         (response.status, error)
     };
-    let (status, reason) = refused(&format!("query=level&{span}"));
+    let (status, reason) = request_error(&format!("query=level&{span}"));
     assert!(status == 400 && reason.contains("histograms"), "{reason}");
     let end = START + MAX_HEATMAP_COLUMNS as u64;
-    let (status, reason) = refused(&format!("query=wait_seconds&start={START}&end={end}&step=1"));
+    let (status, reason) =
+        request_error(&format!("query=wait_seconds&start={START}&end={end}&step=1"));
     assert!(status == 400 && reason.contains("can have at most"), "{reason}");
-    let (status, reason) = refused(&format!("query=wait_seconds&quantile=2&{span}"));
+    let (status, reason) = request_error(&format!("query=wait_seconds&quantile=2&{span}"));
     assert!(status == 400 && reason.contains("from 0 to 1"), "{reason}");
-    assert_eq!(refused(&format!("query=wait_seconds[&{span}")).0, 400);
+    assert_eq!(request_error(&format!("query=wait_seconds[&{span}")).0, 400);
 }
 
 #[test]
@@ -326,7 +331,7 @@ fn each_snapshot_produces_a_tick_with_current_values() {
 
     fixture.wait.record(1_000_000);
     fixture.step(9.0);
-    let fired = viewer.until(|tick| tick["time"] == json!(START + 2));
+    let fired = viewer.tick_until(|tick| tick["time"] == json!(START + 2));
     assert_eq!(value(&fired), "9");
     assert_eq!(
         (&fired["alerts"][0]["labels"]["alertname"], &fired["alerts"][0]["state"]),
@@ -335,7 +340,7 @@ fn each_snapshot_produces_a_tick_with_current_values() {
     assert_eq!(fired["run"], first["run"]);
     assert!(fired["generation"].as_u64() > first["generation"].as_u64());
     fixture.step(2.0);
-    let resolved = viewer.until(|tick| tick["time"] == json!(START + 3));
+    let resolved = viewer.tick_until(|tick| tick["time"] == json!(START + 3));
     assert_eq!((value(&resolved), &resolved["alerts"]), (json!("2"), &json!([])));
     assert_eq!(
         resolved["heatmaps"][0]["columns"][0]["counts"].as_array().map(Vec::len),
@@ -345,7 +350,7 @@ fn each_snapshot_produces_a_tick_with_current_values() {
 
     // The stream continues after the engine stops, and reports that state.
     fixture.engine.stop();
-    let ended = viewer.until(|tick| tick["health"]["status"] == "failing");
+    let ended = viewer.tick_until(|tick| tick["health"]["status"] == "failing");
     assert_eq!(ended["health"]["state"], "stopped", "{ended}");
 }
 
@@ -356,8 +361,8 @@ fn viewers_are_limited_and_slots_are_reused() {
     let listener = fixture.listener();
     let address = listener.local_addr();
     // Check this first, because the status is 503 once all slots are taken.
-    let many = "query=1&".repeat(MAX_HTTP_LIVE_QUERIES + 1);
-    assert_eq!(Viewer::open(address, &many).err(), Some(400));
+    let too_many_queries = "query=1&".repeat(MAX_HTTP_LIVE_QUERIES + 1);
+    assert_eq!(Viewer::open(address, &too_many_queries).err(), Some(400));
     let open = || Viewer::open(address, "query=level");
     let mut viewers: Vec<Viewer> = (0..MAX_HTTP_LIVE_STREAMS).map(|_| open().unwrap()).collect();
     for viewer in &mut viewers {
@@ -390,13 +395,14 @@ fn stalled_viewer_blocks_neither_other_viewers_nor_stopping() {
     let listener = fixture.listener();
     let mut viewer = Viewer::open(listener.local_addr(), "query=level").unwrap();
     // This viewer never reads, unlike the first.
-    let idle = Viewer::open(listener.local_addr(), &"query=rate(level[1m])&".repeat(100)).unwrap();
+    let stalled =
+        Viewer::open(listener.local_addr(), &"query=rate(level[1m])&".repeat(100)).unwrap();
     viewer.tick();
     for time in 2..5 {
         fixture.step(time as f64);
-        viewer.until(|tick| tick["time"] == json!(START + time));
+        viewer.tick_until(|tick| tick["time"] == json!(START + time));
     }
-    drop(idle);
+    drop(stalled);
     listener.stop();
     let mut rest = Vec::new();
     assert!(std::io::Read::read_to_end(&mut viewer.0, &mut rest).is_ok());

@@ -59,20 +59,20 @@ fn cached_scrapes_yield_to_rules_queries_and_other_scrapes() {
             let response = responder.respond("GET", "/metrics", [("Accept", format.as_bytes())]);
             assert_eq!(response.status(), 200, "{format}");
         };
-        let fill = || {
+        let fill_cache = || {
             scrape("text/plain");
             scrape("application/openmetrics-text");
             assert_eq!(json(&responder, "/stats")["memory"]["requests"]["bytes"], 4 << 20);
         };
-        fill();
+        fill_cache();
         assert_eq!(json(&responder, "/api/v1/query?query=1%2B1")["data"]["result"][1], "2");
-        fill();
+        fill_cache();
         clock.advance(Duration::from_secs(1));
         engine.refresh();
         let rule = &json(&responder, "/api/v1/rules")["data"]["groups"][0]["rules"][0];
         assert_eq!(rule["health"], "ok");
         assert_eq!(rules.read(|rules| rules.count(AlertState::Firing)), 1);
-        fill();
+        fill_cache();
         scrape("application/json");
     });
 }
@@ -81,6 +81,7 @@ fn cached_scrapes_yield_to_rules_queries_and_other_scrapes() {
 fn scrapes_in_flight_leave_memory_for_rules() {
     own_process(|| {
         Budget::new().memory(4 << 20).apply().unwrap();
+        // The second argument of `hold` is the number of quarters of the budget that may be in use.
         let mut scrape = Room::default();
         scrape.hold(3 << 20, 4).unwrap();
         assert_eq!(Room::default().hold(1, 2), Err(2 << 20), "the last quarter is for rules");

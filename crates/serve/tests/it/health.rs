@@ -13,27 +13,28 @@ use test_support::loopback::{wait, wait_until};
 /// Blocks the engine's next snapshot until it is dropped.
 struct Stall {
     _release: Sender<()>,
-    _subscriber: Arc<Blocking>,
+    _subscriber: Arc<BlockingSubscriber>,
 }
 
-struct Blocking(Mutex<Receiver<()>>);
+struct BlockingSubscriber(Mutex<Receiver<()>>);
 
-impl Subscriber for Blocking {
+impl Subscriber for BlockingSubscriber {
     fn published(&self, _: &Snapshot) {
         let _ = self.0.lock().unwrap().recv();
     }
 }
 
 impl Stall {
-    fn of(engine: &Engine) -> Stall {
+    fn start(engine: &Engine) -> Stall {
         let (release, released) = channel();
-        let subscriber = Arc::new(Blocking(Mutex::new(released)));
+        let subscriber = Arc::new(BlockingSubscriber(Mutex::new(released)));
         let weak = Arc::downgrade(&subscriber);
         engine.handle().subscribe(weak, |_, _| {});
         Stall { _release: release, _subscriber: subscriber }
     }
 }
 
+/// Asserts that the health endpoint at `path` reports the engine `state`, and returns the status.
 fn probe(address: SocketAddr, path: &str, state: &str) -> u16 {
     let response = get(address, path);
     assert_eq!(response.header("Content-Type"), Some("application/json"));
@@ -49,19 +50,19 @@ fn manual_engine_is_healthy_and_stopped_engine_is_not_ready() {
     let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
     let listener = Listener::bind(&engine, "127.0.0.1:0").unwrap();
     let address = listener.local_addr();
-    let all = |state: &str| {
+    let probe_all = |state: &str| {
         ["/health", "/health/ready", "/health/live"].map(|path| probe(address, path, state))
     };
-    assert_eq!(all("by hand"), [200, 200, 200]);
+    assert_eq!(probe_all("by hand"), [200, 200, 200]);
     engine.refresh();
     let body = get(address, "/health").body;
     assert!(body.contains("\"generation\":1,\"age_seconds\":0,\"interval_seconds\":1}"), "{body}");
     engine.stop();
-    assert_eq!(all("stopped"), [503, 503, 200]);
+    assert_eq!(probe_all("stopped"), [503, 503, 200]);
     let body = get(address, "/health").body;
     assert!(body.contains("\"why\":\"the metrics engine of this process was stopped\""), "{body}");
     drop(engine);
-    assert_eq!(all("stopped"), [503, 503, 200]);
+    assert_eq!(probe_all("stopped"), [503, 503, 200]);
 }
 
 #[test]
@@ -79,7 +80,7 @@ fn late_aggregator_is_unhealthy_until_it_recovers() {
     };
     wait_for(&|response| response.status == 200);
     assert_eq!(probe(address, "/health/live", "running"), 200);
-    let stall = Stall::of(&engine);
+    let stall = Stall::start(&engine);
     let response = wait_for(&|response| response.status == 503);
     let (_, reason) = response.body.split_once("\"why\":\"the aggregator is ").expect("a reason");
     let seconds: f64 = reason.split(' ').next().unwrap().parse().expect(reason);
@@ -101,7 +102,7 @@ fn stalled_aggregator_fails_the_node_until_it_recovers() {
     let listener = Listener::builder().health(&health).bind(&engine, "127.0.0.1:0").unwrap();
     let address = listener.local_addr();
     wait_until("the node is ready", || get(address, "/health/ready").status == 200);
-    let stall = Stall::of(&engine);
+    let stall = Stall::start(&engine);
     let report = wait(|| {
         let response = get(address, "/health");
         let report = serde_json::from_str::<serde_json::Value>(&response.body).unwrap();

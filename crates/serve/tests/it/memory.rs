@@ -11,18 +11,19 @@ use test_support::http::client::get;
 use test_support::loopback::NEVER;
 use test_support::own_process;
 
-/// The bytes that are currently allocated, and their peak.
+/// The number of bytes that are currently allocated.
 static ALLOCATED: AtomicUsize = AtomicUsize::new(0);
+/// The highest value of `ALLOCATED` since a test last reset this.
 static PEAK: AtomicUsize = AtomicUsize::new(0);
 
-struct Counting;
+struct CountingAllocator;
 
 fn record_allocation(bytes: usize) {
     PEAK.fetch_max(ALLOCATED.fetch_add(bytes, Relaxed) + bytes, Relaxed);
 }
 
 // SAFETY: every call is forwarded unchanged to the system allocator.
-unsafe impl GlobalAlloc for Counting {
+unsafe impl GlobalAlloc for CountingAllocator {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         record_allocation(layout.size());
         // SAFETY: the caller upholds the same contract.
@@ -44,7 +45,7 @@ unsafe impl GlobalAlloc for Counting {
 }
 
 #[global_allocator]
-static ALLOCATOR: Counting = Counting;
+static ALLOCATOR: CountingAllocator = CountingAllocator;
 
 const START: u64 = 1_700_000_000;
 /// The memory limit of each call.
@@ -65,13 +66,15 @@ fn history() -> (Engine, History) {
     let engine = Engine::builder().registry(&registry).manual(&clock).start().unwrap();
     let history = History::builder().start(&engine).unwrap();
     let keys: Vec<String> = (0..900).map(|key| format!("key-{key}")).collect();
+    let counters: Vec<_> = keys.iter().map(|key| work.handle([key])).collect();
+    let histograms: Vec<_> = keys[..10].iter().map(|key| wait.handle([key])).collect();
     for second in 0..600u64 {
-        for (at, key) in keys.iter().enumerate() {
-            work.at([key]).add(second * at as u64 % 97);
+        for (index, counter) in counters.iter().enumerate() {
+            counter.add(second * index as u64 % 97);
         }
-        for key in &keys[..10] {
+        for histogram in &histograms {
             for power in 0..20 {
-                wait.at([key]).record((second + 3) << power);
+                histogram.record((second + 3) << power);
             }
         }
         clock.advance(Duration::from_secs(1));
@@ -101,7 +104,7 @@ fn calls_stay_within_their_memory_limit_and_free_it() {
         // The first queries fill caches.
         assert_eq!(send_request(&format!("/api/v1/query?query=work_total&time={end}")).status, 200);
         assert_eq!(send_request(&format!("/api/v1/query?query=wait&time={end}")).status, 200);
-        let held = ALLOCATED.load(Relaxed);
+        let baseline = ALLOCATED.load(Relaxed);
         for query in [
             "work_total",
             "wait",
@@ -131,14 +134,14 @@ fn calls_stay_within_their_memory_limit_and_free_it() {
         }
         let selectors = "match[]=%7Bkey!=%22%22%7D&match[]=work_total&".repeat(127);
         assert_eq!(send_request(&format!("/api/v1/series?{selectors}")).status, 200);
-        let leaked = ALLOCATED.load(Relaxed).saturating_sub(held);
+        let leaked = ALLOCATED.load(Relaxed).saturating_sub(baseline);
         assert!(leaked < SLACK, "{leaked} bytes are left");
         drop(listener);
         assert_large_result_is_held_once(&engine, &history);
     });
 }
 
-/// With the default limits, which allow a query 256 MiB.
+/// Uses the default limits, which allow 256 MiB per query.
 #[test]
 fn an_oversized_query_is_refused_before_it_allocates() {
     own_process(|| {
@@ -159,19 +162,19 @@ fn an_oversized_query_is_refused_before_it_allocates() {
             PEAK.store(before, Relaxed);
             let target = format!("/api/v1/query_range?query={encoded}&{range}");
             let answer = responder.respond("GET", &target, []);
-            let most = PEAK.load(Relaxed) - before;
+            let peak = PEAK.load(Relaxed) - before;
             assert_eq!(answer.status(), 422, "{query}");
             let body = String::from_utf8_lossy(answer.body());
             assert!(body.contains(limit), "{query}: {body}");
-            println!("{query}: {:.1} MiB", most as f64 / f64::from(1 << 20));
-            // A process of 25 MiB stays below 64 MiB.
-            assert!(most < (64 - 25) << 20, "{query}: {most} bytes");
+            println!("{query}: {:.1} MiB", peak as f64 / f64::from(1 << 20));
+            // The peak must be low enough that a process of 25 MiB stays below 64 MiB.
+            assert!(peak < (64 - 25) << 20, "{query}: {peak} bytes");
         }
     });
 }
 
-/// A result is held as points and serialized while it is sent. This is not a separate test, because
-/// concurrent tests would distort the count.
+/// Asserts that a result is held as points and serialized while it is sent. This is not a separate
+/// test, because concurrent tests would distort the count.
 fn assert_large_result_is_held_once(engine: &Engine, history: &Arc<History>) {
     let builder = Listener::builder().query(history.clone(), no_timeout());
     let listener = builder.bind(engine, "127.0.0.1:0").unwrap();
@@ -189,6 +192,6 @@ fn assert_large_result_is_held_once(engine: &Engine, history: &Arc<History>) {
     let points = 900 * 1_200;
     assert!(sent > points * 20, "{sent} bytes were sent");
     println!("{sent} bytes were sent, {held} held for them");
-    // This is less than the size of the text.
+    // The bound is less than the size of the text, so the text cannot be held in memory.
     assert!(held < points * size_of::<(i64, f64)>() + SLACK, "{held} bytes for {points} points");
 }

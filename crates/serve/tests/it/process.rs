@@ -50,7 +50,7 @@ fn dropping_in_a_forked_child_does_not_stop_the_listener() {
 }
 
 /// Returns the CPU time that the process uses while this thread sleeps.
-fn busy_during(sleep: Duration) -> Duration {
+fn cpu_time_during(sleep: Duration) -> Duration {
     let before = cpu_time();
     std::thread::sleep(sleep);
     cpu_time() - before
@@ -63,7 +63,7 @@ fn descriptor_exhaustion_delays_only_new_connections() {
         let mut open = Client::connect(listener.local_addr());
         assert_eq!(open.get("/metrics").status, 200);
 
-        let max = limit_descriptors(256);
+        let original_limit = limit_descriptors(256);
         let mut files = Vec::new();
         while let Ok(file) = File::open("/dev/null") {
             files.push(file);
@@ -76,10 +76,10 @@ fn descriptor_exhaustion_delays_only_new_connections() {
             assert_eq!(open.get("/metrics").status, 200);
             std::thread::sleep(Duration::from_millis(20));
         }
-        let busy = busy_during(Duration::from_secs(1));
+        let busy = cpu_time_during(Duration::from_secs(1));
         assert!(busy < Duration::from_millis(300), "the listener is spinning: {busy:?}");
         drop(files);
-        limit_descriptors(max);
+        limit_descriptors(original_limit);
         assert_eq!(waiting.answer().status, 200);
     });
 }
@@ -99,7 +99,7 @@ fn an_idle_listener_sleeps() {
         for client in &mut clients[40..] {
             client.send("?\r\n\r\n");
         }
-        let busy = busy_during(Duration::from_millis(500));
+        let busy = cpu_time_during(Duration::from_millis(500));
         assert!(busy < Duration::from_millis(150), "{busy:?}");
     });
 }

@@ -19,7 +19,7 @@ fn operations_are_selected_by_time_metric_and_labels() {
         let (registry, clock) = (Registry::new(), ManualClock::at(Duration::from_secs(START)));
         let engine = by_hand_with(&registry, &clock);
         let history = History::builder().start(&engine).unwrap();
-        let run = |name: &str, group: &str, id: u64, millis: u64| {
+        let run_operation = |name: &str, group: &str, id: u64, millis: u64| {
             let scope = registry.scope([("group", group)]).unwrap();
             let metric = |name: &str| scope.metric(name, "Timed.").unit(Unit::Nanoseconds);
             let stages = metric(&format!("{name}_stage_seconds_total")).enum_family();
@@ -29,16 +29,16 @@ fn operations_are_selected_by_time_metric_and_labels() {
                 let mut timer = StageTimer::start();
                 clock.advance(Duration::from_millis(millis));
                 timer.end_stage(Stage::Disk);
-                let took = Stages::new(&total, &stages).unwrap().finish(timer, id);
-                clock.advance(Duration::from_secs(10) - took);
+                let elapsed = Stages::new(&total, &stages).unwrap().finish(timer, id);
+                clock.advance(Duration::from_secs(10) - elapsed);
                 engine.refresh();
             });
         };
-        run("write", "a", u64::MAX, 500);
+        run_operation("write", "a", u64::MAX, 500);
         for id in 1..=30 {
-            run("write", ["a", "b"][id as usize % 2], id, id);
+            run_operation("write", ["a", "b"][id as usize % 2], id, id);
         }
-        run("read", "c", 31, 250);
+        run_operation("read", "c", 31, 250);
 
         let builder = Listener::builder().query(std::sync::Arc::new(history), Settings::default());
         let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
@@ -47,7 +47,7 @@ fn operations_are_selected_by_time_metric_and_labels() {
             (response.status, serde_json::from_str::<Value>(&response.body).unwrap())
         };
         let ids = |query: &str| -> Vec<u64> {
-            let id = |it: &Value| it["id"].as_str().unwrap().parse().unwrap();
+            let id = |operation: &Value| operation["id"].as_str().unwrap().parse().unwrap();
             send_request(query).1["data"].as_array().unwrap().iter().map(id).collect()
         };
         let first = json!({

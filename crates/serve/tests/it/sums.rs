@@ -9,11 +9,11 @@ use tachometer_engine::runtime::EngineExt as _;
 use test_support::http::client::get;
 use test_support::{by_hand, by_hand_with};
 
-fn summing(engine: &Engine) -> Responder {
+fn summing_responder(engine: &Engine) -> Responder {
     Listener::builder().sum_over("group", ["raft_*"]).responder(engine).unwrap()
 }
 
-/// The samples whose names start with `prefix`.
+/// Scrapes, and returns the samples whose names start with `prefix`.
 fn samples(responder: &Responder, prefix: &str) -> Vec<String> {
     let response = responder.respond("GET", "/metrics", []);
     let exposition = std::str::from_utf8(response.body()).unwrap();
@@ -31,19 +31,22 @@ fn counters_and_histograms_are_summed_and_gauges_keep_the_label() {
         scope.counter("other_total", "Not chosen.").unwrap().add(value);
     }
     let engine = by_hand(&registry);
-    let responder = summing(&engine);
-    let of = |prefix| samples(&responder, prefix);
+    let responder = summing_responder(&engine);
+    let samples_of = |prefix| samples(&responder, prefix);
     assert_eq!(
-        of("raft_commits"),
+        samples_of("raft_commits"),
         [r#"raft_commits_total{node="1"} 21"#, r#"raft_commits_total{node="2"} 300"#]
     );
     assert_eq!(
-        of("raft_batch_sum"),
+        samples_of("raft_batch_sum"),
         [r#"raft_batch_sum{node="1"} 21"#, r#"raft_batch_sum{node="2"} 300"#]
     );
-    assert_eq!(of(r#"raft_batch_bucket{node="1",le="+Inf"}"#)[0].rsplit(' ').next(), Some("2"));
-    assert_eq!(of("raft_term")[2], r#"raft_term{group="b",node="1"} -20"#);
-    assert_eq!((of("raft_term").len(), of("other_total").len()), (3, 3));
+    assert_eq!(
+        samples_of(r#"raft_batch_bucket{node="1",le="+Inf"}"#)[0].rsplit(' ').next(),
+        Some("2")
+    );
+    assert_eq!(samples_of("raft_term")[2], r#"raft_term{group="b",node="1"} -20"#);
+    assert_eq!((samples_of("raft_term").len(), samples_of("other_total").len()), (3, 3));
     assert_eq!(engine.snapshot().select("raft_commits_total", &[]).count(), 3);
 
     let builder = Listener::builder().sum_over("group", ["*"]).sum_over("node", ["other_total"]);
@@ -61,12 +64,12 @@ fn a_sum_keeps_the_final_values_of_series_that_end_between_scrapes() {
     let waits: Family<Histogram, 1> =
         metric("raft_wait_seconds").unit(Unit::Nanoseconds).family(["group"]).unwrap();
     let engine = by_hand_with(&registry, &clock);
-    let responder = summing(&engine);
+    let responder = summing_responder(&engine);
     let record = |group: &str, value| {
         commits.at([group]).add(value);
         waits.at([group]).record(value * 1_000_000_000);
     };
-    let check = |sum: u64, count: u64| {
+    let assert_totals = |sum: u64, count: u64| {
         assert_eq!(samples(&responder, "raft_commits"), [format!("raft_commits_total {sum}")]);
         for (part, value) in [("sum", sum), ("count", count)] {
             let name = format!("raft_wait_seconds_{part}");
@@ -81,23 +84,23 @@ fn a_sum_keeps_the_final_values_of_series_that_end_between_scrapes() {
         assert_eq!(engine.snapshot().select("raft_commits_total", &[]).count(), 0);
     };
     record("a", 1);
-    check(1, 1);
+    assert_totals(1, 1);
     // No scrape sees this update of "a", or "b" at all.
     record("a", 2);
     record("b", 4);
     expire_all();
-    check(7, 3);
+    assert_totals(7, 3);
     record("a", 8);
-    check(15, 4);
+    assert_totals(15, 4);
     expire_all();
-    check(15, 4);
+    assert_totals(15, 4);
 }
 
 #[test]
 fn a_sum_is_exact_while_groups_are_unregistered_and_registered_again() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
-    let responder = summing(&engine);
+    let responder = summing_responder(&engine);
     let mut total = 0;
     for round in 1..=60_u64 {
         let scope = registry.scope([("group", (round % 3).to_string())]).unwrap();
@@ -107,7 +110,8 @@ fn a_sum_is_exact_while_groups_are_unregistered_and_registered_again() {
         if round % 4 != 0 {
             scope.unregister();
         }
-        // Some groups come and go between two snapshots, and some between two scrapes.
+        // Some groups are registered and unregistered between two snapshots, and some between two
+        // scrapes.
         if round % 7 == 0 {
             engine.refresh();
         }
@@ -136,7 +140,7 @@ fn sums_without_a_live_series_are_forgotten_at_the_limit() {
     let calls: Family<Counter, 2> =
         metric.expire_after(Duration::from_secs(1)).family(["group", "peer"]).unwrap();
     let engine = by_hand_with(&registry, &clock);
-    let responder = summing(&engine);
+    let responder = summing_responder(&engine);
     let live = calls.handle(["b", "0"]);
     live.add(10);
     for peer in 0..=MAX_ENDED_SUMS {
@@ -173,7 +177,7 @@ fn a_thousand_raft_groups_take_less_than_five_megabytes() {
     let engine =
         Engine::builder().registry(&registry).label("service", "broker").label("node", "1");
     let engine = engine.manual(&ManualClock::at(Duration::ZERO)).start().unwrap();
-    let response = summing(&engine).respond("GET", "/metrics", []);
+    let response = summing_responder(&engine).respond("GET", "/metrics", []);
     let exposition = std::str::from_utf8(response.body()).unwrap();
     assert_eq!(exposition.lines().filter(|line| line.starts_with("raft_running{")).count(), 1_000);
     assert!(exposition.len() < 5_000_000, "{} bytes", exposition.len());

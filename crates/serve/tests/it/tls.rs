@@ -122,10 +122,10 @@ fn non_tls_clients_do_not_affect_others() {
     };
     send_request(&mut scraper);
     let mut open = Vec::new();
-    let hello = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03";
+    let partial_client_hello = b"\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03";
     let garbage = vec![0xA5; 100_000];
     let all: [&[u8]; 5] =
-        [b"GET /metrics HTTP/1.1\r\nHost: t\r\n\r\n", hello, &garbage, b"", b"\x16"];
+        [b"GET /metrics HTTP/1.1\r\nHost: t\r\n\r\n", partial_client_hello, &garbage, b"", b"\x16"];
     for bytes in all.repeat(10) {
         let mut client = Client::connect(fixture.address);
         client.send(bytes);
@@ -135,10 +135,10 @@ fn non_tls_clients_do_not_affect_others() {
     // A plain HTTP client is disconnected after at most a TLS alert.
     assert!(open[0].drained().len() < 64);
     // A client disconnects in the middle of a response.
-    let mut leaving = connect(&fixture);
-    leaving.write_all(b"GET /metrics HTTP/1.1\r\nHost: t\r\n\r\n").unwrap();
-    leaving.read_exact(&mut [0; 1000]).unwrap();
-    drop(leaving);
+    let mut disconnecting = connect(&fixture);
+    disconnecting.write_all(b"GET /metrics HTTP/1.1\r\nHost: t\r\n\r\n").unwrap();
+    disconnecting.read_exact(&mut [0; 1000]).unwrap();
+    drop(disconnecting);
     send_request(&mut scraper);
 }
 

@@ -33,7 +33,7 @@ impl Allowance {
         Allowance::new(limit.min(MAX_DECODED_BYTES).saturating_add(extra))
     }
 
-    /// Counts `bytes`.
+    /// Charges `bytes` to the allowance.
     ///
     /// # Errors
     /// Returns an error if the limit is exceeded. Every later call then fails too.
@@ -49,12 +49,12 @@ impl Allowance {
         Ok(())
     }
 
-    /// Counts the two strings of a label.
+    /// Charges the name and value of a label to the allowance.
     pub fn take_label(&self, name: &str, value: &str) -> Result<(), Exceeded> {
         self.take(2 * size_of::<String>() + name.len() + value.len())
     }
 
-    /// Returns the number of bytes counted so far.
+    /// Returns the number of bytes charged so far.
     pub fn used(&self) -> usize {
         self.used.get()
     }

@@ -1,5 +1,5 @@
 //! Decodes text files, which may have a byte order mark, be in UTF-16, or use any system's line
-//! endings.
+//! endings. Also truncates and hashes strings.
 
 use std::borrow::Cow;
 
@@ -9,7 +9,7 @@ pub fn truncate(text: &str, bytes: usize) -> &str {
     &text[..end.unwrap_or(0)]
 }
 
-/// Hashes names and values as Prometheus does: FNV-1a with a 255 byte after each string. Returns
+/// Hashes names and values as Prometheus does: FNV-1a with the byte 255 after each string. Returns
 /// the hash in hexadecimal.
 pub fn fingerprint<'a>(texts: impl Iterator<Item = &'a str>) -> String {
     let add = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
@@ -29,8 +29,8 @@ pub fn decoded(bytes: &[u8]) -> Result<String, String> {
     })
 }
 
-/// Converts text to UTF-8 according to its byte order mark, and removes the mark. A lone carriage
-/// return becomes `\n`.
+/// Converts text to UTF-8 according to its byte order mark, and removes the mark. If the text has
+/// no `\n`, each `\r` is replaced by `\n`.
 pub fn utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
     let utf16 = |unit: fn([u8; 2]) -> u16, bytes: &[u8]| {
         let units: Vec<u16> =
@@ -58,5 +58,7 @@ pub fn typographic(text: &str) -> Option<(usize, char)> {
         '\u{201e}',
     ];
     let mut lines = text.lines().zip(1..);
-    lines.find_map(|(line, at)| Some((at, line.chars().find(|c| TYPOGRAPHIC.contains(c))?)))
+    lines.find_map(|(line, line_number)| {
+        Some((line_number, line.chars().find(|c| TYPOGRAPHIC.contains(c))?))
+    })
 }

@@ -8,7 +8,8 @@ pub const MAX_HISTORY_TIERS: usize = 4;
 pub const MIN_HISTORY_STEP: Duration = Duration::from_millis(1);
 /// The maximum span of a history tier: ten years.
 pub const MAX_HISTORY_SPAN: Duration = Duration::from_secs(10 * 366 * 24 * 60 * 60);
-/// The default memory limit of a history, unless a quarter of the control group's limit is less.
+/// The default memory limit of a history, or a quarter of the control group's limit if that is
+/// less.
 pub const DEFAULT_HISTORY_BYTES: usize = 256 << 20;
 /// The lowest allowed memory limit of a history.
 pub const MIN_HISTORY_BYTES: usize = 64 << 10;

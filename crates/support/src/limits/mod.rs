@@ -1,8 +1,8 @@
 //! The released limits of tachometer's optional crates, in one module per crate.
 //!
 //! These constants were released as part of `tachometer::limits` without any feature, so they must
-//! exist even when the crate that enforces them is not built. Do not add to them: every other limit
-//! is in the `limits` module of the crate that enforces it.
+//! exist even when the crate that enforces them is not built. Do not add constants here: every
+//! other limit is in the `limits` module of the crate that enforces it.
 
 mod config;
 mod health;

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 /// The maximum number of endpoints per notifier. Each has its own thread.
 ///
-/// An Alertmanager handler has one endpoint per address, and every other handler has one.
+/// An Alertmanager handler has one endpoint per address, and every other handler has a single
+/// endpoint.
 pub const MAX_NOTIFY_ENDPOINTS: usize = 32;
 /// The default maximum number of alerts queued for one notifier endpoint, as in Prometheus.
 pub const DEFAULT_NOTIFY_QUEUE: usize = 10_000;
@@ -19,14 +20,14 @@ pub const DEFAULT_NOTIFY_RESEND_DELAY: Duration = Duration::from_secs(60);
 /// The default timeout for a notification attempt, from name resolution to the end of the response
 /// headers.
 pub const DEFAULT_NOTIFY_TIME_LIMIT: Duration = Duration::from_secs(10);
-/// The minimum timeout, backoff and delay of a notification handler.
+/// The minimum timeout, backoff and resend delay of a notification handler.
 pub const MIN_NOTIFY_TIME: Duration = Duration::from_millis(10);
 /// The default backoff after the first failed notification attempt. It doubles after each further
 /// failure.
 pub const DEFAULT_NOTIFY_RETRY_FIRST: Duration = Duration::from_millis(500);
 /// The default maximum backoff between notification attempts. A server can request a longer one.
 pub const DEFAULT_NOTIFY_RETRY_LONGEST: Duration = Duration::from_secs(30);
-/// The maximum backoff that a notified server can request. An alert that is delayed for longer is
+/// The maximum backoff that a receiving server can request. An alert that is delayed for longer is
 /// of little use.
 pub const MAX_NOTIFY_RETRY_AFTER: Duration = Duration::from_secs(300);
 /// The maximum size of a server's error message that is kept in a notification handler's status.

@@ -9,8 +9,8 @@ pub const MAX_OTLP_REQUEST_BYTES: usize = 4_000_000;
 pub const MAX_PUSH_TARGETS: usize = 32;
 /// The maximum number of removed series whose final values are waiting to be sent to a target.
 ///
-/// If a snapshot has had more series than this, their number is the limit. Gauges are counted
-/// separately.
+/// If a snapshot has had more series than this, the limit rises to that number of series. Gauges
+/// are counted separately.
 pub const MAX_PUSH_GONE_SERIES: usize = 10_000;
 /// The default interval between pushes to a target.
 pub const DEFAULT_PUSH_INTERVAL: Duration = Duration::from_secs(10);

@@ -5,8 +5,8 @@ use std::time::Duration;
 /// The default maximum number of concurrent HTTP connections. Each uses a file descriptor and
 /// [`MAX_HTTP_HEADER_BYTES`] of memory, but no thread.
 pub const MAX_HTTP_CONNECTIONS: usize = 256;
-/// The maximum number of connections beyond [`MAX_HTTP_CONNECTIONS`] that are open at once, to
-/// send a health probe or to be rejected.
+/// The maximum number of connections beyond [`MAX_HTTP_CONNECTIONS`] that are open at once. Such a
+/// connection may send a health probe, and is otherwise rejected unless a slot becomes free.
 pub const MAX_HTTP_REFUSALS: usize = 32;
 /// The maximum number of distinct scrape responses that are being sent at once.
 ///
@@ -61,7 +61,7 @@ pub const MAX_HTTP_QUERY_ANSWER_BYTES: usize = 64 << 20;
 /// closed only its sending half and still be waiting for the response.
 pub const HTTP_LEAVE_PATIENCE: Duration = Duration::from_secs(1);
 /// How long the listener waits for a query's result after the query's timeout, because a data
-/// source may be slow to respond at all.
+/// source may block before the timeout is checked.
 pub const HTTP_QUERY_GRACE: Duration = Duration::from_secs(30);
 /// The number of threads per HTTP listener that forward queries to a backend. They spend most of
 /// their time waiting.

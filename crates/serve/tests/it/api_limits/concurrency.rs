@@ -56,24 +56,24 @@ fn slow_queries_do_not_block_scrapes_and_excess_ones_are_rejected() {
     }
     wait_until("all query threads are busy", || gate.waiting() == HTTP_QUERY_THREADS);
     // Keep adding queries until one is rejected, which happens once all the others have been read.
-    let mut late = Vec::new();
+    let mut extra_clients = Vec::new();
     let refused = wait_for("a refusal", || {
         let mut client = Client::connect(address);
         send_request(&mut client);
         client.send("GET /health/live HTTP/1.1\r\nHost: test\r\n\r\n");
-        late.push(client);
+        extra_clients.push(client);
         let scrape = get(address, "/metrics");
         assert!(scrape.status == 200 && scrape.body.contains("events_total 7"), "{scrape:?}");
         let refused = "tachometer_http_requests_total{code=\"503\",path=\"/api/v1\"}";
-        let other = "tachometer_http_requests_total{path=\"/api/v1\",code=\"503\"}";
+        let reordered_labels = "tachometer_http_requests_total{path=\"/api/v1\",code=\"503\"}";
         let scrape = get(address, "/metrics");
-        scrape.value(refused).or(scrape.value(other)).map(str::to_owned)
+        scrape.value(refused).or(scrape.value(reordered_labels)).map(str::to_owned)
     });
     assert_ne!(refused, "0");
     gate.open();
     let answered = clients.iter_mut().map(|client| client.answer());
     assert!(answered.map(|response| response.status).all(|status| status == 200));
-    let mut last = late.pop().unwrap();
+    let mut last = extra_clients.pop().unwrap();
     let response = last.answer();
     assert_eq!(error_kind(&response), (503, "unavailable".to_owned()), "{response:?}");
     assert_eq!(response.header("Retry-After"), Some("1"));
@@ -142,13 +142,13 @@ fn disconnecting_cancels_the_query() {
     drop(clients);
     assert_eq!(get(address, "/api/v1/query?query=1").status, 200);
     // A client that half-closes gets the result of a quick query, and an error for a slow one.
-    let mut half = Client::connect(address);
-    half.send("GET /api/v1/query?query=1 HTTP/1.1\r\nHost: test\r\n\r\n");
-    half.hang_up_half();
-    assert_eq!(half.answer().status, 200);
-    let mut half = send_request();
-    half.hang_up_half();
-    assert_eq!(error_kind(&half.answer()), (503, "canceled".to_owned()));
+    let mut half_closed = Client::connect(address);
+    half_closed.send("GET /api/v1/query?query=1 HTTP/1.1\r\nHost: test\r\n\r\n");
+    half_closed.hang_up_half();
+    assert_eq!(half_closed.answer().status, 200);
+    let mut half_closed = send_request();
+    half_closed.hang_up_half();
+    assert_eq!(error_kind(&half_closed.answer()), (503, "canceled".to_owned()));
     assert_eq!(get(address, "/api/v1/query?query=1").status, 200);
 }
 
@@ -179,12 +179,12 @@ fn alerts_and_the_dashboard_do_not_wait_for_queries() {
         assert_eq!(get(address, path).status, 200, "{path}");
     }
     // An expensive dashboard moves to the query lane, so other viewers still get their ticks.
-    let view = |query: &str| {
+    let open_dashboard = |query: &str| {
         let mut client = Client::connect(address);
         client.send(format!("GET /api/v1/live?query={query} HTTP/1.1\r\nHost: test\r\n\r\n"));
         client
     };
-    let _expensive = view("count(slow)");
-    let mut cheap = view("vector(42)");
+    let _expensive = open_dashboard("count(slow)");
+    let mut cheap = open_dashboard("vector(42)");
     cheap.read_a_little();
 }

@@ -15,7 +15,7 @@ use test_support::promql::memory::Memory;
 
 const END: i64 = 1_700_000_600;
 
-fn memory() -> Memory {
+fn memory_source() -> Memory {
     let samples: Vec<_> = (0..=600).map(|i| ((END - 600 + i) * 1_000, i as f64)).collect();
     Memory::default().with(&[("__name__", "a"), ("x", "1")], &samples)
 }
@@ -42,11 +42,11 @@ fn error_kind(response: &Answer) -> (u16, String) {
     (response.status, body["errorType"].as_str().unwrap_or_default().to_owned())
 }
 
-fn post(head: &str, body: &str) -> String {
+fn post_request(extra_headers: &str, body: &str) -> String {
     let length = body.len();
     format!(
         "POST /api/v1/query HTTP/1.1\r\nHost: test\r\nContent-Type: application/x-www-form-urlencoded\r\n\
-         Content-Length: {length}\r\n{head}\r\n{body}"
+         Content-Length: {length}\r\n{extra_headers}\r\n{body}"
     )
 }
 

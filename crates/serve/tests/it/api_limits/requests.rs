@@ -1,6 +1,6 @@
 //! Forms, parameters and credentials, through a listener, a responder and a router.
 
-use super::{engine, error_kind, memory, post, serve};
+use super::{engine, error_kind, memory_source, post_request, serve};
 use serde_json::Value;
 use std::sync::Arc;
 use tachometer::limits::MAX_HTTP_FORM_BYTES;
@@ -11,27 +11,27 @@ use test_support::http::client::{Answer, Client, get};
 
 #[test]
 fn forms_can_be_fragmented_and_pipelined() {
-    let (_engine, _listener, address) = serve(memory(), Settings::default());
+    let (_engine, _listener, address) = serve(memory_source(), Settings::default());
     let value = |response: &Answer| {
         let body: Value = serde_json::from_str(&response.body).unwrap();
         body["data"]["result"][1].as_str().map(str::to_owned)
     };
     let mut client = Client::connect(address);
-    let pair = post("", "query=1%2B1")
-        + &post("", "query=3&time=4")
+    let pipelined = post_request("", "query=1%2B1")
+        + &post_request("", "query=3&time=4")
         + "GET /health HTTP/1.1\r\nHost: t\r\n\r\n";
-    client.send(&pair);
+    client.send(&pipelined);
     assert_eq!(value(&client.answer()).as_deref(), Some("2"));
     assert_eq!(value(&client.answer()).as_deref(), Some("3"));
     assert_eq!(client.answer().status, 200);
     // Body parameters take precedence over the query string, and both are decoded.
-    client.send(post("", "query=2%2B4+&x=").replace("/query ", "/query?query=9&time= "));
+    client.send(post_request("", "query=2%2B4+&x=").replace("/query ", "/query?query=9&time= "));
     assert_eq!(value(&client.answer()).as_deref(), Some("6"));
     for (body, target) in [("query=%zz", "?"), ("query=1", "?x=%ff")] {
-        client.send(post("", body).replace("/query ", &format!("/query{target} ")));
+        client.send(post_request("", body).replace("/query ", &format!("/query{target} ")));
         assert_eq!(client.answer().status, 400, "{body} {target}");
     }
-    for piece in post("", "query=1%2B4").as_bytes().chunks(7) {
+    for piece in post_request("", "query=1%2B4").as_bytes().chunks(7) {
         client.send(piece);
         // Encourage separate TCP segments. The response is the same if they are coalesced.
         std::thread::yield_now();
@@ -39,25 +39,25 @@ fn forms_can_be_fragmented_and_pipelined() {
     assert_eq!(value(&client.answer()).as_deref(), Some("5"));
     // A form may be larger than the header buffer.
     let long = format!("query=7&x={}", "y".repeat(MAX_HTTP_FORM_BYTES - 10));
-    client.send(post("", &long));
+    client.send(post_request("", &long));
     assert_eq!(value(&client.answer()).as_deref(), Some("7"));
-    client.send(post("", &(long + "y")));
+    client.send(post_request("", &(long + "y")));
     assert_eq!(client.answer().status, 413);
     assert!(client.has_ended());
     for (request, expected) in [
-        (post("Transfer-Encoding: chunked\r\n", ""), 411),
-        (post("Content-Length: 3\r\n", "query=1"), 400),
-        (post("", "query=1").replace("-urlencoded", "-other"), 400),
-        (post("", "query=1").replace("/query ", "/metadata "), 405),
-        (post("", "query=1").replace("POST", "PUT"), 405),
-        (post("", "query=1").replace("/api", "/other"), 404),
+        (post_request("Transfer-Encoding: chunked\r\n", ""), 411),
+        (post_request("Content-Length: 3\r\n", "query=1"), 400),
+        (post_request("", "query=1").replace("-urlencoded", "-other"), 400),
+        (post_request("", "query=1").replace("/query ", "/metadata "), 405),
+        (post_request("", "query=1").replace("POST", "PUT"), 405),
+        (post_request("", "query=1").replace("/api", "/other"), 404),
     ] {
         let mut client = Client::connect(address);
         client.send(&request);
         assert_eq!(client.answer().status, expected, "{request}");
     }
     let mut client = Client::connect(address);
-    client.send(post("", "query=1").replace("Content-Length: 7", "Content-Length: 8"));
+    client.send(post_request("", "query=1").replace("Content-Length: 7", "Content-Length: 8"));
     client.hang_up_half();
     assert_eq!(client.answer().status, 400);
 }
@@ -66,7 +66,7 @@ fn forms_can_be_fragmented_and_pipelined() {
 fn queries_require_the_same_credentials_as_scrapes() {
     let (_registry, engine) = engine();
     let builder = || ListenerBuilder::default().bearer_token("secret").prefix("/in");
-    let protected = builder().query(Arc::new(memory()), Settings::default());
+    let protected = builder().query(Arc::new(memory_source()), Settings::default());
     let listener = protected.bind(&engine, "127.0.0.1:0").unwrap();
     for path in ["/api/v1/query?query=1", "/api/v1/labels", "/metrics/aggregated"] {
         let mut client = Client::connect(listener.local_addr());
@@ -76,17 +76,17 @@ fn queries_require_the_same_credentials_as_scrapes() {
         assert_eq!(client.answer().status, 200, "{path}");
     }
     let mut client = Client::connect(listener.local_addr());
-    client.send(post("", "query=1").replace("/api", "/in/api"));
+    client.send(post_request("", "query=1").replace("/api", "/in/api"));
     assert_eq!(client.answer().status, 401);
     // Without a source, the query API is not served.
-    let open = Listener::bind(&engine, "127.0.0.1:0").unwrap();
-    assert_eq!(get(open.local_addr(), "/api/v1/query?query=1").status, 404);
+    let without_source = Listener::bind(&engine, "127.0.0.1:0").unwrap();
+    assert_eq!(get(without_source.local_addr(), "/api/v1/query?query=1").status, 404);
 }
 
 #[test]
 fn responder_matches_the_listener() {
     let (_registry, engine) = engine();
-    let builder = ListenerBuilder::default().query(Arc::new(memory()), Settings::default());
+    let builder = ListenerBuilder::default().query(Arc::new(memory_source()), Settings::default());
     let listener = builder.clone().bind(&engine, "127.0.0.1:0").unwrap();
     let responder: Responder = builder.responder(&engine).unwrap();
     for target in [
@@ -109,20 +109,21 @@ fn responder_matches_the_listener() {
 fn a_router_answers_queries_and_reads_forms() {
     let (_registry, engine) = engine();
     let builder = ListenerBuilder::default().prefix("/in");
-    let router = builder.query(Arc::new(memory()), Settings::default()).router(&engine).unwrap();
+    let router =
+        builder.query(Arc::new(memory_source()), Settings::default()).router(&engine).unwrap();
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_io().build();
     let runtime = runtime.unwrap();
     let socket = runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
     let address = socket.local_addr().unwrap();
     runtime.spawn(async move { axum::serve(socket, router).await });
-    let form = |body: &str| {
+    let post_form = |body: &str| {
         let mut client = Client::connect(address);
-        client.send(post("", body).replace("/api", "/in/api"));
+        client.send(post_request("", body).replace("/api", "/in/api"));
         client.answer()
     };
-    let response = form("query=2*3&time=1");
+    let response = post_form("query=2*3&time=1");
     assert!(response.status == 200 && response.body.ends_with("[1,\"6\"]}}"), "{response:?}");
-    assert_eq!(form(&"y".repeat(MAX_HTTP_FORM_BYTES + 1)).status, 413);
+    assert_eq!(post_form(&"y".repeat(MAX_HTTP_FORM_BYTES + 1)).status, 413);
     assert_eq!(error_kind(&get(address, "/in/api/v1/query")), (400, "bad_data".to_owned()));
     let values = get(address, "/in/api/v1/label/x/values");
     assert!(values.body.contains("[\"1\"]"), "{values:?}");
@@ -133,7 +134,7 @@ fn a_router_answers_queries_and_reads_forms() {
 #[test]
 fn parses_times_and_durations_and_formats_numbers() {
     let (_registry, engine) = engine();
-    let builder = ListenerBuilder::default().query(Arc::new(memory()), Settings::default());
+    let builder = ListenerBuilder::default().query(Arc::new(memory_source()), Settings::default());
     let responder = builder.responder(&engine).unwrap();
     let send_request = |parameter: &str, text: &str| {
         let text: String = text.bytes().map(|byte| format!("%{byte:02x}")).collect();

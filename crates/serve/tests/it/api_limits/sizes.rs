@@ -1,6 +1,6 @@
 //! Limits on samples, points, lists and the size of responses.
 
-use super::{END, engine, error_kind, long_timeout, memory, serve};
+use super::{END, engine, error_kind, long_timeout, memory_source, serve};
 use serde_json::Value;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +17,7 @@ use test_support::promql::memory::Memory;
 #[test]
 fn time_samples_and_points_are_bounded() {
     let settings = Settings { max_samples: 100, max_points: 50, ..Settings::default() };
-    let (_engine, _listener, address) = serve(memory(), settings);
+    let (_engine, _listener, address) = serve(memory_source(), settings);
     let send_request = |target: &str| error_kind(&get(address, target));
     assert_eq!(
         send_request("/api/v1/query?query=a&time=1700000600"),
@@ -39,10 +39,10 @@ fn time_samples_and_points_are_bounded() {
     assert_eq!(send_request(&range(50)).0, 200);
     assert_eq!(send_request("/api/v1/query?query=a&timeout=0"), (503, "timeout".to_owned()));
     assert_eq!(send_request("/api/v1/query?query=a&timeout=-1"), (503, "timeout".to_owned()));
-    let (_engine, _listener, address) = serve(memory(), Settings::default());
+    let (_engine, _listener, address) = serve(memory_source(), Settings::default());
     assert_eq!(error_kind(&get(address, &range(MAX_QUERY_STEPS))).0, 200);
-    let beyond = error_kind(&get(address, &range(MAX_QUERY_STEPS + 1)));
-    assert_eq!(beyond, (400, "bad_data".to_owned()));
+    let over_limit = error_kind(&get(address, &range(MAX_QUERY_STEPS + 1)));
+    assert_eq!(over_limit, (400, "bad_data".to_owned()));
     let many = "x=1&".repeat(MAX_HTTP_PARAMETERS) + "query=1";
     assert_eq!(
         error_kind(&get(address, &format!("/api/v1/query?{many}"))),
@@ -75,6 +75,7 @@ fn response_size_is_bounded() {
         let points = body.matches("\"0.123456789\"").count();
         assert_eq!((status, points, &body[body.len() - 5..]), (200, series * 11_000, "]}]}}"));
     };
+    // The limit applies to the result, not to an operand that would exceed it.
     let (status, body) = send_request("topk(100,a)");
     assert_complete(status, &body, 100);
 
@@ -91,7 +92,7 @@ fn response_size_is_bounded() {
 
 #[test]
 fn limit_truncates_lists_with_a_warning() {
-    let memory = memory().with(&[("__name__", "b"), ("y", "2")], &[(END * 1_000, 1.0)]);
+    let memory = memory_source().with(&[("__name__", "b"), ("y", "2")], &[(END * 1_000, 1.0)]);
     let (_engine, _listener, address) = serve(memory, Settings::default());
     let all = "match[]=%7B__name__!=%22%22%7D";
     for path in ["series", "labels", "label/__name__/values"] {
@@ -113,7 +114,7 @@ fn limit_truncates_lists_with_a_warning() {
 #[test]
 fn custom_endpoints_need_unreserved_paths_and_bounded_responses() {
     let (_registry, engine) = engine();
-    let with = |paths: &[String]| {
+    let responder_with = |paths: &[String]| {
         let add = |builder: ListenerBuilder, path: &String| {
             builder.endpoint(path, |_| Ok(EndpointAnswer::json("{}")))
         };
@@ -122,18 +123,18 @@ fn custom_endpoints_need_unreserved_paths_and_bounded_responses() {
     for path in
         ["", "/", "nodes", "/nodes/", "//nodes", "/a b", "/a?b", "/metrics", "/api/v1/query"]
     {
-        assert!(with(&[path.to_owned()]).is_err(), "{path}");
+        assert!(responder_with(&[path.to_owned()]).is_err(), "{path}");
     }
     for path in ["/api/v1/bundles", "/api/v1/live", "/api/v1/rules", "/page/app.js"] {
-        let error = with(&[path.to_owned()]).unwrap_err().to_string();
+        let error = responder_with(&[path.to_owned()]).unwrap_err().to_string();
         assert!(error.contains(path) && error.contains("a built-in route"), "{error}");
     }
-    let error = with(&["/api/v1/nodes", "/api/v1/nodes"].map(str::to_owned)).unwrap_err();
+    let error = responder_with(&["/api/v1/nodes", "/api/v1/nodes"].map(str::to_owned)).unwrap_err();
     assert!(error.to_string().contains("already registered"), "{error}");
     let mut all: Vec<_> = (0..MAX_HTTP_ENDPOINTS).map(|at| format!("/nodes/{at}")).collect();
-    assert!(with(&all).is_ok());
+    assert!(responder_with(&all).is_ok());
     all.push("/one/more".to_owned());
-    let error = with(&all).unwrap_err();
+    let error = responder_with(&all).unwrap_err();
     assert!(matches!(error, Error::TooMany { limit: MAX_HTTP_ENDPOINTS, .. }), "{error}");
 
     let huge =

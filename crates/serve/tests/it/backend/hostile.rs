@@ -13,7 +13,7 @@ use test_support::push::fake::{Fake, say};
 
 const SUCCESS: &str = r#"{"status":"success","data":{"resultType":"scalar","result":[1,"2"]}}"#;
 
-fn answer(status: &str, body: &str) -> String {
+fn http_response(status: &str, body: &str) -> String {
     let length = body.len();
     format!("HTTP/1.1 {status}\r\nContent-Length: {length}\r\nConnection: close\r\n\r\n{body}")
 }
@@ -21,8 +21,8 @@ fn answer(status: &str, body: &str) -> String {
 /// Sends a query to the listener, and returns the status, error type and error message.
 fn run_query(proxy: &Proxy) -> (u16, String, String) {
     let (status, body) = proxy.get("/api/v1/query?query=1&time=1");
-    let read: Value = serde_json::from_str(&body).unwrap_or_else(|error| panic!("{error}: {body}"));
-    let text = |name: &str| read[name].as_str().unwrap_or_default().to_owned();
+    let json: Value = serde_json::from_str(&body).unwrap_or_else(|error| panic!("{error}: {body}"));
+    let text = |name: &str| json[name].as_str().unwrap_or_default().to_owned();
     assert_eq!(text("status"), if status == 200 { "success" } else { "error" });
     (status, text("errorType"), text("error"))
 }
@@ -40,38 +40,57 @@ fn unexpected_responses_become_api_errors() {
     );
     // The backend's response, then the expected status, error type, message part and outcome.
     let cases = [
-        (answer("200 OK", SUCCESS), 200, "", "", "answered"),
-        (answer("200 OK", html), 500, "internal", "Bad gateway, says", "malformed"),
-        (answer("200 OK", ""), 500, "internal", "with an empty body", "malformed"),
-        (answer("200 OK", list), 500, "internal", "API", "malformed"),
-        (answer("200 OK", &error("bad_data")), 500, "internal", "API", "malformed"),
-        (answer("200 OK", &SUCCESS[..60]), 500, "internal", "API", "malformed"),
-        (answer("500 Oops", "out of memory"), 500, "internal", "out of memory", "malformed"),
-        (answer("500 Oops", &error("internal")), 500, "internal", "the backend's message", "error"),
-        (answer("422 No", &error("execution")), 422, "execution", "the backend's message", "error"),
+        (http_response("200 OK", SUCCESS), 200, "", "", "answered"),
+        (http_response("200 OK", html), 500, "internal", "Bad gateway, says", "malformed"),
+        (http_response("200 OK", ""), 500, "internal", "with an empty body", "malformed"),
+        (http_response("200 OK", list), 500, "internal", "API", "malformed"),
+        (http_response("200 OK", &error("bad_data")), 500, "internal", "API", "malformed"),
+        (http_response("200 OK", &SUCCESS[..60]), 500, "internal", "API", "malformed"),
+        (http_response("500 Oops", "out of memory"), 500, "internal", "out of memory", "malformed"),
         (
-            answer("429 No", &error("too_many_requests")),
+            http_response("500 Oops", &error("internal")),
+            500,
+            "internal",
+            "the backend's message",
+            "error",
+        ),
+        (
+            http_response("422 No", &error("execution")),
+            422,
+            "execution",
+            "the backend's message",
+            "error",
+        ),
+        (
+            http_response("429 No", &error("too_many_requests")),
             503,
             "too_many_requests",
             "the backend's message",
             "error",
         ),
-        (answer("418 No", &error("teapot")), 422, "teapot", "the backend's message", "error"),
-        (answer("429 No", "slower"), 503, "unavailable", "limiting the rate", "denied"),
-        (answer("502 Bad", html), 503, "unavailable", "proxy", "denied"),
-        (answer("404 No", html), 503, "unavailable", "URL", "denied"),
-        (answer("401 No", &error("x")), 503, "unavailable", "credentials", "denied"),
         (
-            answer("302 Go\r\nLocation: http://127.0.0.1:1/", ""),
+            http_response("418 No", &error("teapot")),
+            422,
+            "teapot",
+            "the backend's message",
+            "error",
+        ),
+        (http_response("429 No", "slower"), 503, "unavailable", "limiting the rate", "denied"),
+        (http_response("502 Bad", html), 503, "unavailable", "proxy", "denied"),
+        (http_response("404 No", html), 503, "unavailable", "URL", "denied"),
+        (http_response("401 No", &error("x")), 503, "unavailable", "credentials", "denied"),
+        (
+            http_response("302 Go\r\nLocation: http://127.0.0.1:1/", ""),
             503,
             "unavailable",
             "final URL",
             "denied",
         ),
-        (answer("200 OK", &long), 422, "execution", "10000 bytes", "too_large"),
+        (http_response("200 OK", &long), 422, "execution", "10000 bytes", "too_large"),
         ("no HTTP at all\r\n\r\n".to_owned(), 500, "internal", "API", "malformed"),
         (
-            answer("200 OK", SUCCESS).replace(": 6", ": 9"),
+            // `Content-Length` is larger than the body.
+            http_response("200 OK", SUCCESS).replace(": 6", ": 9"),
             503,
             "unavailable",
             "127.0.0.1",
@@ -89,18 +108,18 @@ fn unexpected_responses_become_api_errors() {
         assert!(reason.contains(message_part), "{text}: {reason}");
         assert_eq!(proxy.call_count(outcome), 1, "{text}: {outcome}");
     }
-    let bytes = Fake::answering("127.0.0.1:0", |_, stream| {
+    let invalid_utf8 = Fake::answering("127.0.0.1:0", |_, stream| {
         let _ = stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n\xff\xfe");
     });
-    assert_eq!(run_query(&Proxy::of(bytes.address)).1, "internal");
+    assert_eq!(run_query(&Proxy::for_address(invalid_utf8.address)).1, "internal");
     let endless = Fake::answering("127.0.0.1:0", |_, stream| {
         say(stream, "HTTP/1.1 200 OK\r\nConnection: close\r\n\r\n");
         while stream.write_all(&[b' '; 1 << 16]).is_ok() {}
     });
-    let proxy = Proxy::of(endless.address);
+    let proxy = Proxy::for_address(endless.address);
     assert_eq!(run_query(&proxy).1, "execution");
     assert_eq!(proxy.call_count("too_large"), 1);
-    let unreachable = Proxy::of(nobody());
+    let unreachable = Proxy::for_address(nobody());
     let (status, kind, reason) = run_query(&unreachable);
     assert_eq!((status, &*kind), (503, "unavailable"), "{reason}");
     assert!(reason.contains("cannot be reached") && reason.contains("refused"), "{reason}");
@@ -116,7 +135,7 @@ fn unexpected_responses_become_api_errors() {
 fn slow_backend_times_out_without_blocking_other_requests() {
     // This backend sends only the start of its response.
     let fake = Fake::answering("127.0.0.1:0", |_, stream| {
-        say(stream, &answer("200 OK", SUCCESS)[..50]);
+        say(stream, &http_response("200 OK", SUCCESS)[..50]);
         let mut rest = Vec::new();
         // Block until the listener closes the connection.
         let _ = std::io::Read::read_to_end(stream, &mut rest);
@@ -154,7 +173,8 @@ fn slow_backend_times_out_without_blocking_other_requests() {
 
 #[test]
 fn forwards_only_standard_and_configured_parameters() {
-    let fake = Fake::answering("127.0.0.1:0", |_, stream| say(stream, &answer("200 OK", SUCCESS)));
+    let fake =
+        Fake::answering("127.0.0.1:0", |_, stream| say(stream, &http_response("200 OK", SUCCESS)));
     let backend = Backend::builder(format!("http://{}/prometheus", fake.address))
         .header("X-Scope-OrgID", "first")
         .header("x-scope-orgid", "orders")
@@ -174,9 +194,9 @@ fn forwards_only_standard_and_configured_parameters() {
     assert_eq!(request.header("authorization"), Some("Bearer secret"));
     let mut form: Vec<_> = request.body.split('&').collect();
     form.sort_unstable();
-    let space = form[0];
+    let extra_label = form[0];
     assert!(
-        ["extra_label=tenant%3Da+b", "extra_label=tenant%3Da%20b"].contains(&space),
+        ["extra_label=tenant%3Da+b", "extra_label=tenant%3Da%20b"].contains(&extra_label),
         "{form:?}"
     );
     assert_eq!(form[1..], ["lookback_delta=10s", "query=1%2B1", "time=5", "timeout=2000ms"]);
@@ -217,18 +237,19 @@ fn forwards_only_standard_and_configured_parameters() {
 #[test]
 fn recovers_when_the_backend_returns() {
     let address = free_address();
-    let proxy = Proxy::of(address);
+    let proxy = Proxy::for_address(address);
     assert_eq!(run_query(&proxy).1, "unavailable");
-    let fake =
-        Fake::answering(&address.to_string(), |_, stream| say(stream, &answer("200 OK", SUCCESS)));
+    let fake = Fake::answering(&address.to_string(), |_, stream| {
+        say(stream, &http_response("200 OK", SUCCESS))
+    });
     wait_until("an answer", || run_query(&proxy).0 == 200);
     // A request is retried once if the connection closes without a response, because the backend
     // may have closed it while it was idle.
     let flaky = Fake::answering("127.0.0.1:0", |number, stream| match number {
         0 => {}
-        _ => say(stream, &answer("200 OK", SUCCESS)),
+        _ => say(stream, &http_response("200 OK", SUCCESS)),
     });
-    assert_eq!(run_query(&Proxy::of(flaky.address)).0, 200);
+    assert_eq!(run_query(&Proxy::for_address(flaky.address)).0, 200);
     assert_eq!(flaky.requests().len(), 2);
     drop(fake);
 }

@@ -12,7 +12,7 @@ use tachometer::backend::BackendBuilder;
 use tachometer::{Backend, Engine, Listener, ManualClock, Registry};
 use test_support::servers::{ask, encoded};
 
-const FORM: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
+const FORM_HEADER: &str = "Content-Type: application/x-www-form-urlencoded\r\n";
 
 /// A listener in front of a backend.
 struct Proxy {
@@ -34,7 +34,7 @@ impl Proxy {
     }
 
     /// Creates a proxy for the backend at `address`.
-    fn of(address: SocketAddr) -> Proxy {
+    fn for_address(address: SocketAddr) -> Proxy {
         Proxy::new(Backend::builder(format!("http://{address}")))
     }
 
@@ -70,7 +70,7 @@ fn assert_same(
 ) -> (u16, Value) {
     let parameters = form(parameters);
     let target = format!("/api/v1/{path}?{parameters}");
-    let read = |(status, body): (u16, String)| -> (u16, Value) {
+    let parse_response = |(status, body): (u16, String)| -> (u16, Value) {
         let mut response: Value =
             serde_json::from_str(&body).unwrap_or_else(|error| panic!("{target}: {error}: {body}"));
         if response["status"] == "error" {
@@ -82,13 +82,14 @@ fn assert_same(
         }
         (status, response)
     };
-    let ours = read(proxy.get(&target));
-    let theirs = read(ask(backend, "GET", &target, "", b"").unwrap());
+    let ours = parse_response(proxy.get(&target));
+    let theirs = parse_response(ask(backend, "GET", &target, "", b"").unwrap());
     assert_eq!(ours, theirs, "{target}");
     if ["query", "query_range", "series", "labels"].contains(&path) {
         let path = format!("/api/v1/{path}");
-        let posted =
-            read(ask(proxy.address(), "POST", &path, FORM, parameters.as_bytes()).unwrap());
+        let posted = parse_response(
+            ask(proxy.address(), "POST", &path, FORM_HEADER, parameters.as_bytes()).unwrap(),
+        );
         assert_eq!(posted, ours, "POST {target}");
     }
     ours

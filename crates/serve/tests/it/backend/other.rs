@@ -23,7 +23,7 @@ fn backend_listener() -> ListenerBuilder {
     Listener::builder().query(Arc::new(memory), Settings::default())
 }
 
-fn value(backend: &Backend) -> Result<f64, BackendError> {
+fn query_sum(backend: &Backend) -> Result<f64, BackendError> {
     match backend.instant("sum(a)", Some(END * 1_000))? {
         Answer::Vector(samples) => Ok(samples[0].value.as_float().unwrap()),
         other => panic!("{other:?}"),
@@ -38,17 +38,17 @@ fn connects_with_a_prefix_and_credentials() {
     let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
     let client_builder = || Backend::builder(format!("http://{}/in/", listener.local_addr()));
     assert_eq!(
-        value(&client_builder().basic_auth("node", "pass:word").build().unwrap()),
+        query_sum(&client_builder().basic_auth("node", "pass:word").build().unwrap()),
         Ok(600.0)
     );
     let backend = client_builder().bearer_token("token");
-    assert_eq!(value(&backend.clone().build().unwrap()), Ok(600.0));
-    let denied = value(&client_builder().bearer_token("other").build().unwrap()).unwrap_err();
+    assert_eq!(query_sum(&backend.clone().build().unwrap()), Ok(600.0));
+    let denied = query_sum(&client_builder().bearer_token("other").build().unwrap()).unwrap_err();
     assert!(matches!(&denied, BackendError::Denied { status: 401, .. }), "{denied}");
     assert!(!format!("{backend:?}{denied}").contains("token\""));
     let wrong_path = Backend::builder(format!("http://{}/in/out", listener.local_addr()));
     let wrong_path =
-        value(&wrong_path.bearer_token("token").build().unwrap()).unwrap_err().to_string();
+        query_sum(&wrong_path.bearer_token("token").build().unwrap()).unwrap_err().to_string();
     assert!(wrong_path.contains("404") && wrong_path.contains("/api/v1"), "{wrong_path}");
     // Results and errors pass through a second listener.
     let proxy = Proxy::new(backend);
@@ -72,12 +72,12 @@ fn reconnects_after_the_backend_closes_the_connection() {
         let address = listener.local_addr();
         let backend = Backend::new(format!("http://{address}")).unwrap();
         for _ in 0..3 {
-            assert_eq!(value(&backend), Ok(600.0));
+            assert_eq!(query_sum(&backend), Ok(600.0));
         }
         listener.stop();
-        assert!(matches!(value(&backend), Err(BackendError::Unreachable { .. })));
-        let _again = backend_listener().bind(&engine, address).unwrap();
-        assert_eq!(value(&backend), Ok(600.0));
+        assert!(matches!(query_sum(&backend), Err(BackendError::Unreachable { .. })));
+        let _restarted = backend_listener().bind(&engine, address).unwrap();
+        assert_eq!(query_sum(&backend), Ok(600.0));
     });
 }
 
@@ -89,15 +89,15 @@ fn connects_over_a_unix_socket() {
     let listener = backend_listener().bind_unix(&engine, &path).unwrap();
     let url = format!("unix:{}", path.display());
     let backend = Backend::new(&url).unwrap();
-    assert_eq!((value(&backend), value(&backend)), (Ok(600.0), Ok(600.0)));
+    assert_eq!((query_sum(&backend), query_sum(&backend)), (Ok(600.0), Ok(600.0)));
     listener.stop();
-    let error = value(&backend).unwrap_err().to_string();
+    let error = query_sum(&backend).unwrap_err().to_string();
     assert!(error.contains(&url), "{error}");
     // A server that accepts connections but never responds.
     let _silent = std::os::unix::net::UnixListener::bind(&path).unwrap();
     let limit = Duration::from_millis(200);
     let short_timeout = Backend::builder(&url).time_limit(limit).build().unwrap();
-    let error = value(&short_timeout).unwrap_err();
+    let error = query_sum(&short_timeout).unwrap_err();
     assert!(matches!(error, BackendError::TimedOut { .. }), "{error}");
     std::fs::remove_dir_all(&folder).unwrap();
 }
@@ -112,16 +112,16 @@ fn verifies_the_tls_certificate() {
     let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
     let client_builder = || Backend::builder(format!("https://{}", listener.local_addr()));
     let backend = client_builder().ca_file(&certificate);
-    assert_eq!(value(&backend.clone().build().unwrap()), Ok(600.0));
+    assert_eq!(query_sum(&backend.clone().build().unwrap()), Ok(600.0));
     let (other, _) = tools::certificate(&folder, "other");
-    let error = value(&client_builder().ca_file(&other).build().unwrap()).unwrap_err();
+    let error = query_sum(&client_builder().ca_file(&other).build().unwrap()).unwrap_err();
     assert!(matches!(&error, BackendError::Unreachable { .. }), "{error}");
     assert!(error.to_string().contains("certificate"), "{error}");
     let missing =
         client_builder().ca_file(folder.join("none.pem")).build().unwrap_err().to_string();
     assert!(missing.contains("none.pem"), "{missing}");
     let plain = Backend::new(format!("http://{}", listener.local_addr())).unwrap();
-    assert!(value(&plain).is_err());
+    assert!(query_sum(&plain).is_err());
     std::fs::remove_dir_all(&folder).unwrap();
 }
 

@@ -16,11 +16,11 @@ use test_support::promql::remote;
 use test_support::push::steps::{Steps, delivered, eager};
 use test_support::servers::{self, ask};
 
-pub const RECEIVER: [&str; 2] =
+pub const RECEIVER_FLAGS: [&str; 2] =
     ["--web.enable-remote-write-receiver", "--enable-feature=native-histograms"];
 
 /// Sends forty snapshots, one second apart, to `address` by remote write.
-pub fn feed(address: SocketAddr, classic: bool) -> Steps {
+pub fn push_snapshots(address: SocketAddr, classic: bool) -> Steps {
     let steps = Steps::new();
     let target = Target::remote_write(format!("http://{address}/api/v1/write"));
     let target = target.grouping("instance", "");
@@ -40,13 +40,13 @@ fn seconds(at: Duration) -> String {
 #[test]
 #[ignore = "needs Prometheus"]
 fn prometheus_responses_pass_through_unchanged() {
-    let prometheus = Prometheus::with(None, &RECEIVER);
-    let steps = feed(prometheus.address(), false);
-    let proxy = Proxy::of(prometheus.address());
+    let prometheus = Prometheus::with(None, &RECEIVER_FLAGS);
+    let steps = push_snapshots(prometheus.address(), false);
+    let proxy = Proxy::for_address(prometheus.address());
     let assert_same =
         |path: &str, form: &[(&str, &str)]| assert_same(&proxy, prometheus.address(), path, form);
     let (start, now) = (seconds(steps.began), seconds(steps.began + Duration::from_secs(40)));
-    let mut found = 0;
+    let mut result_count = 0;
     for query in [
         "raft_commits_total",
         "rate(raft_commits_total[30s])",
@@ -62,13 +62,13 @@ fn prometheus_responses_pass_through_unchanged() {
     ] {
         let (status, response) = assert_same("query", &[("query", query), ("time", &now)]);
         assert_eq!(status, 200, "{query}: {response}");
-        found += response["data"]["result"].as_array().unwrap().len();
+        result_count += response["data"]["result"].as_array().unwrap().len();
         assert_same(
             "query_range",
             &[("query", query), ("start", &start), ("end", &now), ("step", "7")],
         );
     }
-    assert!(found >= 12, "{found} series and points");
+    assert!(result_count >= 12, "{result_count} series and points");
     let (_, all) = assert_same("query", &[("query", "raft_commits_total[1m]"), ("time", &now)]);
     assert_eq!(all["data"]["result"][0]["values"].as_array().unwrap().len(), 40);
     let selector = ("match[]", "{__name__=~\"raft_.*\"}");
@@ -116,8 +116,8 @@ fn prometheus_responses_pass_through_unchanged() {
 #[ignore = "needs VictoriaMetrics"]
 fn victoria_metrics_responses_pass_through_unchanged() {
     let victoria = servers::victoria_metrics();
-    let steps = feed(victoria.address, true);
-    let proxy = Proxy::of(victoria.address);
+    let steps = push_snapshots(victoria.address, true);
+    let proxy = Proxy::for_address(victoria.address);
     let now = seconds(steps.began + Duration::from_secs(40));
     let count = |address| {
         let form = crate::backend::form(&[
@@ -150,10 +150,10 @@ fn victoria_metrics_responses_pass_through_unchanged() {
     }
     let selector = ("match[]", "{__name__=~\"raft_commits.*\"}");
     let start = seconds(steps.began);
-    let between = [selector, ("start", &*start), ("end", &*now)];
-    assert_eq!(assert_same("series", &between).1["data"].as_array().unwrap().len(), 1);
-    assert_same("labels", &between);
-    assert_same("label/__name__/values", &between);
+    let range_parameters = [selector, ("start", &*start), ("end", &*now)];
+    assert_eq!(assert_same("series", &range_parameters).1["data"].as_array().unwrap().len(), 1);
+    assert_same("labels", &range_parameters);
+    assert_same("label/__name__/values", &range_parameters);
     assert_same("status/buildinfo", &[]);
     assert_eq!(assert_same("query", &[("query", "sum("), ("time", &now)]).0, 422);
     let (status, exposition) = proxy.get(&format!("/metrics/aggregated?time={now}&window=30s"));
@@ -166,9 +166,9 @@ fn victoria_metrics_responses_pass_through_unchanged() {
 #[test]
 #[ignore = "needs Prometheus"]
 fn promtool_output_is_the_same_through_the_listener() {
-    let prometheus = Prometheus::with(None, &RECEIVER);
-    let steps = feed(prometheus.address(), false);
-    let proxy = Proxy::of(prometheus.address());
+    let prometheus = Prometheus::with(None, &RECEIVER_FLAGS);
+    let steps = push_snapshots(prometheus.address(), false);
+    let proxy = Proxy::for_address(prometheus.address());
     let (start, end) = (seconds(steps.began), seconds(steps.began + Duration::from_secs(40)));
     let (time, from, to) =
         (format!("--time={end}"), format!("--start={start}"), format!("--end={end}"));
@@ -195,7 +195,7 @@ fn promtool_output_is_the_same_through_the_listener() {
 #[ignore = "needs Prometheus"]
 fn fetched_samples_match_a_local_source() {
     let sent = data::series();
-    let prometheus = Prometheus::with(None, &RECEIVER);
+    let prometheus = Prometheus::with(None, &RECEIVER_FLAGS);
     remote::Connection::new(prometheus.address()).write(&sent);
     let memory = Arc::new(data::memory(&sent));
     let backend = Backend::new(format!("http://{}", prometheus.address())).unwrap();
@@ -204,7 +204,7 @@ fn fetched_samples_match_a_local_source() {
     let engine = Engine::builder().registry(&Registry::new()).manual(&clock).start().unwrap();
     let builder = Listener::builder().query(memory.clone(), Settings::default());
     let listener = builder.bind(&engine, "127.0.0.1:0").unwrap();
-    let proxy = Proxy::of(prometheus.address());
+    let proxy = Proxy::for_address(prometheus.address());
     let at = data::START + 3_600_000;
     for parameters in ["", "&window=1h", "&by=job"] {
         let target = format!("/metrics/aggregated?time={}{parameters}", at / 1000);
@@ -220,7 +220,7 @@ fn fetched_samples_match_a_local_source() {
                 assert_eq!(ours, theirs);
                 continue;
             };
-            assert!(a == b && near(x, y), "{ours}, not {theirs}");
+            assert!(a == b && is_close(x, y), "{ours}, not {theirs}");
         }
     }
     // Local evaluation over fetched samples matches evaluation by Prometheus 2.
@@ -232,11 +232,14 @@ fn fetched_samples_match_a_local_source() {
         "build_info{job=~\"api|db\"}",
     ] {
         let query = Query::parse(text).unwrap();
-        let local = sorted(query.instant(&SamplesOnly(&backend), at, &settings).unwrap());
-        let remote = sorted(backend.instant(text, Some(at)).unwrap());
+        let local = sorted_samples(query.instant(&SamplesOnly(&backend), at, &settings).unwrap());
+        let remote = sorted_samples(backend.instant(text, Some(at)).unwrap());
         assert!(!local.is_empty() && local.len() == remote.len(), "{text}: {local:?} {remote:?}");
         for (local, remote) in local.into_iter().zip(remote) {
-            assert!(local.0 == remote.0 && near(local.1, remote.1), "{text}: {local:?} {remote:?}");
+            assert!(
+                local.0 == remote.0 && is_close(local.1, remote.1),
+                "{text}: {local:?} {remote:?}"
+            );
         }
     }
     let step = 60_000;
@@ -261,14 +264,16 @@ fn serves_the_backends_rules_if_there_are_no_local_ones() {
                  - {alert: Never, expr: vector(1) > 2}\n";
     let unused_address = SocketAddr::from(([127, 0, 0, 1], 9));
     let prometheus = Prometheus::with_rules(unused_address, "", rules);
-    let proxy = Proxy::of(prometheus.address());
-    let all = |path: &str| -> Value { serde_json::from_str(&proxy.get(path).1).unwrap() };
+    let proxy = Proxy::for_address(prometheus.address());
+    let get_json = |path: &str| -> Value { serde_json::from_str(&proxy.get(path).1).unwrap() };
     test_support::loopback::wait_until("an alert", || {
-        all("/api/v1/alerts")["data"]["alerts"].as_array().is_some_and(|alerts| !alerts.is_empty())
+        get_json("/api/v1/alerts")["data"]["alerts"]
+            .as_array()
+            .is_some_and(|alerts| !alerts.is_empty())
     });
     assert_same(&proxy, prometheus.address(), "alerts", &[]);
     let names = |parameters: &str| -> Vec<String> {
-        let response = all(&format!("/api/v1/rules?{parameters}"));
+        let response = get_json(&format!("/api/v1/rules?{parameters}"));
         let groups = response["data"]["groups"].as_array().unwrap_or_else(|| panic!("{response}"));
         let rules = groups.iter().flat_map(|group| group["rules"].as_array().unwrap());
         rules.map(|rule| rule["name"].as_str().unwrap().to_owned()).collect()
@@ -309,11 +314,11 @@ fn first_tick(address: SocketAddr) -> Value {
 }
 
 /// Compares with a tolerance, because sums are computed in a different order.
-fn near(a: f64, b: f64) -> bool {
+fn is_close(a: f64, b: f64) -> bool {
     a == b || (a - b).abs() <= 1e-9 * a.abs().max(b.abs()) || (a.is_nan() && b.is_nan())
 }
 
-fn sorted(response: Answer) -> Vec<(String, f64)> {
+fn sorted_samples(response: Answer) -> Vec<(String, f64)> {
     let Answer::Vector(samples) = response else { panic!("{response:?}") };
     let pair = |sample: tachometer::query::InstantSample| {
         let Sample::Float(value) = sample.value else { panic!("{sample:?}") };

@@ -1,6 +1,6 @@
 //! Rules that are evaluated locally over series in a real Prometheus.
 
-use crate::backend::real::{RECEIVER, feed};
+use crate::backend::real::{RECEIVER_FLAGS, push_snapshots};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
@@ -16,7 +16,7 @@ use test_support::servers;
 
 /// Rules over a series `thing` that ends. They test its presence, its absence, a join with a
 /// recording rule, and a template query. `Always` records when Prometheus evaluated them.
-const ENDING: &str = r#"
+const ENDING_SERIES_RULES: &str = r#"
 groups:
 - name: ending
   interval: 1s
@@ -43,8 +43,8 @@ fn failures(rules: &Rules) -> u64 {
 #[test]
 #[ignore = "needs Prometheus"]
 fn rules_fire_over_series_of_the_backend() {
-    let prometheus = Prometheus::with(None, &RECEIVER);
-    let steps = feed(prometheus.address(), false);
+    let prometheus = Prometheus::with(None, &RECEIVER_FLAGS);
+    let steps = push_snapshots(prometheus.address(), false);
     let backend = Backend::new(format!("http://{}", prometheus.address())).unwrap();
     let text = "groups:\n- name: g\n  rules:\n  - alert: Busy\n    expr: rate(raft_commits_total[20s]) > 0.5\n";
     let file = RuleFile::parse("rules.yml", text).unwrap();
@@ -58,13 +58,14 @@ fn rules_fire_over_series_of_the_backend() {
     assert_eq!(failures(&rules), 1, "an unreachable backend must fail the rule");
 }
 
-/// Covers how Thanos and VictoriaMetrics mark a partial result, and a PromQL warning, which does
-/// not.
+/// Covers how Thanos and VictoriaMetrics mark a partial result. A PromQL warning is not such a
+/// mark.
 #[test]
 fn alerts_keep_firing_on_a_partial_result() {
     let result = |series: &str| format!(r#""data":{{"resultType":"vector","result":[{series}]}}"#);
     let down = result(r#"{"metric":{"job":"a"},"value":[1,"0"]}"#);
     let none = result("");
+    // Each response, then the expected totals of failures and firing alerts.
     let answers = [
         (down.clone(), 0, 1),
         (format!(r#"{none},"warnings":["receive series from 10.0.0.1: Unavailable"]"#), 1, 1),
@@ -72,8 +73,8 @@ fn alerts_keep_firing_on_a_partial_result() {
         (format!(r#"{down},"isPartial":false,"warnings":null"#), 2, 1),
         (format!(r#"{none},"warnings":["PromQL warning: a label is missing"]"#), 2, 0),
     ];
-    let now = Arc::new(Mutex::new(String::new()));
-    let served = now.clone();
+    let current_response = Arc::new(Mutex::new(String::new()));
+    let served = current_response.clone();
     let fake = Fake::answering("127.0.0.1:0", move |_, stream| {
         let body = format!(r#"{{"status":"success",{}}}"#, served.lock().unwrap());
         let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\n", body.len());
@@ -83,7 +84,7 @@ fn alerts_keep_firing_on_a_partial_result() {
     let text = "groups: [{name: g, rules: [{alert: Down, expr: up == 0}]}]";
     let mut rules = Rules::new([RuleFile::parse("a.yml", text).unwrap()], RuleSettings::default());
     for (second, (response, failed, firing)) in (1..).zip(answers) {
-        now.lock().unwrap().clone_from(&response);
+        current_response.lock().unwrap().clone_from(&response);
         rules.evaluate(second * 1_000, &backend);
         assert_eq!(
             (failures(&rules), rules.count(AlertState::Firing)),
@@ -100,7 +101,7 @@ fn now_ms() -> i64 {
 }
 
 /// Returns the times, in milliseconds, at which `alert` was firing in Prometheus.
-fn fired(prometheus: &Prometheus, alert: &str) -> BTreeSet<i64> {
+fn firing_times(prometheus: &Prometheus, alert: &str) -> BTreeSet<i64> {
     let query = format!("ALERTS{{alertname=\"{alert}\",alertstate=\"firing\"}}[5m]");
     let path = format!("/api/v1/query?query={}", servers::encoded(&query));
     let (_, body) = servers::ask(prometheus.address(), "GET", &path, "", b"").unwrap();
@@ -110,8 +111,9 @@ fn fired(prometheus: &Prometheus, alert: &str) -> BTreeSet<i64> {
     samples.map(|sample| (sample[0].as_f64().unwrap() * 1_000.0).round() as i64).collect()
 }
 
-/// Makes `thing` increase for a few seconds and then end. Returns `None` if Prometheus evaluated
-/// between a sample's timestamp and its arrival, because it may or may not have seen that sample.
+/// Makes `thing` increase for a few seconds and then end, and returns the time range. Returns
+/// `None` if Prometheus evaluated the rules between a sample's timestamp and its arrival, because
+/// that evaluation may or may not have seen that sample.
 fn rise_and_end(prometheus: &Prometheus, name: &str) -> Option<(i64, i64)> {
     let mut connection = Connection::new(prometheus.address());
     let mut in_flight = Vec::new();
@@ -122,37 +124,40 @@ fn rise_and_end(prometheus: &Prometheus, name: &str) -> Option<(i64, i64)> {
         in_flight.push((time, now_ms()));
         time
     };
-    let began = write(1.0);
+    let start_ms = write(1.0);
     for value in [2.0, 3.0, 4.0, 5.0, 6.0, 7.0, 8.0, STALE] {
         std::thread::sleep(Duration::from_millis(500));
         write(value);
     }
     // Wait for a few more evaluations.
-    let evaluations = || fired(prometheus, "Always");
+    let evaluations = || firing_times(prometheus, "Always");
     let enough = evaluations().len() + 4;
     servers::wait_for("evaluations", || (evaluations().len() >= enough).then_some(()));
-    let ended = now_ms();
+    let end_ms = now_ms();
     let is_unambiguous =
         |time: &i64| !in_flight.iter().any(|(from, to)| (*from..=*to).contains(time));
-    evaluations().iter().all(is_unambiguous).then_some((began, ended))
+    evaluations().iter().all(is_unambiguous).then_some((start_ms, end_ms))
 }
 
 #[test]
 #[ignore = "needs Prometheus"]
 fn alerts_on_an_ending_series_match_prometheus() {
-    let prometheus = Prometheus::receiving(ENDING);
-    servers::wait_for("evaluations", || (!fired(&prometheus, "Always").is_empty()).then_some(()));
+    let prometheus = Prometheus::receiving(ENDING_SERIES_RULES);
+    servers::wait_for("evaluations", || {
+        (!firing_times(&prometheus, "Always").is_empty()).then_some(())
+    });
     let mut names = ["a", "b", "c", "d", "e"].into_iter();
     let (began, ended) = names.find_map(|name| rise_and_end(&prometheus, name)).unwrap();
-    let times: Vec<i64> = fired(&prometheus, "Always").range(began..=ended).copied().collect();
+    let times: Vec<i64> =
+        firing_times(&prometheus, "Always").range(began..=ended).copied().collect();
     assert!(times.len() >= 6, "{times:?}");
 
     // Evaluate the same rules locally at the same times.
     let backend = Backend::new(format!("http://{}", prometheus.address())).unwrap();
-    let file = RuleFile::parse("rules.yml", ENDING).unwrap();
+    let file = RuleFile::parse("rules.yml", ENDING_SERIES_RULES).unwrap();
     let mut rules = Rules::new([file], RuleSettings::default());
     let alerts = ["There", "Gone", "ThereBesideRecorded", "Rises"];
-    let theirs = alerts.map(|alert| fired(&prometheus, alert));
+    let theirs = alerts.map(|alert| firing_times(&prometheus, alert));
     let mut seen = BTreeSet::new();
     for time in times {
         rules.evaluate(time, &backend);

@@ -68,10 +68,10 @@ fn listener() -> (Engine, Listener) {
 
 fn post(address: SocketAddr, path: &str, form: &str) -> String {
     let mut client = Client::connect(address);
-    let kind = "Content-Type: application/x-www-form-urlencoded";
+    let content_type = "Content-Type: application/x-www-form-urlencoded";
     let length = form.len();
     client.send(format!(
-        "POST {path} HTTP/1.1\r\nHost: t\r\n{kind}\r\nContent-Length: {length}\r\n\r\n{form}"
+        "POST {path} HTTP/1.1\r\nHost: t\r\n{content_type}\r\nContent-Length: {length}\r\n\r\n{form}"
     ));
     let response = client.answer();
     assert_eq!(response.status, 200, "{path} {response:?}");
@@ -85,9 +85,9 @@ fn responses_match_the_data_source_types() {
     let (_engine, listener) = listener();
     let address = listener.local_addr();
     let (from, now) = (START, START + 60);
-    let between = format!("start={from}&end={now}");
-    let range = format!("{between}&step=15");
-    // Grafana sends these by both GET and POST.
+    let time_range = format!("start={from}&end={now}");
+    let range = format!("{time_range}&step=15");
+    // Grafana sends these requests by both GET and POST.
     let requests = [
         ("Query", "query", format!("query=done_total&time={now}")),
         ("Query", "query", format!("query=wait_seconds&time={now}&stats=all")),
@@ -103,11 +103,15 @@ fn responses_match_the_data_source_types() {
         (
             "Exemplars",
             "query_exemplars",
-            format!("query=rate(wait_seconds_bucket%5B1m%5D)&{between}"),
+            format!("query=rate(wait_seconds_bucket%5B1m%5D)&{time_range}"),
         ),
-        ("Series", "series", format!("{between}&match%5B%5D=%7B__name__!=%22%22%7D&limit=40000")),
-        ("Labels", "labels", format!("{between}&limit=40000&match%5B%5D=done_total")),
-        ("Labels", "labels", format!("{between}&limit=1")),
+        (
+            "Series",
+            "series",
+            format!("{time_range}&match%5B%5D=%7B__name__!=%22%22%7D&limit=40000"),
+        ),
+        ("Labels", "labels", format!("{time_range}&limit=40000&match%5B%5D=done_total")),
+        ("Labels", "labels", format!("{time_range}&limit=1")),
     ];
     let mut responses = Vec::new();
     for (type_name, path, form) in &requests {
@@ -122,8 +126,8 @@ fn responses_match_the_data_source_types() {
         responses.push((*type_name, posted));
     }
     for (type_name, path) in [
-        ("Labels", format!("label/__name__/values?{between}&limit=40000")),
-        ("Labels", format!("label/U____name__/values?{between}")),
+        ("Labels", format!("label/__name__/values?{time_range}&limit=40000")),
+        ("Labels", format!("label/U____name__/values?{time_range}")),
         ("Metadata", "metadata".to_owned()),
         ("Metadata", "metadata?metric=done_total&limit=1&limit_per_metric=1".to_owned()),
         ("Rules", "rules".to_owned()),

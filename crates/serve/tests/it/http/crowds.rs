@@ -1,6 +1,6 @@
 //! A well-behaved scraper is served despite many, slow or stalled clients.
 
-use crate::http::fixture::{Fixture, SCRAPE, many_descriptors};
+use crate::http::fixture::{Fixture, SCRAPE, lock_descriptors};
 use std::time::Duration;
 use tachometer::{Encoder, Listener, Registry, Sink, Snapshot, limits};
 use test_support::http::client::Client;
@@ -8,7 +8,7 @@ use test_support::loopback::{wait_for, wait_until};
 
 #[test]
 fn aborted_connections_free_their_slots() {
-    let _guard = many_descriptors();
+    let _guard = lock_descriptors();
     let fixture = Fixture::new();
     let mut scraper = fixture.connect();
     // Open more connections in sequence than the limit allows at once.
@@ -32,15 +32,15 @@ fn aborted_connections_free_their_slots() {
         for client in &mut clients {
             client.send(SCRAPE);
         }
-        let served =
+        let is_served =
             |client: &mut Client| client.answer_if_whole().is_some_and(|a| a.status == 200);
-        clients.iter_mut().all(served)
+        clients.iter_mut().all(is_served)
     });
 }
 
 #[test]
 fn slow_clients_do_not_block_a_scraper() {
-    let _guard = many_descriptors();
+    let _guard = lock_descriptors();
     let fixture = Fixture::with_long_timeout();
     let mut slow: Vec<_> = (0..200)
         .map(|_| {
@@ -63,7 +63,7 @@ fn slow_clients_do_not_block_a_scraper() {
 }
 
 /// Makes a scrape (16 MB) larger than the send and receive buffers together.
-fn make_large(registry: &Registry) {
+fn register_large_metrics(registry: &Registry) {
     let text = "x".repeat(limits::MAX_LABEL_VALUE_BYTES - 8);
     for index in 0..4_000 {
         let text = format!("{text}{index}");
@@ -74,7 +74,7 @@ fn make_large(registry: &Registry) {
 #[test]
 fn stalled_readers_do_not_block_a_scraper() {
     let fixture = Fixture::new();
-    make_large(&fixture.registry);
+    register_large_metrics(&fixture.registry);
     let mut stalled: Vec<_> = (0..4).map(|_| fixture.connect()).collect();
     for client in &mut stalled {
         client.send(SCRAPE.repeat(3));
@@ -95,12 +95,12 @@ fn stalled_readers_do_not_block_a_scraper() {
     }
 }
 
-/// Produces as many bytes as [`make_large`], but quickly: the first client must not reach its write
+/// Produces as many bytes as [`register_large_metrics`], but quickly: the first client must not reach its write
 /// timeout while the other responses are encoded.
 #[derive(Debug)]
-struct Filler;
+struct FillerEncoder;
 
-impl Encoder for Filler {
+impl Encoder for FillerEncoder {
     fn content_type(&self) -> &str {
         "text/filler"
     }
@@ -113,7 +113,10 @@ impl Encoder for Filler {
 
 #[test]
 fn stalled_readers_hold_a_bounded_number_of_responses() {
-    let fixture = Fixture::of(Listener::builder().format("text/filler", || Box::new(Filler)), true);
+    let fixture = Fixture::from_builder(
+        Listener::builder().format("text/filler", || Box::new(FillerEncoder)),
+        true,
+    );
     let mut stalled: Vec<_> = (0..limits::MAX_HTTP_PAGES)
         .map(|_| {
             let mut client = fixture.connect();
@@ -134,15 +137,16 @@ fn stalled_readers_hold_a_bounded_number_of_responses() {
 
 #[test]
 fn connections_over_the_limit_are_rejected_and_counted() {
-    let _guard = many_descriptors();
+    let _guard = lock_descriptors();
     // No connection is idle for long enough to be replaced.
-    let fixture = Fixture::of(Listener::builder().request_time(limits::HTTP_IDLE_TIMEOUT), true);
+    let fixture =
+        Fixture::from_builder(Listener::builder().request_time(limits::HTTP_IDLE_TIMEOUT), true);
     let mut clients: Vec<_> =
         (0..limits::MAX_HTTP_CONNECTIONS).map(|_| fixture.connect()).collect();
     // After one request, the idle timeout applies, which outlasts this test.
     assert!(clients.iter_mut().all(|client| client.get("/").status == 200));
-    let over = 10;
-    for _ in 0..over {
+    let excess = 10;
+    for _ in 0..excess {
         let mut client = fixture.connect();
         client.send(SCRAPE);
         let response = client.answer();
@@ -150,13 +154,14 @@ fn connections_over_the_limit_are_rejected_and_counted() {
         assert!(client.has_ended());
     }
     let refused = "tachometer_http_connections_refused_total";
-    assert_eq!(clients[0].get("/metrics").value(refused), Some(&*over.to_string()));
+    assert_eq!(clients[0].get("/metrics").value(refused), Some(&*excess.to_string()));
 
-    // Beyond the limit on refusals, the oldest are closed without a response, and also counted.
+    // Beyond `MAX_HTTP_REFUSALS`, the oldest extra connections are closed without a response, and
+    // also counted.
     let silent: Vec<_> = (0..2 * limits::MAX_HTTP_REFUSALS).map(|_| fixture.connect()).collect();
-    let counted = (over + silent.len() - limits::MAX_HTTP_REFUSALS).to_string();
-    wait_until("the count", || clients[0].get("/metrics").value(refused) == Some(&counted));
-    // Neither the idle nor the silent connections keep a probe out.
+    let expected_count = (excess + silent.len() - limits::MAX_HTTP_REFUSALS).to_string();
+    wait_until("the count", || clients[0].get("/metrics").value(refused) == Some(&expected_count));
+    // Neither the idle nor the silent connections block a health probe.
     for path in ["/health/live", "/health/ready", "/health"] {
         let mut probe = fixture.connect();
         assert_eq!(probe.get(path).status, 200, "{path}");
@@ -174,7 +179,7 @@ fn connections_over_the_limit_are_rejected_and_counted() {
 #[test]
 fn a_scrape_replaces_the_connection_that_has_been_idle_longest() {
     let builder = Listener::builder().connections(2).request_time(Duration::from_secs(2));
-    let fixture = Fixture::of(builder, true);
+    let fixture = Fixture::from_builder(builder, true);
     let [mut oldest, mut newer] = [(); 2].map(|()| {
         let mut client = fixture.connect();
         assert_eq!(client.get("/").status, 200);

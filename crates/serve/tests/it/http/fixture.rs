@@ -21,19 +21,19 @@ pub struct Fixture {
 
 impl Fixture {
     pub fn new() -> Fixture {
-        Fixture::with(false)
+        Fixture::from_builder(Listener::builder(), false)
     }
 
-    pub fn with(own_metrics: bool) -> Fixture {
-        Fixture::of(Listener::builder(), own_metrics)
+    pub fn with_own_metrics() -> Fixture {
+        Fixture::from_builder(Listener::builder(), true)
     }
 
     /// A listener with the longest request timeout that can be set.
     pub fn with_long_timeout() -> Fixture {
-        Fixture::of(Listener::builder().request_time(HTTP_IDLE_TIMEOUT), false)
+        Fixture::from_builder(Listener::builder().request_time(HTTP_IDLE_TIMEOUT), false)
     }
 
-    pub fn of(builder: ListenerBuilder, own_metrics: bool) -> Fixture {
+    pub fn from_builder(builder: ListenerBuilder, own_metrics: bool) -> Fixture {
         let registry = Registry::new();
         let events = registry.counter("events_total", "Events.").unwrap();
         let engine = Engine::builder()
@@ -62,7 +62,7 @@ impl Fixture {
 }
 
 /// Serializes the tests that need many file descriptors.
-pub fn many_descriptors() -> MutexGuard<'static, ()> {
-    static MANY: Mutex<()> = Mutex::new(());
-    MANY.lock()
+pub fn lock_descriptors() -> MutexGuard<'static, ()> {
+    static LOCK: Mutex<()> = Mutex::new(());
+    LOCK.lock()
 }

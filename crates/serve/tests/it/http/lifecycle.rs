@@ -44,18 +44,18 @@ fn stopping_closes_everything_at_once_and_frees_the_port() {
         let address = fixture.address();
         let mut idle = fixture.connect();
         idle.get("/");
-        let mut half = fixture.connect();
-        half.send("GET /metrics HT");
+        let mut partial = fixture.connect();
+        partial.send("GET /metrics HT");
         let mut silent = fixture.connect();
         fixture.listener.stop();
         fixture.listener.stop();
-        assert!(idle.has_ended() && half.has_ended() && silent.has_ended());
+        assert!(idle.has_ended() && partial.has_ended() && silent.has_ended());
         assert!(TcpStream::connect(address).is_err());
         // The engine keeps running, and the port can be bound again.
         assert!(fixture.engine.is_running());
-        let again = Listener::bind(&fixture.engine, address).unwrap();
-        assert_eq!(get(again.local_addr(), "/metrics").status, 200);
-        drop(again);
+        let restarted = Listener::bind(&fixture.engine, address).unwrap();
+        assert_eq!(get(restarted.local_addr(), "/metrics").status, 200);
+        drop(restarted);
         assert!(TcpListener::bind(address).is_ok());
     });
 }
@@ -91,7 +91,7 @@ fn scrapes_fail_after_the_engine_stops() {
     let Fixture { registry, engine, listener, .. } = Fixture::new();
     let mut client = Client::connect(listener.local_addr());
     assert_eq!(client.get("/metrics").status, 200);
-    let stopped = |client: &mut Client| {
+    let assert_scrapes_fail = |client: &mut Client| {
         // A cached response must not be served either.
         for path in ["/metrics", "/metrics?refresh=0"] {
             let response = client.get(path);
@@ -104,14 +104,14 @@ fn scrapes_fail_after_the_engine_stops() {
         }
     };
     engine.stop();
-    stopped(&mut client);
+    assert_scrapes_fail(&mut client);
     drop(engine);
-    stopped(&mut client);
+    assert_scrapes_fail(&mut client);
     assert_eq!(client.get("/").status, 200, "the listener must keep running");
 
     // The listener does not prevent a new engine on the same registry, and does not serve it.
     let next = Engine::builder().registry(&registry).start().unwrap();
-    stopped(&mut client);
+    assert_scrapes_fail(&mut client);
     let listener = Listener::bind(&next, "127.0.0.1:0").unwrap();
     assert_eq!(get(listener.local_addr(), "/metrics").status, 200);
     next.stop();

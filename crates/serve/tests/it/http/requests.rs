@@ -18,12 +18,12 @@ fn a_connection_serves_many_requests_and_closes_when_asked() {
     assert!(client.has_ended());
 
     // HTTP/1.0 closes by default.
-    let mut old = fixture.connect();
-    old.send("GET /metrics HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
-    assert_eq!(old.answer().header("Connection"), Some("keep-alive"));
-    old.send("GET /metrics HTTP/1.0\r\n\r\n");
-    assert_eq!(old.answer().header("Connection"), Some("close"));
-    assert!(old.has_ended());
+    let mut http_1_0 = fixture.connect();
+    http_1_0.send("GET /metrics HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
+    assert_eq!(http_1_0.answer().header("Connection"), Some("keep-alive"));
+    http_1_0.send("GET /metrics HTTP/1.0\r\n\r\n");
+    assert_eq!(http_1_0.answer().header("Connection"), Some("close"));
+    assert!(http_1_0.has_ended());
     // `close` overrides other tokens, and an unread body also closes the connection.
     for rest in [
         "Connection: TE, Close\r\n\r\n",
@@ -151,41 +151,42 @@ fn malformed_request_gets_400_and_closes() {
 fn a_head_that_is_too_large_gets_431() {
     let fixture = Fixture::new();
     let bytes = "x".repeat(limits::MAX_HTTP_HEADER_BYTES);
-    let many = "A: b\r\n".repeat(limits::MAX_HTTP_HEADERS + 1);
-    let long = [
+    let too_many_headers = "A: b\r\n".repeat(limits::MAX_HTTP_HEADERS + 1);
+    let oversized = [
         format!("GET /{bytes} HTTP/1.1\r\n"),
         format!("GET / HTTP/1.1\r\nHost: a\r\nCookie: {bytes}\r\n\r\n"),
-        format!("GET / HTTP/1.1\r\nHost: a\r\n{many}\r\n"),
+        format!("GET / HTTP/1.1\r\nHost: a\r\n{too_many_headers}\r\n"),
         // The response must arrive even though most of this request is never parsed.
         format!("GET /{}", bytes.repeat(100)),
     ];
-    for request in long {
+    for request in oversized {
         let mut client = fixture.connect();
         client.send(&request);
         assert_eq!(client.answer().status, 431);
         assert!(client.has_ended());
     }
     // A head may fill the buffer exactly, but not exceed it.
+    // The request below has 23 bytes besides the header's value.
     for (length, status) in [(bytes.len(), 200), (bytes.len() + 1, 431)] {
         let mut client = fixture.connect();
         client.send(format!("GET / HTTP/1.0\r\nX: {}\r\n\r\n", &bytes[..length - 23]));
         assert_eq!(client.answer().status, status);
     }
-    let max = "A: b\r\n".repeat(limits::MAX_HTTP_HEADERS - 1);
+    let max_headers = "A: b\r\n".repeat(limits::MAX_HTTP_HEADERS - 1);
     let mut client = fixture.connect();
-    client.send(format!("GET / HTTP/1.1\r\nHost: a\r\n{max}\r\n"));
+    client.send(format!("GET / HTTP/1.1\r\nHost: a\r\n{max_headers}\r\n"));
     assert_eq!(client.answer().status, 200);
 }
 
 #[test]
 fn incomplete_request_gets_408() {
-    let fixture = Fixture::with(true);
-    let began = Instant::now();
+    let fixture = Fixture::with_own_metrics();
+    let start = Instant::now();
     let mut slow = fixture.connect();
     slow.send("GET /metrics HTTP/1.1\r\nHo");
     let mut silent = fixture.connect();
     let response = slow.answer();
-    assert!(began.elapsed() >= limits::HTTP_HEADER_TIMEOUT);
+    assert!(start.elapsed() >= limits::HTTP_HEADER_TIMEOUT);
     assert_eq!(response.status, 408);
     assert!(slow.has_ended());
     assert!(silent.has_ended(), "an idle connection must close without a response");

@@ -1,6 +1,6 @@
 //! The content and freshness of scrape responses.
 
-use crate::http::fixture::{Fixture, SCRAPE, many_descriptors};
+use crate::http::fixture::{Fixture, SCRAPE, lock_descriptors};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, Sender, channel};
@@ -103,7 +103,7 @@ fn gate(registry: &Registry) -> (Receiver<()>, Sender<()>) {
 
 #[test]
 fn scrapes_that_arrive_together_share_a_snapshot() {
-    let _guard = many_descriptors();
+    let _guard = lock_descriptors();
     let fixture = Fixture::new();
     let (has_entered, resume) = gate(&fixture.registry);
     let mut first = fixture.connect();
@@ -128,16 +128,16 @@ fn scrapes_that_arrive_together_share_a_snapshot() {
 
 #[test]
 fn records_requests_only_if_self_monitoring_is_on() {
-    let fixture = Fixture::with(true);
+    let fixture = Fixture::with_own_metrics();
     let mut client = fixture.connect();
     for path in ["/metrics", "/metrics", "/", "/nothing", "/else?"] {
         client.get(path);
     }
     client.send("POST /metrics HTTP/1.1\r\nHost: test\r\n\r\n");
     client.answer();
-    let mut wrong = fixture.connect();
-    wrong.send("hello?\r\n\r\n");
-    wrong.answer();
+    let mut malformed = fixture.connect();
+    malformed.send("hello?\r\n\r\n");
+    malformed.answer();
     let scrape = client.get("/metrics");
     let requests = |code: &str, path: &str| {
         let labels = format!("{{code=\"{code}\",path=\"{path}\"}}");

@@ -127,15 +127,16 @@ fn normalize(value: &mut Value, key: &str) {
 #[ignore = "needs Prometheus"]
 fn rules_and_alerts_match_prometheus() {
     let servers = ServerPair::new();
-    // Both reject an invalid parameter.
+    // Both servers reject an invalid parameter.
     servers.assert_same("/api/v1/rules?type=x");
     // `Kept` fires while the value is positive, and then for its `keep_firing_for`.
     wait(|| match servers.prometheus.query("ALERTS{alertname=\"Kept\",alertstate=\"firing\"}") {
         Some(_) => Ok(()),
         None => Err("not firing in Prometheus".to_owned()),
     });
-    let kept = || servers.manager.read(|rules| rules.alerts().any(|(_, rule, _)| rule == "Kept"));
-    wait(|| kept().then_some(()).ok_or_else(|| "not firing locally".to_owned()));
+    let has_kept_alert =
+        || servers.manager.read(|rules| rules.alerts().any(|(_, rule, _)| rule == "Kept"));
+    wait(|| has_kept_alert().then_some(()).ok_or_else(|| "not firing locally".to_owned()));
     servers.registry.gauge("falling", "It falls.").unwrap().set(0.0);
     wait(|| {
         let (_, body) =

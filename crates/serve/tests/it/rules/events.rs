@@ -59,7 +59,7 @@ pub struct Events<R>(BufReader<R>);
 
 impl<R: Read> Events<R> {
     /// Reads and checks the response head.
-    pub fn of(stream: R) -> Events<R> {
+    pub fn new(stream: R) -> Events<R> {
         let mut events = Events(BufReader::new(stream));
         let mut head = String::new();
         while !head.ends_with("\r\n\r\n") {
@@ -109,7 +109,7 @@ fn connect(address: SocketAddr, headers: &str) -> TcpStream {
 }
 
 fn open(listener: &Listener, headers: &str) -> Events<TcpStream> {
-    Events::of(connect(listener.local_addr(), headers))
+    Events::new(connect(listener.local_addr(), headers))
 }
 
 #[test]
@@ -159,8 +159,8 @@ fn events_are_streamed_and_replayed_after_reconnecting() {
         number + 3,
         "only the latest generation is replayed"
     );
-    let mut late = open(&listener, &format!("Last-Event-ID: {}\r\n", resolved.id.unwrap()));
-    assert_eq!(late.next().kind, "generation");
+    let mut up_to_date = open(&listener, &format!("Last-Event-ID: {}\r\n", resolved.id.unwrap()));
+    assert_eq!(up_to_date.next().kind, "generation");
     // An unknown ID replays all retained changes, after a `missed` event without a count.
     for id in ["0-0", "x", "18446744073709551615", &format!("{id}9")] {
         let mut events = open(&listener, &format!("Last-Event-ID: {id}\r\n"));
@@ -194,8 +194,8 @@ fn late_reconnect_reports_the_number_of_missed_events() {
     assert_eq!(missed.kind, "missed");
     // The client missed every change after the first, except the retained ones.
     assert_eq!(missed.data["missed"], changes - 1 - MAX_RULE_EVENTS);
-    let kept = (0..MAX_RULE_EVENTS).filter(|_| events.next().kind == "alert").count();
-    assert_eq!(kept, MAX_RULE_EVENTS);
+    let retained = (0..MAX_RULE_EVENTS).filter(|_| events.next().kind == "alert").count();
+    assert_eq!(retained, MAX_RULE_EVENTS);
     assert_eq!(events.next().kind, "generation");
 }
 
@@ -204,8 +204,8 @@ fn evaluation_that_overflows_the_ring_does_not_disconnect_clients() {
     let rules = "groups: [{name: g, rules: [{alert: A, expr: 'label_replace(vector(1), \"n\", \"1\", \"\", \"\") and on () level > 5'}]}]";
     // Repeat the rule until one evaluation overflows the ring.
     let rule = rules.split('{').nth(2).unwrap().trim_end_matches("}]}]");
-    let many = vec![format!("{{{rule}}}"); MAX_RULE_EVENTS].join(",");
-    let rules = format!("groups: [{{name: g, rules: [{many}]}}]");
+    let repeated_rules = vec![format!("{{{rule}}}"); MAX_RULE_EVENTS].join(",");
+    let rules = format!("groups: [{{name: g, rules: [{repeated_rules}]}}]");
     let fixture = Fixture::new(&rules);
     let listener = fixture.listener();
     let mut events = open(&listener, "");
@@ -232,18 +232,18 @@ fn stalled_client_is_disconnected_without_blocking_others() {
     let fixture = Fixture::new(&rules);
     let listener = fixture.listener();
     let _slow = connect(listener.local_addr(), "");
-    let mut quick = open(&listener, "");
+    let mut reading_client = open(&listener, "");
     let mut level = 1.0;
     wait_until("the slow client is disconnected", || {
         level = 7.0 - level;
         fixture.step(level);
-        quick.next_of("generation");
+        reading_client.next_of("generation");
         // Scrapes are still served.
         let scrape = get(listener.local_addr(), "/metrics?refresh=0").body;
         scrape.contains("tachometer_http_connections_closed_total{limit=\"slow\"} 1\n")
     });
     fixture.step(7.0 - level);
-    assert_eq!(quick.next_of("alert").kind, "alert");
+    assert_eq!(reading_client.next_of("alert").kind, "alert");
 }
 
 #[test]

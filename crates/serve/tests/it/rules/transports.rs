@@ -8,9 +8,9 @@ fn assert_receives_alert(fixture: &Fixture, mut events: Events<impl Read>) {
     fixture.step(1.0);
     assert_eq!(events.next().kind, "generation");
     fixture.step(6.0);
-    let states = |event: Event| event.data["to"].as_str().map(str::to_owned);
+    let new_state = |event: Event| event.data["to"].as_str().map(str::to_owned);
     assert_eq!(
-        [states(events.next()), states(events.next())].map(Option::unwrap),
+        [new_state(events.next()), new_state(events.next())].map(Option::unwrap),
         ["pending", "firing"]
     );
     assert_eq!(events.next().kind, "generation");
@@ -25,7 +25,7 @@ fn streams_events_over_a_unix_socket() {
     let mut client = std::os::unix::net::UnixStream::connect(&path).unwrap();
     client.set_read_timeout(Some(std::time::Duration::from_secs(60))).unwrap();
     client.write_all(b"GET /api/v1/events HTTP/1.1\r\nHost: test\r\n\r\n").unwrap();
-    assert_receives_alert(&fixture, Events::of(client));
+    assert_receives_alert(&fixture, Events::new(client));
 }
 
 #[test]
@@ -47,7 +47,7 @@ fn streams_events_over_tls() {
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    assert_receives_alert(&fixture, Events::of(curl.stdout.take().unwrap()));
+    assert_receives_alert(&fixture, Events::new(curl.stdout.take().unwrap()));
     // The stream ends when the listener stops.
     drop(listener);
     assert!(curl.wait().is_ok());
@@ -68,12 +68,12 @@ fn router_streams_events() {
         client.set_read_timeout(Some(std::time::Duration::from_secs(60))).unwrap();
         let request = format!("GET /in/api/v1/events HTTP/1.1\r\nHost: test\r\n{headers}\r\n");
         client.write_all(request.as_bytes()).unwrap();
-        Events::of(client)
+        Events::new(client)
     };
     assert_receives_alert(&fixture, open(""));
-    let mut again = open("Last-Event-ID: x\r\n");
-    assert_eq!(again.next().kind, "missed");
-    assert_eq!(again.next().data["to"], "pending");
+    let mut reconnected = open("Last-Event-ID: x\r\n");
+    assert_eq!(reconnected.next().kind, "missed");
+    assert_eq!(reconnected.next().data["to"], "pending");
     let post = test_support::servers::ask(address, "POST", "/in/api/v1/events", "", b"").unwrap();
     assert_eq!(post.0, 405);
     let rules = test_support::servers::ask(address, "GET", "/in/api/v1/rules", "", b"").unwrap();

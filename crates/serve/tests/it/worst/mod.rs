@@ -22,14 +22,14 @@ fn parse(text: &str) -> Scrape {
     samples.map(|(series, value)| (series.to_owned(), value.parse().unwrap())).collect()
 }
 
-fn named<'a>(page: &'a Scrape, name: &'a str) -> impl Iterator<Item = (&'a String, f64)> {
-    let all = page.iter().filter(move |(series, _)| series.split('{').next() == Some(name));
+fn samples_named<'a>(scrape: &'a Scrape, name: &'a str) -> impl Iterator<Item = (&'a String, f64)> {
+    let all = scrape.iter().filter(move |(series, _)| series.split('{').next() == Some(name));
     all.map(|(series, value)| (series, *value))
 }
 
 /// Returns the groups that have their own series of the metric `name`.
-fn groups(page: &Scrape, name: &str) -> BTreeSet<String> {
-    let all = named(page, name).filter_map(|(series, _)| series.split("group=\"").nth(1));
+fn groups(scrape: &Scrape, name: &str) -> BTreeSet<String> {
+    let all = samples_named(scrape, name).filter_map(|(series, _)| series.split("group=\"").nth(1));
     let all = all.map(|rest| rest.split('"').next().unwrap().to_owned());
     all.filter(|group| group != "(other)").collect()
 }
@@ -72,8 +72,8 @@ fn a_group_starts_at_zero_and_its_final_value_moves_to_a_new_series() {
     let step = || {
         jobs[0].add(1);
         jobs[1].add(100);
-        let page = process.scrape_after(15);
-        let samples = named(&page, "jobs_total").map(|(series, value)| {
+        let scrape = process.scrape_after(15);
+        let samples = samples_named(&scrape, "jobs_total").map(|(series, value)| {
             format!("{} {value}", series["jobs_total".len()..].replace(REMAINDER, "rest"))
         });
         samples.collect::<Vec<_>>().join(", ").replace("{group=\"", "").replace("\"}", "")
@@ -99,18 +99,18 @@ fn gauges_are_combined_by_their_type_name_and_setting() {
         scope.summary("wait", "Wait.", SummarySettings::new()).unwrap().record(1.0);
     }
     process.registry.gauge("lag", "Help.").unwrap().set(50.0);
-    let page = process.scrape_after(1);
-    let remainder = |name| page.get(&format!("{name}{REMAINDER}")).copied();
+    let scrape = process.scrape_after(1);
+    let remainder = |name| scrape.get(&format!("{name}{REMAINDER}")).copied();
     assert_eq!(
         ["lag", "log_bytes", "free", "free_slots", "id", "open"].map(remainder),
         [Some(3.0), Some(5.0), Some(2.0), Some(5.0), None, Some(-5.0)]
     );
     assert_eq!(
-        (page["lag"], page[r#"id{group="a"}"#], page[r#"open{group="a"}"#]),
+        (scrape["lag"], scrape[r#"id{group="a"}"#], scrape[r#"open{group="a"}"#]),
         (50.0, 9.0, -9.0)
     );
     for name in ["wait", "wait_sum", "wait_count", "tachometer_mine"] {
-        assert_eq!(groups(&page, name).len(), 4, "{name}");
+        assert_eq!(groups(&scrape, name).len(), 4, "{name}");
     }
 }
 
@@ -123,8 +123,8 @@ fn the_peaks_of_a_summed_gauge_bound_its_sum() {
             queue.set(value);
         }
     }
-    let page = process.scrape_after(1);
-    let remainder = |suffix| page[&format!("queue_bytes{suffix}{REMAINDER}")];
+    let scrape = process.scrape_after(1);
+    let remainder = |suffix| scrape[&format!("queue_bytes{suffix}{REMAINDER}")];
     assert_eq!(["_min", "", "_max"].map(remainder), [-2.0, 14.0, 20.0]);
 }
 
@@ -186,8 +186,11 @@ fn a_histogram_keeps_its_parts_when_its_first_duration_changes_the_unit() {
     for wait in waits.iter() {
         wait.record_duration(Duration::from_millis(500));
     }
-    let page = process.scrape_after(1);
-    assert_eq!(Vec::from_iter(named(&page, "wait_seconds_sum").map(|it| it.1)), [6.5, 2.5]);
+    let scrape = process.scrape_after(1);
+    assert_eq!(
+        Vec::from_iter(samples_named(&scrape, "wait_seconds_sum").map(|sample| sample.1)),
+        [6.5, 2.5]
+    );
 }
 
 #[test]

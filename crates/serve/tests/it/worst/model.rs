@@ -1,15 +1,16 @@
 //! Compares scrapes of a random workload with a model that has plain totals and gauge values.
 
-use super::{Process, REMAINDER, Scrape, groups, named};
+use super::{Process, REMAINDER, Scrape, groups, samples_named};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tachometer::{Counter, FloatCounter, FloatHistogram, Gauge, Histogram, Registry, Worst};
 use test_support::random::Random;
 
-const COUNT: usize = 3;
-const HOLD: u64 = 48;
-const HANDOVER: u64 = 10;
-/// Each is checked as the sum of the series that have this name and contain this text.
+const SELECTED_GROUPS: usize = 3;
+const HOLD_SECONDS: u64 = 48;
+const HANDOVER_SECONDS: u64 = 10;
+/// Pairs of a metric name and a text. Each total is the sum of that metric's series that contain
+/// the text.
 const TOTALS: [(&str, &str); 7] = [
     ("jobs_total", ""),
     ("cost_total", ""),
@@ -60,26 +61,30 @@ fn assert_near(found: f64, expected: f64, what: &str) {
     assert!((found - expected).abs() < 1e-6, "{what}: {found}, not {expected}");
 }
 
-/// What one scraper last saw, and the true totals at that time.
+/// A scraper's previous scrape, and the true totals at that time.
 #[derive(Default)]
 struct Scraper(Option<(Scrape, [f64; 7])>);
 
 impl Scraper {
-    fn check(&mut self, page: &Scrape, totals: [f64; 7], when: &str) {
-        for (at, (name, text)) in TOTALS.into_iter().enumerate() {
-            let parts = || named(page, name).filter(|(series, _)| series.contains(text));
-            assert_near(parts().map(|it| it.1).sum(), totals[at], &format!("{name} {when}"));
-            let Some((before, earlier)) = &self.0 else { continue };
+    fn check(&mut self, scrape: &Scrape, totals: [f64; 7], when: &str) {
+        for (index, (name, text)) in TOTALS.into_iter().enumerate() {
+            let parts = || samples_named(scrape, name).filter(|(series, _)| series.contains(text));
+            assert_near(
+                parts().map(|(_, value)| value).sum(),
+                totals[index],
+                &format!("{name} {when}"),
+            );
+            let Some((previous_scrape, previous_totals)) = &self.0 else { continue };
             // As in `rate`, only series with both samples count.
             let increases = parts().filter_map(|(series, value)| {
-                let increase = value - before.get(series)?;
+                let increase = value - previous_scrape.get(series)?;
                 assert!(increase >= 0.0, "{series} fell by {increase} {when}");
                 Some(increase)
             });
             let what = format!("the increase of {name} {when}");
-            assert_near(increases.sum(), totals[at] - earlier[at], &what);
+            assert_near(increases.sum(), totals[index] - previous_totals[index], &what);
         }
-        self.0 = Some((page.clone(), totals));
+        self.0 = Some((scrape.clone(), totals));
     }
 }
 
@@ -91,12 +96,12 @@ struct Selection {
 }
 
 impl Selection {
-    fn check(&mut self, page: &Scrape, live: &BTreeMap<String, Group>, now: u64, when: &str) {
-        let selected = groups(page, "lag");
-        assert_eq!(selected.len(), COUNT.min(live.len()), "{when}");
+    fn check(&mut self, scrape: &Scrape, live: &BTreeMap<String, Group>, now: u64, when: &str) {
+        let selected = groups(scrape, "lag");
+        assert_eq!(selected.len(), SELECTED_GROUPS.min(live.len()), "{when}");
         self.lags.retain(|group, _| live.contains_key(group));
         let added: BTreeSet<_> =
-            selected.iter().filter(|it| !self.lags.contains_key(*it)).collect();
+            selected.iter().filter(|group| !self.lags.contains_key(*group)).collect();
         for &group in &added {
             self.lags.insert(group.clone(), Vec::new());
         }
@@ -104,10 +109,13 @@ impl Selection {
             lags.push((now, live[group].lag));
         }
         let peak = |lags: &[(u64, f64)], span| {
-            lags.iter().filter(|it| it.0 + span >= now).map(|it| it.1).fold(0.0, f64::max)
+            let recent = lags.iter().filter(|(time, _)| time + span >= now);
+            recent.map(|(_, lag)| *lag).fold(0.0, f64::max)
         };
         self.lags.retain(|group, lags| {
-            let is_beaten = added.iter().any(|it| live[*it].lag > 1.25 * peak(lags, HOLD));
+            // A group is replaced only by one whose lag exceeds its recent peak by a quarter.
+            let is_beaten =
+                added.iter().any(|other| live[*other].lag > 1.25 * peak(lags, HOLD_SECONDS));
             assert!(selected.contains(group) || is_beaten, "{group} left for no reason {when}");
             self.replacements += usize::from(!selected.contains(group));
             selected.contains(group)
@@ -117,19 +125,23 @@ impl Selection {
         let others: Vec<f64> = others.map(|(_, group)| group.lag).collect();
         let max = others.iter().copied().reduce(f64::max);
         for (group, lags) in &self.lags {
-            assert_eq!(page[&format!("lag{{group=\"{group}\"}}")], live[group].lag, "{when}");
-            assert!(max <= Some(1.25 * peak(lags, HOLD + HOLD / 16)), "{group} stayed {when}");
+            assert_eq!(scrape[&format!("lag{{group=\"{group}\"}}")], live[group].lag, "{when}");
+            assert!(
+                max <= Some(1.25 * peak(lags, HOLD_SECONDS + HOLD_SECONDS / 16)),
+                "{group} stayed {when}"
+            );
         }
-        assert_eq!(page.get(&format!("lag{REMAINDER}")).copied(), max, "{when}");
+        assert_eq!(scrape.get(&format!("lag{REMAINDER}")).copied(), max, "{when}");
         let sum = others.into_iter().reduce(|a, b| a + b);
-        assert_eq!(page.get(&format!("log_bytes{REMAINDER}")).copied(), sum, "{when}");
+        assert_eq!(scrape.get(&format!("log_bytes{REMAINDER}")).copied(), sum, "{when}");
     }
 }
 
 /// Runs one scraper for each of the `intervals`, in seconds.
 fn run(seed: u64, intervals: &[u64]) {
-    let worst = Worst::new("group", COUNT).by("lag").hold(Duration::from_secs(HOLD));
-    let process = Process::start(worst.handover(Duration::from_secs(HANDOVER)));
+    let worst =
+        Worst::new("group", SELECTED_GROUPS).by("lag").hold(Duration::from_secs(HOLD_SECONDS));
+    let process = Process::start(worst.handover(Duration::from_secs(HANDOVER_SECONDS)));
     let (mut random, mut totals) = (Random::new(seed), [0.0; 7]);
     let (mut live, mut selection) = (BTreeMap::<String, Group>::new(), Selection::default());
     let mut scrapers: Vec<_> = intervals.iter().map(|_| Scraper::default()).collect();
@@ -152,15 +164,17 @@ fn run(seed: u64, intervals: &[u64]) {
                 }
                 _ => continue,
             }
-            // An unregistered series is in one more snapshot.
+            // An unregistered series still appears in the next snapshot.
             process.engine.refresh();
         }
         process.clock.advance(Duration::from_secs(1));
         process.engine.refresh();
-        for (scraper, _) in scrapers.iter_mut().zip(intervals).filter(|it| now % it.1 == 0) {
-            let (page, when) = (process.scrape_after(0), format!("at {now} s with seed {seed}"));
-            scraper.check(&page, totals, &when);
-            selection.check(&page, &live, now, &when);
+        for (scraper, _) in
+            scrapers.iter_mut().zip(intervals).filter(|(_, interval)| now % *interval == 0)
+        {
+            let (scrape, when) = (process.scrape_after(0), format!("at {now} s with seed {seed}"));
+            scraper.check(&scrape, totals, &when);
+            selection.check(&scrape, &live, now, &when);
         }
     }
     assert!(selection.replacements >= 3, "seed {seed} has too few changes to test anything");
@@ -169,13 +183,13 @@ fn run(seed: u64, intervals: &[u64]) {
 #[test]
 fn scrapers_with_intervals_up_to_the_handover_see_every_update_once() {
     for seed in 0..4 {
-        run(seed, &[1, 7, HANDOVER]);
+        run(seed, &[1, 7, HANDOVER_SECONDS]);
     }
 }
 
 #[test]
 fn a_single_scraper_sees_every_update_once_at_any_interval() {
     for seed in 4..8 {
-        run(seed, &[2 * HANDOVER + 3]);
+        run(seed, &[2 * HANDOVER_SECONDS + 3]);
     }
 }

@@ -1,6 +1,6 @@
 //! Pushes of the worst groups while the selection changes.
 
-use super::{Process, groups, named, parse};
+use super::{Process, groups, parse, samples_named};
 use std::net::UdpSocket;
 use std::time::Duration;
 use tachometer::push::TargetStatus;
@@ -13,15 +13,15 @@ use test_support::servers::{ask, encoded};
 
 const INTERVAL: u64 = 15;
 const GROUPS: u64 = 20;
-/// The jobs of all groups in one step.
+/// The total number of jobs of all groups in one step.
 const JOBS: u64 = GROUPS * (GROUPS + 1) / 2;
 
 fn start(time: Duration) -> Process {
     Process::start_at(Worst::new("group", 3).by("lag").hold(Duration::from_secs(60)), time)
 }
 
-/// Pushes one snapshot per step. Every fourth step, another group has the largest lag. One group
-/// is replaced by a new one at each step. `receive` is called after each push.
+/// Pushes one snapshot per step. The group with the largest lag changes every fourth step. One
+/// group is replaced by a new one at each step. `receive` is called after each push.
 fn push(
     process: &Process,
     targets: impl IntoIterator<Item = Target>,
@@ -78,14 +78,17 @@ fn targets_of_totals_and_of_increases_get_every_update_once() {
         assert_eq!(jobs, expected);
     });
 
-    let pages: Vec<_> = totals.requests().iter().map(|request| parse(&request.body)).collect();
-    for (step, page) in (1..=STEPS).zip(&pages) {
+    let scrapes: Vec<_> = totals.requests().iter().map(|request| parse(&request.body)).collect();
+    for (step, scrape) in (1..=STEPS).zip(&scrapes) {
         for name in ["jobs_total", "size_sum"] {
-            assert_eq!(named(page, name).map(|it| it.1).sum::<f64>(), (step * JOBS) as f64);
+            assert_eq!(
+                samples_named(scrape, name).map(|(_, value)| value).sum::<f64>(),
+                (step * JOBS) as f64
+            );
         }
-        assert_eq!(groups(page, "lag").len(), 3, "{page:?}");
+        assert_eq!(groups(scrape, "lag").len(), 3, "{scrape:?}");
     }
-    assert!(pages[STEPS as usize - 1].keys().any(|series| series.contains("until")));
+    assert!(scrapes[STEPS as usize - 1].keys().any(|series| series.contains("until")));
 }
 
 #[test]
@@ -94,14 +97,14 @@ fn prometheus_computes_the_true_totals_and_rates() {
     const STEPS: u64 = 120;
     let prometheus = Prometheus::with(None, &["--web.enable-remote-write-receiver"]);
     let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
-    let began = now - (STEPS + 4) * INTERVAL;
-    let process = start(Duration::from_secs(began));
+    let start_seconds = now - (STEPS + 4) * INTERVAL;
+    let process = start(Duration::from_secs(start_seconds));
     let target = Target::remote_write(format!("http://{}/api/v1/write", prometheus.address()));
     push(&process, [target.classic_histograms(true)], STEPS, || {});
 
-    // The values from the tenth step to the one before the last.
+    // Returns a query's values from the tenth step to the second-to-last step.
     let range = |query: &str| -> Vec<f64> {
-        let (start, end) = (began + 10 * INTERVAL, began + (STEPS - 1) * INTERVAL);
+        let (start, end) = (start_seconds + 10 * INTERVAL, start_seconds + (STEPS - 1) * INTERVAL);
         let query = encoded(query);
         let path =
             format!("/api/v1/query_range?query={query}&start={start}&end={end}&step={INTERVAL}");

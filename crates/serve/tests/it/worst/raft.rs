@@ -11,14 +11,14 @@ use test_support::http::tools::folder;
 
 const INTERVAL: u64 = 5;
 const SECONDS: u64 = 180;
-/// When the faults begin.
-const FAULT: u64 = 60;
+/// The second at which the faults begin.
+const FAULT_SECOND: u64 = 60;
 const GROUPS: u64 = 12;
-/// Loses its leader. Its commits are the fastest.
+/// The group that loses its leader. Its commits are the fastest.
 const LEADERLESS: u64 = 7;
-/// Commits slowly, but too rarely to affect the 99th percentile of all groups.
+/// The group that commits slowly, but too rarely to affect the 99th percentile of all groups.
 const SLOW: u64 = 8;
-/// Is stopped, so that it has no leader and no alert.
+/// The group that is stopped, so that it has no leader and no alert.
 const STOPPED: u64 = 9;
 
 fn shipped_rules() -> RuleFile {
@@ -27,17 +27,17 @@ fn shipped_rules() -> RuleFile {
 
 /// Returns a scrape for every interval from time zero. The node leads the even groups, and each
 /// group changes its leader once.
-fn scrapes(worst: Worst) -> Vec<Scrape> {
+fn simulate_scrapes(worst: Worst) -> Vec<Scrape> {
     let process = Process::start_at(worst, Duration::ZERO);
     let history = History::builder().start(&process.engine).unwrap();
     let rules = RuleManager::builder().file(shipped_rules());
     let _rules = rules.start(&process.engine, &history).unwrap();
     let register = |group| RaftMetrics::register(&process.group(group)).unwrap();
     let all: Vec<_> = (0..GROUPS).map(register).map(|raft| (raft.peer("2"), raft)).collect();
-    let mut pages = Vec::new();
+    let mut scrapes = Vec::new();
     for second in 0..=SECONDS {
         for (group, (peer, raft)) in (0..).zip(&all) {
-            let has_leader = group != STOPPED && (group != LEADERLESS || second < FAULT);
+            let has_leader = group != STOPPED && (group != LEADERLESS || second < FAULT_SECOND);
             raft.running.set(f64::from(group != STOPPED));
             raft.current_leader.set(if has_leader { 1.0 } else { -1.0 });
             raft.cluster_size.set(3.0);
@@ -50,7 +50,7 @@ fn scrapes(worst: Worst) -> Vec<Scrape> {
             raft.commit_index.set(index);
             raft.last_log_index.set(index + 1.0);
             let (millis, count) = match group {
-                SLOW => (if second < FAULT { 1 } else { 600 }, 1),
+                SLOW => (if second < FAULT_SECOND { 1 } else { 600 }, 1),
                 0..3 => (30 - 10 * group, 50),
                 _ => (1, 50),
             };
@@ -64,30 +64,31 @@ fn scrapes(worst: Worst) -> Vec<Scrape> {
             }
         }
         if second % INTERVAL == 0 {
-            pages.push(process.scrape_after(0));
+            scrapes.push(process.scrape_after(0));
         } else {
             process.engine.refresh();
         }
         process.clock.advance(Duration::from_secs(1));
     }
-    pages
+    scrapes
 }
 
-fn selected(page: &Scrape) -> Vec<u64> {
-    groups(page, "raft_running").iter().map(|group| group.parse().unwrap()).collect()
+fn selected(scrape: &Scrape) -> Vec<u64> {
+    groups(scrape, "raft_running").iter().map(|group| group.parse().unwrap()).collect()
 }
 
 #[test]
 fn groups_with_an_alert_come_first_and_then_those_with_slow_commits() {
-    let pages = scrapes(Worst::new("group", 3));
-    let (before, last) = (&pages[(FAULT / INTERVAL) as usize - 1], pages.last().unwrap());
+    let scrapes = simulate_scrapes(Worst::new("group", 3));
+    let (before, last) =
+        (&scrapes[(FAULT_SECOND / INTERVAL) as usize - 1], scrapes.last().unwrap());
     assert_eq!([selected(before), selected(last)], [[0, 1, 2], [0, LEADERLESS, SLOW]]);
     assert_eq!(last[&format!("raft_log_bytes{REMAINDER}")], 900.0);
     let lag = REMAINDER.replace('{', r#"raft_follower_lag_seconds{follower="2","#);
     assert_eq!(last[&lag], 0.25 + 10.0 / 64.0);
 
-    let pages = scrapes(Worst::new("group", 3).alerts_first(false));
-    assert_eq!(selected(pages.last().unwrap()), [0, 1, SLOW]);
+    let scrapes = simulate_scrapes(Worst::new("group", 3).alerts_first(false));
+    assert_eq!(selected(scrapes.last().unwrap()), [0, 1, SLOW]);
 }
 
 #[test]
@@ -98,10 +99,11 @@ fn resolved_alerts_do_not_hide_a_group_that_is_failing() {
     let _rules = rules.start(&process.engine, &history).unwrap();
     let register = |group: u64| RaftMetrics::register(&process.group(group)).unwrap();
     let all: Vec<_> = (0..4).map(register).collect();
-    let mut page = Scrape::new();
+    let mut scrape = Scrape::new();
     for second in 0..45 {
         for (group, raft) in all.iter().enumerate() {
-            // All groups lose their leader and recover. Then the last one loses it for good.
+            // All groups lose their leader and recover. Then the last group loses its leader
+            // permanently.
             let has_leader = !(5..20).contains(&second) && (group < 3 || second < 30);
             raft.running.set(1.0);
             raft.current_leader.set(if has_leader { 1.0 } else { -1.0 });
@@ -109,22 +111,22 @@ fn resolved_alerts_do_not_hide_a_group_that_is_failing() {
                 raft.commit_latency.record(1_000_000);
             }
         }
-        page = process.scrape_after(1);
+        scrape = process.scrape_after(1);
     }
-    assert_eq!(selected(&page), [0, 3]);
+    assert_eq!(selected(&scrape), [0, 3]);
 }
 
 #[test]
 #[ignore = "needs promtool"]
 fn prometheus_fires_the_shipped_alerts_for_the_failing_groups_only() {
-    let pages = scrapes(Worst::new("group", 3));
+    let scrapes = simulate_scrapes(Worst::new("group", 3));
     let mut test = format!(
         "rule_files: [raft.yml]\nevaluation_interval: {INTERVAL}s\n\
          tests:\n- interval: {INTERVAL}s\n  input_series:\n"
     );
-    for series in pages.iter().flat_map(Scrape::keys).collect::<BTreeSet<_>>() {
-        let value = |page: &Scrape| page.get(series).map_or("stale".to_owned(), f64::to_string);
-        let values = pages.iter().map(value).collect::<Vec<_>>().join(" ");
+    for series in scrapes.iter().flat_map(Scrape::keys).collect::<BTreeSet<_>>() {
+        let value = |scrape: &Scrape| scrape.get(series).map_or("stale".to_owned(), f64::to_string);
+        let values = scrapes.iter().map(value).collect::<Vec<_>>().join(" ");
         test += &format!("  - {{series: '{series}', values: '{values}'}}\n");
     }
     test += &format!(

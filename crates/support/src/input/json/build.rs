@@ -11,21 +11,21 @@ const NUMBER_KEY: &[u8] = b"$serde_json::private::Number";
 pub(super) fn document(text: &[u8]) -> serde_json::Result<Document> {
     let mut document = Document { bytes: Vec::with_capacity(text.len()), values: 0 };
     let mut parser = serde_json::Deserializer::from_slice(text);
-    Append(&mut document).deserialize(&mut parser)?;
+    Appender(&mut document).deserialize(&mut parser)?;
     parser.end()?;
     Ok(document)
 }
 
 /// Appends one value to a document.
-struct Append<'a>(&'a mut Document);
+struct Appender<'a>(&'a mut Document);
 
-impl Append<'_> {
-    fn tagged(&mut self, tag: u8, content: &[u8]) {
+impl Appender<'_> {
+    fn push_tagged(&mut self, tag: u8, content: &[u8]) {
         self.0.bytes.push(tag);
         self.0.bytes.extend_from_slice(content);
     }
 
-    fn leb128(&mut self, tag: u8, mut number: u64) {
+    fn push_leb128(&mut self, tag: u8, mut number: u64) {
         self.0.bytes.push(tag);
         while number >= 0x80 {
             self.0.bytes.push(number as u8 | 0x80);
@@ -36,7 +36,7 @@ impl Append<'_> {
 
     /// Starts an array or an object, and returns the offset of its content.
     fn open(&mut self, tag: u8) -> usize {
-        self.tagged(tag, &[0; 4]);
+        self.push_tagged(tag, &[0; 4]);
         self.0.bytes.len()
     }
 
@@ -49,7 +49,7 @@ impl Append<'_> {
     }
 }
 
-impl<'de> DeserializeSeed<'de> for Append<'_> {
+impl<'de> DeserializeSeed<'de> for Appender<'_> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, parser: D) -> Result<(), D::Error> {
@@ -58,7 +58,7 @@ impl<'de> DeserializeSeed<'de> for Append<'_> {
     }
 }
 
-impl<'de> Visitor<'de> for Append<'_> {
+impl<'de> Visitor<'de> for Appender<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -66,54 +66,55 @@ impl<'de> Visitor<'de> for Append<'_> {
     }
 
     fn visit_unit<E>(mut self) -> Result<(), E> {
-        self.tagged(NULL, &[]);
+        self.push_tagged(NULL, &[]);
         Ok(())
     }
 
     fn visit_bool<E>(mut self, value: bool) -> Result<(), E> {
-        self.tagged(if value { TRUE } else { FALSE }, &[]);
+        self.push_tagged(if value { TRUE } else { FALSE }, &[]);
         Ok(())
     }
 
     fn visit_u64<E>(mut self, value: u64) -> Result<(), E> {
-        self.leb128(UNSIGNED, value);
+        self.push_leb128(UNSIGNED, value);
         Ok(())
     }
 
     fn visit_i64<E>(mut self, value: i64) -> Result<(), E> {
-        self.leb128(if value < 0 { NEGATIVE } else { UNSIGNED }, value.unsigned_abs());
+        self.push_leb128(if value < 0 { NEGATIVE } else { UNSIGNED }, value.unsigned_abs());
         Ok(())
     }
 
     fn visit_f64<E>(mut self, value: f64) -> Result<(), E> {
-        self.tagged(FLOAT, &value.to_le_bytes());
+        self.push_tagged(FLOAT, &value.to_le_bytes());
         Ok(())
     }
 
     fn visit_str<E>(mut self, text: &str) -> Result<(), E> {
-        self.leb128(STRING, text.len() as u64);
+        self.push_leb128(STRING, text.len() as u64);
         self.0.bytes.extend_from_slice(text.as_bytes());
         Ok(())
     }
 
     fn visit_seq<A: SeqAccess<'de>>(mut self, mut items: A) -> Result<(), A::Error> {
         let start = self.open(ARRAY);
-        while items.next_element_seed(Append(self.0))?.is_some() {}
+        while items.next_element_seed(Appender(self.0))?.is_some() {}
         self.close(start)
     }
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut members: A) -> Result<(), A::Error> {
-        let before = self.0.bytes.len();
+        let tag_offset = self.0.bytes.len();
         let start = self.open(OBJECT);
         let mut is_first = true;
-        while members.next_key_seed(Append(self.0))?.is_some() {
-            if std::mem::take(&mut is_first) && Json(&self.0.bytes[start..]).string() == NUMBER_KEY
+        while members.next_key_seed(Appender(self.0))?.is_some() {
+            if std::mem::take(&mut is_first)
+                && Json(&self.0.bytes[start..]).string_bytes() == NUMBER_KEY
             {
-                self.0.bytes.truncate(before);
+                self.0.bytes.truncate(tag_offset);
                 let digits: String = members.next_value()?;
                 return self.visit_f64(digits.parse().map_err(A::Error::custom)?);
             }
-            members.next_value_seed(Append(self.0))?;
+            members.next_value_seed(Appender(self.0))?;
         }
         self.close(start)
     }

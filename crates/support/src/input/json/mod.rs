@@ -9,10 +9,10 @@
 //! | integer | its magnitude as a LEB128 number |
 //! | float | 8, little-endian |
 //! | string | its length as a LEB128 number, then UTF-8 |
-//! | array, object | the length of the content as 4 bytes, then the items, or keys and values in turn |
+//! | array, object | the length of the content as 4 bytes, then the items, or alternating keys and values |
 //!
 //! Skipping a value takes constant time, so a lookup is linear in the number of siblings. As with
-//! `serde_json::Value`, the last of several members with one key wins.
+//! `serde_json::Value`, the last of several members with the same key wins.
 
 mod build;
 
@@ -115,13 +115,15 @@ impl<'a> Json<'a> {
         match self.0[0] {
             NULL => Value::Null,
             tag @ (FALSE | TRUE) => Value::Bool(tag == TRUE),
-            UNSIGNED => Value::Number(leb128(rest).0.into()),
-            NEGATIVE => Value::Number((leb128(rest).0 as i64).wrapping_neg().into()),
+            UNSIGNED => Value::Number(read_leb128(rest).0.into()),
+            NEGATIVE => Value::Number((read_leb128(rest).0 as i64).wrapping_neg().into()),
             FLOAT => {
                 let float = f64::from_le_bytes(*rest.first_chunk().expect("a float has 8 bytes"));
                 Number::from_f64(float).map_or(Value::Null, Value::Number)
             }
-            STRING => Value::String(str::from_utf8(self.string()).expect("copied from a str")),
+            STRING => {
+                Value::String(str::from_utf8(self.string_bytes()).expect("copied from a str"))
+            }
             ARRAY => Value::Array(Items(&rest[4..])),
             _ => Value::Object(Object(&rest[4..])),
         }
@@ -132,7 +134,7 @@ impl<'a> Json<'a> {
         self.0[0] == NULL
     }
 
-    /// Returns `true` if both refer to the same position in the same document.
+    /// Returns `true` if `self` and `other` refer to the same position in the same document.
     pub fn is_same(self, other: Json<'_>) -> bool {
         std::ptr::eq(self.0, other.0)
     }
@@ -168,9 +170,9 @@ impl<'a> Json<'a> {
     }
 
     /// Returns the UTF-8 bytes of a string value.
-    fn string(self) -> &'a [u8] {
+    fn string_bytes(self) -> &'a [u8] {
         let rest = &self.0[1..];
-        &rest[leb128(rest).1..]
+        &rest[read_leb128(rest).1..]
     }
 }
 
@@ -181,10 +183,10 @@ impl<'a> Iterator for Items<'a> {
         let (&tag, rest) = self.0.split_first()?;
         let length = match tag {
             NULL | FALSE | TRUE => 0,
-            UNSIGNED | NEGATIVE => leb128(rest).1,
+            UNSIGNED | NEGATIVE => read_leb128(rest).1,
             FLOAT => 8,
             STRING => {
-                let (length, prefix) = leb128(rest);
+                let (length, prefix) = read_leb128(rest);
                 prefix + length as usize
             }
             _ => {
@@ -200,13 +202,13 @@ impl<'a> Iterator for Items<'a> {
 impl<'a> Object<'a> {
     /// Returns the value of `key`.
     pub fn get(self, key: &str) -> Option<Json<'a>> {
-        let matches = self.pairs().filter(|(name, _)| name.string() == key.as_bytes());
+        let matches = self.pairs().filter(|(name, _)| name.string_bytes() == key.as_bytes());
         matches.last().map(|(_, value)| value)
     }
 
     /// Returns the members sorted by key, without duplicate keys.
     pub fn members(self) -> impl ExactSizeIterator<Item = (&'a str, Json<'a>)> {
-        let at = move |offset: u32| {
+        let member_at = move |offset: u32| {
             Object(&self.0[offset as usize..]).pairs().next().expect("a member starts there")
         };
         // Sort 4-byte offsets instead of pairs of slices, because a member can be as short as 5
@@ -218,9 +220,14 @@ impl<'a> Object<'a> {
             start
         };
         let mut offsets: Vec<u32> = self.pairs().map(offset).collect();
-        offsets.sort_unstable_by_key(|&offset| (at(offset).0.string(), std::cmp::Reverse(offset)));
-        offsets.dedup_by_key(|offset| at(*offset).0.string());
-        offsets.into_iter().map(at).map(|(key, value)| (key.as_str().unwrap_or_default(), value))
+        offsets.sort_unstable_by_key(|&offset| {
+            (member_at(offset).0.string_bytes(), std::cmp::Reverse(offset))
+        });
+        offsets.dedup_by_key(|offset| member_at(*offset).0.string_bytes());
+        offsets
+            .into_iter()
+            .map(member_at)
+            .map(|(key, value)| (key.as_str().unwrap_or_default(), value))
     }
 
     /// Returns the number of members, including repeated keys.
@@ -261,7 +268,7 @@ impl fmt::Display for Json<'_> {
 }
 
 /// Decodes the number at the start of `bytes`, and returns it with its length.
-fn leb128(bytes: &[u8]) -> (u64, usize) {
+fn read_leb128(bytes: &[u8]) -> (u64, usize) {
     let (mut value, mut length) = (0, 0);
     loop {
         let byte = bytes[length];
