@@ -208,6 +208,7 @@ fn reserve(mut bytes: Vec<u8>) -> (Arc<Vec<u8>>, Option<Arc<Room>>) {
     // Buffers grow by doubling, but the next response is rarely much longer.
     bytes.shrink_to(bytes.len() + bytes.len() / 16 + 4096);
     let mut reservation = Room::default();
+    // 4 is the priority of scrapes.
     match reservation.hold(bytes.capacity(), 4) {
         Ok(()) => (Arc::new(bytes), Some(Arc::new(reservation))),
         Err(_) => Default::default(),

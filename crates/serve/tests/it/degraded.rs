@@ -81,7 +81,8 @@ fn cached_scrapes_yield_to_rules_queries_and_other_scrapes() {
 fn scrapes_in_flight_leave_memory_for_rules() {
     own_process(|| {
         Budget::new().memory(4 << 20).apply().unwrap();
-        // The second argument of `hold` is the number of quarters of the budget that may be in use.
+        // The second argument of `hold` is the priority: 4 for scrapes, 3 for rules and 2 for other
+        // queries.
         let mut scrape = Room::default();
         scrape.hold(3 << 20, 4).unwrap();
         assert_eq!(Room::default().hold(1, 2), Err(2 << 20), "the last quarter is for rules");
