@@ -161,7 +161,7 @@ mod tests {
     use std::fs;
     use test_support::process::stderr_of;
 
-    /// A new directory that contains the file `token_file`, and a value that follows that file.
+    /// A new directory that contains the file `token`, and a value that follows that file.
     fn token_file(name: &str) -> (PathBuf, Reloading<String>) {
         let directory = std::env::temp_dir().join(format!("reload-{name}-{}", std::process::id()));
         fs::create_dir_all(&directory).unwrap();
@@ -192,7 +192,7 @@ mod tests {
         fs::remove_dir_all(directory).unwrap();
     }
 
-    /// Kubernetes links `token_file` to `data/token`, and replaces the link `data`.
+    /// Kubernetes links `token` to `data/token`, and replaces the link `data`.
     #[test]
     fn a_swapped_link_is_followed_even_if_size_and_time_are_equal() {
         let (directory, value) = token_file("link");

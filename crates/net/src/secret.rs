@@ -28,8 +28,8 @@ impl Secret {
         &self.0
     }
 
-    /// Returns `true` if `candidate` equals the secret. The running time depends only on the length of
-    /// `candidate`.
+    /// Returns `true` if `candidate` equals the secret. The running time depends only on the length
+    /// of `candidate`.
     pub fn is(&self, candidate: &[u8]) -> bool {
         let secret = self.0.as_bytes();
         let mut differences = u8::from(candidate.len() != secret.len());

@@ -3,7 +3,8 @@
 //! whose content depends on the request path.
 //!
 //! Clients revalidate cached files on every use (`ETag`, `Cache-Control: no-cache`), so the
-//! dashboard never mixes files from two versions. [`CONTENT_SECURITY_POLICY`] grants only the permissions it needs.
+//! dashboard never mixes files from two versions. [`CONTENT_SECURITY_POLICY`] grants only the
+//! permissions that the dashboard needs.
 
 use super::coding::Coding;
 use super::metrics::Code;

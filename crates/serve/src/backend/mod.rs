@@ -4,8 +4,9 @@
 //! A process that cannot keep its history in memory can query such a server instead, for example
 //! one that it feeds through remote write. There are two ways to use a [`Backend`]:
 //!
-//! - [`ListenerBuilder::query_backend`](crate::ListenerBuilder::query_backend) forwards `/api/v1/query` and related requests to the backend. The backend evaluates them with its own PromQL
-//!   dialect and limits, and its responses are passed through unchanged.
+//! - [`ListenerBuilder::query_backend`](crate::ListenerBuilder::query_backend) forwards
+//!   `/api/v1/query` and related requests to the backend, which evaluates them with its own PromQL
+//!   dialect and limits. Its responses are passed through unchanged.
 //! - `Backend` implements [`Source`](tachometer_query::Source) for the rules and queries of this
 //!   process. The backend evaluates each expression as a whole, so a rule gives the same result at
 //!   the same time as it does in Prometheus, even for series that have gone stale.

@@ -95,8 +95,8 @@ fn stalled_readers_do_not_block_a_scraper() {
     }
 }
 
-/// Produces as many bytes as [`register_large_metrics`], but quickly: the first client must not reach its write
-/// timeout while the other responses are encoded.
+/// Produces as many bytes as [`register_large_metrics`], but quickly: the first client must not
+/// reach its write timeout while the other responses are encoded.
 #[derive(Debug)]
 struct FillerEncoder;
 
