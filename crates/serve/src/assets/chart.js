@@ -181,9 +181,11 @@ export class Chart {
     };
   }
 
-  /** Draws anew; series that are the same as before keep the plot. */
+  /** Draws `data`. The plot is rebuilt only if its series have changed, and then keeps its cursor. */
   draw(signature, build, data, { from, to }) {
-    if (this.signature !== signature) {
+    const cursor = this.plot?.cursor.left;
+    const isRebuilt = this.signature !== signature;
+    if (isRebuilt) {
       this.destroyPlot();
       this.signature = signature;
       this.element.replaceChildren();
@@ -195,6 +197,10 @@ export class Chart {
     }
     // Also gives the other axis its range anew.
     this.plot.setScale("x", { min: from, max: to });
+    if (isRebuilt && cursor >= 0 && this.element.matches(":focus")) {
+      // uPlot applies the scale in a microtask, and cannot place a cursor before that.
+      queueMicrotask(() => this.plot?.setCursor({ left: cursor, top: 10 }));
+    }
   }
 
   /** uPlot suppresses the `click` event if the mouse has moved by as little as one pixel. */

@@ -12,6 +12,7 @@ pub const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// WebDriver's codes for special keys.
 pub const TAB: &str = "\u{e004}";
+pub const LEFT: &str = "\u{e012}";
 pub const ENTER: &str = "\u{e007}";
 pub const DOWN: &str = "\u{e015}";
 

@@ -16,7 +16,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::common::running::{Cluster, rules};
-use driver::{Browser, DOWN, ENTER, TAB};
+use driver::{Browser, DOWN, ENTER, LEFT, TAB};
 use serde_json::json;
 use test_support::loopback::free_address;
 
@@ -242,9 +242,11 @@ fn check_keyboard_navigation(browser: &Browser) {
     assert!(label[1].as_str().is_some_and(|label| label.starts_with("Role: ")), "{label}");
     let outline = browser.run("return getComputedStyle(document.activeElement).outlineStyle");
     assert_ne!(outline, "none");
-    browser.press("\u{e012}\u{e012}");
     let at = format!("{TIMELINE} .at");
     browser.wait("the time at the cursor", |browser| {
+        // Pressed in each attempt, because the cursor is shared with the other charts, and is
+        // hidden when scrolling moves one of them out from under the mouse.
+        browser.press(LEFT);
         browser.text(&at).filter(|text| text.contains(':'))
     });
     // Every control needs an accessible name, and every image an alternative text.
