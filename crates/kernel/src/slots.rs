@@ -10,7 +10,7 @@ use crate::histogram::Shape;
 pub use crate::limits::MANY_HISTOGRAMS;
 use crate::record::prepare_thread;
 use crate::shared::Shared;
-use crate::storage::layout::Extent;
+use crate::storage::layout::{Extent, cell};
 use std::collections::BTreeMap;
 use std::sync::Weak;
 use std::sync::atomic::Ordering;
@@ -106,7 +106,16 @@ impl Slots {
         prepare_thread().inspect(|shard| shard.prefault(scalars, journal_bytes));
     }
 
-    /// Allocates `len` neighbouring counters, the first of which is a [float cell](Slots::allot_sums).
+    /// Makes the scalars in `range` resident in the shared banks, so that [sparse
+    /// updates](crate::record::apply_shared) cause no page faults.
+    pub fn prepare_shared(&self, Range { slot, len, .. }: Range) {
+        for bank in domain().shared().into_iter().flat_map(|shared| shared.arena.banks) {
+            bank.prefault(cell(slot)..cell(slot + len));
+        }
+    }
+
+    /// Allocates `len` neighbouring counters, the first of which is a [float
+    /// cell](Slots::allot_sums).
     pub fn allot_float(&mut self, len: usize) -> Result<Range, Full> {
         self.allot(Class::Scalar, len).inspect(|range| floats::set(range.slot, true))
     }

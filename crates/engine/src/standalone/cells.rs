@@ -118,6 +118,8 @@ impl Series {
                 keep_across_forks(range.slot);
             } else if dense.is_some() {
                 slots.prepare_for(range);
+            } else {
+                slots.prepare_shared(range);
             }
         }
         drop(slots);
