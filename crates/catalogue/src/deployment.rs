@@ -43,10 +43,10 @@ bundle! {
             => asks("How long do requests take?"), titled("Request latency"), headline();
     }
     derived {
-        /// Requests a second, over a minute.
+        /// Requests per second over the last minute.
         "request_rate" = "rate(deployment_requests_total[1m])", keys(["deployment_id"])
             => asks("What is the request rate?"), titled("Request rate"), headline(), shown_in(PanelUnit::PerSecond);
-        /// The part of a minute's requests that failed.
+        /// Fraction of the requests in the last minute that failed.
         "error_rate" =
             "(rate(deployment_errors_total[1m]) or 0 * rate(deployment_requests_total[1m])) \
              / (rate(deployment_requests_total[1m]) > 0)",

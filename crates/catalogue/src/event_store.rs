@@ -43,7 +43,7 @@ labels! {
 }
 
 /// The display names of the values of `control_plane_core_health_status`.
-const HEALTH: &[(f64, &str)] = &[(0.0, "unhealthy"), (1.0, "healthy")];
+const HEALTH_STATES: &[(f64, &str)] = &[(0.0, "unhealthy"), (1.0, "healthy")];
 
 const fn seconds(seconds: u64) -> Duration {
     Duration::from_secs(seconds)
@@ -286,7 +286,7 @@ bundle! {
     }
     derived {
         "Ingestion":
-        /// Events ingested a second, over a minute. The engine adds it, for the control plane's overview.
+        /// Events ingested per second over the last minute, for the control plane's overview.
         "events_ingestion_rate" = "rate(allsource_events_ingested_total[1m])"
             => asks("How many events are ingested?"), titled("Ingestion rate over a minute"), shown_in(PanelUnit::PerSecond);
     }
@@ -308,7 +308,7 @@ bundle! {
         "Core nodes":
         /// Whether the control plane considers a core node healthy: 1 or 0.
         pub core_health_status: Family<Gauge, 1> = "control_plane_core_health_status", keys(["node_id"])
-            => asks("Which core node is down?"), titled("Core nodes"), headline(), states(HEALTH),
+            => asks("Which core node is down?"), titled("Core nodes"), headline(), states(HEALTH_STATES),
                alert(Alert::when_beyond("CoreNodeUnhealthy", "allsource_control_plane_core_health_status", Bound::Below(1.0))
                    .hold(seconds(30))
                    .severity(Severity::Critical)

@@ -19,15 +19,15 @@ use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Unit, bundle, labels
 labels! {
     /// The result of reloading a changed configuration.
     pub enum Reload("result") {
-        /// Its targets are now scraped.
+        /// The new configuration's targets are now scraped.
         Applied = "applied",
-        /// It is invalid, and nothing was changed.
+        /// The new configuration is invalid, and nothing was changed.
         Refused = "refused",
     }
 }
 
 /// The display names of the values of `fleet_target_up`.
-const UP: &[(f64, &str)] = &[(0.0, "down"), (1.0, "up")];
+const UP_STATES: &[(f64, &str)] = &[(0.0, "down"), (1.0, "up")];
 
 bundle! {
     /// The status of a fleet's scrape targets.
@@ -37,7 +37,7 @@ bundle! {
         pub targets: Gauge = "targets" => asks("How many targets are there?"), titled("Targets");
         /// Whether the last scrape of a target succeeded: 1 or 0.
         pub target_up: Family<Gauge, 1> = "target_up", keys(["instance"])
-            => asks("Which target is down?"), titled("Targets up"), headline(), states(UP),
+            => asks("Which target is down?"), titled("Targets up"), headline(), states(UP_STATES),
                plots("fleet_target_up", "{{instance}}"),
                alert(Alert::when("FleetTargetDown", "fleet_target_up < 1")
                    .hold(Duration::from_secs(3))

@@ -54,8 +54,9 @@ fn quantile(quantile: &str, histogram: &str, window: &str) -> String {
     )
 }
 
-/// Returns PromQL for a counter's increase over 5 minutes, counting from zero for a newer series. A
-/// series of rare events starts with its first event, which `increase` alone would miss.
+/// Returns PromQL for a counter's increase over 5 minutes, counting from zero if the series is
+/// younger than that. A series of rare events starts with its first event, which `increase` alone
+/// would miss.
 fn new_events(counter: &str) -> String {
     format!("({counter} unless {counter} offset 5m) or increase({counter}[5m])")
 }

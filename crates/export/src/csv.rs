@@ -1,7 +1,7 @@
 //! Comma-separated values (RFC 4180): one row for each statistic of each series.
 
 use super::quantiles::{Quantiles, Statistic, with_quantiles};
-use super::rows::{Rows, SeriesName, bound_texts, rejected};
+use super::rows::{Rows, SeriesName, bound_texts, for_each_rejected};
 use super::{Encoder, KINDS, Sink, name_of, number};
 use std::io;
 use tachometer_engine::columns::SnapshotExt as _;
@@ -52,7 +52,7 @@ pub struct CsvEncoder {
     quantiles: Quantiles,
     /// For each family of float histograms, the names of its buckets' statistics.
     bucket_names: Vec<Vec<String>>,
-    /// The snapshot's time, as rows begin with it.
+    /// The snapshot's encoded timestamp and a comma, which start every row.
     time: Vec<u8>,
     #[cfg(feature = "json")]
     hdr: Option<tachometer_engine::columns::hdr_v2::HdrV2>,
@@ -84,7 +84,7 @@ impl Encoder for CsvEncoder {
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         snapshot.columns().demand_buckets();
         let layout = &snapshot.columns().layout;
-        if self.rows.fit(layout, usize::MAX, identity) {
+        if self.rows.render_layout(layout, usize::MAX, write_identity) {
             let name = |bound| format!("le_{bound}");
             self.bucket_names = bound_texts(layout, |kind| kind == Kind::FloatHistogram, name);
         }
@@ -94,7 +94,7 @@ impl Encoder for CsvEncoder {
         sink.buffer.extend_from_slice(b"unix_time_ns,name,type,unit,labels,statistic,value\r\n");
         for (identity, row) in self.rows.parts() {
             let out = &mut *sink.buffer;
-            let begin = |out: &mut Vec<u8>, statistic: &str| {
+            let begin_row = |out: &mut Vec<u8>, statistic: &str| {
                 let parts = [&self.time[..], identity, statistic.as_bytes(), b","];
                 for part in parts {
                     out.extend_from_slice(part);
@@ -103,7 +103,7 @@ impl Encoder for CsvEncoder {
             if is_histogram(row.kind) {
                 let histogram = &*snapshot.columns().histograms[row.at];
                 let mut write = |name: &str, value: Statistic| {
-                    begin(out, name);
+                    begin_row(out, name);
                     value.write(out);
                     out.extend_from_slice(b"\r\n");
                 };
@@ -117,13 +117,13 @@ impl Encoder for CsvEncoder {
                 if let Some(hdr) = &mut self.hdr
                     && tachometer_engine::columns::HistogramExt::has_detail(histogram)
                 {
-                    begin(out, "hdr");
+                    begin_row(out, "hdr");
                     hdr.write_base64(histogram, out);
                     out.extend_from_slice(b"\r\n");
                 }
             } else {
                 let bits = snapshot.columns().scalars[row.at];
-                begin(out, "value");
+                begin_row(out, "value");
                 if !number::finite(out, bits, row.kind, row.unit) {
                     out.extend_from_slice(number::not_finite(f64::from_bits(bits)).as_bytes());
                 }
@@ -131,9 +131,9 @@ impl Encoder for CsvEncoder {
             }
             sink.pause()?;
         }
-        rejected(snapshot.rejected_records(), |named, _, count| {
+        for_each_rejected(snapshot.rejected_records(), |series, _, count| {
             sink.buffer.extend_from_slice(&self.time);
-            identity(sink.buffer, named);
+            write_identity(sink.buffer, series);
             sink.buffer.extend_from_slice(b"value,");
             number::integer(sink.buffer, count);
             sink.buffer.extend_from_slice(b"\r\n");
@@ -142,17 +142,17 @@ impl Encoder for CsvEncoder {
     }
 }
 
-/// `name,type,unit,labels,`
-fn identity(out: &mut Vec<u8>, named: SeriesName<'_>) {
-    let unit = Unit::suffix(named.unit).unwrap_or("");
-    // Values are decimal numbers here, however they were recorded.
-    let kind = name_of(&KINDS, named.kind).trim_start_matches("float_");
-    for text in [named.name, kind, unit] {
+/// Writes the columns that identify a series: `name,type,unit,labels,`.
+fn write_identity(out: &mut Vec<u8>, series: SeriesName<'_>) {
+    let unit = Unit::suffix(series.unit).unwrap_or("");
+    // CSV has only decimal numbers, so float kinds use the name of their integer kind.
+    let kind = name_of(&KINDS, series.kind).trim_start_matches("float_");
+    for text in [series.name, kind, unit] {
         out.extend_from_slice(text.as_bytes());
         out.push(b',');
     }
     let mut separator = &b"\""[..];
-    for (name, value) in named.labels() {
+    for (name, value) in series.labels() {
         out.extend_from_slice(separator);
         out.extend_from_slice(name.as_bytes());
         // Quotes are doubled, since the whole field is quoted.

@@ -1,6 +1,6 @@
 //! Escaping for JSON strings and Prometheus text, and hexadecimal encoding.
 
-/// Writes `text` as a JSON string, quotes included, piece by piece through `push`.
+/// Writes `text` as a JSON string, quotes included, piece by piece by calling `push`.
 pub fn json_string(text: &str, mut push: impl FnMut(&str)) {
     push("\"");
     let mut from = 0;

@@ -28,13 +28,13 @@ pub(crate) const fn schema(precision: Precision) -> i32 {
 }
 
 /// An integer type for cumulative counts, which may wrap.
-pub(crate) trait Sum: Copy + Default + PartialEq {
+pub(crate) trait WrappingCount: Copy + Default + PartialEq {
     fn plus(self, count: u64) -> Self;
     fn minus(self, before: Self) -> Self;
     fn count(self) -> u64;
 }
 
-impl Sum for u64 {
+impl WrappingCount for u64 {
     fn plus(self, count: u64) -> Self {
         self + count
     }
@@ -48,7 +48,7 @@ impl Sum for u64 {
     }
 }
 
-impl Sum for u32 {
+impl WrappingCount for u32 {
     fn plus(self, count: u64) -> Self {
         self.wrapping_add(count as u32)
     }
@@ -73,7 +73,7 @@ pub(crate) struct Cumulative<T> {
     buckets: usize,
 }
 
-impl<T: Sum> Cumulative<T> {
+impl<T: WrappingCount> Cumulative<T> {
     /// Returns a zero followed by the cumulative count of each bucket, excluding the zero bucket.
     /// The last count is repeated to pad the number of buckets to a multiple of `block`.
     pub(crate) fn padded(&mut self, block: usize) -> &[T] {
@@ -84,7 +84,7 @@ impl<T: Sum> Cumulative<T> {
         &self.sums[..len]
     }
 
-    /// Makes buckets twice as wide: `2i - 1` and `2i` become `i`.
+    /// Makes buckets twice as wide: buckets `2i - 1` and `2i` become `i`.
     pub(crate) fn coarsen(&mut self) {
         let (first, last) = ((self.first + 1) >> 1, (self.first + self.buckets as i32) >> 1);
         for (offset, index) in (1..).zip(first..=last) {
@@ -105,7 +105,7 @@ impl<T: Sum> Cumulative<T> {
     /// Each HDR cell writes the running total to its exponential bucket, and the last write wins.
     /// This avoids branching on the number of cells per bucket.
     pub(crate) fn fill(&mut self, histogram: &HistogramSnapshot) {
-        let table = Table::of(histogram.precision(), histogram.unit());
+        let table = Table::get(histogram.precision(), histogram.unit());
         (self.zeros, self.first, self.buckets) = (0, 0, 0);
         self.reserve(1);
         self.sums[0] = T::default();
@@ -137,7 +137,7 @@ impl<T: Sum> Cumulative<T> {
         for (chunk, at) in cells.chunks(CHUNK).zip((ordinal..).step_by(CHUNK)) {
             let (from, to) = (table.indexes[at], table.indexes[at + chunk.len() - 1]);
             let buckets = (to - from) as usize;
-            let from = self.bucket(from, total);
+            let from = self.advance_to(from, total);
             self.buckets = from + buckets;
             // With 256 elements, a `u8` index needs no bounds check.
             self.reserve(from + 256);
@@ -157,7 +157,7 @@ impl<T: Sum> Cumulative<T> {
 
     /// Returns the position of bucket `index` in `sums`, and fills any skipped buckets with
     /// `total`.
-    fn bucket(&mut self, index: i16, total: T) -> usize {
+    fn advance_to(&mut self, index: i16, total: T) -> usize {
         if self.buckets == 0 {
             self.first = index.into();
         }
@@ -174,9 +174,9 @@ impl<T: Sum> Cumulative<T> {
     fn fill_first_octave<C: Copy + Into<u64>>(&mut self, indexes: &[i16], cells: &[C]) -> T {
         let mut total = T::default();
         let counts = cells.iter().map(|&count| count.into());
-        let counted = counts.zip(indexes).skip(1).filter(|(count, _)| *count > 0);
-        for (count, &index) in counted {
-            let at = self.bucket(index, total);
+        let non_empty = counts.zip(indexes).skip(1).filter(|(count, _)| *count > 0);
+        for (count, &index) in non_empty {
+            let at = self.advance_to(index, total);
             self.reserve(at + 1);
             total = total.plus(count);
             self.sums[at] = total;
@@ -200,15 +200,16 @@ struct Table {
 }
 
 /// A placeholder for the zero bucket, which has no index.
-const ZERO: i16 = i16::MIN;
+const ZERO_BUCKET: i16 = i16::MIN;
 
 /// Returns the exponential index of each HDR bucket, by its [ordinal](HistogramSnapshot::ordinals).
 pub(crate) fn indexes(precision: Precision, unit: Unit) -> &'static [i16] {
-    &Table::of(precision, unit).indexes
+    &Table::get(precision, unit).indexes
 }
 
 impl Table {
-    fn of(precision: Precision, unit: Unit) -> &'static Table {
+    fn get(precision: Precision, unit: Unit) -> &'static Table {
+        // One table for each of three precisions, with and without a scaled unit.
         static TABLES: [OnceBox<Table>; 6] = [const { OnceBox::new() }; 6];
         let scaled = unit.divisor() != 1;
         let at = usize::from(precision.figures() - 1) * 2 + usize::from(scaled);
@@ -236,7 +237,7 @@ impl Table {
 /// Returns the index of the bucket that contains `value`.
 fn index(value: f64, schema: i32) -> i16 {
     // Zero has no logarithm, and is counted separately.
-    if value == 0.0 { ZERO } else { (value.log2() * f64::from(schema).exp2()).ceil() as i16 }
+    if value == 0.0 { ZERO_BUCKET } else { (value.log2() * f64::from(schema).exp2()).ceil() as i16 }
 }
 
 #[cfg(test)]

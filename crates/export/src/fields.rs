@@ -133,7 +133,7 @@ impl<'a> Fields<'a> {
         self.error.map_or(Ok(()), Err)
     }
 
-    fn field(&mut self) -> Result<Field<'a>, String> {
+    fn read_field(&mut self) -> Result<Field<'a>, String> {
         let before = self.rest;
         let tag = varint(&mut self.rest)?;
         let value = match tag & 7 {
@@ -160,7 +160,7 @@ impl<'a> Iterator for Fields<'a> {
         if self.rest.is_empty() || self.error.is_some() {
             return None;
         }
-        self.field().map_err(|error| self.error = Some(error)).ok()
+        self.read_field().map_err(|error| self.error = Some(error)).ok()
     }
 }
 

@@ -1,7 +1,7 @@
 //! Graphite's plaintext protocol with tags (<https://graphite.readthedocs.io/en/latest/tags.html#carbon>).
 
 use super::quantiles::{PreviousPush, Quantiles, Statistic, with_quantiles};
-use super::rows::{Rows, SeriesName, bound_texts, rejected};
+use super::rows::{Rows, SeriesName, bound_texts, for_each_rejected};
 use super::{Encoder, Sink, number};
 use crate::limits::MAX_GRAPHITE_PATH_BYTES;
 use std::io::{self, Write as _};
@@ -56,8 +56,8 @@ pub struct GraphiteEncoder {
     previous: PreviousPush,
     /// For each family of float histograms, the tags of its buckets, such as `;le=0.5`.
     bucket_tags: Vec<Vec<String>>,
-    /// The snapshot's time, as lines end with it.
-    end: Vec<u8>,
+    /// The suffix of every line: a space, the snapshot's timestamp and a newline.
+    line_end: Vec<u8>,
 }
 
 impl GraphiteEncoder {
@@ -83,21 +83,20 @@ impl Encoder for GraphiteEncoder {
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         snapshot.columns().demand_buckets();
         let layout = &snapshot.columns().layout;
-        if self.rows.fit(layout, MAX_GRAPHITE_PATH_BYTES, identity) {
+        if self.rows.render_layout(layout, MAX_GRAPHITE_PATH_BYTES, write_identity) {
             let tag = |bound| format!(";le={}", number::canonical(bound));
             self.bucket_tags = bound_texts(layout, |kind| kind == Kind::FloatHistogram, tag);
         }
-        self.end.clear();
-        self.end.push(b' ');
-        number::integer(&mut self.end, snapshot.unix_time().as_secs());
-        self.end.push(b'\n');
+        self.line_end.clear();
+        self.line_end.push(b' ');
+        number::integer(&mut self.line_end, snapshot.unix_time().as_secs());
+        self.line_end.push(b'\n');
         let diff = self.previous.diff(snapshot);
         for (identity, row) in self.rows.parts() {
             // A suffix goes between the name and the labels.
-            let name = layout.families[row.family].definition.name.len();
-            let (name, labels) = identity.split_at(name);
+            let name_len = layout.families[row.family].definition.name.len(); let (name, labels) = identity.split_at(name_len);
             let out = &mut *sink.buffer;
-            let begin = |out: &mut Vec<u8>, suffix: &str, tag: &str| {
+            let begin_line = |out: &mut Vec<u8>, suffix: &str, tag: &str| {
                 let dot = if suffix.is_empty() { "" } else { "." };
                 let parts = [name, dot.as_bytes(), suffix.as_bytes(), labels, tag.as_bytes(), b" "];
                 for part in parts {
@@ -108,9 +107,9 @@ impl Encoder for GraphiteEncoder {
                 let histogram = &snapshot.columns().histograms[row.at];
                 let mut write = |suffix: &str, tag: &str, value: Statistic| {
                     if value.is_finite() {
-                        begin(out, suffix, tag);
+                        begin_line(out, suffix, tag);
                         value.write(out);
-                        out.extend_from_slice(&self.end);
+                        out.extend_from_slice(&self.line_end);
                     }
                 };
                 write("count", "", Statistic::count(histogram.count()));
@@ -126,9 +125,9 @@ impl Encoder for GraphiteEncoder {
                 }
             } else {
                 let from = out.len();
-                begin(out, "", "");
+                begin_line(out, "", "");
                 if number::finite(out, snapshot.columns().scalars[row.at], row.kind, row.unit) {
-                    out.extend_from_slice(&self.end);
+                    out.extend_from_slice(&self.line_end);
                 } else {
                     out.truncate(from);
                 }
@@ -136,25 +135,25 @@ impl Encoder for GraphiteEncoder {
             sink.pause()?;
         }
         self.previous.advance(snapshot);
-        rejected(snapshot.rejected_records(), |named, _, count| {
-            identity(sink.buffer, named);
+        for_each_rejected(snapshot.rejected_records(), |series, _, count| {
+            write_identity(sink.buffer, series);
             sink.buffer.push(b' ');
             number::integer(sink.buffer, count);
-            sink.buffer.extend_from_slice(&self.end);
+            sink.buffer.extend_from_slice(&self.line_end);
         });
         Ok(())
     }
 }
 
-/// `name;label=value`
-fn identity(out: &mut Vec<u8>, named: SeriesName<'_>) {
-    out.extend_from_slice(named.name.as_bytes());
-    for (name, value) in named.non_empty_labels() {
+/// Writes the path of a series: `name;label=value`.
+fn write_identity(out: &mut Vec<u8>, series: SeriesName<'_>) {
+    out.extend_from_slice(series.name.as_bytes());
+    for (name, value) in series.non_empty_labels() {
         out.push(b';');
-        out.extend_from_slice(named.unreserved_name(name, &["name"]).as_bytes());
+        out.extend_from_slice(series.unreserved_name(name, &["name"]).as_bytes());
         out.push(b'=');
         for (at, byte) in value.bytes().enumerate() {
-            // Writing to a vector does not fail.
+            // Writing to a `Vec` cannot fail.
             let _ = match byte {
                 b'~' if at > 0 => out.write_all(b"~"),
                 _ if b"_.-:/@+=,#!$".contains(&byte) => out.write_all(&[byte]),

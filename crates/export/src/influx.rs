@@ -1,9 +1,9 @@
 //! The InfluxDB line protocol
-//! (<https://docs.influxdata.com/influxdb/v1/write_protocols/line_protocol_reference/>), as
-//! InfluxDB 1.x takes it at `/write`, 2.x at `/api/v2/write`, and VictoriaMetrics at both.
+//! (<https://docs.influxdata.com/influxdb/v1/write_protocols/line_protocol_reference/>), which
+//! InfluxDB 1.x accepts at `/write`, 2.x at `/api/v2/write`, and VictoriaMetrics at both.
 
 use super::quantiles::{PreviousPush, Quantiles, with_quantiles};
-use super::rows::{Row, Rows, SeriesName, bound_texts, rejected};
+use super::rows::{Row, Rows, SeriesName, bound_texts, for_each_rejected};
 use super::{Encoder, Sink, number};
 use crate::limits::MAX_INFLUX_KEY_BYTES;
 use std::io;
@@ -65,15 +65,16 @@ pub struct InfluxEncoder {
     quantiles: Quantiles,
     previous: PreviousPush,
     buckets: bool,
-    /// For each family the keys of its buckets' fields, `,le_0.005=`, if they are wanted.
+    /// For each family, the field keys of its buckets, such as `,le_0.005=`. The list is empty if
+    /// the family's buckets are not written.
     bucket_keys: Vec<Vec<String>>,
-    /// The snapshot's time, as lines end with it.
-    end: Vec<u8>,
+    /// The suffix of every line: a space, the snapshot's timestamp and a newline.
+    line_end: Vec<u8>,
 }
 
-/// Tags that Influx uses itself.
-const RESERVED: [&str; 3] = ["time", "_field", "_measurement"];
-/// The latest time that Influx can store.
+/// The tag names that InfluxDB reserves.
+const RESERVED_TAGS: [&str; 3] = ["time", "_field", "_measurement"];
+/// The latest timestamp that InfluxDB can store.
 const LATEST_NS: u128 = i64::MAX as u128 - 1;
 
 impl InfluxEncoder {
@@ -89,7 +90,7 @@ impl InfluxEncoder {
     }
 
     /// Writes the fields of a series; returns `false` if its value cannot be written.
-    fn fields(
+    fn write_fields(
         quantiles: &Quantiles,
         bucket_keys: &[String],
         out: &mut Vec<u8>,
@@ -99,11 +100,11 @@ impl InfluxEncoder {
     ) -> bool {
         if !is_histogram(row.kind) {
             out.extend_from_slice(b"value=");
-            return scalar(out, snapshot.columns().scalars[row.at], row);
+            return write_scalar(out, snapshot.columns().scalars[row.at], row);
         }
         let histogram = &*snapshot.columns().histograms[row.at];
         out.extend_from_slice(b"count=");
-        unsigned(out, histogram.count());
+        write_unsigned(out, histogram.count());
         quantiles.write_statistics(histogram, earlier, |name, value| {
             if value.is_finite() {
                 out.push(b',');
@@ -114,7 +115,7 @@ impl InfluxEncoder {
         });
         for (key, &count) in bucket_keys.iter().zip(snapshot.columns().cumulative(row.at)) {
             out.extend_from_slice(key.as_bytes());
-            unsigned(out, count);
+            write_unsigned(out, count);
         }
         true
     }
@@ -138,16 +139,16 @@ impl Encoder for InfluxEncoder {
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         snapshot.columns().demand_buckets();
         let layout = &snapshot.columns().layout;
-        if self.rows.fit(layout, MAX_INFLUX_KEY_BYTES, identity) {
-            let is_wanted =
+        if self.rows.render_layout(layout, MAX_INFLUX_KEY_BYTES, write_identity) {
+            let has_bucket_fields =
                 |kind| kind == Kind::FloatHistogram || self.buckets && is_histogram(kind);
-            self.bucket_keys = bound_texts(layout, is_wanted, |bound| format!(",le_{bound}="));
+            self.bucket_keys = bound_texts(layout, has_bucket_fields, |bound| format!(",le_{bound}="));
         }
-        self.end.clear();
-        self.end.push(b' ');
+        self.line_end.clear();
+        self.line_end.push(b' ');
         let time = snapshot.unix_time().as_nanos().min(LATEST_NS);
-        number::integer(&mut self.end, time as u64);
-        self.end.push(b'\n');
+        number::integer(&mut self.line_end, time as u64);
+        self.line_end.push(b'\n');
         let diff = self.previous.diff(snapshot);
         for (identity, row) in self.rows.parts() {
             let from = sink.buffer.len();
@@ -155,37 +156,37 @@ impl Encoder for InfluxEncoder {
             let diff = diff.filter(|_| is_histogram(row.kind));
             let earlier = diff.and_then(|diff| diff.earlier_histogram(row.at));
             let keys = &self.bucket_keys[row.family];
-            if Self::fields(&self.quantiles, keys, sink.buffer, snapshot, &row, earlier) {
-                sink.buffer.extend_from_slice(&self.end);
+            if Self::write_fields(&self.quantiles, keys, sink.buffer, snapshot, &row, earlier) {
+                sink.buffer.extend_from_slice(&self.line_end);
             } else {
                 sink.buffer.truncate(from);
             }
             sink.pause()?;
         }
         self.previous.advance(snapshot);
-        rejected(snapshot.rejected_records(), |named, _, count| {
-            identity(sink.buffer, named);
+        for_each_rejected(snapshot.rejected_records(), |series, _, count| {
+            write_identity(sink.buffer, series);
             sink.buffer.extend_from_slice(b"value=");
-            unsigned(sink.buffer, count);
-            sink.buffer.extend_from_slice(&self.end);
+            write_unsigned(sink.buffer, count);
+            sink.buffer.extend_from_slice(&self.line_end);
         });
         Ok(())
     }
 }
 
-/// `measurement,tag=value `
-fn identity(out: &mut Vec<u8>, named: SeriesName<'_>) {
-    out.extend_from_slice(named.name.as_bytes());
-    for (name, value) in named.non_empty_labels() {
+/// Writes the start of a line: `measurement,tag=value `.
+fn write_identity(out: &mut Vec<u8>, series: SeriesName<'_>) {
+    out.extend_from_slice(series.name.as_bytes());
+    for (name, value) in series.non_empty_labels() {
         out.push(b',');
-        out.extend_from_slice(named.unreserved_name(name, &RESERVED).as_bytes());
+        out.extend_from_slice(series.unreserved_name(name, &RESERVED_TAGS).as_bytes());
         out.push(b'=');
-        tag(out, value);
+        write_tag_value(out, value);
     }
     out.push(b' ');
 }
 
-fn tag(out: &mut Vec<u8>, value: &str) {
+fn write_tag_value(out: &mut Vec<u8>, value: &str) {
     let mut after_backslash = false;
     for c in value.chars() {
         let special = matches!(c, ',' | ' ' | '=');
@@ -204,17 +205,18 @@ fn tag(out: &mut Vec<u8>, value: &str) {
     }
 }
 
-/// An integer where Influx can store it, else a float.
-fn unsigned(out: &mut Vec<u8>, value: u64) {
+/// Writes `value` as an integer if it fits in an `i64`, and as a float otherwise.
+fn write_unsigned(out: &mut Vec<u8>, value: u64) {
     number::integer(out, value);
     if i64::try_from(value).is_ok() {
         out.push(b'i');
     }
 }
 
-fn scalar(out: &mut Vec<u8>, bits: u64, row: &Row) -> bool {
+/// Writes a scalar's value. Returns `false` if the value is not finite.
+fn write_scalar(out: &mut Vec<u8>, bits: u64, row: &Row) -> bool {
     match row.kind {
-        Kind::Counter if row.unit.divisor() == 1 => unsigned(out, bits),
+        Kind::Counter if row.unit.divisor() == 1 => write_unsigned(out, bits),
         Kind::UpDownCounter if row.unit.divisor() == 1 => {
             number::integer(out, bits as i64);
             out.push(b'i');

@@ -71,6 +71,7 @@ const KINDS: [(&str, Kind); 9] = [
     ("summary", Kind::Summary),
 ];
 
+/// Returns the name that `names` lists for `value`, or an empty string.
 fn name_of<T: PartialEq>(names: &[(&'static str, T)], value: T) -> &'static str {
     names.iter().find(|(_, other)| *other == value).map_or("", |(name, _)| name)
 }
@@ -94,8 +95,7 @@ const REJECTED_HELP: &str =
 /// ```
 /// use std::io::Write as _;
 /// use tachometer::{Encoder, Sink, Snapshot};
-///
-/// /// `name value`, for scalars alone.
+/// Writes `name value` for each counter.
 /// #[derive(Debug)]
 /// struct Plain;
 ///
@@ -162,10 +162,11 @@ pub trait Encoder: Send + fmt::Debug {
         page
     }
 
-    /// Prepares the encoder for a push target, which calls it once per interval for one receiver.
+    /// Prepares the encoder for a push target, which encodes one snapshot per interval for one
+    /// receiver.
     ///
     /// The Graphite and InfluxDB encoders then compute quantiles and extremes over the values
-    /// since the previous call. The default implementation does nothing.
+    /// since the previously encoded snapshot. The default implementation does nothing.
     fn prepare_for_push(&mut self) {}
 
     /// Returns whether each line of the output is valid on its own, so that a push target may

@@ -8,7 +8,7 @@
 //! Nothing within a block branches on the counts: a mispredicted branch costs more than a little
 //! redundant work, and branch-free code can be vectorized.
 
-use super::exponential::{Cumulative, Sum, schema};
+use super::exponential::{Cumulative, WrappingCount, schema};
 use super::wire::{Scratch, Wire, zigzag};
 use tachometer_engine::HistogramSnapshot;
 
@@ -48,16 +48,16 @@ impl FieldNumbers {
 /// Writes native histograms. Reuse it to avoid allocations.
 #[derive(Debug, Default)]
 pub(crate) struct NativeWriter {
-    small: Cumulative<u32>,
-    large: Cumulative<u64>,
-    work: Workspace,
+    narrow: Cumulative<u32>,
+    wide: Cumulative<u64>,
+    workspace: Workspace,
 }
 
 /// The blocks and deltas of one histogram.
 #[derive(Debug, Default)]
 struct Workspace {
     /// Each bucket's delta from the previous one, as a zigzag varint of one or two bytes. The entry
-    /// is meaningless if the delta needs more.
+    /// is meaningless if the delta needs more than two bytes.
     short: Vec<u16>,
     blocks: Vec<Block>,
     deltas: Scratch,
@@ -82,17 +82,17 @@ impl NativeWriter {
         fields: &FieldNumbers,
         limit: usize,
     ) {
-        let NativeWriter { small, large, work } = self;
+        let NativeWriter { narrow, wide, workspace } = self;
         let schema = schema(histogram.precision());
         // Differences of counts below 2^31 are unambiguous modulo 2^32.
         if histogram.count() <= i32::MAX as u64 {
-            small.fill(histogram);
-            let schema = work.fill(small, schema, limit, Workspace::fill_short);
-            work.write(out, schema, fields, small);
+            narrow.fill(histogram);
+            let schema = workspace.fill(narrow, schema, limit, Workspace::fill_narrow);
+            workspace.write(out, schema, fields, narrow);
         } else {
-            large.fill(histogram);
-            let schema = work.fill(large, schema, limit, Workspace::fill_long);
-            work.write(out, schema, fields, large);
+            wide.fill(histogram);
+            let schema = workspace.fill(wide, schema, limit, Workspace::fill_wide);
+            workspace.write(out, schema, fields, wide);
         }
     }
 }
@@ -100,17 +100,16 @@ impl NativeWriter {
 impl Workspace {
     /// Computes the blocks at the finest schema that has at most `limit` buckets, and returns that
     /// schema.
-    fn fill<T: Sum>(
+    fn fill<T: WrappingCount>(
         &mut self,
         counts: &mut Cumulative<T>,
         mut schema: i32,
         limit: usize,
-        blocks: impl Fn(&mut Workspace, &[T]),
+        fill_blocks: impl Fn(&mut Workspace, &[T]),
     ) -> i32 {
         loop {
-            blocks(self, counts.padded(BLOCK));
-            close_gaps(&mut self.blocks);
-            let written = self.blocks.iter().map(|block| block.written.count_ones() as usize);
+            fill_blocks(self, counts.padded(BLOCK));
+            close_gaps(&mut self.blocks); let written = self.blocks.iter().map(|block| block.written.count_ones() as usize);
             if written.sum::<usize>() <= limit || schema == COARSEST_SCHEMA {
                 return schema;
             }
@@ -120,7 +119,7 @@ impl Workspace {
     }
 
     /// Computes the blocks for 32-bit counts, and marks the non-empty buckets in `written`.
-    fn fill_short(&mut self, cumulative: &[u32]) {
+    fn fill_narrow(&mut self, cumulative: &[u32]) {
         let buckets = cumulative.len() - 1;
         if self.short.len() < buckets {
             self.short.resize(buckets, 0);
@@ -140,8 +139,8 @@ impl Workspace {
         }
     }
 
-    /// Like [`Workspace::fill_short`], but for 64-bit counts.
-    fn fill_long(&mut self, cumulative: &[u64]) {
+    /// Like [`Workspace::fill_narrow`], but for 64-bit counts.
+    fn fill_wide(&mut self, cumulative: &[u64]) {
         self.blocks.clear();
         for at in (0..cumulative.len() - 1).step_by(BLOCK) {
             let counts = cumulative[at..at + BLOCK + 1].windows(2).enumerate();
@@ -151,7 +150,7 @@ impl Workspace {
         }
     }
 
-    fn write<T: Sum>(
+    fn write<T: WrappingCount>(
         &mut self,
         out: &mut Vec<u8>,
         schema: i32,
@@ -167,7 +166,7 @@ impl Workspace {
     }
 
     /// Writes a span for each run of buckets, and collects its deltas in `deltas`.
-    fn write_runs<T: Sum>(
+    fn write_runs<T: WrappingCount>(
         &mut self,
         out: &mut Vec<u8>,
         fields: &FieldNumbers,
@@ -177,18 +176,18 @@ impl Workspace {
         let Workspace { short, blocks, deltas } = self;
         deltas.clear();
         let count = |at: usize| cumulative[at + 1].minus(cumulative[at]).count();
-        let (mut index, mut at, mut before) = (0, 0, 0);
-        while let Some(from) = find(blocks, at, |written| written) {
-            let to = find(blocks, from, |written| !written).unwrap_or(cumulative.len() - 1);
-            let run = first + from as i32;
+        let (mut previous_end, mut at, mut previous) = (0, 0, 0);
+        while let Some(from) = find_bucket(blocks, at, |written| written) {
+            let to = find_bucket(blocks, from, |written| !written).unwrap_or(cumulative.len() - 1);
+            let run_start = first + from as i32;
             out.message(fields.spans, |out| {
-                out.sint(1, (run - index).into());
+                out.sint(1, (run_start - previous_end).into());
                 out.uint(2, (to - from) as u64);
             });
-            (index, at) = (run + (to - from) as i32, to);
+            (previous_end, at) = (run_start + (to - from) as i32, to);
             // The first delta is relative to the last bucket of the previous run, not to the gap.
-            deltas.varint(zigzag(count(from).wrapping_sub(before) as i64));
-            before = count(to - 1);
+            deltas.varint(zigzag(count(from).wrapping_sub(previous) as i64));
+            previous = count(to - 1);
             let mut from = from + 1;
             while from < to {
                 let end = to.min(from - from % BLOCK + BLOCK);
@@ -215,22 +214,22 @@ fn subtract(counts: &mut [u32], cumulative: &[u32], below: &[u32]) {
     }
 }
 
-/// Sets `short` to the zigzag varints of the differences of `counts` and `before`. Returns whether
+/// Sets `short` to the zigzag varints of the differences of `counts` and `previous`. Returns whether
 /// all fit into two bytes.
 #[inline(never)]
-fn short_deltas(short: &mut [u16], counts: &[u32], before: &[u32]) -> bool {
-    let mut longest = 0;
-    for ((short, count), before) in short.iter_mut().zip(counts).zip(before) {
-        let delta = count.wrapping_sub(*before) as i32;
+fn short_deltas(short: &mut [u16], counts: &[u32], previous: &[u32]) -> bool {
+    let mut all_bits = 0;
+    for ((short, count), previous) in short.iter_mut().zip(counts).zip(previous) {
+        let delta = count.wrapping_sub(*previous) as i32;
         let delta = delta.clamp(i16::MIN.into(), i16::MAX.into()) as i16;
         let zigzag = (delta << 1 ^ delta >> 15) as u16;
-        longest |= zigzag;
+        all_bits |= zigzag;
         // Split into two 7-bit groups and set the continuation bit. The signed comparison is valid
         // because a delta that fits is not negative after zigzag encoding.
         let groups = zigzag.wrapping_add(zigzag & 0x3F80);
         *short = groups | u16::from(zigzag as i16 > 0x7F) << 7;
     }
-    longest < 1 << 14
+    all_bits < 1 << 14
 }
 
 /// Returns a bitmap of the non-zero counts.
@@ -252,14 +251,14 @@ fn nonzero_bitmap(counts: &[u32]) -> u64 {
 /// Fills gaps of at most [`MAX_GAP`] bits, by extending every set bit that far upwards and then
 /// shrinking the result by the same distance.
 fn close_gaps(blocks: &mut [Block]) {
-    let mut before = 0;
+    let mut previous = 0;
     for block in &mut *blocks {
-        let both = u128::from(block.written) << 64 | u128::from(before);
-        before = block.written;
+        let both = u128::from(block.written) << 64 | u128::from(previous);
+        previous = block.written;
         block.written = (spread(both, |bits, by| bits | bits << by) >> 64) as u64;
     }
     // Shrinking the last block needs the bits that were extended past its end.
-    let mut next = (spread(before.into(), |bits, by| bits | bits << by) >> 64) as u64;
+    let mut next = (spread(previous.into(), |bits, by| bits | bits << by) >> 64) as u64;
     for block in blocks.iter_mut().rev() {
         let both = u128::from(next) << 64 | u128::from(block.written);
         next = block.written;
@@ -275,7 +274,7 @@ fn spread(bits: u128, step: impl Fn(u128, u32) -> u128) -> u128 {
 }
 
 /// Returns the first bucket at or after `at` whose bit is set in `select(block.written)`.
-fn find(blocks: &[Block], at: usize, select: impl Fn(u64) -> u64) -> Option<usize> {
+fn find_bucket(blocks: &[Block], at: usize, select: impl Fn(u64) -> u64) -> Option<usize> {
     let mut mask = u64::MAX << (at % BLOCK);
     for (number, block) in blocks.iter().enumerate().skip(at / BLOCK) {
         let bits = select(block.written) & mask;
@@ -292,16 +291,14 @@ mod tests {
     use super::*;
 
     /// A bit-by-bit reference implementation of `close_gaps`.
-    fn closed(bits: &[bool]) -> Vec<bool> {
+    fn close_gaps_reference(bits: &[bool]) -> Vec<bool> {
         let mut closed = bits.to_vec();
         let set: Vec<usize> = (0..bits.len()).filter(|&at| bits[at]).collect();
         for pair in set.windows(2).filter(|pair| pair[1] - pair[0] <= MAX_GAP as usize + 1) {
-            closed[pair[0]..pair[1]].fill(true);
-        }
-        closed
+            closed[pair[0]..pair[1]].fill(true); } closed
     }
 
-    fn check(bits: &[bool]) {
+    fn assert_gaps_closed(bits: &[bool]) {
         let word =
             |bits: &[bool]| (0..).zip(bits).fold(0, |word, (at, bit)| word | u64::from(*bit) << at);
         let words = |bits: &[bool]| -> Vec<u64> { bits.chunks(BLOCK).map(word).collect() };
@@ -309,15 +306,15 @@ mod tests {
             words(bits).into_iter().map(|written| Block { is_short: true, written }).collect();
         close_gaps(&mut blocks);
         let written: Vec<u64> = blocks.iter().map(|block| block.written).collect();
-        assert_eq!(written, words(&closed(bits)));
+        assert_eq!(written, words(&close_gaps_reference(bits)));
     }
 
     #[test]
     fn short_gaps_are_closed_at_every_position() {
         for len in [BLOCK, 3 * BLOCK] {
-            for one in 0..len {
-                for other in one..len.min(one + 9) {
-                    check(&(0..len).map(|at| at == one || at == other).collect::<Vec<_>>());
+            for first in 0..len {
+                for second in first..len.min(first + 9) {
+                    assert_gaps_closed(&(0..len).map(|at| at == first || at == second).collect::<Vec<_>>());
                 }
             }
         }
@@ -329,7 +326,7 @@ mod tests {
                 state ^= state << 17;
                 state.is_multiple_of(2 + round % 9)
             };
-            check(&(0..4 * BLOCK).map(bit).collect::<Vec<_>>());
+            assert_gaps_closed(&(0..4 * BLOCK).map(bit).collect::<Vec<_>>());
         }
     }
 }

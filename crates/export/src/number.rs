@@ -22,12 +22,12 @@ pub(crate) fn exported(bits: u64, kind: Kind, unit: Unit) -> f64 {
         Kind::UpDownCounter => bits as i64 as f64,
         _ => f64::from_bits(bits),
     };
-    normal(recorded / unit.divisor() as f64)
+    normalize_nan(recorded / unit.divisor() as f64)
 }
 
-/// Replaces any NaN by Prometheus' normal one.
+/// Replaces any NaN with [`NAN`], so that it cannot be mistaken for a staleness marker.
 #[inline]
-pub(crate) fn normal(value: f64) -> f64 {
+pub(crate) fn normalize_nan(value: f64) -> f64 {
     if value.is_nan() { NAN } else { value }
 }
 
@@ -46,9 +46,9 @@ pub(crate) fn decimal(out: &mut Vec<u8>, value: u128, divisor: u64) {
             fraction(out, value % divisor, divisor);
         }
         Err(_) => {
-            let (whole, rest) = (value / u128::from(divisor), value % u128::from(divisor));
+            let (whole, remainder) = (value / u128::from(divisor), value % u128::from(divisor));
             integer(out, whole);
-            fraction(out, rest as u64, divisor);
+            fraction(out, remainder as u64, divisor);
         }
     }
 }
@@ -59,13 +59,13 @@ pub(crate) fn seconds(out: &mut Vec<u8>, time: Duration) {
     fraction(out, time.subsec_nanos().into(), Unit::Nanoseconds.divisor());
 }
 
-/// Writes the point and the digits of `rest / divisor`, without trailing zeros.
+/// Writes the decimal point and the digits of `rest / divisor`, without trailing zeros.
 #[inline]
-fn fraction(out: &mut Vec<u8>, rest: u64, divisor: u64) {
-    if rest != 0 {
+fn fraction(out: &mut Vec<u8>, remainder: u64, divisor: u64) {
+    if remainder != 0 {
         // Adding the divisor prepends a 1, which preserves the fraction's leading zeros.
         let mut digits = itoa::Buffer::new();
-        let digits = digits.format(divisor + rest);
+        let digits = digits.format(divisor + remainder);
         out.push(b'.');
         out.extend_from_slice(digits[1..].trim_end_matches('0').as_bytes());
     }

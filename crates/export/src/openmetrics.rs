@@ -10,7 +10,7 @@ use super::escape::{hex, prometheus as escape};
 use super::exemplars::latest_in_bucket;
 use super::number::{canonical, decimal, seconds};
 use super::summaries::{Role, Scalar, Summaries, Summary};
-use super::template::{Number, Template, rejected};
+use super::template::{Number, Template, write_rejected};
 use super::{Encoder, REJECTED_HELP, Sink};
 use names::{HISTOGRAM_SUFFIXES, Header, Headers, UNKNOWN};
 use std::io;
@@ -62,10 +62,11 @@ pub struct OpenMetricsEncoder {
     /// For each histogram that may have exemplars, the index of the family that holds its bounds.
     families: Vec<Option<usize>>,
     /// The ID of the layout that `summaries` was computed from.
-    layout: u64,
+    layout_id: u64,
     summaries: Summaries,
     /// The families that the template renders as `unknown` because of their values.
     untyped: Vec<usize>,
+    /// The header of the metric that counts updates through rejected `static` handles.
     rejected: Option<Header>,
 }
 
@@ -93,8 +94,8 @@ impl OpenMetricsEncoder {
     /// Creates an encoder.
     pub fn new() -> Self {
         let created = CREATED_BY_DEFAULT.load(Ordering::Relaxed);
-        let (template, families, layout, summaries, untyped, rejected) = Default::default();
-        OpenMetricsEncoder { created, template, families, layout, summaries, untyped, rejected }
+        let (template, families, layout_id, summaries, untyped, rejected) = Default::default();
+        OpenMetricsEncoder { created, template, families, layout_id, summaries, untyped, rejected }
     }
 
     /// Sets whether counters and histograms have a `_created` line. They do by default.
@@ -117,11 +118,11 @@ impl Encoder for OpenMetricsEncoder {
     /// Takes about 12 ns per counter and per histogram line, and about 60 ns per exemplar.
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         let layout = &snapshot.columns().layout;
-        if std::mem::replace(&mut self.layout, layout.id) != layout.id {
+        if std::mem::replace(&mut self.layout_id, layout.id) != layout.id {
             self.summaries = Summaries::of(layout);
         }
-        if !allowed::forbidden(snapshot, &self.summaries).eq(self.untyped.iter().copied()) {
-            self.untyped = allowed::forbidden(snapshot, &self.summaries).collect();
+        if !allowed::invalid_families(snapshot, &self.summaries).eq(self.untyped.iter().copied()) {
+            self.untyped = allowed::invalid_families(snapshot, &self.summaries).collect();
             self.template.invalidate();
         }
         if self.template.begin(layout) {
@@ -139,8 +140,7 @@ impl Encoder for OpenMetricsEncoder {
             }
         })?;
         if let Some(Header { name, kind }) = &self.rejected {
-            rejected(
-                sink.buffer,
+            write_rejected( sink.buffer,
                 snapshot,
                 format_args!("# TYPE {name} {kind}\n# HELP {name} {REJECTED_HELP}"),
             );
@@ -172,7 +172,7 @@ impl OpenMetricsEncoder {
                         for suffix in HISTOGRAM_SUFFIXES {
                             renderer.histogram_samples(&family.definition, series, suffix);
                         }
-                        renderer.created(&header.name, series);
+                        renderer.created_line(&header.name, series);
                     }
                 }
                 _ => {
@@ -201,7 +201,7 @@ impl Renderer<'_> {
         let value = Number::Scalar(series.value, definition.kind, definition.unit);
         self.template.line((&header.name, suffix), series, None, value);
         if header.kind == "counter" {
-            self.created(&header.name, series);
+            self.created_line(&header.name, series);
         }
     }
 
@@ -215,7 +215,7 @@ impl Renderer<'_> {
                 let value = Number::Scalar(series.value, *kind, *unit);
                 self.template.line((name, suffix), series, None, value);
             }
-            self.created(name, &point.count.series);
+            self.created_line(name, &point.count.series);
         }
     }
 
@@ -246,7 +246,8 @@ impl Renderer<'_> {
         }
     }
 
-    fn created(&mut self, name: &str, series: &SeriesLayout) {
+    /// Renders the `_created` line of a series, if such lines are enabled.
+    fn created_line(&mut self, name: &str, series: &SeriesLayout) {
         if self.created {
             self.template.series((name, "_created"), series, None);
             seconds(&mut self.template.fixed, series.created());
@@ -257,8 +258,8 @@ impl Renderer<'_> {
 
 fn write_header(out: &mut Vec<u8>, definition: &Definition, Header { name, kind }: &Header) {
     out.extend_from_slice(format!("# TYPE {name} {kind}\n").as_bytes());
-    let ends_in = |unit: &&str| name.strip_suffix(unit).is_some_and(|stem| stem.ends_with('_'));
-    if let Some(unit) = definition.unit.suffix().filter(ends_in) {
+    let is_name_suffix = |unit: &&str| name.strip_suffix(unit).is_some_and(|stem| stem.ends_with('_'));
+    if let Some(unit) = definition.unit.suffix().filter(is_name_suffix) {
         out.extend_from_slice(format!("# UNIT {name} {unit}\n").as_bytes());
     }
     if !definition.help.is_empty() {
@@ -272,7 +273,7 @@ fn write_header(out: &mut Vec<u8>, definition: &Definition, Header { name, kind 
 fn in_output_order(family: &FamilyLayout) -> Vec<&SeriesLayout> {
     let mut all: Vec<&SeriesLayout> = family.series.iter().collect();
     if family.definition.kind == Kind::StateSet {
-        let others = |series: &SeriesLayout| -> Vec<(String, String)> {
+        let other_labels = |series: &SeriesLayout| -> Vec<(String, String)> {
             series
                 .labels
                 .iter()
@@ -280,7 +281,7 @@ fn in_output_order(family: &FamilyLayout) -> Vec<&SeriesLayout> {
                 .cloned()
                 .collect()
         };
-        all.sort_by_cached_key(|series| others(series));
+        all.sort_by_cached_key(|series| other_labels(series));
     }
     all
 }

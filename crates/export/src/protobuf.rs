@@ -54,7 +54,7 @@ use tachometer_engine::{Definition, Kind, Snapshot, Unit};
 /// let clock = ManualClock::at(Duration::ZERO);
 /// let engine = Engine::builder().registry(&registry).manual(&clock).start()?;
 /// let page = ProtobufEncoder::new().to_vec(&engine.refresh());
-/// assert_eq!(usize::from(page[0]), page.len() - 1, "one family, behind its length");
+/// assert_eq!(usize::from(page[0]), page.len() - 1, "the first byte is the family's length");
 /// assert_eq!(&page[1..17], b"\x0a\x0erequests_total");
 /// assert_eq!(page[page.len() - 8..], 3f64.to_le_bytes());
 /// # Ok::<(), tachometer::Error>(())
@@ -72,13 +72,13 @@ pub struct ProtobufEncoder {
 /// Describes the pre-rendered bytes before a mark, or the value that follows them.
 #[derive(Clone, Copy, Debug)]
 enum Mark {
-    /// The eight bytes of scalar `.0` follow.
+    /// The eight bytes of the scalar at this index follow.
     Scalar(usize, Kind, Unit),
-    /// The bytes are the header of histogram family `.0`. Two marks per series follow.
+    /// The bytes are the header of the histogram family at this index. Two marks per series follow.
     Family(usize),
     /// The bytes are a histogram's labels or its creation time field.
     Histogram,
-    /// The bytes are the header of summary `.0`.
+    /// The bytes are the header of the summary at this index.
     Summary(usize),
 }
 
@@ -139,9 +139,9 @@ impl Encoder for ProtobufEncoder {
                     }
                     Role::Total(_) => {}
                     Role::Independent if is_histogram(family.definition.kind) => {
-                        histograms(template, at, family);
+                        render_histogram_family(template, at, family);
                     }
-                    Role::Independent => scalars(template, family),
+                    Role::Independent => render_scalar_family(template, family),
                 }
             }
             cache.begin(layout.histograms);
@@ -158,7 +158,7 @@ impl Encoder for ProtobufEncoder {
                 }
                 Mark::Family(at) => {
                     let family = &layout.families[at];
-                    family_lengths[at] = sink.buffer.delimited_like(family_lengths[at], |out| {
+                    family_lengths[at] = sink.buffer.delimited_with_hint(family_lengths[at], |out| {
                         out.extend_from_slice(fixed);
                         for &SeriesLayout { value, .. } in &family.series {
                             let mut part = || parts.next().map_or(&[][..], |(fixed, _)| fixed);
@@ -171,10 +171,10 @@ impl Encoder for ProtobufEncoder {
                 }
                 Mark::Summary(at) => {
                     let (at, points) = (summaries.all[at].family, &summaries.all[at].points);
-                    family_lengths[at] = sink.buffer.delimited_like(family_lengths[at], |out| {
+                    family_lengths[at] = sink.buffer.delimited_with_hint(family_lengths[at], |out| {
                         out.extend_from_slice(fixed);
                         for point in points {
-                            summary(out, point, snapshot);
+                            write_summary(out, point, snapshot);
                         }
                     });
                 }
@@ -182,20 +182,20 @@ impl Encoder for ProtobufEncoder {
             }
             sink.pause()?;
         }
-        rejected(sink.buffer, snapshot);
+        write_rejected(sink.buffer, snapshot);
         Ok(())
     }
 }
 
 /// Renders a scalar family with its length prefix.
-fn scalars(template: &mut Template<Mark>, family: &FamilyLayout) {
+fn render_scalar_family(template: &mut Template<Mark>, family: &FamilyLayout) {
     let Definition { kind, unit, .. } = *family.definition;
     let metric_type = if is_counter(kind) { metric_type::COUNTER } else { metric_type::GAUGE };
     let mut encoded = family_header(&family.definition, metric_type);
     let mut ends = Vec::with_capacity(family.series.len());
     for series in &family.series {
         let labels = series.labels.iter().map(|(k, v)| (k.as_str(), v.as_str()));
-        scalar(&mut encoded, labels, kind, series.created(), 0.0);
+        write_scalar(&mut encoded, labels, kind, series.created(), 0.0);
         ends.push(encoded.len());
     }
     template.fixed.varint(encoded.len() as u64);
@@ -209,7 +209,7 @@ fn scalars(template: &mut Template<Mark>, family: &FamilyLayout) {
 }
 
 /// Renders the header of a histogram family and the constant fields of each series.
-fn histograms(template: &mut Template<Mark>, at: usize, family: &FamilyLayout) {
+fn render_histogram_family(template: &mut Template<Mark>, at: usize, family: &FamilyLayout) {
     template.fixed.extend_from_slice(&family_header(&family.definition, metric_type::HISTOGRAM));
     template.mark(Mark::Family(at));
     for series in &family.series {
@@ -236,7 +236,7 @@ fn family_header(definition: &Definition, metric_type: u64) -> Vec<u8> {
 }
 
 /// Writes a scalar `Metric`. Its last eight bytes are the value.
-fn scalar<'a>(
+fn write_scalar<'a>(
     out: &mut Vec<u8>,
     labels: impl Iterator<Item = (&'a str, &'a str)>,
     kind: Kind,
@@ -259,7 +259,7 @@ fn scalar<'a>(
 }
 
 /// Writes a `Metric` with a `Summary`.
-fn summary(out: &mut Vec<u8>, point: &SummaryPoint, snapshot: &Snapshot) {
+fn write_summary(out: &mut Vec<u8>, point: &SummaryPoint, snapshot: &Snapshot) {
     const COUNT: u32 = 1;
     const SUM: u32 = 2;
     const QUANTILE: u32 = 3;
@@ -289,18 +289,18 @@ fn timestamp(out: &mut Vec<u8>, time: Duration) {
 }
 
 /// Writes the family that counts updates through rejected `static` handles, if there are any.
-fn rejected(out: &mut Vec<u8>, snapshot: &Snapshot) {
+fn write_rejected(out: &mut Vec<u8>, snapshot: &Snapshot) {
     if snapshot.rejected_records().is_empty() {
         return;
     }
-    out.delimited_like(0, |out| {
+    out.delimited_with_hint(0, |out| {
         out.bytes(family::NAME, REJECTED.as_bytes());
         out.bytes(family::HELP, REJECTED_HELP.as_bytes());
         out.uint_always(family::TYPE, metric_type::COUNTER);
         for (index, (name, count)) in snapshot.rejected_records().iter().enumerate() {
             let index = index.to_string();
             let labels = [("index", &*index), ("metric", name)];
-            scalar(out, labels.into_iter(), Kind::Counter, Duration::ZERO, *count as f64);
+            write_scalar(out, labels.into_iter(), Kind::Counter, Duration::ZERO, *count as f64);
         }
     });
 }

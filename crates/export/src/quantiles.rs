@@ -39,7 +39,7 @@ pub(crate) struct Quantiles(Vec<(f64, String)>);
 impl Default for Quantiles {
     /// p50, p90, p99 and p999.
     fn default() -> Self {
-        Quantiles([0.5, 0.9, 0.99, 0.999].map(|q| (q, name(q))).to_vec())
+        Quantiles([0.5, 0.9, 0.99, 0.999].map(|q| (q, quantile_name(q))).to_vec())
     }
 }
 
@@ -57,7 +57,7 @@ impl Quantiles {
             if !(0.0..=1.0).contains(&q) {
                 return invalid(format!("{q} is outside the range 0 to 1; the median is 0.5"));
             }
-            let name = name(q);
+            let name = quantile_name(q);
             if all.0.iter().any(|(_, other)| *other == name) {
                 return invalid(format!("{q} is listed twice"));
             }
@@ -67,8 +67,8 @@ impl Quantiles {
     }
 
     /// Calls `write` with the name and value of the sum, the extremes and the quantiles. Extremes
-    /// and quantiles cover the values since `earlier`. They are omitted if there are none, or if
-    /// some of them are known only by their explicit bucket.
+    /// and quantiles cover the values since `earlier`. They are omitted if there are no such
+    /// values, or if some of the values are known only by their explicit bucket.
     pub(crate) fn write_statistics(
         &self,
         histogram: &HistogramSnapshot,
@@ -124,7 +124,7 @@ impl Statistic {
     }
 }
 
-/// The histograms of the previous push. There are none unless the encoder is used for pushing.
+/// The histograms of the previous push. They are tracked only if the encoder is used for pushing.
 #[derive(Debug, Default)]
 pub(crate) struct PreviousPush(Option<Cursor>);
 
@@ -146,7 +146,7 @@ impl PreviousPush {
 
 /// Returns the name of a quantile, such as `p50`, `p05` or `p999`. The extremes are `p0` and
 /// `p100`.
-fn name(q: f64) -> String {
+fn quantile_name(q: f64) -> String {
     if q == 0.0 {
         return "p0".to_owned();
     }
@@ -162,7 +162,7 @@ mod tests {
 
     #[test]
     fn quantiles_have_conventional_names() {
-        let names = [0.0, 0.01, 0.05, 0.1, 0.5, 0.9, 0.95, 0.99, 0.999, 0.9999, 1.0].map(name);
+        let names = [0.0, 0.01, 0.05, 0.1, 0.5, 0.9, 0.95, 0.99, 0.999, 0.9999, 1.0].map(quantile_name);
         let expected =
             ["p0", "p01", "p05", "p10", "p50", "p90", "p95", "p99", "p999", "p9999", "p100"];
         assert_eq!(names, expected);

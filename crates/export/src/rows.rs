@@ -1,9 +1,9 @@
 //! Renders each series' name and labels for the line formats: InfluxDB, Graphite, StatsD and CSV.
 //!
 //! Some formats cannot represent every label value, so two series may render identically and be
-//! merged by the receiver. The first keeps its text. Each later one gets a [`COLLISION`] label with
-//! a hash of its real name and labels, which is stable across processes. If a series' labels are
-//! too long for the receiver, that label replaces them.
+//! merged by the receiver. The first such series is unchanged. Each later one gets a [`COLLISION`]
+//! label with a hash of its real name and labels, which is stable across processes. If a series'
+//! labels are too long for the receiver, that label replaces them.
 
 use super::template::Template;
 use std::collections::HashSet;
@@ -38,7 +38,7 @@ pub(super) struct SeriesName<'a> {
 }
 
 impl<'a> SeriesName<'a> {
-    fn of(definition: &'a Definition, labels: &'a Labels) -> Self {
+    fn new(definition: &'a Definition, labels: &'a Labels) -> Self {
         let Definition { kind, unit, name, .. } = definition;
         SeriesName { kind: *kind, unit: *unit, name, labels, collision: None }
     }
@@ -78,7 +78,7 @@ impl<'a> SeriesName<'a> {
 impl Rows {
     /// Renders each series of `layout` in at most `max_bytes` bytes. Returns `false` if the layout
     /// was already rendered.
-    pub(super) fn fit(
+    pub(super) fn render_layout(
         &mut self,
         layout: &Layout,
         max_bytes: usize,
@@ -94,10 +94,10 @@ impl Rows {
             let definition = &*family.definition;
             for series in &family.series {
                 let from = self.fixed.len();
-                let mut series_name = SeriesName::of(definition, &series.labels);
+                let mut series_name = SeriesName::new(definition, &series.labels);
                 render(&mut self.fixed, series_name);
                 let too_long = self.fixed.len() - from > max_bytes;
-                // Compared by hash: a false match only adds a label.
+                // Comparing hashes is enough, because a false match only adds a label.
                 if too_long || !seen.insert(hasher.hash_one(&self.fixed[from..])) {
                     self.fixed.truncate(from);
                     let hash = series_name.hash();
@@ -115,8 +115,8 @@ impl Rows {
     }
 }
 
-/// Renders the bounds of each histogram family whose kind `is_wanted`, indexed by family. `+Inf` is
-/// not included.
+/// Renders the bounds of each histogram family whose kind satisfies `is_wanted`, indexed by family.
+/// `+Inf` is not included.
 pub(super) fn bound_texts(
     layout: &Layout,
     is_wanted: impl Fn(Kind) -> bool,
@@ -130,7 +130,7 @@ pub(super) fn bound_texts(
 }
 
 /// Calls `write` with the name, index and count of each rejected `static` handle.
-pub(super) fn rejected(all: &[(String, u64)], mut write: impl FnMut(SeriesName<'_>, usize, u64)) {
+pub(super) fn for_each_rejected(all: &[(String, u64)], mut write: impl FnMut(SeriesName<'_>, usize, u64)) {
     for (index, (metric, count)) in all.iter().enumerate() {
         let labels = [("index", index.to_string()), ("metric", metric.clone())];
         let labels = Labels::from(labels.map(|(name, value)| (name.to_owned(), value)));

@@ -65,15 +65,15 @@ impl Summaries {
     pub(crate) fn of(layout: &Layout) -> Summaries {
         let mut summaries = Summaries::default();
         let families = &layout.families;
-        for (at, family) in families.iter().enumerate().filter(|it| is_summary(&it.1.definition)) {
-            let total = |suffix| {
+        for (at, family) in families.iter().enumerate().filter(|(_, family)| is_summary(&family.definition)) {
+            let find_total = |suffix| {
                 let name = format!("{}{suffix}", family.definition.name);
-                let at = families.binary_search_by(|it| it.definition.name.cmp(&name)).ok()?;
+                let at = families.binary_search_by(|other| other.definition.name.cmp(&name)).ok()?;
                 is_total(&families[at]).then_some(at)
             };
-            let Some((sums, counts)) = total("_sum").zip(total("_count")) else { continue };
-            let Some(points) = points(family, &families[sums], &families[counts]) else { continue };
-            summaries.members.extend([at, sums, counts].map(|it| (it, summaries.all.len())));
+            let Some((sums, counts)) = find_total("_sum").zip(find_total("_count")) else { continue };
+            let Some(points) = group_points(family, &families[sums], &families[counts]) else { continue };
+            summaries.members.extend([at, sums, counts].map(|member| (member, summaries.all.len())));
             summaries.all.push(Summary { family: at, counts, points });
         }
         summaries
@@ -94,7 +94,7 @@ pub(crate) fn is_total(family: &FamilyLayout) -> bool {
 }
 
 /// Groups the series by label set. Returns `None` if they do not form a valid summary.
-fn points(
+fn group_points(
     quantiles: &FamilyLayout,
     sums: &FamilyLayout,
     counts: &FamilyLayout,
@@ -108,8 +108,8 @@ fn points(
     }
     let point = |(sum, count)| SummaryPoint {
         quantiles: Vec::new(),
-        sum: Scalar::of(sums, sum),
-        count: Scalar::of(counts, count),
+        sum: Scalar::new(sums, sum),
+        count: Scalar::new(counts, count),
     };
     let mut points: Vec<_> = sums.series.iter().zip(&counts.series).map(point).collect();
     for series in &quantiles.series {
@@ -117,9 +117,9 @@ fn points(
         if !(0.0..=1.0).contains(&quantile) {
             return None;
         }
-        let others = || series.labels.iter().filter(|label| label.0 != QUANTILE);
-        let at = points.binary_search_by(|point| point.labels().iter().cmp(others())).ok()?;
-        points[at].quantiles.push((quantile, Scalar::of(quantiles, series)));
+        let other_labels = || series.labels.iter().filter(|label| label.0 != QUANTILE);
+        let at = points.binary_search_by(|point| point.labels().iter().cmp(other_labels())).ok()?;
+        points[at].quantiles.push((quantile, Scalar::new(quantiles, series)));
     }
     for point in &mut points {
         point.quantiles.sort_by(|a, b| a.0.total_cmp(&b.0));
@@ -142,7 +142,7 @@ impl SummaryPoint {
 }
 
 impl Scalar {
-    fn of(family: &FamilyLayout, series: &SeriesLayout) -> Scalar {
+    fn new(family: &FamilyLayout, series: &SeriesLayout) -> Scalar {
         let (kind, unit) = (family.definition.kind, family.definition.unit);
         Scalar { series: series.clone(), kind, unit }
     }

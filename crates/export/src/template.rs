@@ -16,7 +16,7 @@ use tachometer_engine::{Kind, Snapshot, Unit};
 #[derive(Debug)]
 pub(crate) struct Template<M> {
     /// The ID of the layout that this was rendered for, or zero before the first rendering.
-    layout: u64,
+    layout_id: u64,
     pub(crate) fixed: Vec<u8>,
     /// Each mark, with its offset in `fixed`.
     marks: Vec<(usize, M)>,
@@ -24,25 +24,25 @@ pub(crate) struct Template<M> {
 
 impl<M> Default for Template<M> {
     fn default() -> Self {
-        Template { layout: 0, fixed: Vec::new(), marks: Vec::new() }
+        Template { layout_id: 0, fixed: Vec::new(), marks: Vec::new() }
     }
 }
 
 impl<M: Copy> Template<M> {
     /// Empties the template unless it is for `layout`. Returns whether it has to be rendered.
     pub(crate) fn begin(&mut self, layout: &Layout) -> bool {
-        let is_stale = self.layout != layout.id;
+        let is_stale = self.layout_id != layout.id;
         if is_stale {
-            self.layout = layout.id;
+            self.layout_id = layout.id;
             self.fixed.clear();
             self.marks.clear();
         }
         is_stale
     }
 
-    /// Makes the next [`Template::begin`] start over.
+    /// Makes the next [`Template::begin`] empty the template, even if the layout is unchanged.
     pub(crate) fn invalidate(&mut self) {
-        self.layout = u64::MAX;
+        self.layout_id = u64::MAX;
     }
 
     /// Adds a mark after the current fixed bytes.
@@ -71,8 +71,8 @@ impl<M: Copy> Template<M> {
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Number {
     Scalar(usize, Kind, Unit),
-    /// The cumulative count of histogram `.0` at bound `.1`, or its total count past the last
-    /// bound.
+    /// The index of a histogram and of a bound. The number is the cumulative count at that bound,
+    /// or the total count if the index is past the last bound.
     Bucket(usize, usize),
     Count(usize),
     Sum(usize),
@@ -87,8 +87,8 @@ impl Number {
                 number::prometheus(out, snapshot.columns().scalars[at], kind, unit);
             }
             Number::Bucket(at, bound) => {
-                let below = snapshot.columns().cumulative(at).get(bound).copied();
-                number::integer(out, below.unwrap_or_else(|| count(at)));
+                let cumulative_count = snapshot.columns().cumulative(at).get(bound).copied();
+                number::integer(out, cumulative_count.unwrap_or_else(|| count(at)));
             }
             Number::Count(at) => number::integer(out, count(at)),
             Number::Sum(at) => {
@@ -162,11 +162,11 @@ impl Template<Number> {
 
 /// Writes `header` and the family that counts updates to rejected `static` handles. Writes nothing
 /// if there were no such updates.
-pub(crate) fn rejected(out: &mut Vec<u8>, snapshot: &Snapshot, header: std::fmt::Arguments<'_>) {
+pub(crate) fn write_rejected(out: &mut Vec<u8>, snapshot: &Snapshot, header: std::fmt::Arguments<'_>) {
     if snapshot.rejected_records().is_empty() {
         return;
     }
-    // Writing to a vector does not fail.
+    // Writing to a `Vec` cannot fail.
     let _ = writeln!(out, "{header}");
     for (index, (name, count)) in snapshot.rejected_records().iter().enumerate() {
         let _ = write!(out, "{REJECTED}{{index=\"{index}\",metric=\"");

@@ -4,7 +4,7 @@
 use super::escape::prometheus as escape;
 use super::number::canonical;
 use super::summaries::is_total;
-use super::template::{Number, Template, rejected};
+use super::template::{Number, Template, write_rejected};
 use super::{Encoder, REJECTED, REJECTED_HELP, Sink};
 use std::collections::HashMap;
 use std::io;
@@ -64,7 +64,7 @@ impl Encoder for TextEncoder {
             render_all(&mut self.template, &layout.families);
         }
         self.template.write(snapshot, sink, |_, _| {})?;
-        rejected(
+        write_rejected(
             sink.buffer,
             snapshot,
             format_args!("# HELP {REJECTED} {REJECTED_HELP}\n# TYPE {REJECTED} counter"),
@@ -76,29 +76,29 @@ impl Encoder for TextEncoder {
 /// Renders the families in order, except that the sum and the count of a summary follow its
 /// quantiles.
 fn render_all(template: &mut Template<Number>, families: &[FamilyLayout]) {
-    let totals = |of: &FamilyLayout| ["_sum", "_count"].map(|end| of.definition.name.clone() + end);
+    let total_names = |summary: &FamilyLayout| ["_sum", "_count"].map(|suffix| summary.definition.name.clone() + suffix);
     let summaries = families.iter().filter(|family| is_summary(&family.definition));
-    let mut parts: HashMap<_, _> = summaries.flat_map(totals).map(|name| (name, None)).collect();
+    let mut totals_by_name: HashMap<_, _> = summaries.flat_map(total_names).map(|name| (name, None)).collect();
     let mut others = Vec::new();
     for family in families {
-        match parts.get_mut(&family.definition.name) {
+        match totals_by_name.get_mut(&family.definition.name) {
             Some(part) if is_total(family) => *part = Some(family),
             _ => others.push(family),
         }
     }
     for family in others {
-        header(template, &family.definition);
-        samples(template, family);
+        render_header(template, &family.definition);
+        render_samples(template, family);
         if is_summary(&family.definition) {
-            let totals = totals(family).into_iter().filter_map(|name| parts[&name]);
+            let totals = total_names(family).into_iter().filter_map(|name| totals_by_name[&name]);
             for total in totals {
-                samples(template, total);
+                render_samples(template, total);
             }
         }
     }
 }
 
-fn header(template: &mut Template<Number>, definition: &Definition) {
+fn render_header(template: &mut Template<Number>, definition: &Definition) {
     let kind = match definition.kind {
         _ if is_summary(definition) => "summary",
         kind if is_counter(kind) => "counter",
@@ -111,11 +111,11 @@ fn header(template: &mut Template<Number>, definition: &Definition) {
     fixed.extend_from_slice(format!("\n# TYPE {} {kind}\n", definition.name).as_bytes());
 }
 
-fn samples(template: &mut Template<Number>, family: &FamilyLayout) {
+fn render_samples(template: &mut Template<Number>, family: &FamilyLayout) {
     let definition = &family.definition;
     for series in &family.series {
         match definition.kind {
-            kind if is_histogram(kind) => histogram(template, definition, series),
+            kind if is_histogram(kind) => render_histogram(template, definition, series),
             kind => {
                 let value = Number::Scalar(series.value, kind, definition.unit);
                 template.line((&definition.name, ""), series, None, value);
@@ -124,7 +124,7 @@ fn samples(template: &mut Template<Number>, family: &FamilyLayout) {
     }
 }
 
-fn histogram(template: &mut Template<Number>, definition: &Definition, series: &SeriesLayout) {
+fn render_histogram(template: &mut Template<Number>, definition: &Definition, series: &SeriesLayout) {
     let (name, at) = (&definition.name, series.value);
     for (index, bound) in definition.buckets.bounds(definition.unit).iter().enumerate() {
         let le = canonical(*bound);

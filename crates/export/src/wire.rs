@@ -4,6 +4,7 @@
 //! A nested message is length-prefixed. One byte is reserved for the length, and the message is
 //! moved if the length needs more. Most messages are shorter than 128 bytes and are never moved.
 
+// The protobuf wire types.
 const VARINT: u32 = 0;
 const I64: u32 = 1;
 const LEN: u32 = 2;
@@ -85,20 +86,20 @@ pub trait Wire {
     /// Writes a message or packed field whose payload `write` produces.
     #[inline]
     fn message(&mut self, number: u32, write: impl FnOnce(&mut Vec<u8>)) {
-        self.message_like(number, 0, write);
+        self.message_with_hint(number, 0, write);
     }
 
     /// Like [`Wire::message`], but with `len` as an estimate of the length.
     #[inline]
-    fn message_like(&mut self, number: u32, len: usize, write: impl FnOnce(&mut Vec<u8>)) {
+    fn message_with_hint(&mut self, number: u32, len: usize, write: impl FnOnce(&mut Vec<u8>)) {
         self.varint((number << 3 | LEN).into());
-        self.delimited_like(len, write);
+        self.delimited_with_hint(len, write);
     }
 
     /// Writes the output of `write` with a length prefix, and returns the length. `len` is an
-    /// estimate of it.
+    /// estimate of that length.
     #[inline]
-    fn delimited_like(&mut self, len: usize, write: impl FnOnce(&mut Vec<u8>)) -> usize {
+    fn delimited_with_hint(&mut self, len: usize, write: impl FnOnce(&mut Vec<u8>)) -> usize {
         let out = self.buffer();
         let (at, reserved) = (out.len(), varint_len(len as u64));
         match reserved {
@@ -208,7 +209,7 @@ impl Scratch {
         if self.bytes.len() - self.len < N {
             self.grow(N);
         }
-        self.bytes[self.len..].first_chunk_mut().expect("grown above")
+        self.bytes[self.len..].first_chunk_mut().expect("the buffer has `N` spare bytes")
     }
 
     #[cold]
@@ -255,8 +256,8 @@ impl Scratch {
 #[inline]
 pub(crate) fn short_varint(value: u32) -> (u64, usize) {
     let value = u64::from(value);
-    let at = |group: u32| (value >> (7 * group) & 0x7F) << (8 * group);
-    let groups = at(0) | at(1) | at(2) | at(3) | at(4);
+    let group_bits = |group: u32| (value >> (7 * group) & 0x7F) << (8 * group);
+    let groups = group_bits(0) | group_bits(1) | group_bits(2) | group_bits(3) | group_bits(4);
     // Divides the bit length by seven, rounding up. This is exact for up to 35 bits.
     let len = ((64 - (value | 1).leading_zeros()) * 37 + 222) >> 8;
     let continuation_bits = 0x8080_8080_8080_8080 & ((1u64 << (8 * (len - 1))) - 1);
@@ -302,8 +303,8 @@ mod tests {
             assert_eq!(out, expected, "{len}");
             for guess in [0, 200, 20_000, 4_000_000] {
                 let mut out = vec![0xAA, 0x2A];
-                let seen = out.delimited_like(guess, |out| out.resize(out.len() + len, 7));
-                assert_eq!((out, seen), (expected.clone(), len), "{guess}");
+                let written_len = out.delimited_with_hint(guess, |out| out.resize(out.len() + len, 7));
+                assert_eq!((out, written_len), (expected.clone(), len), "{guess}");
             }
         }
     }

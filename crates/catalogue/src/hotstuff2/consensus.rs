@@ -149,7 +149,7 @@ bundle! {
     }
     derived {
         "Blocks":
-        /// 99th percentile of a minute's times from a block's insertion to its commit, in seconds.
+        /// 99th percentile of block commit latency over the last minute, in seconds.
         "hotstuff:block_commit_duration_seconds:p99" =
             quantile("0.99", "hotstuff_block_commit_duration_seconds", "1m"), unit(Unit::Seconds)
             => asks("How slow are the slowest blocks of each replica?"), titled("Block commit latency p99");

@@ -131,12 +131,12 @@ impl HotStuffMetrics {
     #[inline]
     pub fn peer(&self, peer: &str) -> PeerMetrics {
         let network = &self.network;
-        let messages = |family: &tachometer_engine::Family<Counter, 2>| {
+        let counters_by_kind = |family: &tachometer_engine::Family<Counter, 2>| {
             Message::VALUES.iter().map(|kind| family.member([kind, peer])).collect()
         };
         PeerMetrics {
-            messages_sent: messages(&network.messages_sent),
-            messages_received: messages(&network.messages_received),
+            messages_sent: counters_by_kind(&network.messages_sent),
+            messages_received: counters_by_kind(&network.messages_received),
             bytes_sent: network.bytes_sent.member([peer]),
             bytes_received: network.bytes_received.member([peer]),
             latency: network.peer_latency.member([peer]),

@@ -8,11 +8,12 @@ use tachometer_engine::{Counter, EnumFamily, Family, Gauge, Histogram, Unit, bun
 
 /// Returns PromQL that selects silent peers.
 ///
-/// With samples a second or two apart, four seconds of silence are enough, provided that the peer
-/// has sent messages before and half of the peers sent several in that time. This excludes startup,
-/// a paused machine and low traffic. Otherwise it takes 30 s of silence. A replica that sends
-/// nothing is itself stopped, so it reports no peers.
-fn peer_silent() -> String {
+/// If samples are a second or two apart, a peer is selected after 4 s of silence, provided that it
+/// has sent messages before and the median peer sent more than ten in that time. These conditions
+/// exclude startup, a paused machine and low traffic. Otherwise a peer is selected after 30 s of
+/// silence, unless this replica sent nothing either, which means that the replica itself has
+/// stopped.
+fn silent_peers() -> String {
     let received = |window: &str| {
         format!("sum without (kind) (increase(hotstuff_messages_received_total[{window}]))")
     };
@@ -36,7 +37,7 @@ bundle! {
         pub messages_received: Family<Counter, 2> = "messages_received_total", keys(["kind", "peer"])
             => asks("Which messages are received, and which peers are silent?"), titled("Messages received"), headline(),
                plots("sum without (kind) (rate(hotstuff_messages_received_total[$window]))", "{{peer}}"),
-               alert(Alert::when("HotStuffPeerSilent", peer_silent())
+               alert(Alert::when("HotStuffPeerSilent", silent_peers())
                    .hold(Duration::from_secs(2))
                    .severity(Severity::Critical)
                    .component("network")
@@ -123,7 +124,7 @@ bundle! {
     }
     derived {
         "Messages":
-        /// The part of a minute's messages that is not known to be lost.
+        /// Fraction of the messages in the last minute that are not known to be lost.
         "message_delivery_ratio" =
             "1 - rate(hotstuff_messages_lost_total[1m]) \
              / (sum without (kind, peer) (rate(hotstuff_messages_sent_total[1m])) > 0)",
@@ -137,7 +138,7 @@ bundle! {
                    .action("Check the network between the nodes and the length of the message queues.")),
                plots("1 - hotstuff_message_delivery_ratio", "");
         "Bytes":
-        /// The part of the bandwidth that a minute's bytes took; nothing while the bandwidth is not known.
+        /// Fraction of the bandwidth used in the last minute; absent if the bandwidth is unknown.
         "bandwidth_utilization_ratio" =
             "(sum without (peer) (rate(hotstuff_bytes_sent_total[1m])) \
              + sum without (peer) (rate(hotstuff_bytes_received_total[1m]))) / (hotstuff_bandwidth_limit_bytes > 0)",

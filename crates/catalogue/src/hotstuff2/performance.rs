@@ -32,18 +32,20 @@ bundle! {
     }
     derived {
         "Throughput":
-        /// Transactions committed a second, over a minute.
+        /// Transactions committed per second over the last minute.
         "transaction_throughput" = "rate(hotstuff_transactions_committed_total[1m])"
             => asks("How many transactions are committed per second?"), titled("Transaction throughput"), headline(),
                shown_in(PanelUnit::PerSecond);
-        /// Blocks committed a second, over a minute.
+        /// Blocks committed per second over the last minute.
         "block_throughput" = "rate(hotstuff_blocks_committed_total[1m])"
             => asks("How many blocks are committed per second?"), titled("Block throughput"), shown_in(PanelUnit::PerSecond);
-        /// Quorum certificates a second, over a minute: what replicas agree on, whether it ends in a commit or not.
+        /// Quorum certificates per second over the last minute, whether or not they led to a
+        /// commit.
         "consensus_throughput" = "rate(hotstuff_quorum_certificates_total[1m])"
             => asks("How fast do replicas agree?"), titled("Consensus throughput"), shown_in(PanelUnit::PerSecond);
         "Efficiency":
-        /// The part of a minute's views that ended with a committed block, and not with a timeout or a byzantine leader.
+        /// Fraction of the views in the last minute that ended with a committed block, rather than
+        /// with a timeout or a Byzantine leader.
         "consensus_efficiency" =
             "rate(hotstuff_blocks_committed_total[1m]) / ((rate(hotstuff_blocks_committed_total[1m]) \
              + sum without (reason) (rate(hotstuff_view_changes_total{reason=~\"timeout|byzantine\"}[1m]))) > 0)",
@@ -55,7 +57,7 @@ bundle! {
                    .summary("Most views end without a block")
                    .description("Only {{ $value | humanizePercentage }} of the views in the last minute ended with a block.")
                    .action("Check the reasons for view changes, and which leaders are unresponsive."));
-        /// The part of a minute's messages and connections that arrived or came about.
+        /// Fraction of the messages and connection attempts in the last minute that succeeded.
         "network_efficiency" =
             "1 - (rate(hotstuff_messages_lost_total[1m]) \
              + sum without (error) (rate(hotstuff_connection_failures_total[1m]))) \
@@ -64,7 +66,7 @@ bundle! {
              + sum without (error) (rate(hotstuff_connection_failures_total[1m]))) > 0)",
             unit(Unit::Ratio)
             => asks("What fraction of network operations succeeds?"), titled("Network efficiency");
-        /// The part of a minute's requests to the cache that it could answer: what storage was spared.
+        /// Fraction of the cache requests in the last minute that were hits.
         "storage_efficiency" =
             "sum without (result) (rate(hotstuff_cache_requests_total{result=\"hit\"}[1m])) \
              / (sum without (result) (rate(hotstuff_cache_requests_total[1m])) > 0)",

@@ -67,7 +67,7 @@ bundle! {
     }
     derived {
         "Size":
-        /// The part of the capacity that is in use; nothing while the capacity is not known.
+        /// Fraction of the storage capacity in use; absent if the capacity is unknown.
         "storage_utilization_ratio" = "hotstuff_storage_size_bytes / (hotstuff_storage_capacity_bytes > 0)",
             unit(Unit::Ratio)
             => asks("How full is storage?"), titled("Storage utilization"),

@@ -28,7 +28,7 @@ labels! {
         LogWrite = "log_write",
         /// Until the entry is committed.
         Replication = "replication",
-        /// Until the state machine has applied it.
+        /// Until the state machine has applied the entry.
         Apply = "apply",
         /// Until the client has the result.
         Response = "response",

@@ -27,7 +27,8 @@
 //! [`RaftOperationMetrics`] adds the stages of writes, the operations that are in progress, and an alert for a node that hangs.
 //!
 //! With thousands of groups, [`Worst::new("group", 10)`](tachometer_engine::Worst) exports only ten
-//! and a remainder: those with an alert, and then those with the slowest commits.
+//! groups, and one remainder that combines the others. It selects the groups with an alert first,
+//! and then those with the slowest commits.
 //!
 //! Latencies are recorded in nanoseconds and exported in seconds.
 //!
@@ -77,7 +78,7 @@ bundle! {
         /// node learns the index again.
         pub commit_index: Gauge = "commit_index"
             => asks("What is each node's commit index?"), titled("Commit index"), combined(Sum),
-               // The other rules would evaluate samples that are just as old.
+               // If this sample is stale, the other rules are evaluating stale data too.
                alert(Alert::when_beyond("RaftDataStale", "time() - timestamp(raft_commit_index)", Bound::Above(10.0))
                    .severity(Severity::Critical)
                    .component("metrics")
@@ -85,7 +86,7 @@ bundle! {
                    .description("The last sample is {{ $value | humanizeDuration }} old; other alerts cannot be trusted.")
                    .action("Check that the process is running and its engine is taking snapshots.")
                    .plotted_apart("Age of the newest sample", "Are new samples arriving?", PanelUnit::Seconds)),
-               // The last sample has left the lookback window.
+               // Fires once the last sample is older than the lookback window.
                alert(Alert::when("RaftDataAbsent", "absent(raft_commit_index)")
                    .hold(Duration::from_secs(10))
                    .severity(Severity::Critical)
@@ -171,8 +172,9 @@ bundle! {
         pub follower_last_heartbeat: Family<Gauge, 1> =
             "follower_last_heartbeat_timestamp_seconds", unit(Unit::Seconds), keys(["follower"])
             => asks("How long has a follower been silent?"), titled("Time since the last response"),
-               // Measured at the time of the sample, so that a long sampling interval does not look like silence. The offset
-               // excludes a leader that has just been elected.
+               // The silence is measured at the time of the sample, so that a long sampling
+               // interval does not look like silence. The offset excludes a leader that has just
+               // been elected.
                alert(Alert::when_beyond(
                        "RaftFollowerSilent",
                        "timestamp(raft_follower_last_heartbeat_timestamp_seconds) \
@@ -186,8 +188,9 @@ bundle! {
                    .description("The follower last responded to its leader {{ $value | humanizeDuration }} ago.")
                    .action("Check that its process is running, then check its latest log lines and \
                             the network path to it.")),
-               // Without writes, no other alert shows that a leader has lost its quorum. This one fires before
-               // `RaftFollowerSilent` and outlasts `RaftRpcErrors`, so that the followers are not named as the cause.
+               // Without writes, no other alert shows that a leader has lost its quorum. This alert
+               // fires before `RaftFollowerSilent` and outlasts `RaftRpcErrors`, so that the
+               // followers are not named as the cause.
                alert(Alert::when(
                        "RaftLeaderIsolated",
                        "min without (follower) (timestamp(raft_follower_last_heartbeat_timestamp_seconds) \
@@ -229,8 +232,9 @@ bundle! {
         pub leader_changes: Counter = "leader_changes_total"
             => asks("Is leadership stable?"), titled("Leader changes in 5 minutes"), headline(),
                plots("raft:leader_changes:increase5m", ""), shown_in(PanelUnit::Number),
-               // Rounded, because `increase` extrapolates three changes to slightly more than 3. A remainder counts the
-               // changes of many groups.
+               // Rounded, because `increase` extrapolates three changes to slightly more than 3.
+               // The remainder series of `Worst` is excluded, because it sums the changes of many
+               // groups.
                alert(Alert::when_beyond("RaftLeaderFlapping", "round(raft:leader_changes:increase5m{remainder=\"\"})", Bound::Above(3.0))
                    .component("consensus")
                    .summary("The Raft leader changes often")
@@ -241,8 +245,9 @@ bundle! {
         /// Time from proposal to commit, measured at the leader.
         pub commit_latency: Histogram = "commit_latency_seconds", unit(Unit::Nanoseconds)
             => asks("How long does a write wait until it is committed?"), titled("Commit latency"), ranks(), headline(),
-               // The window is shorter than the hold, so that one delay, such as an election, cannot fire the alert: it takes
-               // slow commits in every window. The minute is only used if samples are too far apart for that window.
+               // The window is shorter than the hold, so that one delay, such as an election,
+               // cannot fire the alert: commits must be slow in every window. The one-minute
+               // quantile is a fallback for samples that are too far apart for the short window.
                alert(Alert::when_beyond(
                        "RaftCommitLatencyHigh",
                        crate::quantile("0.99", "raft_commit_latency_seconds", "15s") + " or raft:commit_latency_seconds:p99",
@@ -251,7 +256,7 @@ bundle! {
                    .hold(Duration::from_secs(30))
                    .component("consensus")
                    .summary("Raft commits are slow")
-                   .description(operations::SLOW_COMMITS)
+                   .description(operations::SLOW_COMMITS_DESCRIPTION)
                    .action("Check whether log appends, RPCs to peers or the state machine are slow. `tacho slowest` shows the stages of slow writes."));
         /// Entries committed together.
         pub commit_batch: Histogram = "commit_batch_entries", buckets(Buckets::Fixed(Buckets::COUNT))
@@ -291,8 +296,9 @@ bundle! {
             => asks("How many RPCs do nodes send, and do they fail?"), titled("RPC error ratio"),
                shown_in(PanelUnit::Ratio),
                // The one-minute ratio stays high after a peer has recovered or was removed. So the alert also requires that the
-               // series still exists and, if samples are frequent enough to tell, that requests are still failing at half the threshold or
-               // more. An occasional lost message must not revive an outage that is over.
+               // series still exists and, if there are enough samples to check it, that requests
+               // are still failing at half the threshold or more. An occasional lost message must
+               // not fire the alert again after an outage has ended.
                alert(Alert::when(
                        "RaftRpcErrors",
                        "raft:rpc_errors:ratio1m > 0.05 and ignoring (rpc, result) raft_rpc_requests_total{result=\"error\"} unless \

@@ -4,12 +4,13 @@ use super::WriteStage;
 use tachometer_engine::declare::{Alert, Severity};
 use tachometer_engine::{Combine, Counter, EnumFamily, Family, Gauge, Histogram, Unit, bundle};
 
-/// The description of `RaftCommitLatencyHigh`. It compares each stage's time per write in the last minute with its
-/// average since the replica started, and names the stage that grew most if one has more than doubled. Otherwise, as when
-/// writes were slow from the start, it names the longest.
+/// The description of `RaftCommitLatencyHigh`. The template compares each stage's time per write in
+/// the last minute with its average since the replica started, and names the stage that grew most
+/// if any stage has more than doubled. Otherwise, for example if writes were slow from the start,
+/// it names the longest stage.
 ///
 /// The stage is not a label of the alert, because a change of label would restart its `for` timer.
-pub(super) const SLOW_COMMITS: &str = concat!(
+pub(super) const SLOW_COMMITS_DESCRIPTION: &str = concat!(
     "The 99th percentile of commit latency has been high for 30 s: {{ $value | humanizeDuration }}.",
     r#"{{ $of := "" }}{{ range $name, $text := $labels }}{{ if ne $name "__name__" }}"#,
     r#"{{ $of = printf "%s%s=%q," $of $name $text }}{{ end }}{{ end }}"#,

@@ -90,6 +90,6 @@ impl RaftMetrics {
     /// still has a handle is removed when the handle is dropped.
     #[inline]
     pub fn forget_peer(&self, peer: &str) {
-        ["peer", "follower", "node"].iter().for_each(|label| self.forget(label, peer));
+        for label in ["peer", "follower", "node"] { self.forget(label, peer); }
     }
 }

@@ -21,21 +21,21 @@ pub struct Artefacts {
     /// The Grafana dashboards, as JSON.
     pub dashboards: String,
     /// The built-in dashboard's panel definitions, as JSON.
-    pub live: String,
+    pub builtin_dashboard: String,
     pub rules: String,
     pub documentation: String,
 }
 
 impl Artefacts {
-    pub fn of(bundle: &Bundle, handles: &[&str], page: &str, documentation: &str) -> Artefacts {
+    pub fn new(bundle: &Bundle, handles: &[&str], page: &str, documentation: &str) -> Artefacts {
         let bundles = [bundle.clone()];
         let dashboards: Vec<_> =
-            generate::grafana(&bundles).iter().map(|one| one.to_json().to_string()).collect();
+            generate::grafana(&bundles).iter().map(|dashboard| dashboard.to_json().to_string()).collect();
         Artefacts {
             handles: handles.iter().map(|&name| name.to_owned()).collect(),
             page: page.to_owned(),
             dashboards: dashboards.join("\n"),
-            live: live(bundle),
+            builtin_dashboard: fetch_builtin_dashboard(bundle),
             rules: generate::rules(&bundles).unwrap().iter().map(RuleFile::to_yaml).collect(),
             documentation: documentation.to_owned(),
         }
@@ -44,9 +44,9 @@ impl Artefacts {
     /// Describes each difference from the declaration of `bundle`.
     pub fn mismatches(&self, bundle: &Bundle) -> Vec<String> {
         let mut mismatches = Vec::new();
-        let mut require = |holds: bool, what: String| {
+        let mut require = |holds: bool, message: String| {
             if !holds {
-                mismatches.push(what);
+                mismatches.push(message);
             }
         };
         let recorded: Vec<_> =
@@ -78,9 +78,9 @@ impl Artefacts {
             });
             let declared: BTreeSet<_> =
                 series.labels().iter().map(|label| label.name.clone()).collect();
-            let mut found = 0;
+            let mut sample_count = 0;
             for line in samples {
-                found += 1;
+                sample_count += 1;
                 let labels = crate::page::labels(line);
                 let actual: BTreeSet<_> =
                     labels.keys().filter(|label| *label != "le").cloned().collect();
@@ -89,16 +89,16 @@ impl Artefacts {
                     format!("{line:?} does not have the labels {declared:?}"),
                 );
                 for label in series.labels() {
-                    let is_known = |value: &String| {
+                    let is_allowed = |value: &String| {
                         label.values.is_none_or(|all| all.contains(&value.as_str()))
                     };
                     require(
-                        labels.get(&label.name).is_none_or(is_known),
+                        labels.get(&label.name).is_none_or(is_allowed),
                         format!("{line:?}: not in {label:?}"),
                     );
                 }
             }
-            require(found > 0, format!("/metrics has no sample of {name}"));
+            require(sample_count > 0, format!("/metrics has no sample of {name}"));
         }
         let is_declared =
             |name: &str| bundle.series().iter().any(|series| series.full_name() == name);
@@ -113,26 +113,25 @@ impl Artefacts {
         let file = RuleFile::parse("rules.yml", &self.rules).unwrap();
         let rules: Vec<_> = file.groups().iter().flat_map(|group| group.rules()).collect();
         let grafana = grafana_panels(&self.dashboards);
-        let live = builtin_panels(&self.live);
+        let builtin = builtin_panels(&self.builtin_dashboard);
         for series in bundle.series() {
-            let live: Vec<_> =
-                live.iter().filter(|panel| panel["metric"] == series.full_name()).collect();
+            let served: Vec<_> = builtin.iter().filter(|panel| panel["metric"] == series.full_name()).collect();
             let panels = series.panels();
             require(
-                live.len() == panels.len(),
-                format!("the dashboard has {} panels of {}", live.len(), series.full_name()),
+                served.len() == panels.len(),
+                format!("the dashboard has {} panels of {}", served.len(), series.full_name()),
             );
             for (nth, panel) in panels.iter().enumerate() {
-                for what in grafana_mismatches(panel, &grafana) {
-                    require(false, what);
+                for message in grafana_mismatches(panel, &grafana) {
+                    require(false, message);
                 }
-                for what in builtin_mismatches(panel, live.get(nth).copied()) {
-                    require(false, what);
+                for message in builtin_mismatches(panel, served.get(nth).copied()) {
+                    require(false, message);
                 }
-                let words = format!("*{}*: {}", panel.title, describe(panel));
+                let description = format!("*{}*: {}", panel.title, describe(panel));
                 require(
-                    self.documentation.contains(&words),
-                    format!("the documentation has no {words:?}"),
+                    self.documentation.contains(&description),
+                    format!("the documentation has no {description:?}"),
                 );
             }
             if let Some(expression) = series.expression() {
@@ -150,7 +149,7 @@ impl Artefacts {
         }
         for alert in bundle.alerts() {
             let exists = rules.iter().any(|rule| {
-                let expression = match &alert.condition {
+                let expression_matches = match &alert.condition {
                     Condition::Beyond { expression, bound } => {
                         let text = rule.query().text();
                         text.contains(expression.as_str()) && text.ends_with(&bound.to_string())
@@ -160,8 +159,7 @@ impl Artefacts {
                 };
                 rule.is_alert()
                     && rule.name() == alert.name
-                    && expression
-                    && rule.hold() == alert.hold
+                    && expression_matches && rule.hold() == alert.hold
                     && rule.keep_firing() == alert.keep_firing
                     && rule.labels().any(|label| label == ("severity", alert.severity.as_str()))
                     && rule.annotations().any(|text| text == ("action", alert.action))
@@ -183,7 +181,7 @@ impl Artefacts {
 }
 
 /// Returns the listener's description of a bundle for the built-in dashboard.
-fn live(bundle: &Bundle) -> String {
+fn fetch_builtin_dashboard(bundle: &Bundle) -> String {
     let engine = by_hand(&Registry::new());
     let history = History::builder().start(&engine).unwrap();
     let listener = Listener::builder().query(Arc::new(history), Settings::default());
@@ -192,8 +190,8 @@ fn live(bundle: &Bundle) -> String {
 }
 
 /// Returns the panels of the built-in dashboard.
-fn builtin_panels(live: &str) -> Vec<Value> {
-    let mut response: Value = serde_json::from_str(live).unwrap();
+fn builtin_panels(builtin_dashboard: &str) -> Vec<Value> {
+    let mut response: Value = serde_json::from_str(builtin_dashboard).unwrap();
     let sections = response["data"][0]["sections"].take();
     let sections = sections.as_array().unwrap().iter();
     sections.flat_map(|section| section["panels"].as_array().unwrap().clone()).collect()
@@ -215,8 +213,8 @@ fn grafana_panels(dashboards: &str) -> Vec<Value> {
 /// Describes how Grafana's unit, queries and thresholds differ from `panel`.
 fn grafana_mismatches(panel: &Panel, panels_json: &[Value]) -> Vec<String> {
     let title = &panel.title;
-    let mut matching = panels_json.iter().filter(|one| {
-        one["title"] == title.as_str() && one["description"] == panel.question.as_str()
+    let mut matching = panels_json.iter().filter(|candidate| {
+        candidate["title"] == title.as_str() && candidate["description"] == panel.question.as_str()
     });
     let Some(matching) = matching.next() else { return vec![format!("no panel {title:?}")] };
     let unit = match panel.unit {
@@ -262,16 +260,16 @@ fn builtin_mismatches(panel: &Panel, served: Option<&Value>) -> Vec<String> {
     };
     let expressions: Vec<_> =
         panel.targets.iter().map(|target| json!(target.expression("$window"))).collect();
-    let bounds: Vec<_> = panel.thresholds.iter().map(|one| json!(one.bound.value())).collect();
-    let of = |list: &str, key: &str| -> Vec<Value> {
-        served[list].as_array().into_iter().flatten().map(|one| one[key].clone()).collect()
+    let bounds: Vec<_> = panel.thresholds.iter().map(|item| json!(item.bound.value())).collect();
+    let column = |list: &str, key: &str| -> Vec<Value> {
+        served[list].as_array().into_iter().flatten().map(|item| item[key].clone()).collect()
     };
     let pairs = [
         (served["title"].clone(), json!(panel.title)),
         (served["question"].clone(), json!(panel.question)),
         (served["unit"].clone(), json!(unit)),
-        (json!(of("targets", "expression")), json!(expressions)),
-        (json!(of("thresholds", "value")), json!(bounds)),
+        (json!(column("targets", "expression")), json!(expressions)),
+        (json!(column("thresholds", "value")), json!(bounds)),
     ];
     let differences = pairs.into_iter().filter(|(served, declared)| served != declared);
     differences
@@ -279,7 +277,7 @@ fn builtin_mismatches(panel: &Panel, served: Option<&Value>) -> Vec<String> {
         .collect()
 }
 
-/// Returns a panel's kind and unit as the documentation words them.
+/// Returns a panel's kind and unit as they appear in the documentation.
 fn describe(panel: &Panel) -> String {
     let kind = match panel.kind {
         PanelKind::Lines => "lines",

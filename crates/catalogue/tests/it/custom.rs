@@ -2,7 +2,7 @@
 
 use crate::artefacts::Artefacts;
 use crate::drive;
-use crate::drive::Driven;
+use crate::drive::Recording;
 use std::time::Duration;
 use tachometer::declare::{Alert, Bound, PanelKind, PanelUnit, Severity};
 use tachometer::{Counter, EnumFamily, Family, Gauge, Histogram, Registry, Unit, generate};
@@ -39,18 +39,18 @@ tachometer::bundle! {
     }
     derived {
         "Grain":
-        /// Sacks a second, over a minute.
+        /// Sacks per second over the last minute.
         "throughput" = "sum without (grade) (rate(mill_sacks_total[1m]))" => asks("How fast is it?"), titled("Throughput");
     }
 }
 
 fn artefacts() -> Artefacts {
     let registry = Registry::new();
-    let (driven, declared) = (&mut Driven::default(), MillMetrics::declaration());
-    drive!(driven, &registry, MillMetrics { sacks, grinding, water });
+    let (recording, declared) = (&mut Recording::default(), MillMetrics::declaration());
+    drive!(recording, &registry, MillMetrics { sacks, grinding, water });
     let page = page_of(&by_hand(&registry));
     assert_eq!(*registry.bundles()[0], declared, "the registry must list the bundle");
-    Artefacts::of(&declared, MillMetrics::NAMES, &page, &declared.to_markdown())
+    Artefacts::new(&declared, MillMetrics::NAMES, &page, &declared.to_markdown())
 }
 
 #[test]
@@ -69,74 +69,74 @@ fn a_custom_bundle_gets_all_artefacts() {
 #[test]
 fn a_change_to_any_artefact_is_detected() {
     let (declared, original) = (MillMetrics::declaration(), artefacts());
-    let assert_detected = |change: fn(&mut Artefacts), what: &str| {
+    let assert_detected = |change: fn(&mut Artefacts), expected: &str| {
         let mut changed = original.clone();
         change(&mut changed);
         let mismatches = changed.mismatches(&declared);
         assert!(
-            mismatches.iter().any(|mismatch| mismatch.contains(what)),
-            "{what}: {mismatches:?}"
+            mismatches.iter().any(|mismatch| mismatch.contains(expected)),
+            "{expected}: {mismatches:?}"
         );
     };
-    assert_detected(|it| it.handles[1] = "grinding_ms".to_owned(), "handles");
+    assert_detected(|copy| copy.handles[1] = "grinding_ms".to_owned(), "handles");
     assert_detected(
-        |it| it.page = it.page.replace("mill_sacks_total counter", "mill_sacks_total gauge"),
+        |copy| copy.page = copy.page.replace("mill_sacks_total counter", "mill_sacks_total gauge"),
         "# TYPE",
     );
-    assert_detected(|it| it.page = it.page.replace("Grinding a sack.", "Milling."), "# HELP");
-    assert_detected(|it| it.page = it.page.replace("gate=", "door="), "does not have the labels");
+    assert_detected(|copy| copy.page = copy.page.replace("Grinding a sack.", "Milling."), "# HELP");
+    assert_detected(|copy| copy.page = copy.page.replace("gate=", "door="), "does not have the labels");
     assert_detected(
-        |it| it.page = it.page.replace("grade=\"fine\"", "grade=\"odd\""),
+        |copy| copy.page = copy.page.replace("grade=\"fine\"", "grade=\"odd\""),
         "not in Label",
     );
-    assert_detected(|it| it.page += "# TYPE mill_rats gauge\n", "mill_rats, which is not declared");
+    assert_detected(|copy| copy.page += "# TYPE mill_rats gauge\n", "mill_rats, which is not declared");
     assert_detected(
-        |it| it.dashboards = it.dashboards.replace("\"Water\"", "\"Wine\""),
+        |copy| copy.dashboards = copy.dashboards.replace("\"Water\"", "\"Wine\""),
         "no panel \"Water\"",
     );
     // This panel's unit and expression differ from those of its series.
     assert_detected(
-        |it| it.dashboards = it.dashboards.replace("\"unit\":\"s\"", "\"unit\":\"short\""),
+        |copy| copy.dashboards = copy.dashboards.replace("\"unit\":\"s\"", "\"unit\":\"short\""),
         "\"Since the last reading\" is in \"short\", not s",
     );
     assert_detected(
-        |it| it.live = it.live.replace("\"unit\":\"seconds\"", "\"unit\":\"number\""),
+        |copy| copy.builtin_dashboard = copy.builtin_dashboard.replace("\"unit\":\"seconds\"", "\"unit\":\"number\""),
         "the dashboard has \"number\", not \"seconds\"",
     );
     assert_detected(
-        |it| it.live = it.live.replace("time() - timestamp", "timestamp"),
+        |copy| copy.builtin_dashboard = copy.builtin_dashboard.replace("time() - timestamp", "timestamp"),
         "the dashboard has [\"timestamp",
     );
     assert_detected(
-        |it| it.documentation = it.documentation.replace("in seconds, from", "in days, from"),
+        |copy| copy.documentation = copy.documentation.replace("in seconds, from", "in days, from"),
         "the documentation has no \"*Since the last reading*",
     );
     assert_detected(
-        |it| it.dashboards = it.dashboards.replace("\"value\":0.5", "\"value\":0.6"),
+        |copy| copy.dashboards = copy.dashboards.replace("\"value\":0.5", "\"value\":0.6"),
         "no threshold of MillDry",
     );
     assert_detected(
-        |it| it.rules = it.rules.replace("< 0.5", "< 0.4"),
+        |copy| copy.rules = copy.rules.replace("< 0.5", "< 0.4"),
         "no rule matches the alert MillDry",
     );
     assert_detected(
-        |it| it.rules = it.rules.replace("for: 30s", "for: 31s"),
+        |copy| copy.rules = copy.rules.replace("for: 30s", "for: 31s"),
         "no rule matches the alert MillDry",
     );
     assert_detected(
-        |it| it.rules = it.rules.replace("severity: critical", "severity: warning"),
+        |copy| copy.rules = copy.rules.replace("severity: critical", "severity: warning"),
         "no rule matches the alert",
     );
     assert_detected(
-        |it| it.rules = it.rules.replace("[1m]", "[2m]"),
+        |copy| copy.rules = copy.rules.replace("[1m]", "[2m]"),
         "no rule records mill_throughput",
     );
     assert_detected(
-        |it| it.documentation = it.documentation.replace("mill_grinding", "mill_grounding"),
+        |copy| copy.documentation = copy.documentation.replace("mill_grinding", "mill_grounding"),
         "documentation lacks",
     );
     assert_detected(
-        |it| it.documentation = it.documentation.replace("upper sluice", "lower sluice"),
+        |copy| copy.documentation = copy.documentation.replace("upper sluice", "lower sluice"),
         "documentation lacks MillDry",
     );
 }

@@ -22,17 +22,17 @@ fn assert_current(path: &str, generated: &str) {
 #[test]
 fn the_raft_rule_file_matches_the_bundle() {
     let file = RuleFile::of_bundles("raft.yml", &[RaftMetrics::declaration()]).unwrap();
-    let head = "# Alerts for a Raft node, generated from the declaration of `tachometer::catalogue::raft`. Evaluate them in the\n\
+    let header = "# Alerts for a Raft node, generated from the declaration of `tachometer::catalogue::raft`. Evaluate them in the\n\
                 # process with `tachometer::rules`, or in a Prometheus that scrapes the nodes. `RaftDataStale` needs a scrape interval\n\
                 # below 10 s, and `RaftCommitsStalled` one below 15 s. The thresholds suit a cluster at one site whose elections take\n\
                 # less than a second; adapt them to yours.\n";
     // Applications rely on this file having the same alerts as in the first release.
     let rules: Vec<String> = file.to_yaml().split("\n  - ").map(str::to_owned).collect();
-    let later = ["alert: RaftFollowerSilent", "alert: RaftLeaderIsolated"];
-    let is_later = |rule: &&String| later.iter().any(|alert| rule.starts_with(alert));
-    assert_eq!(rules.iter().filter(is_later).count(), later.len());
-    let rules: Vec<String> = rules.iter().filter(|rule| !is_later(rule)).cloned().collect();
-    assert_current("crates/rules/src/raft.yml", &format!("{head}{}", rules.join("\n  - ")));
+    let added_alerts = ["alert: RaftFollowerSilent", "alert: RaftLeaderIsolated"];
+    let is_added = |rule: &&String| added_alerts.iter().any(|alert| rule.starts_with(alert));
+    assert_eq!(rules.iter().filter(is_added).count(), added_alerts.len());
+    let rules: Vec<String> = rules.iter().filter(|rule| !is_added(rule)).cloned().collect();
+    assert_current("crates/rules/src/raft.yml", &format!("{header}{}", rules.join("\n  - ")));
 }
 
 /// Every expression in the built-in bundles parses, and all alert and series names are unique.
@@ -80,8 +80,8 @@ fn bundle_documentation_is_current() {
     }
     index += "\n[tachometer's own metrics](tachometer.md) have a separate page.\n";
     assert_current("docs/catalogue/README.md", &index);
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/catalogue");
-    for entry in std::fs::read_dir(folder).unwrap() {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/catalogue");
+    for entry in std::fs::read_dir(directory).unwrap() {
         let name = entry.unwrap().file_name().into_string().unwrap();
         assert!(expected_files.contains(&name), "docs/catalogue/{name} belongs to no bundle");
     }
@@ -106,8 +106,8 @@ fn self_monitoring_documentation_is_current() {
         tachometer_health::own_declarations(),
     ];
     for bundle in all.iter().flatten() {
-        let own = bundle.to_markdown();
-        page += &own[own.find("\n## ").unwrap()..];
+        let markdown = bundle.to_markdown();
+        page += &markdown[markdown.find("\n## ").unwrap()..];
     }
     assert_current("docs/catalogue/tachometer.md", &page);
 }
@@ -136,5 +136,5 @@ fn documentation_lists_every_series_question_and_alert() {
             );
         }
     };
-    tachometer::catalogue::declarations().iter().for_each(check);
+    for bundle in &tachometer::catalogue::declarations() { check(bundle); }
 }

@@ -20,20 +20,19 @@ use tachometer::{
 /// Identifies a sample by its name and sorted labels.
 pub type Key = (String, BTreeMap<String, String>);
 
-/// The recorded values.
+/// The bundles that were recorded, and the samples that a scrape should therefore contain.
 #[derive(Debug, Default)]
-pub struct Driven {
-    last: u64,
+pub struct Recording {
+    last_value: u64,
     /// The declared series name, key and value of each expected sample.
     pub samples: Vec<(String, Key, f64)>,
     pub declared: Vec<Bundle>,
 }
 
-impl Driven {
+impl Recording {
     /// Returns a value that has not been used before.
-    fn value(&mut self) -> u64 {
-        self.last += 1;
-        self.last
+    fn next_value(&mut self) -> u64 {
+        self.last_value += 1; self.last_value
     }
 
     fn expect(&mut self, series: &Series, suffix: &str, labels: &[(String, String)], value: f64) {
@@ -43,70 +42,70 @@ impl Driven {
     }
 
     /// Returns the sum of the samples called `name` that have all of `labels`.
-    pub fn value_of(&self, name: &str, labels: &[(&str, &str)]) -> f64 {
-        let fits = |(_, (sample, sample_labels), _): &&(String, Key, f64)| {
+    pub fn sum_of(&self, name: &str, labels: &[(&str, &str)]) -> f64 {
+        let is_selected = |(_, (sample, sample_labels), _): &&(String, Key, f64)| {
             sample == name
                 && labels.iter().all(|(label, value)| {
-                    sample_labels.get(*label).is_some_and(|sample_labels| sample_labels == value)
+                    sample_labels.get(*label).is_some_and(|actual| actual == value)
                 })
         };
-        self.samples.iter().filter(fits).map(|(_, _, value)| value).sum()
+        self.samples.iter().filter(is_selected).map(|(_, _, value)| value).sum()
     }
 }
 
 /// A handle or family that can record test values.
 pub trait Drive {
-    fn drive(&self, series: &Series, driven: &mut Driven);
+    fn drive(&self, series: &Series, recording: &mut Recording);
 }
 
 /// A handle to a single series.
 pub trait DriveOne {
-    fn drive_one(&self, series: &Series, labels: &[(String, String)], driven: &mut Driven);
+    fn drive_one(&self, series: &Series, labels: &[(String, String)], recording: &mut Recording);
 }
 
-fn exported(series: &Series, value: u64) -> f64 {
+fn to_exported_unit(series: &Series, value: u64) -> f64 {
     value as f64 / series.recorded_unit().divisor() as f64
 }
 
 impl DriveOne for Counter {
-    fn drive_one(&self, series: &Series, labels: &[(String, String)], driven: &mut Driven) {
-        let value = driven.value();
+    fn drive_one(&self, series: &Series, labels: &[(String, String)], recording: &mut Recording) {
+        let value = recording.next_value();
         self.add(value);
-        driven.expect(series, "", labels, exported(series, value));
+        recording.expect(series, "", labels, to_exported_unit(series, value));
     }
 }
 
 impl DriveOne for UpDownCounter {
-    fn drive_one(&self, series: &Series, labels: &[(String, String)], driven: &mut Driven) {
-        let value = driven.value();
+    fn drive_one(&self, series: &Series, labels: &[(String, String)], recording: &mut Recording) {
+        let value = recording.next_value();
         self.add(value as i64 + 1);
         self.dec();
-        driven.expect(series, "", labels, value as f64);
+        recording.expect(series, "", labels, value as f64);
     }
 }
 
 impl DriveOne for Gauge {
-    fn drive_one(&self, series: &Series, labels: &[(String, String)], driven: &mut Driven) {
-        let value = driven.value() as f64;
+    fn drive_one(&self, series: &Series, labels: &[(String, String)], recording: &mut Recording) {
+        let value = recording.next_value() as f64;
         self.set(value);
-        driven.expect(series, "", labels, value);
+        recording.expect(series, "", labels, value);
     }
 }
 
 impl DriveOne for Histogram {
-    fn drive_one(&self, series: &Series, labels: &[(String, String)], driven: &mut Driven) {
-        let value = driven.value();
+    fn drive_one(&self, series: &Series, labels: &[(String, String)], recording: &mut Recording) {
+        let value = recording.next_value();
         self.record_n(1_000, value);
-        driven.expect(series, "_count", labels, value as f64);
-        driven.expect(series, "_sum", labels, exported(series, 1_000 * value));
+        recording.expect(series, "_count", labels, value as f64);
+        recording.expect(series, "_sum", labels, to_exported_unit(series, 1_000 * value));
     }
 }
 
 macro_rules! drive_scalar {
     ($($handle:ident)+) => {$(
         impl Drive for $handle {
-            fn drive(&self, series: &Series, driven: &mut Driven) {
-                self.drive_one(series, &[], driven);
+            fn drive(&self, series: &Series, recording: &mut Recording) {
+                self.drive_one(series, &[], recording);
             }
         }
     )+};
@@ -114,9 +113,9 @@ macro_rules! drive_scalar {
 drive_scalar!(Counter UpDownCounter Gauge Histogram);
 
 impl<M: Metric + DriveOne, L: EnumLabels> Drive for EnumFamily<M, L> {
-    fn drive(&self, series: &Series, driven: &mut Driven) {
+    fn drive(&self, series: &Series, recording: &mut Recording) {
         for index in 0..L::COUNT {
-            self.handle(L::nth(index)).drive_one(series, &L::pairs(index), driven);
+            self.handle(L::nth(index)).drive_one(series, &L::pairs(index), recording);
         }
     }
 }
@@ -124,16 +123,16 @@ impl<M: Metric + DriveOne, L: EnumLabels> Drive for EnumFamily<M, L> {
 impl<M: Metric + DriveOne, const N: usize> Drive for Family<M, N> {
     /// Records two members, to show that labels distinguish series. If the inventory lists fixed
     /// values for the last label, each of them is recorded.
-    fn drive(&self, series: &Series, driven: &mut Driven) {
+    fn drive(&self, series: &Series, recording: &mut Recording) {
         let labels: Vec<&str> = series.labels().iter().map(|label| label.name.as_str()).collect();
         for member in ["one", "two"] {
             let mut fixed_values =
-                crate::inventory::closed_values(series.full_name(), labels[N - 1]);
+                crate::inventory::listed_values(series.full_name(), labels[N - 1]);
             if fixed_values.is_empty() && labels[N - 1] == "result" {
                 fixed_values = ["ok", "error"].map(str::to_owned).into();
             }
-            let last = if fixed_values.is_empty() { vec![member.to_owned()] } else { fixed_values };
-            for value in last {
+            let last_label_values = if fixed_values.is_empty() { vec![member.to_owned()] } else { fixed_values };
+            for value in last_label_values {
                 let values: [&str; N] =
                     std::array::from_fn(|at| if at == N - 1 { value.as_str() } else { member });
                 let pairs: Vec<_> = labels
@@ -142,11 +141,11 @@ impl<M: Metric + DriveOne, const N: usize> Drive for Family<M, N> {
                     .map(|(label, value)| ((*label).to_owned(), value.to_owned()))
                     .collect();
                 if N > 1
-                    || !driven.samples.iter().any(|(_, key, _)| {
+                    || !recording.samples.iter().any(|(_, key, _)| {
                         *key == (series.full_name().to_owned(), pairs.iter().cloned().collect())
                     })
                 {
-                    self.handle(values).drive_one(series, &pairs, driven);
+                    self.handle(values).drive_one(series, &pairs, recording);
                 }
             }
         }
@@ -157,20 +156,20 @@ impl<M: Metric + DriveOne, const N: usize> Drive for Family<M, N> {
 /// error.
 #[macro_export]
 macro_rules! drive {
-    ($driven:ident, $registry:expr, $bundle:ident { $($field:ident),+ }) => {{
+    ($recording:ident, $registry:expr, $bundle:ident { $($field:ident),+ }) => {{
         let $bundle { $($field),+ } = &$bundle::register($registry).unwrap();
         let declared = $bundle::declaration();
         let mut series = declared.series().iter().filter(|series| series.expression().is_none());
-        $($crate::drive::Drive::drive($field, series.next().expect("declared"), $driven);)+
+        $($crate::drive::Drive::drive($field, series.next().expect("declared"), $recording);)+
         assert!(series.next().is_none(), "{} has a series without a handle", declared.title());
-        $driven.declared.push(declared);
+        $recording.declared.push(declared);
     }};
 }
 
 /// Records through every handle of every bundle.
-pub fn all(registry: &Registry, driven: &mut Driven) {
+pub fn record_all(registry: &Registry, recording: &mut Recording) {
     drive!(
-        driven,
+        recording,
         registry,
         RaftMetrics {
             node_state,
@@ -222,12 +221,12 @@ pub fn all(registry: &Registry, driven: &mut Driven) {
         }
     );
     drive!(
-        driven,
+        recording,
         registry,
         RaftOperationMetrics { write_duration, write_stages, in_progress, oldest_age, failed }
     );
     drive!(
-        driven,
+        recording,
         registry,
         ConsensusMetrics {
             blocks_proposed,
@@ -249,7 +248,7 @@ pub fn all(registry: &Registry, driven: &mut Driven) {
         }
     );
     drive!(
-        driven,
+        recording,
         registry,
         PerformanceMetrics {
             transaction_confirmation_duration,
@@ -259,7 +258,7 @@ pub fn all(registry: &Registry, driven: &mut Driven) {
         }
     );
     drive!(
-        driven,
+        recording,
         registry,
         NetworkMetrics {
             messages_sent,
@@ -280,7 +279,7 @@ pub fn all(registry: &Registry, driven: &mut Driven) {
         }
     );
     drive!(
-        driven,
+        recording,
         registry,
         StorageMetrics {
             storage_operations,
@@ -296,7 +295,7 @@ pub fn all(registry: &Registry, driven: &mut Driven) {
         }
     );
     drive!(
-        driven,
+        recording,
         registry,
         StateMetrics {
             state_transitions,
@@ -313,7 +312,7 @@ pub fn all(registry: &Registry, driven: &mut Driven) {
         }
     );
     drive!(
-        driven,
+        recording,
         registry,
         EventStoreMetrics {
             events_ingested,
@@ -360,7 +359,7 @@ pub fn all(registry: &Registry, driven: &mut Driven) {
         }
     );
     drive!(
-        driven,
+        recording,
         registry,
         ControlPlaneMetrics {
             http_requests,
@@ -369,16 +368,16 @@ pub fn all(registry: &Registry, driven: &mut Driven) {
             core_events
         }
     );
-    drive!(driven, registry, NodeMetrics { cpu_usage, memory_usage, disk_usage, network_io });
-    drive!(driven, registry, DeploymentMetrics { replica_count, requests, errors, latency });
+    drive!(recording, registry, NodeMetrics { cpu_usage, memory_usage, disk_usage, network_io });
+    drive!(recording, registry, DeploymentMetrics { replica_count, requests, errors, latency });
     drive!(
-        driven,
+        recording,
         registry,
         MixnetMetrics { packets_processed, packets_dropped, latency, connections }
     );
-    drive!(driven, registry, SystemMetrics { uptime, total_nodes, active_deployments });
+    drive!(recording, registry, SystemMetrics { uptime, total_nodes, active_deployments });
     drive!(
-        driven,
+        recording,
         registry,
         ProcessMetrics {
             cpu,
@@ -399,7 +398,7 @@ pub fn all(registry: &Registry, driven: &mut Driven) {
         }
     );
     drive!(
-        driven,
+        recording,
         registry,
         FleetMetrics {
             targets,

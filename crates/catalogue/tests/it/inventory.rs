@@ -1,4 +1,4 @@
-//! Parses `inventory.txt`, which lists the metrics of the five source systems, one per line.
+//! Parses `inventory.txt`, which lists the metrics that the bundles must provide, one per line.
 
 use std::collections::BTreeMap;
 use tachometer::Kind;
@@ -14,7 +14,7 @@ pub struct Line {
 
 impl Line {
     /// Returns whether `kind` matches the line's metric type.
-    pub fn is_of(&self, kind: Kind) -> bool {
+    pub fn has_kind(&self, kind: Kind) -> bool {
         match self.kind {
             "C" => kind == Kind::Counter,
             "G" => matches!(kind, Kind::Gauge | Kind::UpDownCounter),
@@ -26,20 +26,20 @@ impl Line {
 
 pub fn lines() -> Vec<Line> {
     let lines = include_str!("inventory.txt").lines().filter(|line| !line.starts_with('#'));
-    let read = lines.map(|text| {
+    let parsed = lines.map(|text| {
         let mut parts = text.split(' ').skip(2);
         let (kind, name) = (parts.next().unwrap(), parts.next().unwrap());
-        let label = |part: &'static str| match part.split_once('=') {
+        let parse_label = |part: &'static str| match part.split_once('=') {
             Some((label, values)) => (label, values.split('|').collect()),
             None => (part, Vec::new()),
         };
-        Line { text, kind, name, labels: parts.map(label).collect() }
+        Line { text, kind, name, labels: parts.map(parse_label).collect() }
     });
-    read.collect()
+    parsed.collect()
 }
 
 /// Returns the fixed values that the inventory lists for a label of a series.
-pub fn closed_values(name: &str, label: &str) -> Vec<String> {
+pub fn listed_values(name: &str, label: &str) -> Vec<String> {
     let lines = lines();
     let line = lines.iter().find(|line| line.name == name);
     let values = line.and_then(|line| line.labels.get(label));

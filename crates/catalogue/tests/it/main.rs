@@ -11,7 +11,7 @@ mod page;
 mod units;
 
 use artefacts::Artefacts;
-use drive::Driven;
+use drive::Recording;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tachometer::query::{Answer, Query, Settings};
@@ -20,19 +20,19 @@ use tachometer::{History, ManualClock, Registry, catalogue};
 use test_support::{by_hand, by_hand_with, page_of};
 
 /// Records through every handle once, and returns the resulting scrape response.
-fn driven() -> (Driven, String) {
+fn record_and_scrape() -> (Recording, String) {
     let registry = Registry::new();
-    let mut driven = Driven::default();
-    drive::all(&registry, &mut driven);
+    let mut recording = Recording::default();
+    drive::record_all(&registry, &mut recording);
     let page = page_of(&by_hand(&registry));
-    (driven, page)
+    (recording, page)
 }
 
 #[test]
 fn every_inventory_metric_is_recorded_and_exported() {
-    let (driven, page) = driven();
+    let (recording, page) = record_and_scrape();
     let samples = page::samples(&page);
-    let wrong: Vec<_> = driven
+    let wrong: Vec<_> = recording
         .samples
         .iter()
         .filter(|(_, key, value)| {
@@ -41,7 +41,7 @@ fn every_inventory_metric_is_recorded_and_exported() {
         .collect();
     assert!(wrong.is_empty(), "missing or wrong in the scrape response: {wrong:#?}");
 
-    let declared: BTreeMap<_, _> = driven
+    let declared: BTreeMap<_, _> = recording
         .declared
         .iter()
         .flat_map(|bundle| bundle.series())
@@ -53,7 +53,7 @@ fn every_inventory_metric_is_recorded_and_exported() {
             problems.push(format!("{}: no bundle declares it", line.text));
             continue;
         };
-        if !line.is_of(series.kind()) {
+        if !line.has_kind(series.kind()) {
             problems.push(format!("{}: it is a {:?}", line.text, series.kind()));
         }
         let labels: Vec<_> = series.labels().iter().map(|label| label.name.as_str()).collect();
@@ -67,17 +67,17 @@ fn every_inventory_metric_is_recorded_and_exported() {
             continue;
         }
         let recorded: Vec<_> =
-            driven.samples.iter().filter(|(name, ..)| name == line.name).collect();
+            recording.samples.iter().filter(|(name, ..)| name == line.name).collect();
         if recorded.is_empty() {
             problems.push(format!("{}: nothing drives it", line.text));
         }
         for (label, values) in &line.labels {
-            let has = |value: &&str| {
+            let was_recorded = |value: &&str| {
                 recorded.iter().any(|(_, (_, labels), _)| {
                     labels.get(*label).is_some_and(|other| other == value)
                 })
             };
-            let missing: Vec<_> = values.iter().filter(|value| !has(value)).collect();
+            let missing: Vec<_> = values.iter().filter(|value| !was_recorded(value)).collect();
             if !missing.is_empty() {
                 problems.push(format!("{}: {label} lacks the values {missing:?}", line.text));
             }
@@ -86,52 +86,53 @@ fn every_inventory_metric_is_recorded_and_exported() {
     assert!(problems.is_empty(), "inventory lines that are not covered: {problems:#?}");
 }
 
-/// Returns the expected value of each derived series, given one second's increments.
-fn derived(driven: &Driven) -> BTreeMap<&'static str, f64> {
-    let v = |name: &str| driven.value_of(name, &[]);
-    let of = |name: &str, label: &str, value: &str| driven.value_of(name, &[(label, value)]);
-    let failures = v("hotstuff_connection_failures_total");
-    let (sent, lost) = (v("hotstuff_messages_sent_total"), v("hotstuff_messages_lost_total"));
-    let committed = v("hotstuff_blocks_committed_total");
-    let failed_views = of("hotstuff_view_changes_total", "reason", "timeout")
-        + of("hotstuff_view_changes_total", "reason", "byzantine");
-    let one = |name: &str| of(name, "deployment_id", "one");
+/// Returns the expected value of each derived series, given one second's increments. NaN stands for
+/// any positive value.
+fn expected_derived_values(recording: &Recording) -> BTreeMap<&'static str, f64> {
+    let total = |name: &str| recording.sum_of(name, &[]);
+    let total_with = |name: &str, label: &str, value: &str| recording.sum_of(name, &[(label, value)]);
+    let failures = total("hotstuff_connection_failures_total");
+    let (sent, lost) = (total("hotstuff_messages_sent_total"), total("hotstuff_messages_lost_total"));
+    let committed = total("hotstuff_blocks_committed_total");
+    let failed_views = total_with("hotstuff_view_changes_total", "reason", "timeout")
+        + total_with("hotstuff_view_changes_total", "reason", "byzantine");
+    let first_deployment = |name: &str| total_with(name, "deployment_id", "one");
     BTreeMap::from([
-        ("hotstuff_transaction_throughput", v("hotstuff_transactions_committed_total")),
+        ("hotstuff_transaction_throughput", total("hotstuff_transactions_committed_total")),
         ("hotstuff_block_throughput", committed),
-        ("hotstuff_consensus_throughput", v("hotstuff_quorum_certificates_total")),
+        ("hotstuff_consensus_throughput", total("hotstuff_quorum_certificates_total")),
         ("hotstuff_consensus_efficiency", committed / (committed + failed_views)),
         (
             "hotstuff_network_efficiency",
-            1.0 - (lost + failures) / (sent + v("hotstuff_peer_connections_total") + failures),
+            1.0 - (lost + failures) / (sent + total("hotstuff_peer_connections_total") + failures),
         ),
         (
             "hotstuff_storage_efficiency",
-            of("hotstuff_cache_requests_total", "result", "hit")
-                / v("hotstuff_cache_requests_total"),
+            total_with("hotstuff_cache_requests_total", "result", "hit")
+                / total("hotstuff_cache_requests_total"),
         ),
         ("hotstuff_message_delivery_ratio", 1.0 - lost / sent),
         (
             "hotstuff_bandwidth_utilization_ratio",
-            (v("hotstuff_bytes_sent_total") + v("hotstuff_bytes_received_total"))
-                / v("hotstuff_bandwidth_limit_bytes"),
+            (total("hotstuff_bytes_sent_total") + total("hotstuff_bytes_received_total"))
+                / total("hotstuff_bandwidth_limit_bytes"),
         ),
         (
             "hotstuff_storage_utilization_ratio",
-            v("hotstuff_storage_size_bytes") / v("hotstuff_storage_capacity_bytes"),
+            total("hotstuff_storage_size_bytes") / total("hotstuff_storage_capacity_bytes"),
         ),
         ("hotstuff:block_commit_duration_seconds:p99", 1e-6),
-        ("allsource_events_ingestion_rate", v("allsource_events_ingested_total")),
-        ("deployment_request_rate", one("deployment_requests_total")),
+        ("allsource_events_ingestion_rate", total("allsource_events_ingested_total")),
+        ("deployment_request_rate", first_deployment("deployment_requests_total")),
         (
             "deployment_error_rate",
-            one("deployment_errors_total") / one("deployment_requests_total"),
+            first_deployment("deployment_errors_total") / first_deployment("deployment_requests_total"),
         ),
         ("raft:commit_latency_seconds:p99", 1e-6),
         ("raft:leader_changes:increase5m", f64::NAN),
         ("raft:rpc_errors:ratio1m", {
             let calls =
-                |labels: &[(&str, &str)]| driven.value_of("raft_rpc_requests_total", labels);
+                |labels: &[(&str, &str)]| recording.sum_of("raft_rpc_requests_total", labels);
             calls(&[("peer", "one"), ("result", "error")]) / calls(&[("peer", "one")])
         }),
     ])
@@ -147,10 +148,10 @@ fn derived_series_have_the_expected_values() {
     let file = RuleFile::of_bundles("all.yml", &catalogue::declarations()).unwrap();
     let mut rules = Rules::new([file], RuleSettings::default());
     // Record the same increments every second.
-    let mut driven = Driven::default();
+    let mut recording = Recording::default();
     for _ in 0..70 {
-        driven = Driven::default();
-        drive::all(&registry, &mut driven);
+        recording = Recording::default();
+        drive::record_all(&registry, &mut recording);
         clock.advance(Duration::from_secs(1));
         engine.refresh();
     }
@@ -161,9 +162,9 @@ fn derived_series_have_the_expected_values() {
         assert_eq!(evaluation.failures, 0, "{:?}", rules.status().collect::<Vec<_>>());
     }
     let source = rules.source(&history);
-    let expected = derived(&driven);
+    let expected = expected_derived_values(&recording);
     let mut checked = 0;
-    for series in driven.declared.iter().flat_map(|bundle| bundle.series()) {
+    for series in recording.declared.iter().flat_map(|bundle| bundle.series()) {
         if series.expression().is_none() {
             continue;
         }
@@ -185,7 +186,7 @@ fn derived_series_have_the_expected_values() {
 }
 
 /// Returns the names of a bundle's handles.
-fn handles(bundle: &str) -> Option<&'static [&'static str]> {
+fn handle_names(bundle: &str) -> Option<&'static [&'static str]> {
     use tachometer::catalogue::{
         deployment, event_store, fleet, hotstuff2, mixnet, node, process, raft, system,
     };
@@ -211,32 +212,32 @@ fn handles(bundle: &str) -> Option<&'static [&'static str]> {
 
 #[test]
 fn all_artefacts_match_their_declarations() {
-    let (driven, page) = driven();
+    let (recording, page) = record_and_scrape();
     let shipped = catalogue::declarations();
-    assert_eq!(driven.declared, shipped, "all bundles are driven");
+    assert_eq!(recording.declared, shipped, "all bundles are driven");
     for bundle in &shipped {
         let names =
-            handles(bundle.name()).unwrap_or_else(|| panic!("{}: no handles", bundle.name()));
+            handle_names(bundle.name()).unwrap_or_else(|| panic!("{}: no handles", bundle.name()));
         let path =
             format!("{}/../../docs/catalogue/{}.md", env!("CARGO_MANIFEST_DIR"), bundle.id());
         let documentation =
             std::fs::read_to_string(&path).unwrap_or_else(|error| panic!("{path}: {error}"));
         // Bundles share prefixes, so check each against its own families only.
-        let families: String = page_of_bundle(&page, bundle);
-        let mismatches = Artefacts::of(bundle, names, &families, &documentation).mismatches(bundle);
+        let families: String = families_of_bundle(&page, bundle);
+        let mismatches = Artefacts::new(bundle, names, &families, &documentation).mismatches(bundle);
         assert!(mismatches.is_empty(), "{}: {mismatches:#?}", bundle.title());
     }
-    let declared = |name: &str| {
+    let is_declared = |name: &str| {
         shipped.iter().flat_map(|bundle| bundle.series()).any(|series| series.full_name() == name)
     };
     for line in page.lines().filter_map(|line| line.strip_prefix("# TYPE ")) {
         let name = line.split(' ').next().unwrap();
-        assert!(declared(name), "/metrics has {name}, which no bundle declares");
+        assert!(is_declared(name), "/metrics has {name}, which no bundle declares");
     }
 }
 
 /// Returns the families in a scrape response that `bundle` declares.
-fn page_of_bundle(page: &str, bundle: &tachometer::declare::Bundle) -> String {
+fn families_of_bundle(page: &str, bundle: &tachometer::declare::Bundle) -> String {
     let mut out = String::new();
     let mut is_declared = false;
     for line in page.lines() {

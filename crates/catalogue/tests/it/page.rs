@@ -15,10 +15,10 @@ pub fn labels(line: &str) -> BTreeMap<String, String> {
 /// Returns all samples of a scrape response.
 pub fn samples(page: &str) -> BTreeMap<Key, f64> {
     let lines = page.lines().filter(|line| !line.starts_with('#'));
-    let read = lines.map(|line| {
+    let parsed = lines.map(|line| {
         let name = line.split(['{', ' ']).next().unwrap().to_owned();
         let value = line.rsplit(' ').next().unwrap().parse().unwrap();
         ((name, labels(line)), value)
     });
-    read.collect()
+    parsed.collect()
 }

@@ -5,14 +5,16 @@ use tachometer_engine::{Engine, ManualClock, Registry};
 #[test]
 fn an_unchanged_histogram_is_encoded_twice_and_then_cached() {
     let registry = Registry::new();
-    let wait = registry.histogram("wait", "Waited.").unwrap();
-    registry.histogram("still", "Nothing.").unwrap();
+    let wait = registry.histogram("wait", "Wait time.").unwrap();
+    registry.histogram("idle", "Never recorded.").unwrap();
     let clock = ManualClock::at(Duration::from_secs(9));
     let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
     let engine = engine.start().unwrap();
     let (mut cache, mut encoded) = (HistogramCache::default(), Vec::new());
     cache.begin(2);
-    // Histograms are sorted by name: `still`, then `wait`.
+    // Returns the output, and the indexes of the histograms that missed the cache. The output is
+    // an existing byte (7), then the index and count of each histogram: `idle`, then `wait`. A
+    // `trace` of 0 records no exemplar.
     let mut scrape = |record: bool, trace: u8| {
         match (record, trace) {
             (false, _) => {}
@@ -43,22 +45,22 @@ fn an_unchanged_histogram_is_encoded_twice_and_then_cached() {
 #[test]
 fn a_histogram_that_exceeds_the_cache_is_encoded_every_time() {
     let registry = Registry::new();
-    registry.histogram("still", "Nothing.").unwrap();
+    registry.histogram("idle", "Never recorded.").unwrap();
     let clock = ManualClock::at(Duration::from_secs(9));
     let engine = Engine::builder().registry(&registry).manual(&clock).own_metrics(false);
     let now = engine.start().unwrap().refresh();
-    for (len, encoded) in [(MAX_KEPT_BYTES / 2, 2), (MAX_KEPT_BYTES / 2 + 1, 5)] {
+    for (len, expected_encodings) in [(MAX_KEPT_BYTES / 2, 2), (MAX_KEPT_BYTES / 2 + 1, 5)] {
         let mut cache = HistogramCache::default();
         cache.begin(1);
-        let mut times = 0;
+        let mut encodings = 0;
         for _ in 0..5 {
             let mut out = Vec::new();
             cache.append(&now, 0, &mut out, |out| {
-                times += 1;
+                encodings += 1;
                 out.resize(len, 1);
             });
             assert_eq!(out.len(), len);
         }
-        assert_eq!(times, encoded);
+        assert_eq!(encodings, expected_encodings);
     }
 }

@@ -19,7 +19,7 @@ fn snapshot(precision: Precision, unit: Unit, values: &[u64]) -> Arc<HistogramSn
 }
 
 /// Returns the index and count of each non-empty bucket, in ascending order.
-fn buckets<T: Sum>(cumulative: &mut Cumulative<T>, block: usize) -> Vec<(i32, u64)> {
+fn buckets<T: WrappingCount>(cumulative: &mut Cumulative<T>, block: usize) -> Vec<(i32, u64)> {
     let first = cumulative.first;
     let counts = cumulative.padded(block).windows(2).map(|pair| pair[1].minus(pair[0]).count());
     (first..).zip(counts).filter(|bucket| bucket.1 > 0).collect()
@@ -38,10 +38,10 @@ fn powers_of_two_are_upper_bounds() {
 
 #[test]
 fn fill_maps_each_cell_to_its_bucket_and_discards_earlier_counts() {
-    let (mut small, mut large) = (Cumulative::<u32>::default(), Cumulative::<u64>::default());
-    let far = [0, 1, 1, 3, 250, 1 << 40, (1 << 40) + (1 << 39), u64::MAX];
+    let (mut narrow, mut wide) = (Cumulative::<u32>::default(), Cumulative::<u64>::default());
+    let sparse = [0, 1, 1, 3, 250, 1 << 40, (1 << 40) + (1 << 39), u64::MAX];
     let dense: Vec<u64> = (0..3_000).map(|at| 90 + at * at).collect();
-    for values in [&far[..], &dense, &[], &[0], &[5], &[u64::MAX; 3], &dense[1_000..]] {
+    for values in [&sparse[..], &dense, &[], &[0], &[5], &[u64::MAX; 3], &dense[1_000..]] {
         for precision in PRECISIONS {
             for unit in [Unit::None, Unit::Nanoseconds] {
                 let histogram = snapshot(precision, unit, values);
@@ -51,13 +51,13 @@ fn fill_maps_each_cell_to_its_bucket_and_discards_earlier_counts() {
                     *expected.entry(i32::from(indexes[ordinal])).or_insert(0) += count;
                 }
                 let expected = Vec::from_iter(expected);
-                small.fill(&histogram);
-                large.fill(&histogram);
-                assert_eq!(buckets(&mut small, 64), expected);
-                assert_eq!(buckets(&mut large, 64), expected);
-                assert_eq!(small.padded(64).len() % 64, 1);
+                narrow.fill(&histogram);
+                wide.fill(&histogram);
+                assert_eq!(buckets(&mut narrow, 64), expected);
+                assert_eq!(buckets(&mut wide, 64), expected);
+                assert_eq!(narrow.padded(64).len() % 64, 1);
                 let zeros = values.iter().filter(|value| **value == 0).count() as u64;
-                assert_eq!((small.zeros, large.zeros), (zeros, zeros));
+                assert_eq!((narrow.zeros, wide.zeros), (zeros, zeros));
             }
         }
     }
@@ -94,8 +94,8 @@ fn a_power_of_two_lands_in_the_bucket_that_it_bounds() {
         {
             let mut native = Cumulative::<u64>::default();
             native.fill(&snapshot(precision, unit, &[value]));
-            let end = (exported.log2() * f64::from(schema(precision)).exp2()) as i32;
-            assert_eq!(buckets(&mut native, 64), [(end, 1)], "{value}");
+            let bucket_index = (exported.log2() * f64::from(schema(precision)).exp2()) as i32;
+            assert_eq!(buckets(&mut native, 64), [(bucket_index, 1)], "{value}");
         }
     }
 }

@@ -5,7 +5,7 @@ mod read;
 
 pub use read::{JsonFamily, JsonSeries, JsonSnapshot, JsonValue, decoded_bytes, read_snapshot};
 
-use super::escape::json as string;
+use super::escape::json as write_string;
 use super::template::Template;
 use super::{Encoder, KINDS, Sink, name_of, number};
 use std::io::{self, Write as _};
@@ -96,7 +96,7 @@ impl Encoder for JsonEncoder {
         if self.template.begin(&snapshot.columns().layout) {
             for (index, family) in snapshot.columns().layout.families.iter().enumerate() {
                 self.template.fixed.extend_from_slice(if index == 0 { b"\n" } else { b",\n" });
-                render(&mut self.template, family);
+                render_family(&mut self.template, family);
             }
         }
         write!(
@@ -113,19 +113,19 @@ impl Encoder for JsonEncoder {
             let out = &mut *sink.buffer;
             out.extend_from_slice(fixed);
             match kind {
-                Kind::Counter => integer(out, false, snapshot.columns().scalars[at]),
+                Kind::Counter => write_integer(out, false, snapshot.columns().scalars[at]),
                 Kind::UpDownCounter => {
                     let value = snapshot.columns().scalars[at] as i64;
-                    integer(out, value < 0, value.unsigned_abs());
+                    write_integer(out, value < 0, value.unsigned_abs());
                 }
                 kind if is_histogram(kind) => {
                     let values = &snapshot.columns().histograms[at];
                     match values.explicit() {
-                        Some(buckets) => explicit(out, buckets, &values.detail(), &mut self.hdr),
-                        None => histogram(out, values, &mut self.hdr),
+                        Some(buckets) => write_float_histogram(out, buckets, &values.detail(), &mut self.hdr),
+                        None => write_histogram(out, values, &mut self.hdr),
                     }
                 }
-                _ => float(out, f64::from_bits(snapshot.columns().scalars[at])),
+                _ => write_float(out, f64::from_bits(snapshot.columns().scalars[at])),
             }
             sink.pause()?;
         }
@@ -137,9 +137,9 @@ impl Encoder for JsonEncoder {
             } else {
                 b",{\"metric\":"
             });
-            string(sink.buffer, metric);
+            write_string(sink.buffer, metric);
             sink.buffer.extend_from_slice(b",\"records\":");
-            integer(sink.buffer, false, *count);
+            write_integer(sink.buffer, false, *count);
             sink.buffer.push(b'}');
         }
         sink.buffer.extend_from_slice(b"]}\n");
@@ -150,14 +150,15 @@ impl Encoder for JsonEncoder {
 /// The latest version of the format.
 pub const LATEST_VERSION: u64 = 2;
 
-/// Returns the version in which `snapshot` is written: the oldest that can hold it.
+/// Returns the version in which `snapshot` is written: the oldest that supports all of its metric
+/// types.
 pub fn version_of(snapshot: &Snapshot) -> u64 {
-    let mut kinds = snapshot.columns().layout.families.iter().map(|it| it.definition.kind);
-    let is_new = |kind| matches!(kind, Kind::FloatCounter | Kind::FloatHistogram | Kind::Summary);
-    if kinds.any(is_new) { 2 } else { 1 }
+    let mut kinds = snapshot.columns().layout.families.iter().map(|family| family.definition.kind);
+    let needs_version_2 = |kind| matches!(kind, Kind::FloatCounter | Kind::FloatHistogram | Kind::Summary);
+    if kinds.any(needs_version_2) { 2 } else { 1 }
 }
 
-fn render(
+fn render_family(
     template: &mut Template<(Kind, usize)>,
     FamilyLayout { definition, series, .. }: &FamilyLayout,
 ) {
@@ -169,7 +170,7 @@ fn render(
     ];
     for (key, value) in fields {
         template.fixed.extend_from_slice(key.as_bytes());
-        string(&mut template.fixed, value);
+        write_string(&mut template.fixed, value);
     }
     if let (Kind::Histogram, Buckets::Fixed(_)) | (Kind::FloatHistogram, _) =
         (definition.kind, definition.buckets)
@@ -185,21 +186,21 @@ fn render(
         template.fixed.push(b']');
     }
     template.fixed.extend_from_slice(b",\"series\":[");
-    for (index, one) in series.iter().enumerate() {
+    for (index, member) in series.iter().enumerate() {
         let fixed = &mut template.fixed;
         fixed.extend_from_slice(if index == 0 { b"\n" } else { b",\n" });
         fixed.extend_from_slice(b"{\"labels\":{");
-        for (at, (name, value)) in one.labels.iter().enumerate() {
+        for (at, (name, value)) in member.labels.iter().enumerate() {
             if at > 0 {
                 fixed.push(b',');
             }
-            string(fixed, name);
+            write_string(fixed, name);
             fixed.push(b':');
-            string(fixed, value);
+            write_string(fixed, value);
         }
         // Writing to a `Vec` cannot fail.
-        let _ = write!(fixed, "}},\"created_ns\":\"{}\",\"value\":", one.created().as_nanos());
-        template.mark((definition.kind, one.value));
+        let _ = write!(fixed, "}},\"created_ns\":\"{}\",\"value\":", member.created().as_nanos());
+        template.mark((definition.kind, member.value));
         template.fixed.push(b'}');
     }
     template.fixed.extend_from_slice(b"]}");
@@ -214,7 +215,7 @@ const UNITS: [(&str, Unit); 6] = [
     ("billionths", Unit::Billionths),
 ];
 
-fn integer(out: &mut Vec<u8>, negative: bool, value: u64) {
+fn write_integer(out: &mut Vec<u8>, negative: bool, value: u64) {
     let quote = value > MAX_EXACT_INTEGER;
     if quote {
         out.push(b'"');
@@ -228,49 +229,49 @@ fn integer(out: &mut Vec<u8>, negative: bool, value: u64) {
     }
 }
 
-fn float(out: &mut Vec<u8>, value: f64) {
+fn write_float(out: &mut Vec<u8>, value: f64) {
     if value.is_finite() {
         number::float(out, value)
     } else {
-        string(out, number::not_finite(value))
+        write_string(out, number::not_finite(value))
     }
 }
 
-fn explicit(
+fn write_float_histogram(
     out: &mut Vec<u8>,
     buckets: &ExplicitBuckets,
     detail: &HistogramSnapshot,
     hdr: &mut HdrV2,
 ) {
     out.extend_from_slice(b"{\"count\":");
-    integer(out, false, buckets.count());
+    write_integer(out, false, buckets.count());
     out.extend_from_slice(b",\"sum\":");
-    float(out, buckets.sum());
+    write_float(out, buckets.sum());
     out.extend_from_slice(b",\"cumulative\":[");
     for (index, count) in buckets.cumulative().iter().enumerate() {
         if index > 0 {
             out.push(b',');
         }
-        integer(out, false, *count);
+        write_integer(out, false, *count);
     }
     out.extend_from_slice(b"],\"detail\":");
-    histogram(out, detail, hdr);
+    write_histogram(out, detail, hdr);
     out.push(b'}');
 }
 
-fn histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &mut HdrV2) {
-    let optional = |out: &mut Vec<u8>, value: Option<u64>| match value {
-        Some(value) => integer(out, false, value),
+fn write_histogram(out: &mut Vec<u8>, histogram: &HistogramSnapshot, hdr: &mut HdrV2) {
+    let write_optional = |out: &mut Vec<u8>, value: Option<u64>| match value {
+        Some(value) => write_integer(out, false, value),
         None => out.extend_from_slice(b"null"),
     };
     out.extend_from_slice(b"{\"count\":");
-    integer(out, false, histogram.count());
+    write_integer(out, false, histogram.count());
     out.extend_from_slice(b",\"sum\":\"");
     number::decimal(out, histogram.sum(), 1);
     out.extend_from_slice(b"\",\"min\":");
-    optional(out, histogram.min());
+    write_optional(out, histogram.min());
     out.extend_from_slice(b",\"max\":");
-    optional(out, histogram.max());
+    write_optional(out, histogram.max());
     out.extend_from_slice(b",\"octave_sums\":[");
     for (index, sum) in histogram.cells().octave_sums().enumerate() {
         out.extend_from_slice(if index == 0 { b"\"" } else { b",\"" });

@@ -15,13 +15,13 @@ use crate::limits::{MAX_JSON_BYTES, MAX_JSON_MEMBERS};
 pub struct Node<'a> {
     value: Json<'a>,
     parent: Option<&'a Node<'a>>,
-    step: Step<'a>,
+    segment: PathSegment<'a>,
     /// The kind of document, for error messages.
     what: &'static str,
 }
 
 #[derive(Debug)]
-enum Step<'a> {
+enum PathSegment<'a> {
     Root,
     Field(&'a str),
     Item(usize),
@@ -32,10 +32,10 @@ impl fmt::Display for Node<'_> {
         if let Some(parent) = self.parent {
             write!(f, "{parent}")?;
         }
-        match self.step {
-            Step::Root => f.write_str("$"),
-            Step::Field(name) => write!(f, ".{}", escape(name)),
-            Step::Item(index) => write!(f, "[{index}]"),
+        match self.segment {
+            PathSegment::Root => f.write_str("$"),
+            PathSegment::Field(name) => write!(f, ".{}", escape(name)),
+            PathSegment::Item(index) => write!(f, "[{index}]"),
         }
     }
 }
@@ -67,7 +67,7 @@ pub fn parse(input: &[u8], what: &'static str) -> Result<Document, Error> {
 impl<'a> Node<'a> {
     /// Returns the root of `document`. `what` names the document in errors.
     pub fn root(document: &'a Document, what: &'static str) -> Node<'a> {
-        Node { value: document.root(), parent: None, step: Step::Root, what }
+        Node { value: document.root(), parent: None, segment: PathSegment::Root, what }
     }
 }
 
@@ -89,7 +89,7 @@ impl Node<'_> {
         let object = self.value.as_object().ok_or_else(|| self.expected("an object"))?;
         let value =
             object.get(name).ok_or_else(|| self.error(format!("the field {name:?} is missing")))?;
-        Ok(Node { value, parent: Some(self), step: Step::Field(name), what: self.what })
+        Ok(Node { value, parent: Some(self), segment: PathSegment::Field(name), what: self.what })
     }
 
     /// Returns a member of an object, or `None` if it is absent or `null`.
@@ -103,7 +103,7 @@ impl Node<'_> {
         Ok(items.enumerate().map(|(index, value)| Node {
             value,
             parent: Some(self),
-            step: Step::Item(index),
+            segment: PathSegment::Item(index),
             what: self.what,
         }))
     }
@@ -119,7 +119,7 @@ impl Node<'_> {
     }
 
     /// Returns a boolean.
-    pub fn truth(&self) -> Result<bool, Error> {
+    pub fn boolean(&self) -> Result<bool, Error> {
         self.value.as_bool().ok_or_else(|| self.expected("true or false"))
     }
 
@@ -189,14 +189,15 @@ impl Node<'_> {
             return Err(self.error(format!("the value has more than {MAX_JSON_MEMBERS} members")));
         }
         let entry = |(name, value): (&str, Json<'_>)| {
-            let node = Node { value, parent: Some(self), step: Step::Field(name), what: self.what };
+            let node = Node { value, parent: Some(self), segment: PathSegment::Field(name), what: self.what };
             Ok((name.to_owned(), read(node)?))
         };
         object.members().map(entry).collect()
     }
 
-    pub(crate) fn texts(&self) -> Result<Vec<(String, String)>, Error> {
-        let texts = self.entries(|node| Ok(node.text()?.to_owned()))?;
-        Ok(texts.into_iter().collect())
+    /// Returns the members of an object whose values are strings, sorted by name.
+    pub(crate) fn string_pairs(&self) -> Result<Vec<(String, String)>, Error> {
+        let string_pairs = self.entries(|node| Ok(node.text()?.to_owned()))?;
+        Ok(string_pairs.into_iter().collect())
     }
 }

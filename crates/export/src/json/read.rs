@@ -3,8 +3,8 @@
 //! the location of each error.
 //!
 //! A compressed histogram of a few hundred bytes can expand to 450 KB of buckets, so a large
-//! document is read twice. The first pass measures it and keeps only the first series. The second
-//! pass runs only if the result fits in [`MAX_DECODED_BYTES`].
+//! document is read twice. The first pass measures the decoded size and keeps only the first
+//! series. The second pass runs only if the result fits in [`MAX_DECODED_BYTES`].
 
 use super::node::{self, Node};
 use super::{LATEST_VERSION, UNITS};
@@ -112,7 +112,7 @@ pub fn decoded_bytes(snapshot: &Snapshot) -> usize {
     let histograms = columns.histograms.iter().map(|histogram| histogram.cells());
     let histograms = histograms.map(|cells| cells.widest_heap() + cells.stored_buckets());
     let explicit = columns.histograms.iter().filter_map(|histogram| histogram.explicit());
-    series.chain(histograms).chain(explicit.map(|it| explicit_bytes(it.bounds()))).sum()
+    series.chain(histograms).chain(explicit.map(|buckets| explicit_bytes(buckets.bounds()))).sum()
 }
 
 /// Returns the memory used by explicit buckets: bounds, counts and three allocation headers.
@@ -132,9 +132,9 @@ pub fn read_snapshot(root: &Node<'_>) -> Result<JsonSnapshot, Error> {
     Ok(JsonSnapshot {
         generation: root.field("generation")?.unsigned()?,
         unix_time: root.field("unix_time_ns")?.time()?,
-        complete: root.field("complete")?.truth()?,
+        complete: root.field("complete")?.boolean()?,
         moving_shards: root.field("moving_shards")?.unsigned()?,
-        families: families(&root.field("families")?)?,
+        families: read_families(&root.field("families")?)?,
         rejected: root.field("rejected")?.each(|node| {
             Ok((node.field("metric")?.text()?.to_owned(), node.field("records")?.unsigned()?))
         })?,
@@ -143,10 +143,10 @@ pub fn read_snapshot(root: &Node<'_>) -> Result<JsonSnapshot, Error> {
 
 const DOCUMENT_KIND: &str = "JSON snapshot";
 
-fn families(list: &Node<'_>) -> Result<Vec<JsonFamily>, Error> {
+fn read_families(list: &Node<'_>) -> Result<Vec<JsonFamily>, Error> {
     let read = |keep_bytes| {
         let allowance = Allowance::new(MAX_DECODED_BYTES);
-        let families = list.each(|node| family(&node, &allowance, keep_bytes))?;
+        let families = list.each(|node| read_family(&node, &allowance, keep_bytes))?;
         Ok::<_, Error>((allowance.used() <= keep_bytes).then_some(families))
     };
     match read(FIRST_PASS_BYTES)? {
@@ -174,9 +174,9 @@ fn charge(allowance: &Allowance, bytes: usize, node: &Node<'_>) -> Result<(), Er
 
 /// Reads a family. Once more than `keep_bytes` of the allowance is used, further series are
 /// measured but not kept.
-fn family(node: &Node<'_>, allowance: &Allowance, keep_bytes: usize) -> Result<JsonFamily, Error> {
-    let kind = named(&node.field("type")?, &KINDS)?;
-    let unit = named(&node.field("unit")?, &UNITS)?;
+fn read_family(node: &Node<'_>, allowance: &Allowance, keep_bytes: usize) -> Result<JsonFamily, Error> {
+    let kind = read_enum(&node.field("type")?, &KINDS)?;
+    let unit = read_enum(&node.field("unit")?, &UNITS)?;
     let name = node.field("name")?.text()?.to_owned();
     let help = node.field("help")?.text()?.to_owned();
     let bounds = match kind {
@@ -185,17 +185,17 @@ fn family(node: &Node<'_>, allowance: &Allowance, keep_bytes: usize) -> Result<J
     };
     // Reading one bound past the limit is enough to detect that there are too many.
     let limit = if kind == Kind::FloatHistogram { MAX_ADAPTER_BUCKETS } else { MAX_BUCKETS };
-    let read = |list: Node<'_>| list.items()?.take(limit + 1).map(|one| one.float()).collect();
-    let bounds: Option<Vec<f64>> = bounds.map(read).transpose()?;
+    let read_bounds = |list: Node<'_>| list.items()?.take(limit + 1).map(|item| item.float()).collect();
+    let bounds: Option<Vec<f64>> = bounds.map(read_bounds).transpose()?;
     let explicit = bounds.as_deref().filter(|_| kind == Kind::FloatHistogram).unwrap_or_default();
     let is_ascending = explicit.is_sorted_by(|a, b| a < b);
-    if explicit.len() > limit || !is_ascending || !explicit.iter().all(|it| it.is_finite()) {
+    if explicit.len() > limit || !is_ascending || !explicit.iter().all(|bound| bound.is_finite()) {
         let expected = format!("a list of at most {limit} finite numbers in ascending order");
         return Err(node.field("bounds")?.expected(&expected));
     }
-    let mut all = Vec::new();
+    let mut kept = Vec::new();
     for node in node.field("series")?.items()? {
-        let mut series = series(&node, kind, unit, explicit, allowance)?;
+        let mut series = read_series(&node, kind, unit, explicit, allowance)?;
         if let JsonValue::Histogram(histogram) = &mut series.value {
             histogram.set_time_unit(&name);
             if let (Some(bounds), Kind::Histogram) = (&bounds, kind) {
@@ -204,25 +204,25 @@ fn family(node: &Node<'_>, allowance: &Allowance, keep_bytes: usize) -> Result<J
         }
         charge(allowance, series_bytes(&name, &series.labels), &node)?;
         if allowance.used() <= keep_bytes {
-            all.push(series);
+            kept.push(series);
         }
     }
-    all.shrink_to_fit();
-    Ok(JsonFamily { name, kind, unit, help, series: all })
+    kept.shrink_to_fit();
+    Ok(JsonFamily { name, kind, unit, help, series: kept })
 }
 
 /// Looks up the string at `node` in `names`.
-fn named<T: Copy>(node: &Node<'_>, names: &[(&str, T)]) -> Result<T, Error> {
+fn read_enum<T: Copy>(node: &Node<'_>, names: &[(&str, T)]) -> Result<T, Error> {
     let text = node.text()?;
-    let known = names.iter().find(|(name, _)| *name == text).map(|(_, value)| *value);
-    known.ok_or_else(|| {
+    let found = names.iter().find(|(name, _)| *name == text).map(|(_, value)| *value);
+    found.ok_or_else(|| {
         let names: Vec<&str> = names.iter().map(|(name, _)| *name).collect();
         let (last, others) = names.split_last().expect("`names` is not empty");
         node.error(format!("{} or {last} was expected", others.join(", ")))
     })
 }
 
-fn series(
+fn read_series(
     node: &Node<'_>,
     kind: Kind,
     unit: Unit,
@@ -234,17 +234,17 @@ fn series(
         Kind::Counter => JsonValue::Counter(value.unsigned()?),
         Kind::UpDownCounter => JsonValue::UpDownCounter(value.signed()?),
         Kind::FloatCounter => JsonValue::FloatCounter(value.float()?),
-        Kind::Histogram => JsonValue::Histogram(histogram(&value, unit, allowance)?),
+        Kind::Histogram => JsonValue::Histogram(read_histogram(&value, unit, allowance)?),
         Kind::FloatHistogram => {
-            JsonValue::Histogram(float_histogram(&value, unit, bounds, allowance)?)
+            JsonValue::Histogram(read_float_histogram(&value, unit, bounds, allowance)?)
         }
         _ => JsonValue::Gauge(value.float()?),
     };
-    let labels = node.field("labels")?.texts()?;
+    let labels = node.field("labels")?.string_pairs()?;
     Ok(JsonSeries { labels, created: node.field("created_ns")?.time()?, value })
 }
 
-fn float_histogram(
+fn read_float_histogram(
     node: &Node<'_>,
     unit: Unit,
     bounds: &[f64],
@@ -256,7 +256,7 @@ fn float_histogram(
         return Err(count_node.error(format!("the value exceeds {MAX_JSON_COUNT}")));
     }
     let list = node.field("cumulative")?;
-    let cumulative = list.items()?.take(bounds.len() + 1).map(|one| one.unsigned());
+    let cumulative = list.items()?.take(bounds.len() + 1).map(|item| item.unsigned());
     let cumulative: Vec<u64> = cumulative.collect::<Result<_, _>>()?;
     if cumulative.len() != bounds.len() {
         return Err(list.error(format!("expected {} counts, one for each bound", bounds.len())));
@@ -264,13 +264,13 @@ fn float_histogram(
     if !cumulative.iter().chain([&count]).is_sorted() {
         return Err(list.error(format!("the counts must not fall, nor exceed the count, {count}")));
     }
-    let detail = histogram(&node.field("detail")?, unit, allowance)?;
+    let detail = read_histogram(&node.field("detail")?, unit, allowance)?;
     charge(allowance, explicit_bytes(bounds), node)?;
     let sum = node.field("sum")?.float()?;
     Ok(detail.with_received_explicit(bounds.to_vec(), cumulative.into(), count, sum))
 }
 
-fn histogram(
+fn read_histogram(
     node: &Node<'_>,
     unit: Unit,
     allowance: &Allowance,
@@ -280,10 +280,10 @@ fn histogram(
     let hdr_v2::Decoded { precision, buckets, inflated_bytes } =
         hdr_v2::read(&bytes).map_err(|reason| hdr.error(reason))?;
     let count = node.field("count")?;
-    let counted: u64 = buckets.iter().map(|(_, count)| count).sum();
-    if count.unsigned()? != counted {
+    let bucket_total: u64 = buckets.iter().map(|(_, count)| count).sum();
+    if count.unsigned()? != bucket_total {
         return Err(count
-            .error(format!("the count differs from the {counted} values in the buckets of hdr")));
+            .error(format!("the count differs from the {bucket_total} values in the buckets of hdr")));
     }
     let sum = node.field("sum")?;
     let total = sum.sum()?;
@@ -296,19 +296,18 @@ fn histogram(
                     "expected {expected} sums, one for each power-of-two range that hdr uses"
                 )));
             }
-            let read = sums.each(|node| node.sum())?;
+            let partial_sums = sums.each(|node| node.sum())?;
             // This cannot overflow: there are at most 60 sums, each within the limit.
-            if read.iter().sum::<u128>() != total {
+            if partial_sums.iter().sum::<u128>() != total {
                 return Err(
                     sums.error(format!("the partial sums do not add up to the sum, {total}"))
                 );
             }
-            Some(read)
-        }
+            Some(partial_sums) }
     };
     let (min, max) = (node.optional("min"), node.optional("max"));
     let extremes = match (min, max) {
-        _ if counted == 0 => None,
+        _ if bucket_total == 0 => None,
         (Some(min), Some(max)) => {
             let (lowest, highest) = (min.unsigned()?, max.unsigned()?);
             if lowest > highest {
@@ -319,12 +318,13 @@ fn histogram(
         _ => hdr_v2::extremes(precision, &buckets),
     };
     let sums = octaves.as_deref().map_or(Sums::Total(total), Sums::Octaves);
-    if counted == 0 && total != 0 {
+    if bucket_total == 0 && total != 0 {
         return Err(sum.error("the sum of an empty histogram must be 0"));
     }
     let histogram = Parts { precision, unit, buckets: &buckets, sums, extremes }.assemble();
-    // Buckets count at full width, which merging can give them. Runs of empty buckets take no
-    // memory, but time to decompress.
+    // Charge for buckets at their full width, because merging can widen them. Charge at least the
+    // decompressed size, because runs of empty buckets take time to decompress although they use no
+    // memory.
     charge(allowance, histogram.cells().widest_heap().max(inflated_bytes), node)?;
     Ok(histogram)
 }

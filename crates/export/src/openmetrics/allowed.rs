@@ -8,9 +8,9 @@ use crate::summaries::{Role, Summaries, SummaryPoint};
 use tachometer_engine::columns::SnapshotExt as _;
 use tachometer_engine::{Kind, Snapshot};
 
-/// Returns the indices of such families in ascending order. `summaries` must match the snapshot's
-/// layout.
-pub(super) fn forbidden(snapshot: &Snapshot, summaries: &Summaries) -> impl Iterator<Item = usize> {
+/// Returns the indices of the families with invalid values, in ascending order. `summaries` must
+/// match the snapshot's layout.
+pub(super) fn invalid_families(snapshot: &Snapshot, summaries: &Summaries) -> impl Iterator<Item = usize> {
     let columns = snapshot.columns();
     let is_valid_total = |value: f64| value >= 0.0;
     let is_valid_summary = move |point: &SummaryPoint| {
@@ -21,7 +21,7 @@ pub(super) fn forbidden(snapshot: &Snapshot, summaries: &Summaries) -> impl Iter
     let families = columns.layout.families.iter().enumerate();
     families.filter_map(move |(at, family)| {
         let (definition, mut values) =
-            (&family.definition, family.series.iter().map(|it| it.value));
+            (&family.definition, family.series.iter().map(|series| series.value));
         let is_allowed = match definition.kind {
             Kind::FloatCounter => {
                 values.all(|at| is_valid_total(f64::from_bits(columns.scalars[at])))

@@ -2,9 +2,9 @@
 //! samples (<https://prometheus.io/docs/specs/om/open_metrics_spec/#metricfamily>).
 //!
 //! A counter `x_total` also reserves `x` and `x_created`, for example. Samples keep the names that
-//! they have in the other formats, so if another family needs such a name, the counter gives up its
-//! type and is written as `unknown`, without a `_created` line. The same happens to a counter whose
-//! name does not end in `_total`.
+//! they have in the other formats, so if another family needs such a name, the counter is written
+//! as `unknown`, without a `_created` line. The same happens to a counter whose name does not end
+//! in `_total`.
 
 use crate::summaries::{Role, Summaries};
 use crate::{REJECTED, REJECTED_FAMILY};
@@ -33,21 +33,21 @@ impl Header {
     /// Returns the header of a family that is not part of a summary, ignoring name conflicts.
     fn preferred(definition: &Definition) -> Header {
         let name = definition.name.as_str();
-        let without = |suffix| name.strip_suffix(suffix).filter(|stem| !stem.is_empty());
+        let strip_suffix_from_name = |suffix| name.strip_suffix(suffix).filter(|stem| !stem.is_empty());
         match definition.kind {
-            kind if is_counter(kind) => match without("_total") {
+            kind if is_counter(kind) => match strip_suffix_from_name("_total") {
                 Some(stem) => Header::new(stem, "counter"),
                 None => Header::new(name, UNKNOWN),
             },
             kind if is_histogram(kind) => Header::new(name, "histogram"),
-            Kind::Info => Header::new(without("_info").unwrap_or(name), "info"),
+            Kind::Info => Header::new(strip_suffix_from_name("_info").unwrap_or(name), "info"),
             Kind::StateSet => Header::new(name, "stateset"),
             _ => Header::new(name, "gauge"),
         }
     }
 
-    /// Reserves the names that the type needs in addition to the samples' own. Returns `false` if
-    /// one is taken.
+    /// Reserves the names that the type needs in addition to the sample names. Returns `false` if
+    /// any of them is taken.
     fn reserve(&self, definition_name: &str, taken: &mut HashSet<String>) -> bool {
         let suffixes: &[&str] = match self.kind {
             "counter" | "histogram" => &["", "_created"],
@@ -83,16 +83,16 @@ impl Headers {
             let suffixes: &[&str] = if is_histogram(*kind) { &HISTOGRAM_SUFFIXES } else { &[""] };
             taken.extend(suffixes.iter().map(|suffix| format!("{name}{suffix}")));
         }
-        let has_rejected = taken.insert(REJECTED.to_owned());
+        let is_rejected_name_free = taken.insert(REJECTED.to_owned());
         let mut choose = |candidate: Header, name: &str, is_allowed: bool| {
             let is_typed = is_allowed && candidate.reserve(name, &mut taken);
             if is_typed { candidate } else { Header::new(name, UNKNOWN) }
         };
         let rejected = Header::new(REJECTED_FAMILY, "counter");
-        let rejected = has_rejected.then(|| choose(rejected, REJECTED, true));
+        let rejected = is_rejected_name_free.then(|| choose(rejected, REJECTED, true));
 
-        // The types that lose most by becoming `unknown` reserve their names first. A summary sorts
-        // before its sum and count.
+        // Histograms reserve their names first and counters last, because a histogram loses the
+        // most information as `unknown`. A summary sorts before its sum and count.
         let rank = |at: usize| match definition(at).kind {
             kind if is_histogram(kind) => 0,
             kind if is_counter(kind) => 2,

@@ -40,20 +40,20 @@ impl Buckets {
             self.zero_count = octaves.clone().next().map_or(0, |(_, cells)| cells[0]);
         }
         // The first non-empty cell above zero.
-        let positive = match first {
+        let first_positive = match first {
             (0, 0) => octaves.clone().find_map(|(octave, cells)| {
                 let from = usize::from(octave == 0);
                 Some((octave, from + cells[from..].iter().position(is_occupied)?))
             }),
             other => Some(other),
         };
-        let Some(positive) = positive else { return Some((first, last)) };
-        let ordinal = |place: Cell| shape_of(precision).first_ordinal(place.0) + place.1;
-        let (from, to) = (ordinal(positive), ordinal(last));
-        let table = Table::of(precision, unit, |table| table.buckets(from, to) <= limit);
+        let Some(first_positive) = first_positive else { return Some((first, last)) };
+        let ordinal = |cell: Cell| shape_of(precision).first_ordinal(cell.0) + cell.1;
+        let (from, to) = (ordinal(first_positive), ordinal(last));
+        let table = Table::finest_fitting(precision, unit, |table| table.bucket_count(from, to) <= limit);
         self.scale -= table.shift;
         self.offset = table.indexes[from];
-        self.counts.resize(table.buckets(from, to), 0);
+        self.counts.resize(table.bucket_count(from, to), 0);
         for (octave, cells) in octaves {
             let base = shape_of(precision).first_ordinal(octave);
             table.add(&mut self.counts, self.offset, (base, cells), (from, to + 1));
@@ -80,20 +80,20 @@ pub(super) fn occupied_ends<'a>(
 
 /// Returns the minimum and maximum of a delta whose first and last non-empty cells are `ends`.
 ///
-/// An extreme is exact if `seen` has a value in that cell. Otherwise it is the cell's bound,
+/// An extreme is exact if `interval_extremes` has a value in that cell. Otherwise it is the cell's bound,
 /// clamped to the all-time extreme of `now`.
 pub(super) fn extremes_between(
     ends: Option<(Cell, Cell)>,
     now: &HistogramSnapshot,
-    seen: Option<Extremes>,
+    interval_extremes: Option<Extremes>,
 ) -> Option<(u64, u64)> {
     let bounds = |(octave, index): Cell| bucket_bounds(shape_of(now.precision()), octave, index);
-    let ((low, lowest), (highest, high)) = ends.map(|(a, b)| (bounds(a), bounds(b)))?;
+    let ((first_low, first_high), (last_low, last_high)) = ends.map(|(a, b)| (bounds(a), bounds(b)))?;
     let (all_min, all_max) = now.min().zip(now.max())?;
-    let exact = seen.filter(|seen| !seen.is_empty()).map(|seen| (!seen.not_min, seen.max));
-    let min = exact.map(|exact| exact.0).filter(|min| (low..=lowest).contains(min));
-    let max = exact.map(|exact| exact.1).filter(|max| (highest..=high).contains(max));
-    Some((min.unwrap_or(low.max(all_min)), max.unwrap_or(high.min(all_max))))
+    let exact = interval_extremes.filter(|interval_extremes| !interval_extremes.is_empty()).map(|interval_extremes| (!interval_extremes.not_min, interval_extremes.max));
+    let min = exact.map(|exact| exact.0).filter(|min| (first_low..=first_high).contains(min));
+    let max = exact.map(|exact| exact.1).filter(|max| (last_low..=last_high).contains(max));
+    Some((min.unwrap_or(first_low.max(all_min)), max.unwrap_or(last_high.min(all_max))))
 }
 
 /// Maps HDR cells to buckets at one scale.
@@ -110,13 +110,13 @@ struct Table {
 /// The number of scales, from 256 buckets per power of two down to two buckets that split at 1.
 const SHIFTS: usize = 16;
 /// Three precisions, each recorded either in the exported unit or in nanoseconds.
-const SHAPES: usize = 6;
+const TABLE_KINDS: usize = 6;
 
 impl Table {
     /// Returns the finest table that `fits`, or the coarsest if none does.
-    fn of(precision: Precision, unit: Unit, fits: impl Fn(&Table) -> bool) -> &'static Table {
-        static TABLES: [[OnceBox<Table>; SHIFTS]; SHAPES] =
-            [const { [const { OnceBox::new() }; SHIFTS] }; SHAPES];
+    fn finest_fitting(precision: Precision, unit: Unit, fits: impl Fn(&Table) -> bool) -> &'static Table {
+        static TABLES: [[OnceBox<Table>; SHIFTS]; TABLE_KINDS] =
+            [const { [const { OnceBox::new() }; SHIFTS] }; TABLE_KINDS];
         let scaled = unit.divisor() != 1;
         let at = usize::from(precision.figures() - 1) * 2 + usize::from(scaled);
         let tables = (0..SHIFTS).map(|shift| {
@@ -148,7 +148,7 @@ impl Table {
     }
 
     /// Returns the number of buckets that the ordinals `from..=to` span.
-    fn buckets(&self, from: usize, to: usize) -> usize {
+    fn bucket_count(&self, from: usize, to: usize) -> usize {
         (self.indexes[to] - self.indexes[from]) as usize + 1
     }
 
@@ -181,8 +181,8 @@ impl Table {
     }
 }
 
-/// Sums a short slice. A bucket has at most a few dozen cells, and the compiler optimizes a plain
-/// loop for hundreds.
+/// Sums a short slice. The loop is unrolled manually, because a bucket has at most a few dozen
+/// cells, whereas the compiler optimizes a plain loop for hundreds of elements.
 #[inline(always)]
 fn sum(cells: &[u64]) -> u64 {
     let (eights, rest) = cells.as_chunks::<8>();
@@ -228,8 +228,8 @@ mod tests {
         for precision in [Precision::One, Precision::Two, Precision::Three] {
             for unit in [Unit::None, Unit::Nanoseconds] {
                 let ordinals = exponential::indexes(precision, unit).len();
-                let table = Table::of(precision, unit, |table| table.buckets(1, ordinals - 1) <= 2);
-                assert!(table.buckets(1, ordinals - 1) <= crate::limits::MIN_OTLP_BUCKETS);
+                let table = Table::finest_fitting(precision, unit, |table| table.bucket_count(1, ordinals - 1) <= 2);
+                assert!(table.bucket_count(1, ordinals - 1) <= crate::limits::MIN_OTLP_BUCKETS);
             }
         }
     }

@@ -4,7 +4,7 @@
 //! receiver that keeps the last value of each series would show it for minutes. A delta stream
 //! needs no marker, because it ends when its points stop.
 
-use super::plan::{SummaryMetric, by_metric, nanoseconds};
+use super::plan::{SummaryMetric, split_into_metrics, nanoseconds};
 use super::{Settings, Temporality};
 use crate::summaries::{Role, Summaries};
 use crate::{REJECTED, REJECTED_HELP};
@@ -13,7 +13,7 @@ use tachometer_engine::columns::{Diff, Position, is_gauge};
 use tachometer_engine::naming::Labels;
 use tachometer_engine::{Buckets, Definition, Kind, Precision, Unit};
 
-/// `DATA_POINT_FLAGS_NO_RECORDED_VALUE_MASK`
+/// The flag of an end marker, which OTLP calls `DATA_POINT_FLAGS_NO_RECORDED_VALUE_MASK`.
 pub(super) const NO_RECORDED_VALUE: u64 = 1;
 
 #[derive(Debug)]
@@ -58,7 +58,7 @@ impl EndMarkers {
                 // A summary's point ends when its count series does.
                 Role::Total(at) if summaries.all[at].counts == index => {
                     let summary = &summaries.all[at];
-                    let points = positions.iter().map(|it| summary.points[it.at].clone());
+                    let points = positions.iter().map(|position| summary.points[position.at].clone());
                     let definition = &layout.families[summary.family].definition;
                     markers
                         .summaries
@@ -71,11 +71,11 @@ impl EndMarkers {
             if temporality == Temporality::Delta && !is_gauge(definition.kind) {
                 continue;
             }
-            let series = Vec::from_iter(positions.iter().map(|it| &family.series[it.at]));
-            for chunk in by_metric(definition, &series, settings) {
-                let points = chunk.iter().map(|one| ExtraPoint {
-                    labels: one.labels.clone(),
-                    created: (!is_gauge(definition.kind)).then(|| nanoseconds(one.created())),
+            let series = Vec::from_iter(positions.iter().map(|position| &family.series[position.at]));
+            for chunk in split_into_metrics(definition, &series, settings) {
+                let points = chunk.iter().map(|series| ExtraPoint {
+                    labels: series.labels.clone(),
+                    created: (!is_gauge(definition.kind)).then(|| nanoseconds(series.created())),
                     count: None,
                 });
                 let (definition, points) = (definition.clone(), points.collect());

@@ -6,7 +6,7 @@
 
 use super::buckets::Buckets;
 use super::extra::{ExtraMetric, NO_RECORDED_VALUE};
-use super::plan::{Format, Metric, SummaryMetric, nanoseconds, number as temporality_number, ucum};
+use super::plan::{Format, Metric, SummaryMetric, nanoseconds, temporality_number, ucum};
 use super::walk::{Explicit, HistogramPoint, Number, NumberPoint, PointBuckets};
 use super::{SCOPE_NAME, Settings, Temporality};
 use crate::exemplars::ids;
@@ -58,11 +58,9 @@ impl Format for Json {
         points: &mut Vec<Range<usize>>,
     ) -> Range<usize> {
         let from = self.metrics.len();
-        head(&mut self.metrics, definition, temporality);
+        write_metric_prefix(&mut self.metrics, definition, temporality);
         let text = from..self.metrics.len();
-        for one in series {
-            let from = self.metrics.len();
-            open_point(&mut self.metrics, &one.labels);
+        for series in series { let from = self.metrics.len(); open_point(&mut self.metrics, &series.labels);
             points.push(from..self.metrics.len());
         }
         text
@@ -77,7 +75,7 @@ impl Format for Json {
     }
 
     fn open_part(&self, out: &mut Vec<u8>, first: bool) {
-        separate(out, first);
+        write_separator(out, first);
         out.extend_from_slice(&self.part);
     }
 
@@ -86,7 +84,7 @@ impl Format for Json {
     }
 
     fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric, first: bool) {
-        separate(out, first);
+        write_separator(out, first);
         out.extend_from_slice(&self.metrics[metric.text.clone()]);
     }
 
@@ -95,17 +93,17 @@ impl Format for Json {
     }
 
     fn number(&self, out: &mut Vec<u8>, (_, first): (usize, bool), point: NumberPoint<'_>) {
-        separate(out, first);
+        write_separator(out, first);
         out.extend_from_slice(&self.metrics[point.text.clone()]);
         end_point(out, point.start, point.time, Some(point.number));
     }
 
     fn histogram(&mut self, out: &mut Vec<u8>, first: bool, point: &HistogramPoint<'_>) {
-        separate(out, first);
+        write_separator(out, first);
         out.extend_from_slice(&self.metrics[point.text.clone()]);
-        integer(out, b"\"startTimeUnixNano\":\"", point.start);
-        integer(out, b",\"timeUnixNano\":\"", point.time);
-        integer(out, b",\"count\":\"", point.count);
+        quoted_integer(out, b"\"startTimeUnixNano\":\"", point.start);
+        quoted_integer(out, b",\"timeUnixNano\":\"", point.time);
+        quoted_integer(out, b",\"count\":\"", point.count);
         float(out, b",\"sum\":", point.sum);
         match point.buckets {
             PointBuckets::Exponential(buckets) => exponential(out, buckets),
@@ -113,9 +111,9 @@ impl Format for Json {
         }
         if let Some(exemplars) = point.exemplars() {
             out.extend_from_slice(b",\"exemplars\":[");
-            for (index, (time, value, one)) in exemplars.enumerate() {
-                separate(out, index == 0);
-                exemplar(out, time, value, one);
+            for (index, (time, value, recorded)) in exemplars.enumerate() {
+                write_separator(out, index == 0);
+                exemplar(out, time, value, recorded);
             }
             out.push(b']');
         }
@@ -135,20 +133,20 @@ impl Format for Json {
         snapshot: Option<&Snapshot>,
     ) {
         let value = |series: &Scalar| snapshot.map_or(0.0, |snapshot| series.value(snapshot));
-        separate(out, first);
+        write_separator(out, first);
         metadata(out, &metric.definition);
         out.extend_from_slice(b",\"summary\":{\"dataPoints\":[");
         for (index, point) in metric.points.iter().enumerate() {
-            separate(out, index == 0);
+            write_separator(out, index == 0);
             open_point(out, point.labels());
             let start = nanoseconds(point.count.series.created()).min(time);
-            integer(out, b"\"startTimeUnixNano\":\"", start);
-            integer(out, b",\"timeUnixNano\":\"", time);
-            integer(out, b",\"count\":\"", snapshot.map_or(0, |snapshot| point.count(snapshot)));
+            quoted_integer(out, b"\"startTimeUnixNano\":\"", start);
+            quoted_integer(out, b",\"timeUnixNano\":\"", time);
+            quoted_integer(out, b",\"count\":\"", snapshot.map_or(0, |snapshot| point.count(snapshot)));
             float(out, b",\"sum\":", value(&point.sum));
             out.extend_from_slice(b",\"quantileValues\":[");
             for (index, (quantile, series)) in point.quantiles.iter().enumerate() {
-                separate(out, index == 0);
+                write_separator(out, index == 0);
                 float(out, b"{\"quantile\":", *quantile);
                 float(out, b",\"value\":", value(series));
                 out.push(b'}');
@@ -163,10 +161,10 @@ impl Format for Json {
     }
 
     fn extra(&self, out: &mut Vec<u8>, first: bool, time: u64, metric: &ExtraMetric) {
-        separate(out, first);
-        head(out, &metric.definition, metric.temporality);
+        write_separator(out, first);
+        write_metric_prefix(out, &metric.definition, metric.temporality);
         for (index, point) in metric.points.iter().enumerate() {
-            separate(out, index == 0);
+            write_separator(out, index == 0);
             open_point(out, &point.labels);
             if metric.definition.kind == Kind::FloatHistogram {
                 out.extend_from_slice(b"\"count\":\"0\",\"sum\":0.0");
@@ -182,12 +180,12 @@ impl Format for Json {
 
 fn exponential(out: &mut Vec<u8>, buckets: &Buckets) {
     int32(out, b",\"scale\":", buckets.scale);
-    integer(out, b",\"zeroCount\":\"", buckets.zero_count);
+    quoted_integer(out, b",\"zeroCount\":\"", buckets.zero_count);
     int32(out, b",\"positive\":{\"offset\":", buckets.offset);
     out.extend_from_slice(b",\"bucketCounts\":[");
     for (index, &count) in buckets.counts.iter().enumerate() {
-        separate(out, index == 0);
-        integer(out, b"\"", count);
+        write_separator(out, index == 0);
+        quoted_integer(out, b"\"", count);
     }
     out.extend_from_slice(b"]}");
 }
@@ -195,12 +193,12 @@ fn exponential(out: &mut Vec<u8>, buckets: &Buckets) {
 fn explicit(out: &mut Vec<u8>, buckets: Explicit<'_>) {
     out.extend_from_slice(b",\"bucketCounts\":[");
     for (index, count) in buckets.counts().enumerate() {
-        separate(out, index == 0);
-        integer(out, b"\"", count);
+        write_separator(out, index == 0);
+        quoted_integer(out, b"\"", count);
     }
     out.extend_from_slice(b"],\"explicitBounds\":[");
     for (index, bound) in buckets.bounds.iter().enumerate() {
-        separate(out, index == 0);
+        write_separator(out, index == 0);
         float(out, b"", *bound);
     }
     out.push(b']');
@@ -219,7 +217,7 @@ fn metadata(out: &mut Vec<u8>, definition: &Definition) {
 }
 
 /// Writes a metric up to its first point.
-fn head(out: &mut Vec<u8>, definition: &Definition, temporality: Temporality) {
+fn write_metric_prefix(out: &mut Vec<u8>, definition: &Definition, temporality: Temporality) {
     metadata(out, definition);
     let is_gauge = is_gauge(definition.kind);
     out.extend_from_slice(match definition.kind {
@@ -250,20 +248,19 @@ fn open_point(out: &mut Vec<u8>, labels: &Labels) {
 /// Writes a scalar point's timestamps and its value, or the no-value flag, and closes the point.
 fn end_point(out: &mut Vec<u8>, start: Option<u64>, time: u64, number: Option<Number>) {
     if let Some(start) = start {
-        integer(out, b"\"startTimeUnixNano\":\"", start);
+        quoted_integer(out, b"\"startTimeUnixNano\":\"", start);
         out.push(b',');
     }
-    integer(out, b"\"timeUnixNano\":\"", time);
+    quoted_integer(out, b"\"timeUnixNano\":\"", time);
     match number {
-        Some(number) => value(out, number),
+        Some(number) => write_value(out, number),
         None => int32(out, b",\"flags\":", NO_RECORDED_VALUE as i32),
     }
     out.push(b'}');
 }
 
 fn exemplar(out: &mut Vec<u8>, time: u64, number: Number, exemplar: &Exemplar) {
-    integer(out, b"{\"timeUnixNano\":\"", time);
-    value(out, number);
+    quoted_integer(out, b"{\"timeUnixNano\":\"", time); write_value(out, number);
     let (trace, span) = ids(exemplar);
     if exemplar.span_id != [0; 8] {
         out.extend_from_slice(b",\"spanId\":\"");
@@ -275,7 +272,7 @@ fn exemplar(out: &mut Vec<u8>, time: u64, number: Number, exemplar: &Exemplar) {
     out.extend_from_slice(b"\"}");
 }
 
-fn separate(out: &mut Vec<u8>, first: bool) {
+fn write_separator(out: &mut Vec<u8>, first: bool) {
     if !first {
         out.push(b',');
     }
@@ -285,7 +282,7 @@ fn separate(out: &mut Vec<u8>, first: bool) {
 fn attributes(out: &mut Vec<u8>, attributes: &[(String, String)]) {
     out.extend_from_slice(b"\"attributes\":[");
     for (index, (key, value)) in attributes.iter().enumerate() {
-        separate(out, index == 0);
+        write_separator(out, index == 0);
         out.push(b'{');
         string_field(out, b"key", key);
         out.extend_from_slice(b",\"value\":{");
@@ -304,7 +301,7 @@ fn string_field(out: &mut Vec<u8>, key: &[u8], text: &str) {
 }
 
 /// Writes `key` and a 64-bit integer as a string. `key` must include the opening quote.
-fn integer(out: &mut Vec<u8>, key: &[u8], value: impl itoa::Integer) {
+fn quoted_integer(out: &mut Vec<u8>, key: &[u8], value: impl itoa::Integer) {
     out.extend_from_slice(key);
     number::integer(out, value);
     out.push(b'"');
@@ -316,9 +313,9 @@ fn int32(out: &mut Vec<u8>, key: &[u8], value: i32) {
     number::integer(out, value);
 }
 
-fn value(out: &mut Vec<u8>, number: Number) {
+fn write_value(out: &mut Vec<u8>, number: Number) {
     match number {
-        Number::Int(value) => integer(out, b",\"asInt\":\"", value),
+        Number::Int(value) => quoted_integer(out, b",\"asInt\":\"", value),
         Number::Double(value) => float(out, b",\"asDouble\":", value),
     }
 }

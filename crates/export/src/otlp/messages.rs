@@ -1,7 +1,7 @@
 //! Shared writers for OTLP protobuf messages: metrics, attributes and exemplars.
 
 use super::Temporality;
-use super::plan::{number, ucum};
+use super::plan::{temporality_number, ucum};
 use super::walk::{Explicit, Number};
 use crate::wire::Wire;
 use tachometer_engine::columns::{is_counter, is_gauge};
@@ -107,7 +107,7 @@ pub(super) fn explicit_buckets(out: &mut Vec<u8>, buckets: Explicit<'_>, sum: f6
     }
 }
 
-/// Writes a complete metric, with `points` as its last bytes.
+/// Writes a complete metric. The encoded `points` come last.
 pub(super) fn metric(
     out: &mut Vec<u8>,
     definition: &Definition,
@@ -119,7 +119,7 @@ pub(super) fn metric(
         metadata(out, definition);
         out.message(data_field(kind), |out| {
             if !is_gauge(kind) {
-                out.uint(field::TEMPORALITY, number(temporality));
+                out.uint(field::TEMPORALITY, temporality_number(temporality));
             }
             out.uint(field::IS_MONOTONIC, is_counter(kind).into());
             out.extend_from_slice(points);

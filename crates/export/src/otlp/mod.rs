@@ -110,14 +110,14 @@ pub struct OtlpEncoder {
     settings: Settings,
     encoding: Encoding,
     /// The ID of the layout that `plan` was built for, or zero.
-    layout: u64,
+    layout_id: u64,
     plan: RequestPlan,
     /// Positioned at the last delivered snapshot.
     cursor: Cursor,
     /// Scratch space for the current histogram.
     scratch: (Buckets, HistogramIncrease),
-    /// See [`Walk::ends`].
-    ends: Vec<(usize, usize)>,
+    /// See [`Walk::part_ends`].
+    part_ends: Vec<(usize, usize)>,
 }
 
 /// The encoder's configuration.
@@ -179,11 +179,11 @@ impl OtlpEncoder {
         OtlpEncoder {
             settings,
             encoding,
-            layout: 0,
+            layout_id: 0,
             plan: RequestPlan::default(),
             cursor: Cursor::new(Tracked::Series),
             scratch: Default::default(),
-            ends: Vec::new(),
+            part_ends: Vec::new(),
         }
     }
 
@@ -248,16 +248,16 @@ impl OtlpEncoder {
     }
 
     fn invalidate_plan(&mut self) {
-        self.layout = 0;
+        self.layout_id = 0;
         self.plan = RequestPlan::default();
     }
 
     /// Marks the most recently encoded request as delivered, or as stored where it will not be
     /// lost.
     ///
-    /// With [`Temporality::Delta`], the next request then starts where that one ended. Without this
-    /// call, the next request covers the same time span again, so a failed request loses no data.
-    /// With [`Temporality::Cumulative`], the call is optional.
+    /// With [`Temporality::Delta`], the next request then starts where the delivered request ended.
+    /// Without this call, the next request covers the same time span again, so a failed request
+    /// loses no data. With [`Temporality::Cumulative`], the call is optional.
     ///
     /// A sender that retries with the same bytes should commit as soon as it has stored them. This
     /// is the right approach whenever it is unknown whether the receiver accepted a request. A
@@ -320,23 +320,23 @@ impl Encoder for OtlpEncoder {
             self.cursor.commit();
         }
         let layout = &snapshot.columns().layout;
-        if self.layout != layout.id {
+        if self.layout_id != layout.id {
             self.plan = match &mut self.encoding {
                 Encoding::Protobuf(format) => RequestPlan::of(layout, &self.settings, format),
                 Encoding::Json(format) => RequestPlan::of(layout, &self.settings, format),
             };
-            self.layout = layout.id;
+            self.layout_id = layout.id;
         }
-        let OtlpEncoder { settings, plan, cursor, scratch, ends, .. } = self;
+        let OtlpEncoder { settings, plan, cursor, scratch, part_ends, .. } = self;
         let diff = cursor.diff(snapshot);
         let ended = &EndMarkers::of(diff, settings);
         match &mut self.encoding {
             Encoding::Protobuf(format) => {
-                Walk { format, snapshot, plan, diff, ended, settings, scratch, ends }
+                Walk { format, snapshot, plan, diff, ended, settings, scratch, part_ends }
                     .write(sink)?;
             }
             Encoding::Json(format) => {
-                Walk { format, snapshot, plan, diff, ended, settings, scratch, ends }
+                Walk { format, snapshot, plan, diff, ended, settings, scratch, part_ends }
                     .write(sink)?;
             }
         }

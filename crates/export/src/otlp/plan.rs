@@ -78,11 +78,12 @@ pub(super) trait Format {
     fn open(&self, _: &mut Vec<u8>) {}
     fn close(&self, _: &mut Vec<u8>) {}
 
-    /// Opens a `ResourceMetrics` with one `ScopeMetrics`. `close_part` takes its start offset.
+    /// Opens a `ResourceMetrics` with one `ScopeMetrics`. Pass the offset at which the part starts
+    /// to `close_part`.
     fn open_part(&self, out: &mut Vec<u8>, first: bool);
     fn close_part(&self, out: &mut Vec<u8>, at: usize);
 
-    /// Opens a metric. `close_metric` takes its start offset.
+    /// Opens a metric. Pass the offset at which the metric starts to `close_metric`.
     fn open_metric(&self, out: &mut Vec<u8>, metric: &Metric, first: bool);
     fn close_metric(&self, out: &mut Vec<u8>, metric: &Metric, at: usize);
 
@@ -92,7 +93,7 @@ pub(super) trait Format {
 
     /// Copies the cached point of an unchanged histogram and updates its timestamps. Returns
     /// `false` on a cache miss.
-    fn repeat(&self, _: &mut Vec<u8>, _: &Snapshot, _: &Point, _times: [u64; 2]) -> bool {
+    fn copy_unchanged(&self, _: &mut Vec<u8>, _: &Snapshot, _: &Point, _times: [u64; 2]) -> bool {
         false
     }
 
@@ -126,7 +127,7 @@ pub(super) fn ucum(definition: &Definition) -> &'static str {
 }
 
 /// Returns the OTLP enum value of a temporality.
-pub(super) fn number(temporality: Temporality) -> u64 {
+pub(super) fn temporality_number(temporality: Temporality) -> u64 {
     match temporality {
         Temporality::Delta => 1,
         Temporality::Cumulative => 2,
@@ -149,19 +150,19 @@ impl RequestPlan {
     ) -> RequestPlan {
         format.begin_layout(settings, layout);
         let RequestPlan { mut metrics, mut points, mut summaries } = RequestPlan::default();
-        let complete = Summaries::of(layout);
-        for summary in &complete.all {
+        let layout_summaries = Summaries::of(layout);
+        for summary in &layout_summaries.all {
             let definition = &layout.families[summary.family].definition;
             summaries.extend(SummaryMetric::split(definition, &summary.points));
         }
         for (index, family) in layout.families.iter().enumerate() {
-            if !matches!(complete.role(index), Role::Independent) {
+            if !matches!(layout_summaries.role(index), Role::Independent) {
                 continue;
             }
             let Definition { kind, unit, .. } = *family.definition;
             let temporality = settings.temporality_of(kind);
             let all = Vec::from_iter(&family.series);
-            for series in by_metric(&family.definition, &all, settings) {
+            for series in split_into_metrics(&family.definition, &all, settings) {
                 let (from, mut texts) = (points.len(), Vec::with_capacity(series.len()));
                 let text =
                     format.render_metric(&family.definition, temporality, series, &mut texts);
@@ -178,7 +179,7 @@ impl RequestPlan {
 }
 
 /// Divides a family's series among metrics.
-pub(super) fn by_metric<'a>(
+pub(super) fn split_into_metrics<'a>(
     definition: &Definition,
     series: &'a [&'a SeriesLayout],
     settings: &Settings,
@@ -188,7 +189,7 @@ pub(super) fn by_metric<'a>(
         Kind::FloatHistogram => definition.buckets.bounds(definition.unit).len() * PAIR_BYTES,
         _ => 0,
     };
-    split(series, move |one| point_bytes(&one.labels).saturating_add(buckets))
+    split(series, move |item| point_bytes(&item.labels).saturating_add(buckets))
 }
 
 /// Estimates the size of a point, excluding buckets and quantiles.
@@ -197,11 +198,11 @@ fn point_bytes(labels: &Labels) -> usize {
 }
 
 /// Splits points into non-empty chunks, one per metric, that each fill about half of a part.
-fn split<T>(mut rest: &[T], bytes_of: impl Fn(&T) -> usize) -> impl Iterator<Item = &[T]> {
+fn split<T>(mut rest: &[T], estimate_bytes: impl Fn(&T) -> usize) -> impl Iterator<Item = &[T]> {
     std::iter::from_fn(move || {
         let mut bytes = 0usize;
-        let fits = |one: &&T| {
-            bytes = bytes.saturating_add(bytes_of(one));
+        let fits = |item: &&T| {
+            bytes = bytes.saturating_add(estimate_bytes(item));
             bytes <= Sink::FULL / 2
         };
         let (chunk, others) = rest.split_at_checked(rest.iter().take_while(fits).count().max(1))?;

@@ -15,7 +15,7 @@ use super::messages::{
     FIXED64_LEN, attributes, attributes_field, data_field, exemplar, exemplar_len,
     explicit_buckets, field, metadata, metric,
 };
-use super::plan::{Format, Metric, Point, SummaryMetric, nanoseconds, number};
+use super::plan::{Format, Metric, Point, SummaryMetric, nanoseconds, temporality_number};
 use super::walk::{Explicit, HistogramPoint, Number, NumberPoint, PointBuckets};
 use super::{SCOPE_NAME, Settings, Temporality};
 use crate::cache::HistogramCache;
@@ -75,19 +75,19 @@ impl Format for Protobuf {
             metadata(&mut self.metrics, definition);
             self.metrics.varint((data_field(definition.kind) << 3 | 2).into());
             self.metrics.extend_from_slice(&[0; PADDED_LEN]);
-            self.metrics.uint(field::TEMPORALITY, number(temporality));
+            self.metrics.uint(field::TEMPORALITY, temporality_number(temporality));
             let head = from..self.metrics.len();
-            for one in series {
+            for item in series {
                 let from = self.metrics.len();
-                attributes(&mut self.metrics, attributes_field(definition.kind), &one.labels);
+                attributes(&mut self.metrics, attributes_field(definition.kind), &item.labels);
                 points.push(from..self.metrics.len());
             }
             return head;
         }
         let (mut rendered, has_start) = (Vec::new(), !is_gauge(definition.kind));
-        for one in series {
+        for item in series {
             rendered.message(field::POINTS, |out| {
-                attributes(out, field::NUMBER_ATTRIBUTES, &one.labels);
+                attributes(out, field::NUMBER_ATTRIBUTES, &item.labels);
                 if has_start {
                     out.fixed64(field::START, 0);
                 }
@@ -98,9 +98,9 @@ impl Format for Protobuf {
         }
         metric(&mut self.metrics, definition, temporality, &rendered);
         // The points are the last bytes of the metric.
-        let before = self.metrics.len() - rendered.len() - from;
+        let points_offset = self.metrics.len() - rendered.len() - from;
         for point in points.iter_mut() {
-            point.end += before;
+            point.end += points_offset;
         }
         from..self.metrics.len()
     }
@@ -153,7 +153,7 @@ impl Format for Protobuf {
         fields[2 * FIXED64_LEN + 1..].copy_from_slice(&bits.to_le_bytes());
     }
 
-    fn repeat(
+    fn copy_unchanged(
         &self,
         out: &mut Vec<u8>,
         snapshot: &Snapshot,
@@ -165,9 +165,9 @@ impl Format for Protobuf {
             return false;
         }
         // The two timestamps follow the tag, the length and the attributes.
-        let is_continued = |byte: &&u8| **byte >= 0x80;
-        let length = 1 + out[begin + 1..].iter().take_while(is_continued).count();
-        let at = begin + 1 + length + point.text.len();
+        let has_continuation_bit = |byte: &&u8| **byte >= 0x80;
+        let prefix_len = 1 + out[begin + 1..].iter().take_while(has_continuation_bit).count();
+        let at = begin + 1 + prefix_len + point.text.len();
         for (field, time) in out[at..].chunks_exact_mut(FIXED64_LEN).zip(times) {
             field[1..].copy_from_slice(&time.to_le_bytes());
         }
@@ -193,7 +193,7 @@ impl Format for Protobuf {
         metric: &SummaryMetric,
         snapshot: Option<&Snapshot>,
     ) {
-        let point = |out: &mut Vec<u8>, point: &SummaryPoint| {
+        let write_point = |out: &mut Vec<u8>, point: &SummaryPoint| {
             let value = |series: &Scalar| snapshot.map_or(0.0, |snapshot| series.value(snapshot));
             attributes(out, field::SUMMARY_ATTRIBUTES, point.labels());
             out.fixed64(field::START, nanoseconds(point.count.series.created()).min(time));
@@ -211,8 +211,8 @@ impl Format for Protobuf {
         out.message(field::METRICS, |out| {
             metadata(out, &metric.definition);
             out.message(field::SUMMARY, |out| {
-                for one in &metric.points {
-                    out.message(field::POINTS, |out| point(out, one));
+                for item in &metric.points {
+                    out.message(field::POINTS, |out| write_point(out, item));
                 }
             });
         });
@@ -249,27 +249,25 @@ impl Protobuf {
         self.packed.clear();
         varints(&mut self.packed, &buckets.counts);
         let packed = self.packed.len();
-        let offset = uint_len(zigzag(buckets.offset.into()));
-        let positive = match packed {
+        let offset_len = uint_len(zigzag(buckets.offset.into())); let positive_len = match packed {
             0 => 0,
-            packed => offset + 1 + varint_len(packed as u64) + packed,
+            packed => offset_len + 1 + varint_len(packed as u64) + packed,
         };
         // Start, time, count and sum are always written. Other fields are omitted if unset.
-        let extremes = point.extremes.map_or(0, |_| 2 * FIXED64_LEN);
-        let zeros = if buckets.zero_count == 0 { 0 } else { FIXED64_LEN };
-        let scale = uint_len(zigzag(buckets.scale.into()));
-        let positive_field =
-            if packed == 0 { 0 } else { 1 + varint_len(positive as u64) + positive };
+        let extremes_len = point.extremes.map_or(0, |_| 2 * FIXED64_LEN);
+        let zero_count_len = if buckets.zero_count == 0 { 0 } else { FIXED64_LEN };
+        let scale_len = uint_len(zigzag(buckets.scale.into()));
+        let positive_field_len =
+            if packed == 0 { 0 } else { 1 + varint_len(positive_len as u64) + positive_len };
         let exemplars = point.exemplars().into_iter().flatten();
         let exemplar_bytes: usize =
-            exemplars.clone().map(|(_, _, one)| 2 + exemplar_len(one)).sum();
+            exemplars.clone().map(|(_, _, item)| 2 + exemplar_len(item)).sum();
         let len = attributes.len()
             + 4 * FIXED64_LEN
-            + scale
-            + zeros
-            + positive_field
+            + scale_len + zero_count_len
+            + positive_field_len
             + exemplar_bytes
-            + extremes;
+            + extremes_len;
 
         out.length(field::POINTS, len);
         let from = out.len();
@@ -279,16 +277,16 @@ impl Protobuf {
         out.fixed64(field::COUNT, point.count);
         out.double(field::HISTOGRAM_SUM, point.sum);
         out.sint(field::SCALE, buckets.scale.into());
-        if zeros > 0 {
+        if zero_count_len > 0 {
             out.fixed64(field::ZERO_COUNT, buckets.zero_count);
         }
         if packed > 0 {
-            out.length(field::POSITIVE, positive);
+            out.length(field::POSITIVE, positive_len);
             out.sint(field::OFFSET, buckets.offset.into());
             out.bytes(field::BUCKET_COUNTS, &self.packed);
         }
-        for (time, value, one) in exemplars {
-            exemplar(out, time, value, one);
+        for (time, value, item) in exemplars {
+            exemplar(out, time, value, item);
         }
         if let Some((min, max)) = point.extremes {
             out.double(field::MIN, min);
@@ -299,7 +297,7 @@ impl Protobuf {
 
     fn explicit(&self, out: &mut Vec<u8>, point: &HistogramPoint<'_>, buckets: Explicit<'_>) {
         let estimated_len = point.text.len() + 2 * size_of_val(buckets.bounds) + 6 * FIXED64_LEN;
-        out.message_like(field::POINTS, estimated_len, |out| {
+        out.message_with_hint(field::POINTS, estimated_len, |out| {
             out.extend_from_slice(&self.metrics[point.text.clone()]);
             out.fixed64(field::START, point.start);
             out.fixed64(field::TIME, point.time);
@@ -337,7 +335,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn padded_lengths() {
+    fn a_length_is_padded_to_four_bytes() {
         let mut out = vec![0; PADDED_LEN + 300];
         set_length(&mut out, 0);
         assert_eq!(out[..PADDED_LEN], [0xAC, 0x82, 0x80, 0x00]);

@@ -32,11 +32,12 @@ impl OtlpRequests {
         self.encoder.settings.temporality == Temporality::Delta
     }
 
-    /// Lifts the limit on buckets, for requests that are converted to explicit buckets afterwards.
+    /// Raises the limit on buckets, for requests that are converted to explicit buckets afterwards.
     pub fn keep_all_buckets(&mut self) {
         self.encoder.settings.max_buckets = 1 << 16;
-        // The plan stays until the next snapshot, because requests may still be unanswered.
-        self.encoder.layout = 0;
+        // Rebuild the plan only with the next snapshot, because unsettled requests still refer to
+        // it.
+        self.encoder.layout_id = 0;
     }
 
     /// Returns the request bodies for `snapshot`. Each has at most `max_bytes` bytes, unless a
@@ -47,12 +48,13 @@ impl OtlpRequests {
             Encoding::Protobuf(_) => (&b""[..], &b""[..]),
             Encoding::Json(_) => (json::OPEN, json::CLOSE),
         };
-        let ends = &self.encoder.ends;
+        let part_ends = &self.encoder.part_ends;
         let (mut bodies, mut from) = (Vec::new(), open.len());
         self.requests.clear();
-        for (at, &(end, metrics)) in ends.iter().enumerate() {
-            let next = ends.get(at + 1).map(|next| next.0 - from + open.len() + close.len());
-            if from < end && next.is_none_or(|next| next > max_bytes) {
+        for (at, &(end, metrics)) in part_ends.iter().enumerate() {
+            // The size of this request if the next part were added to it.
+            let extended_len = part_ends.get(at + 1).map(|next| next.0 - from + open.len() + close.len());
+            if from < end && extended_len.is_none_or(|len| len > max_bytes) {
                 let parts = &encoded[from..end];
                 bodies.push([open, parts.strip_prefix(b",").unwrap_or(parts), close].concat());
                 self.requests.push((metrics, false));

@@ -4,7 +4,7 @@ use super::buckets::{Buckets, extremes_between, occupied_ends};
 use super::extra::{EndMarkers, rejected};
 use super::plan::{Format, Metric, Point, RequestPlan, nanoseconds};
 use super::{Settings, Sink, Temporality};
-use crate::number::normal;
+use crate::number::normalize_nan;
 use std::io;
 use std::ops::Range;
 use tachometer_engine::columns::HistogramExt as _;
@@ -96,10 +96,10 @@ impl HistogramPoint<'_> {
         &self,
     ) -> Option<impl Iterator<Item = (u64, Number, &Exemplar)> + Clone> {
         let all = self.snapshot.columns().exemplars[self.at].as_ref()?;
-        let timed = all.iter().map(|one| (nanoseconds(one.unix_time), one));
+        let timed = all.iter().map(|exemplar| (nanoseconds(exemplar.unix_time), exemplar));
         let in_range =
             timed.filter(|(time, _)| self.exemplars_after.is_none_or(|after| *time > after));
-        Some(in_range.map(|(time, one)| (time, exported_count(one.value, self.unit), one)))
+        Some(in_range.map(|(time, exemplar)| (time, exported_count(exemplar.value, self.unit), exemplar)))
     }
 }
 
@@ -114,7 +114,7 @@ pub(super) struct Walk<'a, F> {
     pub(super) scratch: &'a mut (Buckets, HistogramIncrease),
     /// For each part: its end offset in the buffer, and the number of planned metrics written so
     /// far.
-    pub(super) ends: &'a mut Vec<(usize, usize)>,
+    pub(super) part_ends: &'a mut Vec<(usize, usize)>,
 }
 
 impl<F: Format> Walk<'_, F> {
@@ -123,12 +123,12 @@ impl<F: Format> Walk<'_, F> {
         let time = nanoseconds(self.snapshot.unix_time());
         self.format.open(sink.buffer);
         let mut parts = Parts::default();
-        self.ends.clear();
+        self.part_ends.clear();
         for (index, metric) in plan.metrics.iter().enumerate() {
             let first = parts.ensure_open(self.format, sink.buffer);
             self.metric(sink.buffer, metric, time, first);
             if parts.close_if_full(self.format, sink)? {
-                self.ends.push((sink.buffer.len(), index + 1));
+                self.part_ends.push((sink.buffer.len(), index + 1));
             }
         }
         let live = plan.summaries.iter().map(|metric| (metric, Some(self.snapshot)));
@@ -136,7 +136,7 @@ impl<F: Format> Walk<'_, F> {
             let first = parts.ensure_open(self.format, sink.buffer);
             self.format.summary(sink.buffer, first, time, metric, values);
             if parts.close_if_full(self.format, sink)? {
-                self.ends.push((sink.buffer.len(), plan.metrics.len()));
+                self.part_ends.push((sink.buffer.len(), plan.metrics.len()));
             }
         }
         let rejections = self.snapshot.rejected_records();
@@ -145,11 +145,11 @@ impl<F: Format> Walk<'_, F> {
             let first = parts.ensure_open(self.format, sink.buffer);
             self.format.extra(sink.buffer, first, time, metric);
             if parts.close_if_full(self.format, sink)? {
-                self.ends.push((sink.buffer.len(), plan.metrics.len()));
+                self.part_ends.push((sink.buffer.len(), plan.metrics.len()));
             }
         }
-        parts.end(self.format, sink.buffer);
-        self.ends.push((sink.buffer.len(), plan.metrics.len()));
+        parts.close(self.format, sink.buffer);
+        self.part_ends.push((sink.buffer.len(), plan.metrics.len()));
         self.format.close(sink.buffer);
         Ok(())
     }
@@ -182,15 +182,15 @@ impl<F: Format> Walk<'_, F> {
             Kind::Counter => {
                 let increase = self.diff.counter(point.value);
                 (
-                    Some(self.start(increase.change, point)),
+                    Some(self.start_time(increase.change, point)),
                     exported_count(increase.amount(), metric.unit),
                 )
             }
             Kind::FloatCounter => {
                 let increase = self.diff.float_counter(point.value);
                 (
-                    Some(self.start(increase.change, point)),
-                    Number::Double(normal(increase.amount())),
+                    Some(self.start_time(increase.change, point)),
+                    Number::Double(normalize_nan(increase.amount())),
                 )
             }
             Kind::UpDownCounter => {
@@ -207,7 +207,7 @@ impl<F: Format> Walk<'_, F> {
 
     /// Returns the start time of an increase.
     #[inline]
-    fn start(&self, change: Change, point: &Point) -> u64 {
+    fn start_time(&self, change: Change, point: &Point) -> u64 {
         if change.is_continued() { nanoseconds(self.diff.earlier_time()) } else { point.created }
     }
 
@@ -217,11 +217,11 @@ impl<F: Format> Walk<'_, F> {
         let now = &snapshot.columns().histograms[point.value];
         let is_cumulative = self.settings.temporality == Temporality::Cumulative;
         let times = [point.created.min(time), time];
-        if is_cumulative && self.format.repeat(out, snapshot, point, times) {
+        if is_cumulative && self.format.copy_unchanged(out, snapshot, point, times) {
             return;
         }
         let change = diff.histogram(point.value, &mut self.scratch.1);
-        let start = self.start(change, point);
+        let start = self.start_time(change, point);
         let (exponential, increase) = &mut *self.scratch;
         let (count, octaves) = (increase.count(), increase.octaves());
         let (ends, buckets) = match now.explicit() {
@@ -237,8 +237,8 @@ impl<F: Format> Walk<'_, F> {
             }
         };
         let extremes = if change.is_continued() {
-            let seen = diff.is_consecutive().then(|| snapshot.columns().extremes[point.value]);
-            extremes_between(ends, &now.detail(), seen)
+            let interval_extremes = diff.is_consecutive().then(|| snapshot.columns().extremes[point.value]);
+            extremes_between(ends, &now.detail(), interval_extremes)
         } else {
             now.min().zip(now.max())
         };
@@ -249,7 +249,7 @@ impl<F: Format> Walk<'_, F> {
             start: start.min(time),
             time,
             count,
-            sum: normal(increase.sum()),
+            sum: normalize_nan(increase.sum()),
             extremes,
             buckets,
             snapshot,
@@ -266,7 +266,7 @@ impl<F: Format> Walk<'_, F> {
 #[derive(Debug, Default)]
 struct Parts {
     /// The start offset of the open part.
-    begin: Option<usize>,
+    open_at: Option<usize>,
     /// The number of closed parts.
     closed: usize,
 }
@@ -275,10 +275,10 @@ impl Parts {
     /// Opens a part unless one is open. Returns `true` if the part is new.
     #[inline]
     fn ensure_open<F: Format>(&mut self, format: &F, out: &mut Vec<u8>) -> bool {
-        if self.begin.is_some() {
+        if self.open_at.is_some() {
             return false;
         }
-        self.begin = Some(out.len());
+        self.open_at = Some(out.len());
         format.open_part(out, self.closed == 0);
         true
     }
@@ -287,17 +287,17 @@ impl Parts {
     /// metric. Returns `true` if the part was closed.
     #[inline]
     fn close_if_full<F: Format>(&mut self, format: &F, sink: &mut Sink<'_>) -> io::Result<bool> {
-        let begin = self.begin.unwrap_or(sink.buffer.len());
-        if sink.buffer.len() - begin < Sink::FULL {
+        let open_at = self.open_at.unwrap_or(sink.buffer.len());
+        if sink.buffer.len() - open_at < Sink::FULL {
             return Ok(false);
         }
-        self.end(format, sink.buffer);
+        self.close(format, sink.buffer);
         sink.pause().map(|()| true)
     }
 
-    fn end<F: Format>(&mut self, format: &F, out: &mut Vec<u8>) {
-        if let Some(begin) = self.begin.take() {
-            format.close_part(out, begin);
+    fn close<F: Format>(&mut self, format: &F, out: &mut Vec<u8>) {
+        if let Some(open_at) = self.open_at.take() {
+            format.close_part(out, open_at);
             self.closed += 1;
         }
     }

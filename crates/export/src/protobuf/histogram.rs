@@ -3,7 +3,7 @@
 use super::{family, metric, timestamp};
 use crate::exemplars::{SPAN_ID, TRACE_ID, ids, latest_in_bucket};
 use crate::native::{FieldNumbers, NativeWriter};
-use crate::number::{exported, normal};
+use crate::number::{exported, normalize_nan};
 use crate::wire::{Scratch, Wire, short_varint};
 use tachometer_engine::columns::FamilyLayout;
 use tachometer_engine::columns::SnapshotExt as _;
@@ -45,7 +45,7 @@ impl Writer {
         body.clear();
         let count = values.count();
         body.uint_always(COUNT, count);
-        body.double(SUM, normal(values.sum_exported()));
+        body.double(SUM, normalize_nan(values.sum_exported()));
         let bounds = family.definition.buckets.bounds(family.definition.unit);
         let counts = bounds.iter().zip(snapshot.columns().cumulative(at));
         if exemplars.is_empty() {
@@ -78,7 +78,7 @@ impl Writer {
         }
         body.extend_from_slice(created);
         let size_hint = labels.len() + body.len();
-        out.message_like(family::METRIC, size_hint, |out| {
+        out.message_with_hint(family::METRIC, size_hint, |out| {
             out.extend_from_slice(labels);
             out.bytes(metric::HISTOGRAM, body);
         });
@@ -107,9 +107,9 @@ fn write_large_bucket(out: &mut Scratch, bound: f64, count: u64) {
         out.uint_always(1, count);
         out.double(2, bound);
     });
-    let mut all = [0; 24];
-    all[..bytes.len()].copy_from_slice(&bytes);
-    out.put(&all, bytes.len());
+    let mut padded = [0; 24];
+    padded[..bytes.len()].copy_from_slice(&bytes);
+    out.put(&padded, bytes.len());
 }
 
 const BUCKET_TAG: u8 = (BUCKET << 3 | 2) as u8;

@@ -2,8 +2,8 @@
 //! out not to support them.
 //!
 //! The count and sum are exact. A bound counts only the native buckets that lie entirely below it.
-//! It therefore never exceeds a later sample of the same histogram, which a receiver would
-//! interpret as a reset.
+//! Its count therefore never exceeds that of a later classic sample. A receiver would interpret
+//! such a decrease as a reset.
 
 use super::{RemoteWriteEncoder, RemoteWriteVersion, downgrade};
 use crate::fields::{Fields, Value};
@@ -23,17 +23,18 @@ pub fn fall_back_to_classic(
     let (layout, is_v2) = (&encoder.messages.layout, version == RemoteWriteVersion::V2);
     let message = downgrade::decompress(body)?;
     let native = if is_v2 { downgrade::message(&message)? } else { message };
-    let (mut out, mut found) = (Vec::with_capacity(native.len() * 2), false);
+    let (mut out, mut has_native) = (Vec::with_capacity(native.len() * 2), false);
+    // Field 1 of a request is a series. In a series, field 2 is a sample and field 4 a histogram.
     for field in Fields::of(&native) {
         let series = field.bytes(1);
         let histograms = || series.into_iter().flat_map(Fields::of).filter_map(|f| f.bytes(4));
         let has_samples = series.is_some_and(|series| Fields::of(series).any(|f| f.number == 2));
         match series {
             Some(series) if histograms().next().is_some() => {
-                found = true;
-                let series = Series::of(series)?;
+                has_native = true;
+                let series = Series::parse(series)?;
                 for histogram in histograms() {
-                    series.classic(histogram, layout, &mut out)?;
+                    series.write_classic(histogram, layout, &mut out)?;
                 }
             }
             // Drop a native histogram's exemplars, because no series has that name any more.
@@ -41,7 +42,7 @@ pub fn fall_back_to_classic(
             _ => out.extend_from_slice(field.raw),
         }
     }
-    found.then(|| snap::raw::Encoder::new().compress_vec(&out).ok()).flatten()
+    has_native.then(|| snap::raw::Encoder::new().compress_vec(&out).ok()).flatten()
 }
 
 struct Series<'a> {
@@ -50,7 +51,7 @@ struct Series<'a> {
 }
 
 impl<'a> Series<'a> {
-    fn of(series: &'a [u8]) -> Option<Series<'a>> {
+    fn parse(series: &'a [u8]) -> Option<Series<'a>> {
         let text = |label: &'a [u8], at| Fields::of(label).find_map(|field| field.bytes(at));
         let labels = Fields::of(series).filter_map(|field| field.bytes(1));
         let labels =
@@ -61,9 +62,10 @@ impl<'a> Series<'a> {
     }
 
     /// Writes a native histogram as classic series. Returns `None` if it is malformed.
-    fn classic(&self, histogram: &[u8], layout: &Layout, out: &mut Vec<u8>) -> Option<()> {
+    fn write_classic(&self, histogram: &[u8], layout: &Layout, out: &mut Vec<u8>) -> Option<()> {
         let (mut count, mut sum, mut schema, mut zeros, mut time) = (0, 0.0f64, 0, 0, 0);
         let (mut spans, mut deltas) = (Vec::new(), Vec::new());
+        // The field numbers are those of `prometheus.Histogram`. Field 11 is a span of buckets.
         for field in Fields::of(histogram) {
             match (field.number, field.value) {
                 (1, value) => count = value.uint().ok()?,
@@ -105,16 +107,16 @@ impl<'a> Series<'a> {
                 let count =
                     cumulative[..cumulative.partition_point(|(end, _)| *end <= bound)].last();
                 let count = value(count.map_or(0, |last| last.1));
-                self.sample(out, "_bucket", Some(&canonical(bound)), count, time);
+                self.write_sample(out, "_bucket", Some(&canonical(bound)), count, time);
             }
         }
-        self.sample(out, "_bucket", Some("+Inf"), value(count), time);
-        self.sample(out, "_sum", None, sum, time);
-        self.sample(out, "_count", None, value(count), time);
+        self.write_sample(out, "_bucket", Some("+Inf"), value(count), time);
+        self.write_sample(out, "_sum", None, sum, time);
+        self.write_sample(out, "_count", None, value(count), time);
         Some(())
     }
 
-    fn sample(&self, out: &mut Vec<u8>, suffix: &str, le: Option<&str>, value: f64, time: u64) {
+    fn write_sample(&self, out: &mut Vec<u8>, suffix: &str, le: Option<&str>, value: f64, time: u64) {
         let name = [self.name, suffix.as_bytes()].concat();
         let mut labels = self.labels_without_name.clone();
         labels.push((b"__name__", &name));

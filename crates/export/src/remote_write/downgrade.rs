@@ -33,68 +33,71 @@ pub(super) fn decompress(body: &[u8]) -> Option<Vec<u8>> {
 
 /// Like [`body`], but for an uncompressed message.
 pub(super) fn message(v2_request: &[u8]) -> Option<Vec<u8>> {
+    // In a 2.0 request, field 4 is a symbol and field 5 a series. In 1.0, field 1 is a series.
     let symbols: Vec<&[u8]> = Fields::of(v2_request).filter_map(|field| field.bytes(4)).collect();
-    let mut families = Families { symbols: &symbols, seen: HashSet::new(), metadata: Vec::new() };
+    let mut converter = Converter { symbols: &symbols, described_families: HashSet::new(), metadata: Vec::new() };
     let mut out = Vec::with_capacity(v2_request.len() * 2);
     let mut fields = Fields::of(v2_request);
     for field in &mut fields {
         let Some(series) = field.bytes(5) else { continue };
         let mut status = Some(());
-        out.message(1, |out| status = families.series(series, out));
+        out.message(1, |out| status = converter.write_series(series, out));
         status?;
     }
-    out.extend_from_slice(&families.metadata);
+    out.extend_from_slice(&converter.metadata);
     fields.end().ok().map(|()| out)
 }
 
-struct Families<'a> {
+struct Converter<'a> {
     symbols: &'a [&'a [u8]],
     /// The families that are already in `metadata`.
-    seen: HashSet<&'a [u8]>,
+    described_families: HashSet<&'a [u8]>,
     metadata: Vec<u8>,
 }
 
-impl<'a> Families<'a> {
+impl<'a> Converter<'a> {
     /// Writes a `TimeSeries`. Returns `None` if it is malformed.
-    fn series(&mut self, series: &'a [u8], out: &mut Vec<u8>) -> Option<()> {
+    fn write_series(&mut self, series: &'a [u8], out: &mut Vec<u8>) -> Option<()> {
         let mut fields = Fields::of(series);
         let mut name = None;
-        let (mut scalar, mut is_quantile) = (false, false);
+        let (mut has_samples, mut is_quantile) = (false, false);
+        // The 2.0 fields are labels (1), samples (2), histograms (3), exemplars (4) and metadata
+        // (5).
         for field in &mut fields {
             match field.number {
-                1 => self.labels(field.bytes(1)?, out, |label, value| match label {
+                1 => self.write_labels(field.bytes(1)?, out, |label, value| match label {
                     b"__name__" => name = Some(value),
                     b"quantile" => is_quantile = true,
                     _ => {}
                 })?,
                 2 => {
-                    scalar = true;
-                    // The third field is the creation time.
+                    has_samples = true;
+                    // The creation time is field 3 of a sample, and field 17 of a histogram.
                     copy_without(3, field.bytes(2)?, 2, out)?;
                 }
                 3 => copy_without(17, field.bytes(3)?, 4, out)?,
-                4 => self.exemplar(field.bytes(4)?, out)?,
+                4 => self.write_exemplar(field.bytes(4)?, out)?,
                 _ => {}
             }
         }
         let metadata_field = Fields::of(series).filter_map(|field| field.bytes(5)).last();
         if let (Some(name), Some(metadata)) = (name, metadata_field) {
-            self.describe(name, scalar, is_quantile, metadata)?;
+            self.add_metadata(name, has_samples, is_quantile, metadata)?;
         }
         fields.end().ok()
     }
 
-    /// Writes the labels that `refs` refer to, and passes each to `seen`.
-    fn labels(
+    /// Writes the labels that `refs` refer to, and passes each to `on_label`.
+    fn write_labels(
         &self,
         mut refs: &[u8],
         out: &mut Vec<u8>,
-        mut seen: impl FnMut(&'a [u8], &'a [u8]),
+        mut on_label: impl FnMut(&'a [u8], &'a [u8]),
     ) -> Option<()> {
         while !refs.is_empty() {
             let [name, value] =
                 [self.symbol(varint(&mut refs).ok()?)?, self.symbol(varint(&mut refs).ok()?)?];
-            seen(name, value);
+            on_label(name, value);
             out.pair(1, name, value);
         }
         Some(())
@@ -104,12 +107,12 @@ impl<'a> Families<'a> {
         self.symbols.get(usize::try_from(at).ok()?).copied()
     }
 
-    fn exemplar(&self, exemplar: &[u8], out: &mut Vec<u8>) -> Option<()> {
+    fn write_exemplar(&self, exemplar: &[u8], out: &mut Vec<u8>) -> Option<()> {
         let mut status = Some(());
         out.message(3, |out| {
             for field in Fields::of(exemplar) {
                 match field.bytes(1) {
-                    Some(refs) => status = status.and(self.labels(refs, out, |_, _| {})),
+                    Some(refs) => status = status.and(self.write_labels(refs, out, |_, _| {})),
                     None => out.extend_from_slice(field.raw),
                 }
             }
@@ -118,10 +121,10 @@ impl<'a> Families<'a> {
     }
 
     /// Adds a family's metadata unless it was already added.
-    fn describe(
+    fn add_metadata(
         &mut self,
         name: &'a [u8],
-        scalar: bool,
+        has_samples: bool,
         is_quantile: bool,
         metadata: &[u8],
     ) -> Option<()> {
@@ -130,10 +133,10 @@ impl<'a> Families<'a> {
         let suffixes = [&b"_bucket"[..], b"_sum", b"_count"];
         let stem = suffixes.iter().find_map(|suffix| name.strip_suffix(*suffix));
         // A histogram made of samples is a classic one, whose series names have suffixes.
-        let is_part = scalar && kind == HISTOGRAM || kind == SUMMARY && !is_quantile;
-        let name = stem.filter(|_| is_part).unwrap_or(name);
+        let has_suffix = has_samples && kind == HISTOGRAM || kind == SUMMARY && !is_quantile;
+        let name = stem.filter(|_| has_suffix).unwrap_or(name);
         let [help, unit] = [self.symbol(uint(3).unwrap_or(0))?, self.symbol(uint(4).unwrap_or(0))?];
-        if self.seen.insert(name) {
+        if self.described_families.insert(name) {
             self.metadata.message(3, |out| {
                 out.uint(1, kind);
                 out.bytes(2, name);

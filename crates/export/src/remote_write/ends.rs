@@ -11,27 +11,27 @@ pub(crate) struct Ended {
     pub(super) native: bool,
 }
 
-/// Returns the series that were sent in the form `sent` and have ended in `layout`, in their
+/// Returns the series that were sent in the form `sent_form` and have ended in `layout`, in their
 /// original order.
-pub(super) fn ended(diff: Diff<'_>, layout: &Layout, sent: Form, form: Form) -> Vec<Ended> {
+pub(super) fn ended(diff: Diff<'_>, layout: &Layout, sent_form: Form, form: Form) -> Vec<Ended> {
     let (earlier, mut markers) = (diff.earlier_layout(), Vec::new());
-    if earlier.id == layout.id && sent.classic == form.classic {
+    if earlier.id == layout.id && sent_form.classic == form.classic {
         return markers;
     }
     let mut positions = diff.ended().iter().map(|ended| ended.position).peekable();
     for (index, family) in earlier.families.iter().enumerate() {
         let definition = &family.definition;
-        let ended = std::iter::from_fn(|| positions.next_if(|it| it.family == index));
+        let ended = std::iter::from_fn(|| positions.next_if(|position| position.family == index));
         let mut ended: Vec<_> = ended.map(|position| position.at).collect();
         // The buckets of a live histogram also end if its bounds change or it becomes native.
-        let later = layout.families.binary_search_by(|it| it.definition.name.cmp(&definition.name));
+        let later = layout.families.binary_search_by(|other| other.definition.name.cmp(&definition.name));
         let later = later.map(|at| &layout.families[at].definition);
-        if let Some(bounds) = sent.classic_bounds(definition)
+        if let Some(bounds) = sent_form.classic_bounds(definition)
             && later.is_ok_and(|later| form.classic_bounds(later) != Some(bounds))
         {
             ended = (0..family.series.len()).collect();
         }
-        let parts = if ended.is_empty() { Vec::new() } else { Part::all(definition, sent) };
+        let parts = if ended.is_empty() { Vec::new() } else { Part::all(definition, sent_form) };
         for at in ended {
             markers.extend(parts.iter().map(|part| {
                 let labels = part.labels(&family.series[at]).into_iter();

@@ -37,6 +37,7 @@ pub(super) struct SentExemplar {
     generation: u64,
     /// Whether it is sent with the current snapshot.
     is_due: bool,
+    /// Whether its request was lost, so that it is due again with the next snapshot.
     is_lost: bool,
 }
 
@@ -44,10 +45,11 @@ impl ExemplarLedger {
     pub(super) fn advance(&mut self, snapshot: &Snapshot, diff: Diff<'_>) {
         let layout = &snapshot.columns().layout;
         if diff.earlier_layout().id != layout.id {
-            let mut before = mem::take(&mut self.series);
+            let mut previous = mem::take(&mut self.series);
             let earlier = (0..layout.histograms).map(|at| diff.earlier_histogram_index(at));
-            // An index without a series may lie beyond the earlier ones.
-            let series = earlier.map(|at| at.and_then(|at| before.get_mut(at).map(mem::take)));
+            // Use `get_mut`, because an unused histogram index may be out of range in the earlier
+            // list.
+            let series = earlier.map(|at| at.and_then(|at| previous.get_mut(at).map(mem::take)));
             self.series = series.map(Option::unwrap_or_default).collect();
         }
         for (series, exemplars) in self.series.iter_mut().zip(&snapshot.columns().exemplars) {
@@ -83,15 +85,15 @@ impl Series {
             return;
         }
         self.entries.retain(|entry| exemplars.contains(&entry.exemplar));
-        let known = self.entries.len();
+        let retained = self.entries.len();
         for exemplar in exemplars.iter() {
-            if self.entries[..known].iter().all(|entry| entry.exemplar != *exemplar) {
+            if self.entries[..retained].iter().all(|entry| entry.exemplar != *exemplar) {
                 let (exemplar, time) = (*exemplar, exemplar.unix_time.as_millis() as u64);
                 let (is_due, is_lost) = (true, false);
                 self.entries.push(SentExemplar { exemplar, time, generation, is_due, is_lost });
             }
         }
-        let added = &mut self.entries[known..];
+        let added = &mut self.entries[retained..];
         added.sort_unstable_by_key(|entry| (entry.time, entry.exemplar.value));
         for entry in added {
             if let Some(last) = self.last_time

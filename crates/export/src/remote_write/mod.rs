@@ -38,8 +38,8 @@ use crate::limits::{
 /// How often 1.0 repeats the metadata of families. In 2.0, every series carries its metadata.
 const METADATA_INTERVAL: Duration = Duration::from_secs(60);
 
-/// A timestamp that is behind the previous one by less than this is moved just after it, because
-/// clocks are adjusted in small steps.
+/// If the clock steps back by less than this many milliseconds, as it does when it is adjusted, the
+/// timestamp is moved to just after the previous one.
 const MAX_CLOCK_STEP_MS: u64 = 1_000;
 
 /// Encodes snapshots as Snappy-compressed bodies of Prometheus remote write requests.
@@ -116,11 +116,12 @@ struct MessageEncoder {
     request: Request,
 }
 
-/// The most recently encoded requests.
+/// Describes the requests of the most recently encoded snapshot.
 #[derive(Clone, Copy, Debug)]
 struct LastRequest {
     /// The layout ID and generation of their snapshot.
     snapshot: (u64, u64),
+    /// Their timestamp in Unix milliseconds.
     time: u64,
     has_metadata: bool,
 }
@@ -269,8 +270,8 @@ impl MessageEncoder {
                 self.request.begin_layout(&snapshot.columns().layout);
             }
             let now = snapshot.unix_time();
-            let due = self.metadata_sent_at.is_none_or(|at| at + METADATA_INTERVAL <= now);
-            let has_metadata = due || !self.plan.has_families_of(&snapshot.columns().layout);
+            let is_metadata_due = self.metadata_sent_at.is_none_or(|at| at + METADATA_INTERVAL <= now);
+            let has_metadata = is_metadata_due || !self.plan.has_families_of(&snapshot.columns().layout);
             if has_metadata {
                 self.metadata_sent_at = Some(now);
             }
@@ -285,14 +286,14 @@ impl MessageEncoder {
 
     /// Moves the cursor to `snapshot`, and finds the series that have ended.
     fn advance(&mut self, snapshot: &Snapshot) {
-        let (diff, sent) = (self.cursor.diff(snapshot), self.plan.form.unwrap_or(self.form));
-        self.ended = ends::ended(diff, &snapshot.columns().layout, sent, self.form);
+        let (diff, sent_form) = (self.cursor.diff(snapshot), self.plan.form.unwrap_or(self.form));
+        self.ended = ends::ended(diff, &snapshot.columns().layout, sent_form, self.form);
         self.ended.append(&mut self.pending_markers);
         self.ledger.advance(snapshot, diff);
         self.cursor.advance(snapshot);
         self.plan.clear_markers_and_resets();
         if !self.ended.is_empty() {
-            // The plan needs their markers.
+            // Rebuild the plan, so that it includes the markers of the ended series.
             self.plan.form = None;
         }
     }
@@ -303,7 +304,7 @@ impl MessageEncoder {
         self.plan =
             SeriesPlan::new(&empty.columns().layout, self.form, &std::mem::take(&mut self.ended));
         self.metadata_sent_at = None;
-        // No real snapshot has layout 0, so the next one is always treated as new.
+        // No real snapshot has layout 0, so the next snapshot is always treated as new.
         let time = self.timestamp_ms(empty.unix_time());
         self.last = Some(LastRequest { snapshot: (0, 0), time, has_metadata: false });
     }

@@ -13,7 +13,8 @@ pub struct SentOnce {
 }
 
 impl SentOnce {
-    /// Returns the data of this kind from the requests that `encoder` encoded most recently.
+    /// Returns the staleness markers and metadata of the requests that `encoder` encoded most
+    /// recently.
     pub fn of(encoder: &RemoteWriteEncoder) -> SentOnce {
         let has_metadata = encoder.messages.last.is_some_and(|last| last.has_metadata);
         let has_metadata = has_metadata && encoder.version() == RemoteWriteVersion::V1;
@@ -25,7 +26,7 @@ impl SentOnce {
         self.ended.is_empty() && !self.has_metadata
     }
 
-    /// Includes this in the next requests of `encoder`, which keeps the latest
+    /// Includes this data in the next requests of `encoder`, which keeps the latest
     /// [`MAX_REMOTE_WRITE_MARKERS`] staleness markers.
     pub fn send_again(self, encoder: &mut RemoteWriteEncoder) {
         if self.has_metadata {
@@ -47,7 +48,7 @@ mod tests {
 
     #[test]
     fn pending_markers_are_bounded_and_sent_once() {
-        let ended = |at: usize| Ended {
+        let marker = |at: usize| Ended {
             labels: vec![
                 ("__name__".to_owned(), "n".to_owned()),
                 ("at".to_owned(), at.to_string()),
@@ -55,7 +56,7 @@ mod tests {
             native: at.is_multiple_of(2),
         };
         let mut encoder = RemoteWriteEncoder::new(RemoteWriteVersion::V1);
-        let all: Vec<Ended> = (0..MAX_REMOTE_WRITE_MARKERS + 5).map(ended).collect();
+        let all: Vec<Ended> = (0..MAX_REMOTE_WRITE_MARKERS + 5).map(marker).collect();
         SentOnce { ended: all[..100].to_vec(), has_metadata: false }.send_again(&mut encoder);
         SentOnce { ended: all[100..].to_vec(), has_metadata: false }.send_again(&mut encoder);
         assert!(encoder.messages.pending_markers == all[5..], "the oldest markers are dropped");
@@ -65,18 +66,16 @@ mod tests {
             unix: Duration::from_secs(9),
             elapsed: Duration::ZERO,
         });
-        let mut series = |snapshot: &Snapshot| {
-            let mut series = 0;
+        let mut count_series = |snapshot: &Snapshot| {
+            let mut count = 0;
             encoder.encode_messages(snapshot, |message| {
-                series += Fields::of(message).filter(|field| field.bytes(1).is_some()).count();
-            });
-            series
-        };
-        assert_eq!(series(&snapshot), MAX_REMOTE_WRITE_MARKERS);
-        assert_eq!(series(&snapshot), MAX_REMOTE_WRITE_MARKERS, "encoding is repeatable");
+                count += Fields::of(message).filter(|field| field.bytes(1).is_some()).count();
+            }); count };
+        assert_eq!(count_series(&snapshot), MAX_REMOTE_WRITE_MARKERS);
+        assert_eq!(count_series(&snapshot), MAX_REMOTE_WRITE_MARKERS, "encoding is repeatable");
         let clock = tachometer_engine::ManualClock::at(Duration::from_secs(9));
         let registry = tachometer_engine::Registry::new();
         let engine = tachometer_engine::Engine::builder().registry(&registry).manual(&clock);
-        assert_eq!(series(&engine.start().unwrap().refresh()), 0);
+        assert_eq!(count_series(&engine.start().unwrap().refresh()), 0);
     }
 }

@@ -15,8 +15,8 @@ use tachometer_engine::{Definition, Kind, Unit};
 /// The series to send for one layout, and the staleness markers of removed series.
 #[derive(Debug, Default)]
 pub(super) struct SeriesPlan {
-    /// The ID of that layout.
-    layout: u64,
+    /// The ID of the layout that the plan was built for.
+    layout_id: u64,
     /// The form that the plan was built for, or `None` if it must be rebuilt.
     pub(super) form: Option<Form>,
     /// The interned strings. The first is empty.
@@ -31,10 +31,10 @@ pub(super) struct SeriesPlan {
     /// All labels, encoded as 1.0 messages. The encoded labels also identify a series.
     rendered: Vec<u8>,
     /// The symbols of an exemplar's label names.
-    pub(super) ids: [u32; 2],
+    pub(super) exemplar_label_names: [u32; 2],
     /// Symbols that look like trace or span IDs. Exemplars reuse them, so that no request contains
     /// a string twice.
-    hexadecimal: HashMap<String, u32>,
+    id_symbols: HashMap<String, u32>,
 }
 
 /// Strings, encoded as fields of a 2.0 request.
@@ -71,6 +71,7 @@ impl SymbolTable {
     }
 }
 
+/// The settings that determine how series are encoded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Form {
     pub(super) version: RemoteWriteVersion,
@@ -78,6 +79,7 @@ pub(super) struct Form {
     pub(super) classic: bool,
 }
 
+/// The metadata of a family. Its name, help text and unit are indexes of symbols.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Family {
     pub(super) name: u32,
@@ -145,8 +147,8 @@ impl Part {
         let Some(bounds) = form.classic_bounds(definition) else {
             return vec![part("", None, is_histogram(definition.kind))];
         };
-        let les = bounds.iter().map(|&bound| canonical(bound)).chain(["+Inf".to_owned()]);
-        let buckets = les.map(|le| part("_bucket", Some(le), false));
+        let le_values = bounds.iter().map(|&bound| canonical(bound)).chain(["+Inf".to_owned()]);
+        let buckets = le_values.map(|le| part("_bucket", Some(le), false));
         buckets.chain([part("_sum", None, false), part("_count", None, false)]).collect()
     }
 
@@ -170,8 +172,8 @@ struct Series {
 }
 
 impl Item {
-    pub(super) fn len(&self) -> usize {
-        match self.kind {
+    /// Returns the number of remote write series that the item is sent as.
+    pub(super) fn len(&self) -> usize { match self.kind {
             ItemKind::Classic { bounds } => bounds + 3,
             _ => 1,
         }
@@ -181,13 +183,13 @@ impl Item {
 impl SeriesPlan {
     /// Whether the plan is for `layout` and `form`.
     pub(super) fn matches(&self, layout: &Layout, form: Form) -> bool {
-        self.layout == layout.id && self.form == Some(form)
+        self.layout_id == layout.id && self.form == Some(form)
     }
 
     /// Builds the plan for `layout`, with a marker for each `ended` series that no live series with
     /// the same labels replaces.
     pub(super) fn new(layout: &Layout, form: Form, ended: &[Ended]) -> SeriesPlan {
-        let plan = SeriesPlan { layout: layout.id, form: Some(form), ..SeriesPlan::default() };
+        let plan = SeriesPlan { layout_id: layout.id, form: Some(form), ..SeriesPlan::default() };
         let mut builder = PlanBuilder::new(plan, ended);
         let summaries = Summaries::of(layout);
         for (at, family) in layout.families.iter().enumerate() {
@@ -247,12 +249,12 @@ impl SeriesPlan {
         pairs.map(|pair| (self.symbols.text(pair[0]), self.symbols.text(pair[1])))
     }
 
-    /// Returns the symbol of a hexadecimal string, if the plan has it.
-    pub(super) fn hexadecimal(&self, text: &[u8]) -> Option<u32> {
-        if self.hexadecimal.is_empty() {
+    /// Returns the symbol of a hexadecimal trace or span ID, if the plan has it.
+    pub(super) fn id_symbol(&self, text: &[u8]) -> Option<u32> {
+        if self.id_symbols.is_empty() {
             return None;
         }
-        self.hexadecimal.get(std::str::from_utf8(text).ok()?).copied()
+        self.id_symbols.get(std::str::from_utf8(text).ok()?).copied()
     }
 
     fn ranges(&self, series: usize) -> (Range<usize>, Range<usize>) {
@@ -290,26 +292,26 @@ impl PlanBuilder {
             for (name, value) in labels {
                 rendered.pair(1, name.as_bytes(), value.as_bytes());
             }
-            // A marker that is sent again may repeat a series.
+            // A resent marker may duplicate another marker. Keep the first.
             ended[usize::from(*native)].entry(rendered).or_insert(at);
         }
         let (symbols, seen_labels) = (HashMap::new(), HashSet::new());
         let mut builder = PlanBuilder { plan, symbols, seen_labels, ended };
-        builder.symbol("");
-        builder.plan.ids = [TRACE_ID, SPAN_ID].map(|name| builder.symbol(name));
+        builder.intern("");
+        builder.plan.exemplar_label_names = [TRACE_ID, SPAN_ID].map(|name| builder.intern(name));
         builder
     }
 
-    fn symbol(&mut self, text: &str) -> u32 {
+    fn intern(&mut self, text: &str) -> u32 {
         if let Some(&at) = self.symbols.get(text) {
             return at;
         }
         let at = self.plan.symbols.len() as u32;
         self.plan.symbols.push(text);
         self.symbols.insert(text.to_owned(), at);
-        let is_digit = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
-        if [16, 32].contains(&text.len()) && text.bytes().all(is_digit) {
-            self.plan.hexadecimal.insert(text.to_owned(), at);
+        let is_hex_digit = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+        if [16, 32].contains(&text.len()) && text.bytes().all(is_hex_digit) {
+            self.plan.id_symbols.insert(text.to_owned(), at);
         }
         at
     }
@@ -317,7 +319,8 @@ impl PlanBuilder {
     fn push_family(&mut self, family: &FamilyLayout, role: Role, form: Form) {
         let definition = &family.definition;
         let parts = Part::all(definition, form);
-        // The metric type numbers are the same in both versions.
+        // Both versions use the same metric type numbers: counter 1, gauge 2, histogram 3, summary
+        // 5, info 6 and state set 7.
         let (metric_type, has_start_time) = match (role, definition.kind) {
             (Role::Quantiles(_), _) => (5, false),
             (Role::Total(_), _) => (5, true),
@@ -328,9 +331,9 @@ impl PlanBuilder {
             _ => (2, false),
         };
         let index = self.plan.families.len();
-        let name = self.symbol(&definition.name);
-        let help = self.symbol(&definition.help);
-        let unit = self.symbol(definition.unit.suffix().unwrap_or_default());
+        let name = self.intern(&definition.name);
+        let help = self.intern(&definition.help);
+        let unit = self.intern(definition.unit.suffix().unwrap_or_default());
         let is_summary_total = matches!(role, Role::Total(_));
         self.plan.families.push(Family { name, help, unit, metric_type, is_summary_total });
         for series in &family.series {
@@ -366,7 +369,7 @@ impl PlanBuilder {
 
     fn push_series<'a>(&mut self, labels: impl Iterator<Item = (&'a str, &'a str)>, native: bool) {
         for (key, value) in labels {
-            let refs = [self.symbol(key), self.symbol(value)];
+            let refs = [self.intern(key), self.intern(value)];
             self.plan.refs.extend(refs);
             self.plan.rendered.pair(1, key.as_bytes(), value.as_bytes());
         }

@@ -7,7 +7,7 @@ use super::{Limits, RemoteWriteVersion};
 use crate::cache::HistogramCache;
 use crate::exemplars::{SPAN_ID, TRACE_ID, ids};
 use crate::native::{FieldNumbers, NativeWriter};
-use crate::number::{exported, normal};
+use crate::number::{exported, normalize_nan};
 use crate::wire::{Scratch, Wire, varint_len};
 use std::iter;
 use std::ops::Range;
@@ -45,9 +45,9 @@ const SAMPLES: u32 = 2;
 /// The request being written. Reuse it to avoid allocations.
 #[derive(Debug, Default)]
 pub(super) struct Request {
-    /// Everything but the symbols.
+    /// The encoded request, without its symbols.
     body: Vec<u8>,
-    series: usize,
+    series_count: usize,
     symbols: Symbols,
     message: Vec<u8>,
     native: NativeWriter,
@@ -63,6 +63,7 @@ pub(super) struct Request {
 /// for all series of a family that have the same start time.
 #[derive(Debug, Default)]
 struct SampleTemplate {
+    /// The family and start time that `bytes` was rendered for.
     key: Option<(Option<usize>, u64)>,
     bytes: Vec<u8>,
 }
@@ -85,8 +86,8 @@ pub(super) struct Context<'a> {
 
 impl Context<'_> {
     /// Returns the start time of `item`, or zero in 1.0, which has no field for it. Release
-    /// candidates 1 to 3 of 2.0 put it in the series, and candidate 4 in each value. Both are sent,
-    /// because a receiver skips unknown fields.
+    /// candidates 1 to 3 of 2.0 put the start time in the series, and candidate 4 puts it in each
+    /// value. Both are sent, because a receiver skips unknown fields.
     fn start_time(&self, item: &Item) -> u64 {
         match self.form.version {
             RemoteWriteVersion::V1 => 0,
@@ -104,7 +105,7 @@ impl Request {
     /// Empties the request.
     pub(super) fn begin(&mut self, plan: &SeriesPlan) {
         self.body.clear();
-        self.series = 0;
+        self.series_count = 0;
         self.template.key = None;
         self.symbols.clear(plan);
     }
@@ -116,17 +117,17 @@ impl Request {
         item: &Item,
         send: &mut dyn FnMut(&[u8]),
     ) {
-        if self.series + item.len() > context.limits.series {
+        if self.series_count + item.len() > context.limits.series {
             self.flush(context, send);
         }
-        let (end, has_series) = (self.body.len(), self.series > 0);
+        let (end, has_series) = (self.body.len(), self.series_count > 0);
         let mark = self.symbols.mark();
         self.write(context, item);
         if has_series && self.body.len() + self.symbols.bytes() > context.limits.bytes {
             self.body.truncate(end);
             self.symbols.undo(mark);
             self.template.key = None;
-            self.series -= item.len();
+            self.series_count -= item.len();
             self.flush(context, send);
             self.write(context, item);
         }
@@ -139,7 +140,7 @@ impl Request {
         family: Family,
         send: &mut dyn FnMut(&[u8]),
     ) {
-        if self.series >= context.limits.series || self.body.len() >= context.limits.bytes {
+        if self.series_count >= context.limits.series || self.body.len() >= context.limits.bytes {
             self.flush(context, send);
         }
         let text = |symbol: u32| context.plan.symbols.text(symbol).as_bytes();
@@ -149,12 +150,12 @@ impl Request {
             out.bytes(4, text(family.help));
             out.bytes(5, text(family.unit));
         });
-        self.series += 1;
+        self.series_count += 1;
     }
 
     /// Passes the request to `send` unless it is empty, and starts a new one.
     pub(super) fn flush(&mut self, context: &Context<'_>, send: &mut dyn FnMut(&[u8])) {
-        if self.series > 0 {
+        if self.series_count > 0 {
             match context.form.version {
                 RemoteWriteVersion::V1 => send(&self.body),
                 RemoteWriteVersion::V2 => {
@@ -172,12 +173,12 @@ impl Request {
         match item.kind {
             ItemKind::Scalar(kind, unit) => {
                 let value = exported(context.snapshot.columns().scalars[item.at], kind, unit);
-                self.sample(context, item, item.series, value, iter::empty());
+                self.write_sample_series(context, item, item.series, value, iter::empty());
             }
-            ItemKind::Classic { bounds } => self.classic(context, item, bounds),
-            ItemKind::Native { reset } => self.native(context, item, reset),
+            ItemKind::Classic { bounds } => self.write_classic(context, item, bounds),
+            ItemKind::Native { reset } => self.write_native(context, item, reset),
             ItemKind::Stale { native: false } => {
-                self.sample(context, item, item.series, STALE, iter::empty());
+                self.write_sample_series(context, item, item.series, STALE, iter::empty());
             }
             ItemKind::Stale { native: true } => {
                 self.histogram.clear();
@@ -188,29 +189,29 @@ impl Request {
         }
     }
 
-    fn classic(&mut self, context: &Context<'_>, item: &Item, bounds: usize) {
+    fn write_classic(&mut self, context: &Context<'_>, item: &Item, bounds: usize) {
         let columns = context.snapshot.columns();
         let (mut series, values) = (item.series, &columns.histograms[item.at]);
         let (count, unit) = (values.count(), values.unit());
         let cumulative = columns.cumulative(item.at).iter().take(bounds);
         let raw_bounds = item.family.map(|family| &*columns.layout.families[family].bounds);
         let raw_bounds = raw_bounds.unwrap_or_default();
-        for (bucket, &below) in cumulative.chain([&count]).enumerate() {
-            let above = bucket.checked_sub(1).map(|before| raw_bounds[before]);
+        for (bucket, &cumulative_count) in cumulative.chain([&count]).enumerate() {
+            let lower_bound = bucket.checked_sub(1).map(|before| raw_bounds[before]);
             let is_in_bucket = |value: u64| {
-                above.is_none_or(|above| value > above)
+                lower_bound.is_none_or(|lower_bound| value > lower_bound)
                     && raw_bounds.get(bucket).is_none_or(|&bound| value <= bound)
             };
             let due =
                 context.ledger.due(item.at).filter(|entry| is_in_bucket(entry.exemplar.value));
-            self.sample(context, item, series, below as f64, due.map(|entry| (entry, unit)));
+            self.write_sample_series(context, item, series, cumulative_count as f64, due.map(|entry| (entry, unit)));
             series += 1;
         }
-        self.sample(context, item, series, normal(values.sum_exported()), iter::empty());
-        self.sample(context, item, series + 1, count as f64, iter::empty());
+        self.write_sample_series(context, item, series, normalize_nan(values.sum_exported()), iter::empty());
+        self.write_sample_series(context, item, series + 1, count as f64, iter::empty());
     }
 
-    fn sample<'a>(
+    fn write_sample_series<'a>(
         &mut self,
         context: &Context<'_>,
         item: &Item,
@@ -220,16 +221,16 @@ impl Request {
     ) {
         let mut exemplars = exemplars.peekable();
         if exemplars.peek().is_none() {
-            return self.plain_sample(context, item, series, value);
+            return self.write_plain_sample_series(context, item, series, value);
         }
-        self.series(context, item, series, 0, exemplars, |out, _| {
+        self.write_series(context, item, series, 0, exemplars, |out, _| {
             write_sample(out, value, context.time, context.start_time(item));
         });
     }
 
     /// Writes a series with one sample and no exemplars. This is the common case, so it uses the
     /// [`SampleTemplate`].
-    fn plain_sample(&mut self, context: &Context<'_>, item: &Item, series: usize, value: f64) {
+    fn write_plain_sample_series(&mut self, context: &Context<'_>, item: &Item, series: usize, value: f64) {
         let &Context { plan, form, .. } = context;
         let Request { body, symbols, template, labels, .. } = self;
         let key = (item.family, item.created);
@@ -262,10 +263,10 @@ impl Request {
             }
         }
         body.extend_from_slice(suffix);
-        self.series += 1;
+        self.series_count += 1;
     }
 
-    fn native(&mut self, context: &Context<'_>, item: &Item, reset: bool) {
+    fn write_native(&mut self, context: &Context<'_>, item: &Item, reset: bool) {
         let Request { cache, native, histogram, .. } = self;
         let values = &*context.snapshot.columns().histograms[item.at];
         histogram.clear();
@@ -293,13 +294,13 @@ impl Request {
             RemoteWriteVersion::V2 => v2::HISTOGRAMS,
         };
         let size_hint = self.histogram.len();
-        self.series(context, item, item.series, size_hint, exemplars, |out, histogram| {
+        self.write_series(context, item, item.series, size_hint, exemplars, |out, histogram| {
             out.bytes(field, histogram);
         });
     }
 
     /// Writes a `TimeSeries`. `write` adds its values, which take about `size_hint` bytes.
-    fn series<'a>(
+    fn write_series<'a>(
         &mut self,
         &Context { plan, form, .. }: &Context<'_>,
         item: &Item,
@@ -314,7 +315,7 @@ impl Request {
                 let labels = plan.rendered(series);
                 let size_hint = size_hint + labels.len();
                 let mut exemplars = exemplars.peekable();
-                body.message_like(v1::TIMESERIES, size_hint, |out| {
+                body.message_with_hint(v1::TIMESERIES, size_hint, |out| {
                     out.extend_from_slice(labels);
                     write(out, histogram);
                     if !matches!(item.kind, ItemKind::Native { .. }) {
@@ -335,7 +336,7 @@ impl Request {
                     });
                 }
             }
-            RemoteWriteVersion::V2 => body.message_like(v2::TIMESERIES, size_hint, |out| {
+            RemoteWriteVersion::V2 => body.message_with_hint(v2::TIMESERIES, size_hint, |out| {
                 out.message(v2::LABELS, |out| {
                     for &symbol in plan.refs(series) {
                         out.varint(symbols.number(plan, symbol));
@@ -356,7 +357,7 @@ impl Request {
                 write_series_tail(out, plan, symbols, item);
             }),
         }
-        self.series += 1;
+        self.series_count += 1;
     }
 }
 

@@ -7,7 +7,7 @@ use crate::wire::Wire;
 use std::collections::HashMap;
 use tachometer_engine::Exemplar;
 
-/// `Request.symbols`
+/// The field number of `Request.symbols`.
 pub(super) const SYMBOLS: u32 = 4;
 
 /// The symbols of one request. Reuse it to avoid allocations.
@@ -16,19 +16,19 @@ pub(super) struct Symbols {
     /// The number of each of the plan's symbols in this request, or zero if it is unused.
     numbers: Vec<u32>,
     ids: HashMap<Id, u32>,
-    used: Vec<Used>,
+    entries: Vec<Entry>,
     bytes: usize,
 }
 
 /// A checkpoint for [`Symbols::undo`].
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Mark {
-    used: usize,
+    entries: usize,
     bytes: usize,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Used {
+enum Entry {
     Symbol(u32),
     Id(Id),
 }
@@ -62,6 +62,7 @@ impl Symbols {
         self.bytes
     }
 
+    /// Returns the number of the plan's `symbol` in this request, and adds the symbol if necessary.
     #[inline]
     pub(super) fn number(&mut self, plan: &SeriesPlan, symbol: u32) -> u64 {
         // The empty string is symbol 0 in both the plan and the request.
@@ -70,8 +71,8 @@ impl Symbols {
         }
         let number = &mut self.numbers[symbol as usize];
         if *number == 0 {
-            self.used.push(Used::Symbol(symbol));
-            *number = self.used.len() as u32;
+            self.entries.push(Entry::Symbol(symbol));
+            *number = self.entries.len() as u32;
             self.bytes += plan.symbols.field(symbol).len();
         }
         u64::from(*number)
@@ -79,37 +80,36 @@ impl Symbols {
 
     /// Returns the symbol numbers of an exemplar's labels, sorted by name.
     pub(super) fn exemplar(&mut self, plan: &SeriesPlan, exemplar: &Exemplar) -> [u64; 4] {
-        let [trace_id, span_id] = plan.ids.map(|name| self.number(plan, name));
+        let [trace_id, span_id] = plan.exemplar_label_names.map(|name| self.number(plan, name));
         let trace = self.id(plan, Id::Trace(exemplar.trace_id));
         let span = self.id(plan, Id::Span(exemplar.span_id));
         [span_id, span, trace_id, trace]
     }
 
     fn id(&mut self, plan: &SeriesPlan, id: Id) -> u64 {
-        if let Some(symbol) = id.with_text(|text| plan.hexadecimal(text)) {
+        if let Some(symbol) = id.with_text(|text| plan.id_symbol(text)) {
             return self.number(plan, symbol);
         }
-        let Symbols { ids, used, bytes, .. } = self;
+        let Symbols { ids, entries, bytes, .. } = self;
         let number = ids.entry(id).or_insert_with(|| {
-            used.push(Used::Id(id));
+            entries.push(Entry::Id(id));
             // The tag and the length take one byte each.
             *bytes += 2 + id.with_text(<[u8]>::len);
-            used.len() as u32
+            entries.len() as u32
         });
         u64::from(*number)
     }
 
     pub(super) fn mark(&self) -> Mark {
-        Mark { used: self.used.len(), bytes: self.bytes }
+        Mark { entries: self.entries.len(), bytes: self.bytes }
     }
 
     /// Removes the symbols added since `mark`.
     pub(super) fn undo(&mut self, mark: Mark) {
-        let Symbols { numbers, ids, used, .. } = self;
-        for used in used.drain(mark.used..) {
-            match used {
-                Used::Symbol(symbol) => numbers[symbol as usize] = 0,
-                Used::Id(id) => drop(ids.remove(&id)),
+        let Symbols { numbers, ids, entries, .. } = self;
+        for entry in entries.drain(mark.entries..) { match entry {
+                Entry::Symbol(symbol) => numbers[symbol as usize] = 0,
+                Entry::Id(id) => drop(ids.remove(&id)),
             }
         }
         self.bytes = mark.bytes;
@@ -118,17 +118,16 @@ impl Symbols {
     pub(super) fn clear(&mut self, plan: &SeriesPlan) {
         // The table always contains the empty string.
         let bytes = if plan.symbols.len() > 0 { plan.symbols.field(0).len() } else { 0 };
-        self.undo(Mark { used: 0, bytes });
+        self.undo(Mark { entries: 0, bytes });
         self.numbers.resize(plan.symbols.len(), 0);
     }
 
     /// Writes the symbols as fields of a request.
     pub(super) fn write(&self, plan: &SeriesPlan, out: &mut Vec<u8>) {
         out.extend_from_slice(plan.symbols.field(0));
-        for used in &self.used {
-            match *used {
-                Used::Symbol(symbol) => out.extend_from_slice(plan.symbols.field(symbol)),
-                Used::Id(id) => id.with_text(|text| out.bytes(SYMBOLS, text)),
+        for entry in &self.entries { match *entry {
+                Entry::Symbol(symbol) => out.extend_from_slice(plan.symbols.field(symbol)),
+                Entry::Id(id) => id.with_text(|text| out.bytes(SYMBOLS, text)),
             }
         }
     }

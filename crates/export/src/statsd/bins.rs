@@ -18,7 +18,7 @@ pub(super) fn by_bucket<'a>(
     extremes: (u64, u64),
     mut line: impl FnMut(u64, u64),
 ) {
-    let shift = shift(precision, octaves.clone());
+    let shift = merge_shift(precision, octaves.clone());
     let mut bin = Bin { key: usize::MAX, count: 0, sum: 0 };
     for (ordinal, midpoint, count) in midpoints(precision, octaves, extremes) {
         let key = ordinal >> shift;
@@ -60,11 +60,11 @@ pub(super) fn by_rank<'a>(
 
 /// Returns the lines in bit-reversed order, so that any consecutive run samples the whole
 /// distribution. The last line comes from the middle.
-pub(super) fn scattered<T: Copy>(lines: &[T; MAX_STATSD_LINES]) -> impl Iterator<Item = T> {
+pub(super) fn bit_reversed<T: Copy>(lines: &[T; MAX_STATSD_LINES]) -> impl Iterator<Item = T> {
     const { assert!(MAX_STATSD_LINES.is_power_of_two()) };
-    let unused = usize::BITS - MAX_STATSD_LINES.ilog2();
+    let unused_bits = usize::BITS - MAX_STATSD_LINES.ilog2();
     (0..MAX_STATSD_LINES)
-        .map(move |at| lines[(at.reverse_bits() >> unused) ^ (MAX_STATSD_LINES / 2)])
+        .map(move |at| lines[(at.reverse_bits() >> unused_bits) ^ (MAX_STATSD_LINES / 2)])
 }
 
 /// Returns the ordinal, midpoint and count of each non-empty bucket. Midpoints are clamped to the
@@ -76,14 +76,15 @@ fn midpoints<'a>(
 ) -> impl Iterator<Item = (usize, u64, u64)> {
     octaves.flat_map(move |(octave, cells)| {
         let first = shape_of(precision).first_ordinal(octave);
-        let counted = cells.iter().enumerate().filter(|(_, count)| **count > 0);
-        counted.map(move |(index, &count)| {
+        let non_empty = cells.iter().enumerate().filter(|(_, count)| **count > 0);
+        non_empty.map(move |(index, &count)| {
             let (low, high) = bucket_bounds(shape_of(precision), octave, index);
             (first + index, (low + (high - low) / 2).clamp(min, max), count)
         })
     })
 }
 
+/// The observations that one line represents.
 struct Bin {
     key: usize,
     count: u64,
@@ -113,7 +114,7 @@ impl Bin {
 
 /// Returns the base-2 logarithm of the smallest merge factor that fits the line limit. Octaves
 /// start at multiples of powers of two, so merged buckets have the same relative width everywhere.
-fn shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &'a [u64])>) -> u32 {
+fn merge_shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &'a [u64])>) -> u32 {
     // `boundaries[bit]` counts adjacent non-empty buckets whose highest differing bit is `bit`. Any
     // larger shift merges them.
     let mut boundaries = [0usize; usize::BITS as usize];
@@ -139,12 +140,12 @@ fn shift<'a>(precision: Precision, octaves: impl Iterator<Item = (usize, &'a [u6
 }
 
 /// Writes the sample rate for `count`. Some receivers truncate its reciprocal to an integer, so the
-/// reciprocal is never less than `count`. There is no exponent, because some receivers cannot parse
-/// one.
-pub(super) fn rate(out: &mut Vec<u8>, count: u64) {
-    match Rates::shared().of(count) {
+/// rate is rounded down until its reciprocal is at least `count`. There is no exponent, because
+/// some receivers cannot parse one.
+pub(super) fn write_rate(out: &mut Vec<u8>, count: u64) {
+    match Rates::shared().get(count) {
         Some(rate) => out.extend_from_slice(rate),
-        None => write_rate(out, count),
+        None => format_rate(out, count),
     }
 }
 
@@ -166,14 +167,14 @@ impl Rates {
         RATES.get_or_init(|| {
             let mut rates = Rates { text: Vec::new(), ends: vec![0, 0] };
             for count in 2..Self::CACHED_COUNTS {
-                write_rate(&mut rates.text, count);
+                format_rate(&mut rates.text, count);
                 rates.ends.push(rates.text.len());
             }
             Box::new(rates)
         })
     }
 
-    fn of(&self, count: u64) -> Option<&[u8]> {
+    fn get(&self, count: u64) -> Option<&[u8]> {
         if !(2..Self::CACHED_COUNTS).contains(&count) {
             return None;
         }
@@ -182,7 +183,7 @@ impl Rates {
     }
 }
 
-fn write_rate(out: &mut Vec<u8>, count: u64) {
+fn format_rate(out: &mut Vec<u8>, count: u64) {
     let mut rate = 1.0 / count as f64;
     while 1.0 / rate < count as f64 {
         rate = rate.next_down();
@@ -197,10 +198,10 @@ mod tests {
 
     #[test]
     fn the_reciprocal_of_a_rate_is_the_count() {
-        let near = (1..60).flat_map(|bit| [(1u64 << bit) - 1, 1 << bit, (1 << bit) + 1]);
-        for count in (2..100_000).chain(near.filter(|&count| count < 1 << 52)) {
+        let near_powers_of_two = (1..60).flat_map(|bit| [(1u64 << bit) - 1, 1 << bit, (1 << bit) + 1]);
+        for count in (2..100_000).chain(near_powers_of_two.filter(|&count| count < 1 << 52)) {
             let mut text = Vec::new();
-            rate(&mut text, count);
+            write_rate(&mut text, count);
             let text = String::from_utf8(text).unwrap();
             let rate: f64 = text.parse().unwrap();
             assert!(0.0 < rate && rate <= 1.0 && !text.contains('e'), "{text}");

@@ -23,8 +23,9 @@ impl Dialect {
         bounds.map(|bound| label(number::canonical(*bound))).collect()
     }
 
-    /// `sum` is the histogram's current sum, and `bucket_labels` are those of its family.
-    pub(super) fn explicit(
+    /// Writes the `_bucket`, `_sum` and `_count` lines. `sum` is the histogram's current sum, and
+    /// `bucket_labels` are those of its family.
+    pub(super) fn write_explicit(
         &self,
         increase: &HistogramIncrease,
         sum: f64,

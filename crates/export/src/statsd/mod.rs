@@ -11,7 +11,7 @@ mod explicit;
 
 pub use datagrams::{Datagrams, end_of_lines};
 
-use super::rows::{Row, Rows, SeriesName, rejected};
+use super::rows::{Row, Rows, SeriesName, for_each_rejected};
 use super::{Encoder, Sink, number};
 use crate::limits::{MAX_STATSD_LINES, MIN_STATSD_DATAGRAM_BYTES, STATSD_DATAGRAM_BYTES};
 use std::io;
@@ -91,7 +91,7 @@ pub struct StatsdEncoder {
     dialect: Dialect,
     datagram_bytes: usize,
     rows: Rows,
-    /// By family; see [`Dialect::bucket_labels`].
+    /// The `le` labels of each family. See [`Dialect::bucket_labels`].
     bucket_labels: Vec<Vec<String>>,
     /// Positioned at the last acknowledged snapshot.
     cursor: Cursor,
@@ -100,7 +100,7 @@ pub struct StatsdEncoder {
     increase: HistogramIncrease,
 }
 
-/// How values are written.
+/// The settings that determine how values are written.
 #[derive(Clone, Copy, Debug)]
 struct Dialect {
     plain: bool,
@@ -189,11 +189,11 @@ impl StatsdEncoder {
         Datagrams::new(page, self.datagram_bytes)
     }
 
-    fn fit(&mut self, snapshot: &Snapshot) {
+    fn render_layout_if_changed(&mut self, snapshot: &Snapshot) {
         // Bytes reserved for the value, type and sample rate, or for a suffix and a bound.
         const RESERVED_BYTES: usize = 96;
         let (layout, dialect) = (&snapshot.columns().layout, self.dialect);
-        if self.rows.fit(layout, self.datagram_bytes - RESERVED_BYTES, dialect.identity()) {
+        if self.rows.render_layout(layout, self.datagram_bytes - RESERVED_BYTES, dialect.identity()) {
             let families = layout.families.iter();
             self.bucket_labels = families.map(|it| dialect.bucket_labels(&it.definition)).collect();
         }
@@ -203,17 +203,17 @@ impl StatsdEncoder {
 impl Dialect {
     /// Returns the function that renders a series' name and labels.
     fn identity(self) -> fn(&mut Vec<u8>, SeriesName<'_>) {
-        if self.plain { dotted } else { tagged }
+        if self.plain { write_dotted_name } else { write_tagged_name }
     }
 
-    /// `identity` is the rendered name and labels, and `name` is the length of the name.
-    fn line<'a>(self, out: &'a mut Vec<u8>, identity: &'a [u8], name: usize) -> Line<'a> {
-        let (name, labels) = identity.split_at(name);
+    /// Returns a writer for the lines of one series. `identity` is the rendered name and labels,
+    /// and `name_len` is the length of the name.
+    fn line<'a>(self, out: &'a mut Vec<u8>, identity: &'a [u8], name_len: usize) -> Line<'a> { let (name, labels) = identity.split_at(name_len);
         let (path, tags) = if self.plain { (labels, &[][..]) } else { (&[][..], labels) };
         Line { out, name, path, tags, is_plain: self.plain }
     }
 
-    fn scalar(&self, snapshot: &Snapshot, diff: Diff<'_>, row: &Row, line: &mut Line<'_>) {
+    fn write_scalar(&self, snapshot: &Snapshot, diff: Diff<'_>, row: &Row, line: &mut Line<'_>) {
         match row.kind {
             Kind::Counter => {
                 let increase = diff.counter(row.at);
@@ -235,7 +235,7 @@ impl Dialect {
                     line.write("c", |out| number::float(out, delta));
                 }
             }
-            _ => self.gauge(snapshot.columns().scalars[row.at], row, line),
+            _ => self.write_gauge(snapshot.columns().scalars[row.at], row, line),
         }
     }
 
@@ -246,15 +246,15 @@ impl Dialect {
         (amount.is_finite() && amount != 0.0).then_some(amount)
     }
 
-    fn gauge(&self, bits: u64, row: &Row, line: &mut Line<'_>) {
+    fn write_gauge(&self, bits: u64, row: &Row, line: &mut Line<'_>) {
         let from = line.out.len();
         line.begin();
-        let value = line.out.len();
+        let value_start = line.out.len();
         if !number::finite(line.out, bits, row.kind, row.unit) {
             line.out.truncate(from);
             return;
         }
-        if line.out[value..].starts_with(b"-") {
+        if line.out[value_start..].starts_with(b"-") {
             line.out.truncate(from);
             line.write("g", |out| out.push(b'0'));
             line.begin();
@@ -264,7 +264,7 @@ impl Dialect {
     }
 
     /// Writes the lines for `octaves`, a delta that ends at `now`.
-    fn histogram<'a>(
+    fn write_histogram<'a>(
         &self,
         now: &HistogramSnapshot,
         octaves: impl Iterator<Item = (usize, &'a [u64])> + Clone,
@@ -287,7 +287,7 @@ impl Dialect {
         } else {
             bins::by_bucket(now.precision(), octaves, extremes, keep);
         }
-        for (value, count) in bins::scattered(&lines).filter(|(_, count)| *count > 0) {
+        for (value, count) in bins::bit_reversed(&lines).filter(|(_, count)| *count > 0) {
             line.begin();
             number::decimal(line.out, value.into(), divisor);
             line.end(self.histogram, count);
@@ -302,20 +302,20 @@ impl Encoder for StatsdEncoder {
 
     fn encode_into(&mut self, snapshot: &Snapshot, sink: &mut Sink<'_>) -> io::Result<()> {
         snapshot.columns().demand_buckets();
-        self.fit(snapshot);
+        self.render_layout_if_changed(snapshot);
         let (dialect, columns) = (self.dialect, snapshot.columns());
         let (diff, increase) = (self.cursor.diff(snapshot), &mut self.increase);
         for (identity, row) in self.rows.parts() {
-            let name = columns.layout.families[row.family].definition.name.len();
-            let line = &mut dialect.line(sink.buffer, identity, name);
+            let name_len = columns.layout.families[row.family].definition.name.len();
+            let line = &mut dialect.line(sink.buffer, identity, name_len);
             if is_histogram(row.kind) {
                 let now = &columns.histograms[row.at];
                 diff.histogram(row.at, increase);
                 if increase.count() > 0 && increase.has_detail() {
-                    dialect.histogram(now, increase.octaves(), line);
+                    dialect.write_histogram(now, increase.octaves(), line);
                 }
                 if let Some(explicit) = now.explicit() {
-                    dialect.explicit(
+                    dialect.write_explicit(
                         increase,
                         explicit.sum(),
                         &self.bucket_labels[row.family],
@@ -323,19 +323,19 @@ impl Encoder for StatsdEncoder {
                     );
                 }
             } else {
-                dialect.scalar(snapshot, diff, &row, line);
+                dialect.write_scalar(snapshot, diff, &row, line);
             }
             sink.pause()?;
         }
         let sent = &self.sent_rejected;
-        rejected(snapshot.rejected_records(), |named, index, count| {
+        for_each_rejected(snapshot.rejected_records(), |series, index, count| {
             let previous =
                 sent.get(index).filter(|sent| sent.0 == snapshot.rejected_records()[index].0);
             let delta = count.saturating_sub(previous.map_or(0, |sent| sent.1));
             if delta > 0 {
                 let mut identity = Vec::new();
-                dialect.identity()(&mut identity, named);
-                let mut line = dialect.line(sink.buffer, &identity, named.name.len());
+                dialect.identity()(&mut identity, series);
+                let mut line = dialect.line(sink.buffer, &identity, series.name.len());
                 line.write("c", |out| number::integer(out, delta));
             }
         });
@@ -373,7 +373,7 @@ impl Line<'_> {
         self.out.extend_from_slice(kind.as_bytes());
         if count > 1 {
             self.out.extend_from_slice(b"|@");
-            bins::rate(self.out, count);
+            bins::write_rate(self.out, count);
         }
         self.out.extend_from_slice(self.tags);
         self.out.push(b'\n');
@@ -381,10 +381,10 @@ impl Line<'_> {
 }
 
 /// Writes `name|#label:value,label:value`.
-fn tagged(out: &mut Vec<u8>, named: SeriesName<'_>) {
-    out.extend(named.name.bytes().map(|byte| if byte == b':' { b'.' } else { byte }));
+fn write_tagged_name(out: &mut Vec<u8>, series: SeriesName<'_>) {
+    out.extend(series.name.bytes().map(|byte| if byte == b':' { b'.' } else { byte }));
     let mut separator = &b"|#"[..];
-    for (name, value) in named.non_empty_labels() {
+    for (name, value) in series.non_empty_labels() {
         out.extend_from_slice(separator);
         out.extend_from_slice(name.as_bytes());
         out.push(b':');
@@ -400,17 +400,17 @@ fn tagged(out: &mut Vec<u8>, named: SeriesName<'_>) {
 }
 
 /// Writes `name.label.value.label.value`.
-fn dotted(out: &mut Vec<u8>, named: SeriesName<'_>) {
-    let plain = |byte: u8| match byte {
+fn write_dotted_name(out: &mut Vec<u8>, series: SeriesName<'_>) {
+    let sanitize = |byte: u8| match byte {
         b'-' | b'_' => byte,
         byte if byte.is_ascii_alphanumeric() => byte,
         _ => b'_',
     };
-    out.extend(named.name.bytes().map(plain));
-    for text in named.non_empty_labels().flat_map(|(name, value)| [name, value]) {
+    out.extend(series.name.bytes().map(sanitize));
+    for text in series.non_empty_labels().flat_map(|(name, value)| [name, value]) {
         out.push(b'.');
         // Emit one replacement per character, not per byte.
         let is_char_start = |byte: &u8| byte & 0xC0 != 0x80;
-        out.extend(text.bytes().filter(is_char_start).map(plain));
+        out.extend(text.bytes().filter(is_char_start).map(sanitize));
     }
 }

@@ -8,7 +8,7 @@ use test_support::servers::odd_registry;
 type Labels = Vec<(String, String)>;
 
 /// Parses CSV into values keyed by name, labels and statistic.
-fn rows(page: &[u8]) -> BTreeMap<(String, Labels, String), String> {
+fn parse_rows(page: &[u8]) -> BTreeMap<(String, Labels, String), String> {
     let mut reader = csv::ReaderBuilder::new().flexible(false).from_reader(page);
     let columns = ["unix_time_ns", "name", "type", "unit", "labels", "statistic", "value"];
     assert!(reader.headers().unwrap().iter().eq(columns));
@@ -16,14 +16,14 @@ fn rows(page: &[u8]) -> BTreeMap<(String, Labels, String), String> {
     for record in reader.records() {
         let record = record.unwrap();
         assert_eq!(&record[0], "1700000000000000000");
-        let key = (record[1].to_owned(), labels(&record[4]), record[5].to_owned());
+        let key = (record[1].to_owned(), parse_labels(&record[4]), record[5].to_owned());
         assert!(rows.insert(key, record[6].to_owned()).is_none(), "duplicate row {record:?}");
     }
     rows
 }
 
-/// Reads `a="b",c="d"`.
-fn labels(text: &str) -> Labels {
+/// Parses `a="b",c="d"`.
+fn parse_labels(text: &str) -> Labels {
     let (mut labels, mut rest) = (Labels::new(), text);
     while !rest.is_empty() {
         let (name, after) = rest.split_once("=\"").unwrap();
@@ -55,7 +55,7 @@ fn page(encoder: &mut CsvEncoder, engine: &Engine) -> (std::sync::Arc<Snapshot>,
 fn a_csv_reader_finds_every_number() {
     let engine = by_hand(&odd_registry());
     let (snapshot, page) = page(&mut CsvEncoder::new(), &engine);
-    let rows = rows(&page);
+    let rows = parse_rows(&page);
     let mut seen = BTreeSet::new();
     for series in snapshot.series() {
         let name = series.definition.name.clone();
@@ -64,9 +64,9 @@ fn a_csv_reader_finds_every_number() {
             let key = (name.clone(), labels.clone(), statistic.to_owned());
             let text = rows.get(&key).unwrap_or_else(|| panic!("{key:?}"));
             let value: f64 = text.parse().unwrap();
-            let near = (value - expected).abs() <= expected.abs() * 1e-15;
+            let is_close = (value - expected).abs() <= expected.abs() * 1e-15;
             assert!(
-                near || value == expected || value.is_nan() && expected.is_nan(),
+                is_close || value == expected || value.is_nan() && expected.is_nan(),
                 "{key:?}: {text}"
             );
             seen.insert(key);
@@ -121,7 +121,7 @@ fn quantiles_are_configurable() {
     let registry = Registry::new();
     registry.histogram("size", "Sizes.").unwrap().record(3);
     let mut encoder = CsvEncoder::new().quantiles(&[0.25]).unwrap();
-    let rows = rows(&page(&mut encoder, &by_hand(&registry)).1);
+    let rows = parse_rows(&page(&mut encoder, &by_hand(&registry)).1);
     let statistics: Vec<_> = rows.keys().map(|(_, _, statistic)| statistic.as_str()).collect();
     assert_eq!(statistics, ["count", "max", "min", "p25", "sum"]);
     assert!(CsvEncoder::new().quantiles(&[-1.0]).is_err());
@@ -132,7 +132,7 @@ fn the_hdr_column_decodes_with_hdrhistogram() {
     use hdrhistogram::serialization::Deserializer;
     let engine = by_hand(&odd_registry());
     let (snapshot, page) = page(&mut CsvEncoder::new().with_hdr(true), &engine);
-    let rows = rows(&page);
+    let rows = parse_rows(&page);
     for (name, labels) in [
         ("size", vec![]),
         ("wait_seconds", vec![("peer".to_owned(), "n 1".to_owned())]),

@@ -69,20 +69,20 @@ impl Workload {
 }
 
 /// Warms up an encoder, then asserts that further rounds do not allocate.
-fn assert_no_allocations<E: Encoder>(mut encoder: E, mut sent: impl FnMut(&mut E, &Arc<Snapshot>)) {
-    let work = Workload::new();
+fn assert_no_allocations<E: Encoder>(mut encoder: E, mut acknowledge_sent: impl FnMut(&mut E, &Arc<Snapshot>)) {
+    let workload = Workload::new();
     let mut page = Vec::with_capacity(1 << 20);
     for round in 1..=3 {
-        let now = work.snapshot_after_round(round);
+        let now = workload.snapshot_after_round(round);
         encoder.encode(&now, &mut page);
-        sent(&mut encoder, &now);
+        acknowledge_sent(&mut encoder, &now);
     }
     for round in 4..8 {
-        let now = work.snapshot_after_round(round);
+        let now = workload.snapshot_after_round(round);
         page.clear();
         let count = allocations(|| {
             encoder.encode(&now, &mut page);
-            sent(&mut encoder, &now);
+            acknowledge_sent(&mut encoder, &now);
         });
         assert_eq!(count, 0, "round {round}, {}", std::any::type_name::<E>());
     }
@@ -90,28 +90,28 @@ fn assert_no_allocations<E: Encoder>(mut encoder: E, mut sent: impl FnMut(&mut E
 }
 
 #[test]
-fn the_allocator_counts() {
+fn the_test_allocator_counts_allocations() {
     assert_eq!(allocations(|| drop(std::hint::black_box(Box::new(1)))), 1);
 }
 
 #[test]
-fn influx() {
+fn influx_does_not_allocate() {
     assert_no_allocations(InfluxEncoder::new(), |_, _| {});
     assert_no_allocations(InfluxEncoder::new().with_buckets(true), |_, _| {});
 }
 
 #[test]
-fn graphite() {
+fn graphite_does_not_allocate() {
     assert_no_allocations(GraphiteEncoder::new(), |_, _| {});
 }
 
 #[test]
-fn csv() {
+fn csv_does_not_allocate() {
     assert_no_allocations(CsvEncoder::new(), |_, _| {});
 }
 
 #[test]
-fn statsd() {
+fn statsd_does_not_allocate() {
     assert_no_allocations(StatsdEncoder::new(), StatsdEncoder::acknowledge);
     assert_no_allocations(StatsdEncoder::plain(), StatsdEncoder::acknowledge);
     // Without acknowledgements, each delta covers everything since the start.
@@ -119,7 +119,7 @@ fn statsd() {
 }
 
 #[test]
-fn otlp_with_exemplars() {
+fn otlp_with_exemplars_does_not_allocate() {
     for temporality in [Temporality::Cumulative, Temporality::Delta] {
         for encoder in [OtlpEncoder::protobuf(), OtlpEncoder::json()] {
             assert_no_allocations(encoder.temporality(temporality), |encoder, _| encoder.commit());
@@ -128,7 +128,7 @@ fn otlp_with_exemplars() {
 }
 
 #[test]
-fn lossless_histograms() {
+fn lossless_histograms_do_not_allocate() {
     assert_no_allocations(tachometer::JsonEncoder::new(), |_, _| {});
     assert_no_allocations(CsvEncoder::new().with_hdr(true), |_, _| {});
 }

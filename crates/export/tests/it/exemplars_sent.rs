@@ -17,7 +17,7 @@ use test_support::protobuf;
 use test_support::protobuf::{Request, Series};
 
 const SECOND: Duration = Duration::from_secs(1);
-const NATIVE: &str = "--enable-feature=native-histograms,exemplar-storage";
+const FEATURE_FLAG: &str = "--enable-feature=native-histograms,exemplar-storage";
 
 fn ids(value: u64) -> ([u8; 16], [u8; 8]) {
     ((u128::from(value) << 64 | 1).to_be_bytes(), (!value).to_be_bytes())
@@ -44,7 +44,7 @@ fn exemplars(snapshot: &Snapshot) -> Vec<Exemplar> {
 }
 
 /// Returns the value of a decoded exemplar, after checking that its IDs match that value.
-fn value_of(exemplar: &protobuf::Exemplar, unit: f64) -> u64 {
+fn checked_value(exemplar: &protobuf::Exemplar, unit: f64) -> u64 {
     let value = (exemplar.value * unit).round() as u64;
     let (trace, span) = ids(value);
     let mut labels = exemplar.labels.clone();
@@ -65,8 +65,8 @@ fn protobuf_has_exemplars_in_buckets_and_in_the_native_histogram() {
     let mut encoder = ProtobufEncoder::new();
     let mut page = |snapshot: &Snapshot| {
         let families = protobuf::families(&encoder.to_vec(snapshot)).unwrap();
-        let of = |family: usize| families[family].metrics[0].histogram.clone().unwrap();
-        (of(0), of(1))
+        let histogram_at = |family: usize| families[family].metrics[0].histogram.clone().unwrap();
+        (histogram_at(0), histogram_at(1))
     };
     // Two exemplars fall in the 5 ms bucket, which exports the later one. One exceeds all bounds.
     for value in [600, 2_600_000, 20_000_000_000] {
@@ -80,7 +80,7 @@ fn protobuf_has_exemplars_in_buckets_and_in_the_native_histogram() {
         let (plain, wait) = page(&now);
         assert!(plain.exemplars.is_empty() && plain.classic_exemplars.is_empty());
         let describe = |(bound, exemplar): &(f64, protobuf::Exemplar)| {
-            (*bound, value_of(exemplar, 1e9), exemplar.time)
+            (*bound, checked_value(exemplar, 1e9), exemplar.time)
         };
         let first = 1_700_000_000_250_000_001;
         let second = first + 1_000_000_000;
@@ -92,7 +92,7 @@ fn protobuf_has_exemplars_in_buckets_and_in_the_native_histogram() {
                 (f64::INFINITY, 20_000_000_000, first)
             ]
         );
-        let native = wait.exemplars.iter().map(|one| (value_of(one, 1e9), one.time));
+        let native = wait.exemplars.iter().map(|one| (checked_value(one, 1e9), one.time));
         assert_eq!(
             Vec::from_iter(native),
             [(600, first), (2_600_000, first), (4_500_000, second), (20_000_000_000, first)]
@@ -106,7 +106,7 @@ fn protobuf_has_exemplars_in_buckets_and_in_the_native_histogram() {
     assert_eq!(wait.classic_exemplars[1].1.time, 1_700_000_002_250_000_001);
 }
 
-fn read(version: RemoteWriteVersion, message: &[u8]) -> Request {
+fn decode_request(version: RemoteWriteVersion, message: &[u8]) -> Request {
     match version {
         V1 => protobuf::request_v1(message).unwrap(),
         V2 => protobuf::request_v2(message).unwrap(),
@@ -116,9 +116,9 @@ fn read(version: RemoteWriteVersion, message: &[u8]) -> Request {
 fn requests(encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot) -> Vec<Request> {
     let version = encoder.version();
     let mut requests = Vec::new();
-    encoder.encode_messages(snapshot, |message| requests.push(read(version, message)));
-    let unpack = |body: &[u8]| snap::raw::Decoder::new().decompress_vec(body).unwrap();
-    let again = encoder.encode(snapshot).map(|body| read(version, &unpack(body)));
+    encoder.encode_messages(snapshot, |message| requests.push(decode_request(version, message)));
+    let decompress = |body: &[u8]| snap::raw::Decoder::new().decompress_vec(body).unwrap();
+    let again = encoder.encode(snapshot).map(|body| decode_request(version, &decompress(body)));
     assert_eq!(Vec::from_iter(again), requests, "one snapshot gives the same requests twice");
     requests
 }
@@ -126,14 +126,12 @@ fn requests(encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot) -> Vec<Reques
 /// Returns the series (name and `le`), value and millisecond timestamp of each exemplar sent.
 fn sent(encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot) -> Vec<(String, u64, u64)> {
     let series = requests(encoder, snapshot).into_iter().flat_map(|request| request.series);
-    let of = |series: Series| {
+    let exemplars_of = |series: Series| {
         let le = series.label("le").map_or(String::new(), |le| format!(" {le}"));
         let name = format!("{}{le}", series.name());
         let unit = if name.starts_with("wait") { 1e9 } else { 1.0 };
-        let of = move |one: &protobuf::Exemplar| (name.clone(), value_of(one, unit), one.time);
-        series.exemplars.iter().map(of).collect::<Vec<_>>()
-    };
-    series.flat_map(of).collect()
+        let describe = move |one: &protobuf::Exemplar| (name.clone(), checked_value(one, unit), one.time);
+        series.exemplars.iter().map(describe).collect::<Vec<_>>() }; series.flat_map(exemplars_of).collect()
 }
 
 #[test]
@@ -201,9 +199,9 @@ fn classic_histogram_exemplars_are_sent_with_their_buckets() {
         }
         let mut encoder = RemoteWriteEncoder::new(version).classic_histograms(true);
         let sent = sent(&mut encoder, &engine.refresh());
-        let places = sent.iter().map(|(name, value, _)| (name.as_str(), *value));
+        let buckets = sent.iter().map(|(name, value, _)| (name.as_str(), *value));
         assert_eq!(
-            Vec::from_iter(places),
+            Vec::from_iter(buckets),
             [
                 ("wait_seconds_bucket 1e-06", 600),
                 ("wait_seconds_bucket 0.005", 2_600_000),
@@ -229,29 +227,29 @@ fn symbols_are_not_duplicated_however_requests_are_split() {
         peers.handle([&id]).record_with_exemplar(peer / 3 + 64, trace, span);
     }
     let snapshot = engine.refresh();
-    let of = |version, bytes: usize, series: usize| {
+    let encode = |version, bytes: usize, series: usize| {
         let encoder = RemoteWriteEncoder::new(version).max_bytes(bytes).max_series(series);
         let mut encoder = encoder;
         let requests = requests(&mut encoder, &snapshot);
         (requests.len(), Vec::from_iter(requests.into_iter().flat_map(|request| request.series)))
     };
-    let (one, whole) = of(V1, 1 << 20, 1_000);
-    let with: usize = whole.iter().map(|series| series.exemplars.len()).sum();
-    assert!(one == 1 && with >= 40, "{with} exemplars");
+    let (request_count, unsplit) = encode(V1, 1 << 20, 1_000);
+    let exemplar_count: usize = unsplit.iter().map(|series| series.exemplars.len()).sum();
+    assert!(request_count == 1 && exemplar_count >= 40, "{exemplar_count} exemplars");
     let ids_of = |all: &[Series]| -> Vec<_> {
-        let of = |series: &Series| {
+        let describe = |series: &Series| {
             let exemplars = series.exemplars.iter().cloned().map(|mut one| {
                 one.labels.sort();
                 one
             });
             (series.labels.clone(), exemplars.collect::<Vec<_>>())
         };
-        all.iter().map(of).collect()
+        all.iter().map(describe).collect()
     };
     for (bytes, series) in [(1 << 20, 1_000), (1 << 20, 7), (2_000, 1_000), (900, 5), (1, 1_000)] {
-        let (count, all) = of(V2, bytes, series);
+        let (count, all) = encode(V2, bytes, series);
         assert!((count > 1) == (bytes < 1 << 20 || series < 1_000), "{count} requests");
-        assert_eq!(ids_of(&all), ids_of(&whole));
+        assert_eq!(ids_of(&all), ids_of(&unsplit));
     }
 }
 
@@ -305,7 +303,7 @@ fn prometheus_scrapes_exemplars_from_protobuf() {
     let expected: Vec<_> = all.map(|&one| (one, 0)).collect();
     assert_eq!(expected.len(), 4);
     let page = Page::of(ProtobufEncoder::new(), move || engine.snapshot());
-    let prometheus = Prometheus::with(Some(page.address), &[NATIVE]);
+    let prometheus = Prometheus::exemplar_count(Some(page.address), &[FEATURE_FLAG]);
     let body = wait_for(prometheus.address(), "wait_seconds", &expected);
     assert_eq!(body.matches("span_id").count(), 4, "{body}");
     prometheus.wait_for("sum(histogram_count(wait_seconds))", 4.0);
@@ -328,7 +326,7 @@ fn post<'a>(address: SocketAddr, bodies: impl Iterator<Item = &'a [u8]>) {
 #[test]
 #[ignore = "needs Prometheus"]
 fn prometheus_accepts_every_exemplar_by_remote_write() {
-    let prometheus = Prometheus::with(None, &["--web.enable-remote-write-receiver", NATIVE]);
+    let prometheus = Prometheus::exemplar_count(None, &["--web.enable-remote-write-receiver", FEATURE_FLAG]);
     let address = prometheus.address();
     for classic in [false, true] {
         let (registry, clock) = (Registry::new(), ManualClock::at(now() - 60 * SECOND));
@@ -372,8 +370,8 @@ fn prometheus_accepts_every_exemplar_by_remote_write() {
     }
     // No exemplar was rejected as out of order or as a duplicate.
     let metrics = Client::connect(address).get_once("/metrics").body;
-    let refused = "prometheus_tsdb_exemplar_out_of_order_exemplars_total 0\n";
-    assert!(metrics.contains(refused), "{metrics}");
+    let no_rejections = "prometheus_tsdb_exemplar_out_of_order_exemplars_total 0\n";
+    assert!(metrics.contains(no_rejections), "{metrics}");
     assert!(
         metrics.contains("prometheus_tsdb_exemplar_exemplars_appended_total 10\n"),
         "{metrics}"

@@ -8,10 +8,10 @@ use tachometer_export::{Encoder as _, OpenMetricsEncoder, TextEncoder};
 fn a_filtered_snapshot_encodes_to_a_subset_of_the_full_output() {
     let registry = Registry::new();
     for peer in ["a", "b", "c"] {
-        let of = |name| registry.metric(name, "Help.").label("peer", peer);
-        of("events_total").counter().unwrap().add(u64::from(peer.as_bytes()[0]));
-        of("wait_seconds").histogram().unwrap().record(u64::from(peer.as_bytes()[0]));
-        of("level").gauge().unwrap().set(0.5);
+        let metric_for_peer = |name| registry.metric(name, "Help.").label("peer", peer);
+        metric_for_peer("events_total").counter().unwrap().add(u64::from(peer.as_bytes()[0]));
+        metric_for_peer("wait_seconds").histogram().unwrap().record(u64::from(peer.as_bytes()[0]));
+        metric_for_peer("level").gauge().unwrap().set(0.5);
     }
     let wait = registry.metric("wait_seconds", "Help.").label("peer", "a").histogram().unwrap();
     wait.record_with_exemplar(5, [1; 16], [2; 8]);
@@ -27,13 +27,13 @@ fn a_filtered_snapshot_encodes_to_a_subset_of_the_full_output() {
     let subset =
         all.filtered(|name, labels| name != "level" && labels.iter().all(|(_, peer)| peer != "b"));
     assert_eq!((subset.len(), subset.generation()), (4, all.generation()));
-    let expected = |line: &&str| !line.contains("level") && !line.contains("\"b\"");
-    let expected: String = whole.lines().filter(expected).flat_map(|line| [line, "\n"]).collect();
+    let is_kept = |line: &&str| !line.contains("level") && !line.contains("\"b\"");
+    let expected: String = whole.lines().filter(is_kept).flat_map(|line| [line, "\n"]).collect();
     assert_eq!(page(&subset), expected);
     assert_eq!(page(&all.filtered(|_, _| true)), whole);
     assert!(all.filtered(|_, _| false).is_empty());
-    let waits = || subset.select("wait_seconds", &[]).map(|series| series.exemplars().len());
-    assert_eq!(Vec::from_iter(waits()), [1, 0]);
+    let exemplar_counts = || subset.select("wait_seconds", &[]).map(|series| series.exemplars().len());
+    assert_eq!(Vec::from_iter(exemplar_counts()), [1, 0]);
     let page = OpenMetricsEncoder::new().to_vec(&subset);
     assert!(String::from_utf8(page).unwrap().contains("trace_id"));
     assert_eq!(subset.counter("events_total"), Ok(u64::from(b'a' + b'c')));

@@ -43,7 +43,7 @@ fn every_format_delivers_the_recorded_values() {
 }
 
 #[test]
-fn a_fraction_in_one_series_does_not_send_the_others_again() {
+fn a_fractional_increase_does_not_resend_other_series() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let spent = registry.metric("spent_total", "").float_counter_family(&["shop"]).unwrap();
@@ -109,7 +109,7 @@ fn a_sum_that_is_not_finite_is_left_out_where_a_format_cannot_hold_it() {
     assert_eq!(text(StatsdEncoder::new(), &snapshot), "size_bucket:1|c|#le:+Inf\nsize_count:1|c\n");
     let csv = text(CsvEncoder::new().with_hdr(true), &snapshot);
     let rows = Vec::from_iter(csv.lines().skip(1).map(|row| row.split_once(',').unwrap().1));
-    let expected = ["count,1", "sum,+Inf", "le_1,0"].map(|end| format!("size,histogram,,,{end}"));
+    let expected = ["count,1", "sum,+Inf", "le_1,0"].map(|suffix| format!("size,histogram,,,{suffix}"));
     assert_eq!(rows, expected);
 }
 
@@ -163,11 +163,11 @@ fn a_summary_without_a_count_is_exported_as_gauges() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     registry.summary("wait", "", SummarySettings::new().quantiles(&[0.5])).unwrap().record(2.0);
-    let part = engine.refresh().filtered(|name, _| name != "wait_count");
-    let families = protobuf::families(&ProtobufEncoder::new().to_vec(&part)).unwrap();
+    let subset = engine.refresh().filtered(|name, _| name != "wait_count");
+    let families = protobuf::families(&ProtobufEncoder::new().to_vec(&subset)).unwrap();
     let gauges = families.iter().map(|family| (family.name.as_str(), family.metrics[0].gauge));
     assert_eq!(Vec::from_iter(gauges), [("wait", Some(2.0)), ("wait_sum", Some(2.0))]);
-    for page in [text(OtlpEncoder::json(), &part), text(OpenMetricsEncoder::new(), &part)] {
+    for page in [text(OtlpEncoder::json(), &subset), text(OpenMetricsEncoder::new(), &subset)] {
         assert!(!page.contains("summary") && page.matches("gauge").count() == 2, "{page}");
     }
 }
@@ -185,7 +185,7 @@ fn remote_write_describes_a_summary_once_after_falling_back() {
 }
 
 #[test]
-fn json_has_version_2_only_for_the_new_kinds_and_loses_nothing() {
+fn json_round_trips_float_metrics_and_uses_version_2_only_for_them() {
     let registry = Registry::new();
     let engine = by_hand(&registry);
     let version = |snapshot: &Snapshot| {
@@ -201,7 +201,7 @@ fn json_has_version_2_only_for_the_new_kinds_and_loses_nothing() {
     registry.summary("d", "", SummarySettings::new().quantiles(&[0.5])).unwrap();
     let snapshot = engine.refresh();
     for (name, expected) in [("a_total", 1), ("b_total", 2), ("c", 2), ("d", 2), ("d_count", 1)] {
-        assert_eq!(version(&snapshot.filtered(|it, _| it == name)), expected, "{name}");
+        assert_eq!(version(&snapshot.filtered(|other, _| other == name)), expected, "{name}");
     }
 
     let page = text(JsonEncoder::new(), &snapshot);

@@ -98,7 +98,7 @@ for line in sys.stdin:
 "#;
 
 /// The values that carbon stored, by path.
-fn stored(folder: &std::path::Path, page: &str) -> BTreeMap<String, f64> {
+fn read_stored(folder: &std::path::Path, page: &str) -> BTreeMap<String, f64> {
     let mut reader = Command::new("/usr/bin/python3")
         .args(["-c", READER, &folder.join("whisper").display().to_string()])
         .stdin(Stdio::piped())
@@ -122,12 +122,12 @@ fn stored(folder: &std::path::Path, page: &str) -> BTreeMap<String, f64> {
     lines.collect()
 }
 
-fn carbon(folder: &std::path::Path, ports: &[std::net::SocketAddr]) -> Command {
-    let at = folder.display();
+fn carbon_command(folder: &std::path::Path, ports: &[std::net::SocketAddr]) -> Command {
+    let root = folder.display();
     let [lines, pickle, query] = [0, 1, 2].map(|index| ports[index].port());
     let config = format!(
-        "[cache]\nSTORAGE_DIR = {at}/\nLOCAL_DATA_DIR = {at}/whisper/\nCONF_DIR = {at}/\n\
-         LOG_DIR = {at}/\nPID_DIR = {at}/\nUSER =\nDATABASE = whisper\nMAX_CACHE_SIZE = inf\n\
+        "[cache]\nSTORAGE_DIR = {root}/\nLOCAL_DATA_DIR = {root}/whisper/\nCONF_DIR = {root}/\n\
+         LOG_DIR = {root}/\nPID_DIR = {root}/\nUSER =\nDATABASE = whisper\nMAX_CACHE_SIZE = inf\n\
          MAX_UPDATES_PER_SECOND = inf\nMAX_CREATES_PER_MINUTE = inf\nENABLE_TAGS = False\n\
          TAG_HASH_FILENAMES = True\nLINE_RECEIVER_INTERFACE = 127.0.0.1\n\
          LINE_RECEIVER_PORT = {lines}\nPICKLE_RECEIVER_INTERFACE = 127.0.0.1\n\
@@ -138,12 +138,12 @@ fn carbon(folder: &std::path::Path, ports: &[std::net::SocketAddr]) -> Command {
     let schemas = "[all]\npattern = .*\nretentions = 1s:10m\n";
     std::fs::write(folder.join("storage-schemas.conf"), schemas).unwrap();
     let mut command = Command::new("carbon-cache");
-    command.arg(format!("--config={at}/carbon.conf")).args(["--nodaemon", "start"]);
+    command.arg(format!("--config={root}/carbon.conf")).args(["--nodaemon", "start"]);
     command
 }
 
 /// Returns every value in a snapshot, keyed by name and label values.
-fn expected(snapshot: &Snapshot) -> BTreeMap<(String, Vec<String>), f64> {
+fn expected_values(snapshot: &Snapshot) -> BTreeMap<(String, Vec<String>), f64> {
     let mut all = BTreeMap::new();
     for series in snapshot.series() {
         let labels = series.labels.iter().filter(|(_, value)| !value.is_empty());
@@ -163,8 +163,8 @@ fn expected(snapshot: &Snapshot) -> BTreeMap<(String, Vec<String>), f64> {
                 put(".sum", histogram.sum_exported());
                 let quantiles = [(".p50", 0.5), (".p90", 0.9), (".p99", 0.99), (".p999", 0.999)];
                 let quantiles = quantiles.map(|(name, q)| (name, histogram.quantile(q)));
-                let ends = [(".min", histogram.min()), (".max", histogram.max())];
-                for (suffix, value) in quantiles.into_iter().chain(ends) {
+                let extremes = [(".min", histogram.min()), (".max", histogram.max())];
+                for (suffix, value) in quantiles.into_iter().chain(extremes) {
                     if let Some(value) = value {
                         put(suffix, value as f64 / divisor);
                     }
@@ -177,7 +177,7 @@ fn expected(snapshot: &Snapshot) -> BTreeMap<(String, Vec<String>), f64> {
 }
 
 /// Parses a path into its name and label values.
-fn read_path(path: &str) -> (String, Vec<String>) {
+fn parse_path(path: &str) -> (String, Vec<String>) {
     let mut parts = path.split(';');
     let name = parts.next().unwrap().to_owned();
     let label = |part: &str| {
@@ -203,22 +203,22 @@ fn read_path(path: &str) -> (String, Vec<String>) {
 #[test]
 #[ignore = "needs Graphite"]
 fn carbon_stores_what_was_recorded() {
-    let engine = by_hand_with(&odd_registry(), &ManualClock::at(servers::now()));
+    let engine = by_hand_with(&odd_registry(), &ManualClock::root(servers::now()));
     let snapshot = engine.refresh();
     let page = String::from_utf8(GraphiteEncoder::new().to_vec(&snapshot)).unwrap();
-    let carbon = Server::start("carbon", 3, carbon);
+    let carbon = Server::start("carbon", 3, carbon_command);
     let mut stream = TcpStream::connect(carbon.address).unwrap();
     stream.write_all(page.as_bytes()).unwrap();
     drop(stream);
     let lines = page.lines().count();
     let stored = wait_for("all values", || {
-        let stored = stored(&carbon.folder, &page);
+        let stored = read_stored(&carbon.folder, &page);
         (stored.len() == lines).then_some(stored)
     });
-    let mut expected = expected(&snapshot);
+    let mut expected = expected_values(&snapshot);
     assert_eq!(expected.len(), lines);
     for (path, value) in stored {
-        let wanted = expected.remove(&read_path(&path)).unwrap_or_else(|| panic!("{path}"));
+        let wanted = expected.remove(&parse_path(&path)).unwrap_or_else(|| panic!("{path}"));
         assert!((value - wanted).abs() <= wanted.abs() * 1e-15, "{path}: {value}, not {wanted}");
     }
     assert!(expected.is_empty(), "{expected:?}");

@@ -97,8 +97,8 @@ fn a_layout_change_is_rendered_again() {
 /// Stored fields, by measurement and tags.
 type Stored = BTreeMap<(String, BTreeMap<String, String>), BTreeMap<String, Json>>;
 
-/// Returns the expected tag value for a value of [`ODD`].
-fn tag(value: &str) -> String {
+/// Returns the expected tag value for a label value of [`odd_registry`].
+fn expected_tag_value(value: &str) -> String {
     let mut out = String::new();
     let mut rest = value.chars().peekable();
     while let Some(c) = rest.next() {
@@ -113,7 +113,7 @@ fn tag(value: &str) -> String {
 }
 
 /// Compares every series of `snapshot` with the stored values, which `field` looks up.
-fn check(
+fn assert_stored(
     snapshot: &Snapshot,
     tolerance: f64,
     field: impl Fn(&str, &BTreeMap<String, String>, &str) -> Option<Json>,
@@ -130,10 +130,10 @@ fn check(
     for series in snapshot.series() {
         let name = series.definition.name.as_str();
         let labels = series.labels.iter().filter(|(_, value)| !value.is_empty());
-        let reserved =
+        let unreserved_name =
             |name: &str| if name == "time" { "time_".to_owned() } else { name.to_owned() };
         let mut tags: BTreeMap<_, _> =
-            labels.map(|(name, value)| (reserved(name), tag(value))).collect();
+            labels.map(|(name, value)| (unreserved_name(name), expected_tag_value(value))).collect();
         let what = format!("{name}{tags:?}");
         // Of two colliding series, only the second gets a `collision` tag.
         if series.label("odd") == Some("a\\nline") {
@@ -170,8 +170,8 @@ fn statistics(histogram: &HistogramSnapshot) -> Vec<(&'static str, f64)> {
     let mut all = vec![("count", histogram.count() as f64), ("sum", histogram.sum_exported())];
     let quantiles = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("p999", 0.999)];
     let values = quantiles.map(|(name, q)| (name, histogram.quantile(q)));
-    let ends = [("min", histogram.min()), ("max", histogram.max())];
-    for (name, value) in values.into_iter().chain(ends) {
+    let extremes = [("min", histogram.min()), ("max", histogram.max())];
+    for (name, value) in values.into_iter().chain(extremes) {
         all.extend(value.map(|value| (name, value as f64 / divisor)));
     }
     all
@@ -179,23 +179,23 @@ fn statistics(histogram: &HistogramSnapshot) -> Vec<(&'static str, f64)> {
 
 /// Finds a field by its tags, where `*` matches any value.
 fn find(stored: &Stored, name: &str, tags: &BTreeMap<String, String>, field: &str) -> Option<Json> {
-    let fits = |found: &BTreeMap<String, String>| {
+    let tags_match = |found: &BTreeMap<String, String>| {
         found.len() == tags.len()
             && tags.iter().all(|(k, v)| found.get(k).is_some_and(|found| v == "*" || found == v))
     };
-    let found = stored.iter().find(|((n, found), _)| n == name && fits(found));
+    let found = stored.iter().find(|((n, found), _)| n == name && tags_match(found));
     found.and_then(|(_, fields)| fields.get(field).cloned())
 }
 
-fn influxd(folder: &std::path::Path, ports: &[std::net::SocketAddr]) -> Command {
-    let at = |name: &str| folder.join(name).display().to_string();
+fn influxd_command(folder: &std::path::Path, ports: &[std::net::SocketAddr]) -> Command {
+    let path_of = |name: &str| folder.join(name).display().to_string();
     let config = format!(
         "reporting-disabled = true\nbind-address = \"{}\"\n[meta]\ndir = \"{}\"\n[data]\n\
          dir = \"{}\"\nwal-dir = \"{}\"\n[http]\nbind-address = \"{}\"\nlog-enabled = false\n",
         ports[1],
-        at("meta"),
-        at("data"),
-        at("wal"),
+        path_of("meta"),
+        path_of("data"),
+        path_of("wal"),
         ports[0]
     );
     std::fs::write(folder.join("config"), config).unwrap();
@@ -204,16 +204,16 @@ fn influxd(folder: &std::path::Path, ports: &[std::net::SocketAddr]) -> Command 
     command
 }
 
-/// Selects everything from the measurement `what` in the database `test`.
-fn stored(influx: &Server, what: &str) -> (Stored, BTreeSet<i64>) {
-    let query = encoded(&format!("SELECT * FROM {what} GROUP BY *"));
+/// Selects everything from the measurement `measurement` in the database `test`.
+fn stored(influx: &Server, measurement: &str) -> (Stored, BTreeSet<i64>) {
+    let query = encoded(&format!("SELECT * FROM {measurement} GROUP BY *"));
     let path = format!("/query?db=test&epoch=ns&q={query}");
     let (status, body) = influx.ask("GET", &path, "", b"");
     assert_eq!(status, 200, "{body}");
     let response: Json = serde_json::from_str(&body).unwrap();
     let (mut stored, mut times) = (Stored::new(), BTreeSet::new());
-    let none = Vec::new();
-    for series in response["results"][0]["series"].as_array().unwrap_or(&none) {
+    let no_series = Vec::new();
+    for series in response["results"][0]["series"].as_array().unwrap_or(&no_series) {
         // A tag is empty if only other series of the measurement have it.
         let tags = series["tags"].as_object().into_iter().flatten();
         let tags = tags.map(|(k, v)| (k.clone(), v.as_str().unwrap().to_owned()));
@@ -240,14 +240,14 @@ fn influxdb_stores_what_was_recorded() {
     let registry = odd_registry();
     let snapshot = by_hand(&registry).refresh();
     let body = InfluxEncoder::new().to_vec(&snapshot);
-    let influx = Server::start("influxd", 2, influxd);
+    let influx = Server::start("influxd", 2, influxd_command);
     let create = format!("/query?q={}", encoded("CREATE DATABASE test"));
     assert_eq!(influx.ask("POST", &create, "", b"").0, 200);
     let (status, response_body) = influx.ask("POST", "/write?db=test", "", &body);
     assert_eq!((status, &*response_body), (204, ""), "{}", String::from_utf8_lossy(&body));
     let (first, times) = stored(&influx, "/.*/");
     assert_eq!(times, BTreeSet::from([1_700_000_000_000_000_000]));
-    check(&snapshot, 0.0, |name, tags, field| find(&first, name, tags, field));
+    assert_stored(&snapshot, 0.0, |name, tags, field| find(&first, name, tags, field));
     // Integers are stored exactly. Query each one separately, because a query over several
     // measurements returns floats.
     let exact = |name: &str| find(&stored(&influx, name).0, name, &BTreeMap::new(), "value");
@@ -286,16 +286,16 @@ fn victoria_metrics_accepts_both_write_paths() {
         assert_eq!(status, 204, "{response_body}");
         let db = path.rsplit('=').next().unwrap();
         let stored = wait_for("the last line", || {
-            let stored = exported(&victoria, db);
+            let stored = export_database(&victoria, db);
             stored.contains_key(&("zz_last".to_owned(), BTreeMap::new())).then_some(stored)
         });
         // VictoriaMetrics stores decimals rounded to twelve digits.
-        check(&snapshot, 2e-12, |name, tags, field| find(&stored, name, tags, field));
+        assert_stored(&snapshot, 2e-12, |name, tags, field| find(&stored, name, tags, field));
     }
 }
 
 /// Returns everything that was written to `db`.
-fn exported(victoria: &Server, db: &str) -> Stored {
+fn export_database(victoria: &Server, db: &str) -> Stored {
     let selector = encoded(&format!("{{db=\"{db}\"}}"));
     let (_, _) = victoria.ask("GET", "/internal/force_flush", "", b"");
     let (status, body) =

@@ -143,7 +143,7 @@ impl Run {
             dropped_events: count("dropped_events")?,
             dropped_facts: count("dropped_facts")?,
             failed_writes: count("failed_writes")?,
-            metrics_left_out: root.field("metrics_left_out")?.truth()?,
+            metrics_left_out: root.field("metrics_left_out")?.boolean()?,
             metrics: root.optional("metrics").map(|node| read_snapshot(&node)).transpose()?,
         })
     }
@@ -157,7 +157,7 @@ fn parse_status(node: &Node<'_>) -> Result<Status, Error> {
 
 fn parse_fact(node: &Node<'_>) -> Result<Fact, Error> {
     let text = node.text().map(|text| Fact::Text(text.to_owned()));
-    let flag = text.or_else(|_| node.truth().map(Fact::Flag));
+    let flag = text.or_else(|_| node.boolean().map(Fact::Flag));
     let number = flag.or_else(|_| node.float().map(Fact::Number));
     number.map_err(|_| node.expected("a string, a number, true or false"))
 }

@@ -23,10 +23,10 @@ pub(super) trait Format {
 }
 
 /// The name of a file, and the format that it holds.
-pub(super) type Named = (&'static str, Box<dyn Format>);
+pub(super) type NamedFormat = (&'static str, Box<dyn Format>);
 
 /// The formats whose output depends on one snapshot alone.
-pub(super) fn pages() -> Vec<Named> {
+pub(super) fn stateless() -> Vec<NamedFormat> {
     vec![
         ("text", page(TextEncoder::new())),
         ("openmetrics", page(OpenMetricsEncoder::new())),
@@ -39,7 +39,7 @@ pub(super) fn pages() -> Vec<Named> {
 }
 
 /// The formats whose output also depends on earlier sends.
-pub(super) fn streams() -> Vec<Named> {
+pub(super) fn stateful() -> Vec<NamedFormat> {
     use RemoteWriteVersion::{V1, V2};
     let otlp = |encoder: OtlpEncoder, temporality| -> Box<dyn Format> {
         Box::new(encoder.resource("service.name", "golden").unwrap().temporality(temporality))
@@ -54,23 +54,24 @@ pub(super) fn streams() -> Vec<Named> {
         ("statsd", Box::new(StatsdEncoder::new())),
         ("statsd-plain", Box::new(StatsdEncoder::plain())),
         ("statsd-whole", Box::new(StatsdEncoder::new().distributions().whole_counters())),
-        ("graphite-push", pushed_page(GraphiteEncoder::new())),
-        ("influx-push", pushed_page(InfluxEncoder::new())),
+        ("graphite-push", plain_for_push(GraphiteEncoder::new())),
+        ("influx-push", plain_for_push(InfluxEncoder::new())),
     ]
 }
 
-struct Page<E>(E);
+/// An encoder that needs no delivery reports.
+struct PlainEncoder<E>(E);
 
 fn page(encoder: impl Encoder + 'static) -> Box<dyn Format> {
-    Box::new(Page(encoder))
+    Box::new(PlainEncoder(encoder))
 }
 
-fn pushed_page(mut encoder: impl Encoder + 'static) -> Box<dyn Format> {
+fn plain_for_push(mut encoder: impl Encoder + 'static) -> Box<dyn Format> {
     encoder.prepare_for_push();
     page(encoder)
 }
 
-impl<E: Encoder> Format for Page<E> {
+impl<E: Encoder> Format for PlainEncoder<E> {
     fn send(&mut self, snapshot: &Arc<Snapshot>, _: bool) -> String {
         decode_hdr(&text(self.0.to_vec(snapshot)))
     }

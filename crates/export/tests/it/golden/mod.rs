@@ -63,26 +63,26 @@ impl Timeline {
     }
 }
 
-/// Checks every format against the files in `folder`.
-fn check(folder: &str, scenario: fn(&mut Timeline)) {
+/// Checks every format against the files in `directory`.
+fn check(directory: &str, scenario: fn(&mut Timeline)) {
     own_process(|| {
         let mut timeline = Timeline::new();
         scenario(&mut timeline);
-        compare(folder, &timeline.steps, formats::pages().into_iter().chain(formats::streams()));
+        compare(directory, &timeline.steps, formats::stateless().into_iter().chain(formats::stateful()));
     });
 }
 
 /// Like [`check`], but a pusher chooses the snapshots, and only the push formats are checked.
-fn check_pushed(folder: &str, scenario: fn(&mut Timeline)) {
+fn check_pushed(directory: &str, scenario: fn(&mut Timeline)) {
     own_process(|| {
         let mut timeline = Timeline::new();
         timeline.pusher = Some(pushed::Tap::start(&timeline.engine));
         scenario(&mut timeline);
-        compare(folder, &timeline.steps, formats::streams());
+        compare(directory, &timeline.steps, formats::stateful());
     });
 }
 
-fn compare(folder: &str, steps: &[Step], formats: impl IntoIterator<Item = formats::Named>) {
+fn compare(directory: &str, steps: &[Step], formats: impl IntoIterator<Item = formats::NamedFormat>) {
     for (name, mut format) in formats {
         let mut text = String::new();
         for Step { description, outcome, snapshot } in steps {
@@ -95,15 +95,15 @@ fn compare(folder: &str, steps: &[Step], formats: impl IntoIterator<Item = forma
         if let Some(last) = format.stop(steps.last().unwrap().snapshot.unix_time() + INTERVAL) {
             write!(text, "=== the sender stops\n{last}").unwrap();
         }
-        assert_current(&format!("crates/export/tests/golden/{folder}/{name}.txt"), &text);
+        assert_current(&format!("crates/export/tests/golden/{directory}/{name}.txt"), &text);
     }
 }
 
 macro_rules! tests {
-    ($($name:ident: $check:ident($folder:literal, $scenario:expr);)*) => {$(
+    ($($name:ident: $check:ident($directory:literal, $scenario:expr);)*) => {$(
         #[test]
         fn $name() {
-            $check($folder, $scenario);
+            $check($directory, $scenario);
         }
     )*};
 }

@@ -1,7 +1,7 @@
 //! Captures the snapshots that a pusher gives to a protocol.
 //!
 //! They differ from the engine's, because the pusher adds the series that ended since the last
-//! delivery. The protocol holds the pusher's thread until the scenario asks for the next snapshot,
+//! delivery. The protocol blocks the pusher's thread until the scenario requests the next snapshot,
 //! so the result does not depend on timing.
 
 use super::Outcome;
@@ -33,19 +33,19 @@ impl Protocol for Capture {
 
 pub(super) struct Tap {
     snapshots: mpsc::Receiver<Arc<Snapshot>>,
-    /// Dropped before the pusher, which waits for its thread.
+    /// Must be dropped before the pusher, because dropping the pusher joins the blocked thread.
     resume: mpsc::Sender<()>,
     /// The outcome for the payload that the protocol is holding back.
-    held: Option<Outcome>,
-    refuses: Arc<AtomicBool>,
+    pending_outcome: Option<Outcome>,
+    should_reject: Arc<AtomicBool>,
     _pusher: Pusher,
     _server: Fake,
 }
 
 impl Tap {
     pub(super) fn start(engine: &Engine) -> Tap {
-        let refuses = Arc::new(AtomicBool::new(false));
-        let flag = refuses.clone();
+        let should_reject = Arc::new(AtomicBool::new(false));
+        let flag = should_reject.clone();
         let server = Fake::answering("127.0.0.1:0", move |_, stream| {
             let status = if flag.load(Ordering::SeqCst) { "400 Bad Request" } else { "200 OK" };
             say(stream, &format!("HTTP/1.1 {status}\r\nConnection: close\r\n\r\n"));
@@ -54,13 +54,13 @@ impl Tap {
         let capture = Capture { snapshots: sender, resume: receiver };
         let target = eager(Target::http_with(server.url(), capture));
         let pusher = Pusher::builder(engine).target("golden", target).start().unwrap();
-        Tap { snapshots, resume, held: None, refuses, _pusher: pusher, _server: server }
+        Tap { snapshots, resume, pending_outcome: None, should_reject, _pusher: pusher, _server: server }
     }
 
     /// Delivers or rejects the previous payload, and returns the snapshot for the next one.
     pub(super) fn next(&mut self, outcome: Outcome) -> Arc<Snapshot> {
-        if let Some(previous) = self.held.replace(outcome) {
-            self.refuses.store(previous == Outcome::SendFails, Ordering::SeqCst);
+        if let Some(previous) = self.pending_outcome.replace(outcome) {
+            self.should_reject.store(previous == Outcome::SendFails, Ordering::SeqCst);
             self.resume.send(()).unwrap();
         }
         self.snapshots.recv_timeout(PATIENCE).expect("the pusher prepares a payload")

@@ -9,9 +9,9 @@ use tachometer::{Buckets, Encoder, JsonEncoder, Registry, Unit};
 /// The source's state at one poll.
 #[derive(Clone, Copy)]
 enum Poll {
-    /// It has counted this many events.
+    /// The source has counted this many events.
     Count(u64),
-    /// It responds without any series.
+    /// The source responds without any series.
     Empty,
     Fails,
 }
@@ -34,7 +34,8 @@ const POLLS: [(Poll, Outcome, &str); 15] = [
     (Poll::Count(3), Sent, "the series are listed again, 3 events"),
 ];
 
-/// A page in the text format. Every other event waits 0.25 s, and the rest wait 0.75 s.
+/// Returns a scrape response in the text format. Every other event waits 0.25 s, and the rest wait
+/// 0.75 s.
 fn text_page(poll: Poll) -> Option<String> {
     let count = match poll {
         Poll::Count(count) => count,
@@ -75,7 +76,7 @@ fn peer_page(poll: Poll) -> Option<Vec<u8>> {
     Some(JsonEncoder::new().to_vec(&test_support::by_hand(&registry).refresh()))
 }
 
-fn polled(timeline: &mut Timeline, format: PageFormat, page: fn(Poll) -> Option<Vec<u8>>) {
+fn run_polls(timeline: &mut Timeline, format: PageFormat, page: fn(Poll) -> Option<Vec<u8>>) {
     let mut pages = POLLS.map(|(poll, ..)| page(poll)).into_iter();
     let source = source::from_fn("peer", move |_| match pages.next().flatten() {
         Some(page) => Samples::parse(format, &page),
@@ -92,11 +93,11 @@ fn polled(timeline: &mut Timeline, format: PageFormat, page: fn(Poll) -> Option<
 }
 
 pub(super) fn polled_text(timeline: &mut Timeline) {
-    polled(timeline, PageFormat::Text, |poll| text_page(poll).map(String::into_bytes));
+    run_polls(timeline, PageFormat::Text, |poll| text_page(poll).map(String::into_bytes));
 }
 
 pub(super) fn polled_peer(timeline: &mut Timeline) {
-    polled(timeline, PageFormat::Json, peer_page);
+    run_polls(timeline, PageFormat::Json, peer_page);
 }
 
 pub(super) fn included(timeline: &mut Timeline) {

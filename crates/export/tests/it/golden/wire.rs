@@ -1,7 +1,7 @@
 //! Prints protobuf messages as text, field by field, in the order in which they were encoded.
 //!
 //! A schema has one line for each message: its name, and then `NUMBER:NAME:TYPE` for each field. A
-//! field whose name starts with `/` begins a new line of output. An unknown field is a panic.
+//! field whose name starts with `/` begins a new line of output. An unknown field causes a panic.
 
 const EXPOSITION: &str = "
 Family 1:name:string 2:help:string 3:type:uint 4:/metric:Metric 5:unit:string
@@ -118,13 +118,13 @@ impl Printer<'_> {
 
     fn inline(&self, name: &str, kind: &str, field: &Field<'_>, indent: &str) -> String {
         let bytes = field.bytes;
-        let part =
-            |number| fields(bytes).find(|it| it.number == number).map_or(&[][..], |it| it.bytes);
+        let subfield =
+            |number| fields(bytes).find(|inner_field| inner_field.number == number).map_or(&[][..], |inner_field| inner_field.bytes);
         match kind {
-            "Label" => format!("{}={:?}", string(part(1)), string(part(2))),
+            "Label" => format!("{}={:?}", string(subfield(1)), string(subfield(2))),
             "Attribute" => {
-                let value = self.message("Value", part(2), indent);
-                format!("{}={}", string(part(1)), value.trim_start_matches("string:"))
+                let value = self.message("Value", subfield(2), indent);
+                format!("{}={}", string(subfield(1)), value.trim_start_matches("string:"))
             }
             "string" => format!("{name}:{:?}", string(bytes)),
             "hex" => {
