@@ -53,11 +53,12 @@ impl Dashboard {
     /// Creates a dashboard for one bundle, with its headline panels followed by a row for each
     /// section.
     pub fn of_bundle(bundle: &Bundle) -> Dashboard {
-        Dashboard::of_parts(bundle.title(), &[(bundle, None)])
+        Dashboard::from_sections(bundle.title(), &[(bundle, None)])
     }
 
-    /// Creates a dashboard from several bundles, each with the given sections, or all for `None`.
-    pub(super) fn of_parts(title: &str, parts: &[(&Bundle, Option<&[&str]>)]) -> Dashboard {
+    /// Creates a dashboard from several bundles, each with the sections to show. `None` selects all
+    /// sections.
+    pub(super) fn from_sections(title: &str, parts: &[(&Bundle, Option<&[&str]>)]) -> Dashboard {
         let mut dashboard = Dashboard::new(title);
         let mut headlines = Vec::new();
         let mut rows = Vec::new();
@@ -191,8 +192,7 @@ impl Dashboard {
         })
     }
 
-    fn variables(&self) -> Value {
-        let variable = |label: &str| {
+    fn variables(&self) -> Value { let variable = |label: &str| {
             json!({
                 "type": "query", "name": label, "label": label, "datasource": panel::data_source(),
                 "query": {"query": format!("label_values({}, {label})", self.subject), "refId": label},

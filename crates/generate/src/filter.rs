@@ -45,9 +45,9 @@ pub fn filtered(expression: &str, matchers: &str) -> String {
 /// input.
 fn write_identifier<'a>(out: &mut String, token: &str, rest: &'a str, matchers: &str) -> &'a str {
     *out += token;
-    let lower = token.to_ascii_lowercase();
+    let lowercase = token.to_ascii_lowercase();
     let next = rest.trim_start();
-    if LABEL_LIST_KEYWORDS.contains(&lower.as_str()) {
+    if LABEL_LIST_KEYWORDS.contains(&lowercase.as_str()) {
         let end =
             if next.starts_with('(') { rest.find(')').map_or(rest.len(), |at| at + 1) } else { 0 };
         *out += &rest[..end];
@@ -55,7 +55,7 @@ fn write_identifier<'a>(out: &mut String, token: &str, rest: &'a str, matchers: 
     }
     let next_word = next.split(|c| !is_of_name(c)).next().unwrap_or_default();
     let is_aggregator = ["by", "without"].contains(&next_word);
-    if OTHER_KEYWORDS.contains(&lower.as_str()) || next.starts_with('(') || is_aggregator {
+    if OTHER_KEYWORDS.contains(&lowercase.as_str()) || next.starts_with('(') || is_aggregator {
         return rest;
     }
     if next.starts_with('{') {
@@ -140,9 +140,9 @@ mod tests {
                         Query::parse(&text).unwrap_or_else(|error| panic!("{text}: {error}"));
                     assert!(query.is_vector(), "{text}");
                     // An expression that names one of the bundle's series has at least one filter.
-                    let names =
+                    let name_count =
                         text.matches(&bundle.prefix().trim_end_matches('_').to_owned()).count();
-                    assert!(text.matches("instance=~").count() >= names.min(1), "{text}");
+                    assert!(text.matches("instance=~").count() >= name_count.min(1), "{text}");
                 }
             }
         }

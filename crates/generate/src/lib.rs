@@ -1,9 +1,7 @@
 //! Generates dashboards, rule files and a scrape configuration from tachometer's bundles.
 //!
 //! Applications use `tachometer::generate`, which has the overview. That module does not re-export
-//! the following items.
-//!
-//! [`filtered`] is for `tacho top`.
+//! [`filtered`], which is for `tacho top`.
 
 #![warn(missing_docs)]
 

@@ -4,17 +4,17 @@ use std::collections::HashSet;
 
 const UID_PREFIX: &str = "tachometer-";
 /// The longest uid that Grafana accepts.
-const MAX_UID: usize = 40;
+const MAX_UID_LEN: usize = 40;
 /// The longest file stem, which leaves space for an extension within 255 bytes.
-const MAX_STEM: usize = 250;
+const MAX_STEM_LEN: usize = 250;
 /// The length of a separator and a 64-bit hash in hexadecimal.
 const HASH_SUFFIX_LEN: usize = 17;
 
 /// The name of a generated dashboard or rule file.
 ///
 /// The name is the title in lowercase, with a separator for each character that is not an ASCII
-/// letter or digit. If that loses non-ASCII characters, is too long or is already taken, a hash of
-/// the title is appended. The hash follows a separator that the title cannot produce.
+/// letter or digit. If the title is not ASCII, or if the name is too long or already taken, a hash
+/// of the title is appended. The hash follows a separator that the title cannot produce.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Name {
     title: String,
@@ -37,11 +37,11 @@ impl Name {
 
     /// Returns the file name without its extension.
     pub(crate) fn file_stem(&self) -> String {
-        self.slug(MAX_STEM, '_', '-')
+        self.slug(MAX_STEM_LEN, '_', '-')
     }
 
     pub(crate) fn uid(&self) -> String {
-        format!("{UID_PREFIX}{}", self.slug(MAX_UID - UID_PREFIX.len(), '-', '_'))
+        format!("{UID_PREFIX}{}", self.slug(MAX_UID_LEN - UID_PREFIX.len(), '-', '_'))
     }
 
     fn slug(&self, limit: usize, separator: char, hash_separator: char) -> String {
@@ -55,7 +55,8 @@ impl Name {
         format!("{name}{hash_separator}{:016x}", self.hash())
     }
 
-    /// FNV-1a. Links to dashboards contain the result, so it must be the same in every release.
+    /// Returns the FNV-1a hash of the title and the attempt. Links to dashboards contain the
+    /// result, so it must be the same in every release.
     fn hash(&self) -> u64 {
         let bytes = self.title.bytes().chain((self.attempt as u64).to_le_bytes());
         bytes.fold(0xcbf2_9ce4_8422_2325, |hash, byte| {

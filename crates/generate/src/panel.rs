@@ -10,11 +10,11 @@ const RATE_WINDOW: &str = "$__rate_interval";
 const VARIABLE_MATCHERS: &str = r#"instance=~"$instance",group=~"$group""#;
 
 const GREEN: &str = "green";
-const COLORS: [&str; 8] =
+const STATE_COLORS: [&str; 8] =
     ["#8e8e8e", "green", "yellow", "blue", "purple", "orange", "red", "super-light-blue"];
 
-/// A Grafana panel. A declared heat map becomes two, because Grafana cannot draw lines over its
-/// cells.
+/// A Grafana panel. A declared heat map becomes two panels, because Grafana cannot draw lines over
+/// its cells.
 #[derive(Debug)]
 pub(super) struct GrafanaPanel<'a> {
     panel: &'a Panel,
@@ -53,7 +53,7 @@ impl GrafanaPanel<'_> {
             "datasource": data_source(),
             "gridPos": position,
             "targets": self.targets(),
-            "fieldConfig": {"defaults": self.field(custom), "overrides": []},
+            "fieldConfig": {"defaults": self.field_defaults(custom), "overrides": []},
             "options": options,
         })
     }
@@ -72,8 +72,8 @@ impl GrafanaPanel<'_> {
             })
         };
         if let Some(histogram) = self.heatmap_histogram {
-            // A heat map cannot mix both forms, so `on ()` drops the classic buckets if there
-            // is a native histogram.
+            // A heat map cannot mix classic and native histograms, so `on ()` drops the classic
+            // buckets if there is a native histogram.
             let query = format!(
                 "sum(increase({histogram}[{RATE_WINDOW}])) \
                      or on () sum by (le) (increase({histogram}_bucket[{RATE_WINDOW}]))"
@@ -88,7 +88,7 @@ impl GrafanaPanel<'_> {
         targets
     }
 
-    fn field(&self, custom: Value) -> Value {
+    fn field_defaults(&self, custom: Value) -> Value {
         let mut field = json!({
             "unit": unit(self.panel.unit),
             "custom": custom,
@@ -97,7 +97,7 @@ impl GrafanaPanel<'_> {
             "color": {"mode": "palette-classic"},
         });
         if self.panel.kind == PanelKind::Timeline {
-            field["mappings"] = json!([{"type": "value", "options": states(&self.panel.states)}]);
+            field["mappings"] = json!([{"type": "value", "options": state_mappings(&self.panel.states)}]);
         }
         if self.panel.unit == PanelUnit::Ratio && self.panel.thresholds.is_empty() {
             (field["min"], field["max"]) = (json!(0), json!(1));
@@ -152,9 +152,10 @@ fn steps(thresholds: &[Threshold]) -> Vec<Value> {
     below.chain(above).map(|(value, color)| json!({"color": color, "value": value})).collect()
 }
 
-fn states(states: &[(f64, &'static str)]) -> Map<String, Value> {
+/// Returns Grafana's value mappings for the states of a timeline.
+fn state_mappings(states: &[(f64, &'static str)]) -> Map<String, Value> {
     let mapping = |(index, (value, text)): (usize, &(f64, &'static str))| {
-        let color = COLORS[index % COLORS.len()];
+        let color = STATE_COLORS[index % STATE_COLORS.len()];
         (value.to_string(), json!({"text": text, "index": index, "color": color}))
     };
     states.iter().enumerate().map(mapping).collect()
@@ -167,10 +168,10 @@ fn lines_options() -> Value {
     })
 }
 
-fn lines_custom(has_bounds: bool) -> Value {
+fn lines_custom(has_thresholds: bool) -> Value {
     json!({
         "drawStyle": "line", "lineInterpolation": "linear", "lineWidth": 1, "fillOpacity": 8, "showPoints": "never",
-        "spanNulls": false, "thresholdsStyle": {"mode": if has_bounds { "dashed" } else { "off" }},
+        "spanNulls": false, "thresholdsStyle": {"mode": if has_thresholds { "dashed" } else { "off" }},
     })
 }
 

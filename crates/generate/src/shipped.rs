@@ -5,9 +5,9 @@ use std::collections::HashSet;
 use tachometer_engine::declare::{Bundle, Panel, PanelKind, PanelUnit};
 
 /// The name of a bundle's struct, and the sections to show. An empty list selects all sections.
-type Part = (&'static str, &'static [&'static str]);
+type BundleSections = (&'static str, &'static [&'static str]);
 
-const DASHBOARDS: &[(&str, &[Part])] = &[
+const DASHBOARDS: &[(&str, &[BundleSections])] = &[
     (
         "Consensus",
         &[
@@ -46,22 +46,22 @@ const DASHBOARDS: &[(&str, &[Part])] = &[
 pub fn grafana(bundles: &[Bundle]) -> Vec<Dashboard> {
     let mut dashboards = Vec::new();
     for (title, parts) in DASHBOARDS {
-        let mut found = Vec::new();
+        let mut selected = Vec::new();
         for (name, sections) in *parts {
             let matching =
-                bundles.iter().filter(|bundle| is_shipped(bundle) && bundle.name() == *name);
-            found.extend(
+                bundles.iter().filter(|bundle| is_catalogue_bundle(bundle) && bundle.name() == *name);
+            selected.extend(
                 matching.map(|bundle| (bundle, (!sections.is_empty()).then_some(*sections))),
             );
         }
-        if !found.is_empty() {
-            dashboards.push(Dashboard::of_parts(title, &found));
+        if !selected.is_empty() {
+            dashboards.push(Dashboard::from_sections(title, &selected));
         }
     }
     dashboards
-        .extend(bundles.iter().filter(|bundle| !is_shipped(bundle)).map(Dashboard::of_bundle));
+        .extend(bundles.iter().filter(|bundle| !is_catalogue_bundle(bundle)).map(Dashboard::of_bundle));
     if !bundles.is_empty() {
-        dashboards.push(fleet(bundles));
+        dashboards.push(fleet_dashboard(bundles));
     }
     let mut taken = HashSet::new();
     for dashboard in &mut dashboards {
@@ -72,15 +72,15 @@ pub fn grafana(bundles: &[Bundle]) -> Vec<Dashboard> {
 }
 
 /// Returns `true` for a catalogue bundle, as opposed to an application's bundle of the same name.
-fn is_shipped(bundle: &Bundle) -> bool {
+fn is_catalogue_bundle(bundle: &Bundle) -> bool {
     let shipped = tachometer_catalogue::declarations();
     shipped.iter().any(|other| (other.name(), other.title()) == (bundle.name(), bundle.title()))
 }
 
 /// Builds the fleet dashboard: targets, firing alerts, and the main consensus metrics by instance.
-fn fleet(bundles: &[Bundle]) -> Dashboard {
+fn fleet_dashboard(bundles: &[Bundle]) -> Dashboard {
     let has_bundle =
-        |name: &str| bundles.iter().any(|bundle| is_shipped(bundle) && bundle.name() == name);
+        |name: &str| bundles.iter().any(|bundle| is_catalogue_bundle(bundle) && bundle.name() == name);
     let mut overview = vec![
         Panel::new("Targets", PanelKind::Timeline)
             .asks("Which targets are up?")
@@ -98,7 +98,7 @@ fn fleet(bundles: &[Bundle]) -> Dashboard {
             Panel::new("Raft: commits by instance", PanelKind::Lines)
                 .asks("How many entries does each group commit on each instance?")
                 .plots(
-                    // Several replicas of an instance commit the same entries.
+                    // Use `max`, because the replicas in one instance commit the same entries.
                     "max by (instance, group) (rate(raft_entries_committed_total[$window]))",
                     "{{instance}} {{group}}",
                 )
@@ -139,7 +139,7 @@ fn fleet(bundles: &[Bundle]) -> Dashboard {
     );
     let mut dashboard = Dashboard::new("Fleet").row("Overview", overview);
     let fleet_bundle =
-        bundles.iter().find(|bundle| is_shipped(bundle) && bundle.name() == "FleetMetrics");
+        bundles.iter().find(|bundle| is_catalogue_bundle(bundle) && bundle.name() == "FleetMetrics");
     for (section, series) in fleet_bundle.iter().flat_map(|bundle| bundle.sections()) {
         let panels: Vec<Panel> = series.into_iter().map(|series| series.panel()).collect();
         dashboard = dashboard.closed_row(format!("tacho fleet: {section}"), panels);

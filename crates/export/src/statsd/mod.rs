@@ -195,7 +195,7 @@ impl StatsdEncoder {
         let (layout, dialect) = (&snapshot.columns().layout, self.dialect);
         if self.rows.render_layout(layout, self.datagram_bytes - RESERVED_BYTES, dialect.identity()) {
             let families = layout.families.iter();
-            self.bucket_labels = families.map(|it| dialect.bucket_labels(&it.definition)).collect();
+            self.bucket_labels = families.map(|family| dialect.bucket_labels(&family.definition)).collect();
         }
     }
 }

@@ -57,8 +57,8 @@ impl Workload {
         self.busy.add(round * 123_456_789);
         let values = (0..1_000u64).map(|value| value * value * value * round);
         for value in values {
-            for h in self.histograms.iter() {
-                h.record_n(value, 1 + value % 9);
+            for histogram in self.histograms.iter() {
+                histogram.record_n(value, 1 + value % 9);
             }
         }
         let (trace, span) = ([round as u8; 16], [7; 8]);

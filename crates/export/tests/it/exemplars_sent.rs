@@ -92,7 +92,7 @@ fn protobuf_has_exemplars_in_buckets_and_in_the_native_histogram() {
                 (f64::INFINITY, 20_000_000_000, first)
             ]
         );
-        let native = wait.exemplars.iter().map(|one| (checked_value(one, 1e9), one.time));
+        let native = wait.exemplars.iter().map(|exemplar| (checked_value(exemplar, 1e9), exemplar.time));
         assert_eq!(
             Vec::from_iter(native),
             [(600, first), (2_600_000, first), (4_500_000, second), (20_000_000_000, first)]
@@ -130,7 +130,7 @@ fn sent(encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot) -> Vec<(String, u
         let le = series.label("le").map_or(String::new(), |le| format!(" {le}"));
         let name = format!("{}{le}", series.name());
         let unit = if name.starts_with("wait") { 1e9 } else { 1.0 };
-        let describe = move |one: &protobuf::Exemplar| (name.clone(), checked_value(one, unit), one.time);
+        let describe = move |exemplar: &protobuf::Exemplar| (name.clone(), checked_value(exemplar, unit), exemplar.time);
         series.exemplars.iter().map(describe).collect::<Vec<_>>() }; series.flat_map(exemplars_of).collect()
 }
 
@@ -238,9 +238,9 @@ fn symbols_are_not_duplicated_however_requests_are_split() {
     assert!(request_count == 1 && exemplar_count >= 40, "{exemplar_count} exemplars");
     let ids_of = |all: &[Series]| -> Vec<_> {
         let describe = |series: &Series| {
-            let exemplars = series.exemplars.iter().cloned().map(|mut one| {
-                one.labels.sort();
-                one
+            let exemplars = series.exemplars.iter().cloned().map(|mut exemplar| {
+                exemplar.labels.sort();
+                exemplar
             });
             (series.labels.clone(), exemplars.collect::<Vec<_>>())
         };
@@ -300,7 +300,7 @@ fn prometheus_scrapes_exemplars_from_protobuf() {
     }
     let now = engine.refresh();
     let all = now.select("wait_seconds", &[]).flat_map(|series| series.exemplars());
-    let expected: Vec<_> = all.map(|&one| (one, 0)).collect();
+    let expected: Vec<_> = all.map(|&exemplar| (exemplar, 0)).collect();
     assert_eq!(expected.len(), 4);
     let page = Page::of(ProtobufEncoder::new(), move || engine.snapshot());
     let prometheus = Prometheus::exemplar_count(Some(page.address), &[FEATURE_FLAG]);
@@ -354,15 +354,15 @@ fn prometheus_accepts_every_exemplar_by_remote_write() {
         let second = next(&[80_000], false);
         next(&[3_000_000], true);
         let third = next(&[], false);
-        let of =
-            |list: &[Exemplar], value: u64| *list.iter().find(|one| one.value == value).unwrap();
+        let with_value =
+            |list: &[Exemplar], value: u64| *list.iter().find(|exemplar| exemplar.value == value).unwrap();
         // Exemplars that were found at the same time are sent one millisecond apart.
         let expected = [
-            (of(&first, 600), 0),
-            (of(&first, 70_000), 1),
-            (of(&first, 20_000_000_000), 2),
-            (of(&second, 80_000), 0),
-            (of(&third, 3_000_000), 0),
+            (with_value(&first, 600), 0),
+            (with_value(&first, 70_000), 1),
+            (with_value(&first, 20_000_000_000), 2),
+            (with_value(&second, 80_000), 0),
+            (with_value(&third, 3_000_000), 0),
         ];
         let query = if classic { "wait_seconds_bucket" } else { "wait_seconds" };
         let body = wait_for(address, query, &expected);

@@ -205,12 +205,12 @@ fn json_round_trips_float_metrics_and_uses_version_2_only_for_them() {
     }
 
     let page = text(JsonEncoder::new(), &snapshot);
-    let read = JsonSnapshot::parse(page.as_bytes()).unwrap().families;
-    let kinds = Vec::from_iter(read.iter().map(|family| family.kind));
+    let parsed = JsonSnapshot::parse(page.as_bytes()).unwrap().families;
+    let kinds = Vec::from_iter(parsed.iter().map(|family| family.kind));
     assert_eq!(kinds[1..4], [Kind::FloatCounter, Kind::FloatHistogram, Kind::Summary]);
-    assert_eq!(read[1].series[0].value, JsonValue::FloatCounter(0.1));
+    assert_eq!(parsed[1].series[0].value, JsonValue::FloatCounter(0.1));
     let histogram = snapshot.histogram("c").unwrap();
-    assert_eq!(read[2].series[0].value, JsonValue::Histogram((*histogram).clone()));
+    assert_eq!(parsed[2].series[0].value, JsonValue::Histogram((*histogram).clone()));
 
     for (valid, invalid, error) in [
         ("[-1,0.3]", "[0.3,-1]", "bounds: a list of at most"),

@@ -15,31 +15,31 @@ fn to_json(snapshot: &Snapshot) -> Vec<u8> {
     JsonEncoder::new().to_vec(snapshot)
 }
 
-/// Asserts that `read` equals `snapshot`.
-fn check(read: &JsonSnapshot, snapshot: &Snapshot) {
-    assert_eq!(read.generation, snapshot.generation());
-    assert_eq!(read.unix_time, snapshot.unix_time());
-    assert_eq!(read.complete, snapshot.is_complete());
-    assert_eq!(read.rejected, snapshot.rejected_records());
-    let series = read.families.iter().flat_map(|f| f.series.iter().map(move |series| (f, series)));
+/// Asserts that `parsed` equals `snapshot`.
+fn assert_same(parsed: &JsonSnapshot, snapshot: &Snapshot) {
+    assert_eq!(parsed.generation, snapshot.generation());
+    assert_eq!(parsed.unix_time, snapshot.unix_time());
+    assert_eq!(parsed.complete, snapshot.is_complete());
+    assert_eq!(parsed.rejected, snapshot.rejected_records());
+    let series = parsed.families.iter().flat_map(|f| f.series.iter().map(move |series| (f, series)));
     assert_eq!(series.clone().count(), snapshot.len());
-    for ((family, read), series) in series.zip(snapshot.series()) {
+    for ((family, parsed), series) in series.zip(snapshot.series()) {
         let definition = series.definition;
         assert_eq!((&family.name, &family.help), (&definition.name, &definition.help));
         assert_eq!((family.kind, family.unit), (definition.kind, definition.unit));
-        assert_eq!((&read.labels[..], read.created), (series.labels, series.created));
-        match (&read.value, series.value) {
-            (JsonValue::Counter(read), Value::Counter(count)) => assert_eq!(*read, count),
-            (JsonValue::UpDownCounter(read), Value::UpDownCounter(count)) => {
-                assert_eq!(*read, count);
+        assert_eq!((&parsed.labels[..], parsed.created), (series.labels, series.created));
+        match (&parsed.value, series.value) {
+            (JsonValue::Counter(parsed), Value::Counter(count)) => assert_eq!(*parsed, count),
+            (JsonValue::UpDownCounter(parsed), Value::UpDownCounter(count)) => {
+                assert_eq!(*parsed, count);
             }
-            (JsonValue::Gauge(read), Value::Gauge(value)) if value.is_nan() => {
-                assert!(read.is_nan());
+            (JsonValue::Gauge(parsed), Value::Gauge(value)) if value.is_nan() => {
+                assert!(parsed.is_nan());
             }
-            (JsonValue::Gauge(read), Value::Gauge(value)) => {
-                assert_eq!(read.to_bits(), value.to_bits());
+            (JsonValue::Gauge(parsed), Value::Gauge(value)) => {
+                assert_eq!(parsed.to_bits(), value.to_bits());
             }
-            (JsonValue::Histogram(read), Value::Histogram(value)) => assert_eq!(read, &**value),
+            (JsonValue::Histogram(parsed), Value::Histogram(value)) => assert_eq!(parsed, &**value),
             other => panic!("{other:?}"),
         }
     }
@@ -53,17 +53,17 @@ fn a_snapshot_round_trips() {
     registry.counter("helped_total", help).unwrap();
     let engine = by_hand(&registry);
     let snapshot = engine.refresh();
-    check(&JsonSnapshot::parse(&to_json(&snapshot)).unwrap(), &snapshot);
+    assert_same(&JsonSnapshot::parse(&to_json(&snapshot)).unwrap(), &snapshot);
     // The encoder caches its template, and renders it again when series are added.
     let mut encoder = JsonEncoder::new();
     for round in 0..3 {
         registry.counter(&format!("late_{round}_total"), "Late.").unwrap().add(1);
         registry.histogram("size", "Sizes.").err();
         let snapshot = engine.refresh();
-        check(&JsonSnapshot::parse(&encoder.to_vec(&snapshot)).unwrap(), &snapshot);
+        assert_same(&JsonSnapshot::parse(&encoder.to_vec(&snapshot)).unwrap(), &snapshot);
     }
-    let none = by_hand(&Registry::new()).refresh();
-    check(&JsonSnapshot::parse(&to_json(&none)).unwrap(), &none);
+    let empty_snapshot = by_hand(&Registry::new()).refresh();
+    assert_same(&JsonSnapshot::parse(&to_json(&empty_snapshot)).unwrap(), &empty_snapshot);
 }
 
 #[test]
@@ -121,12 +121,12 @@ fn the_compressed_form_is_compatible_with_hdrhistogram() {
         let hdr: hdrhistogram::Histogram<u64> =
             Deserializer::new().deserialize(&mut &histogram.to_hdr_v2()[..]).unwrap();
         assert_eq!(hdr, histogram.to_hdr());
-        let mut theirs = Vec::new();
-        V2DeflateSerializer::new().serialize(&hdr, &mut theirs).unwrap();
-        for bytes in [&theirs, &histogram.to_hdr_v2()] {
-            let read = HistogramSnapshot::from_hdr_v2(bytes, Unit::None).unwrap();
-            assert!(read.buckets().eq(histogram.buckets()));
-            assert_eq!(read, HistogramSnapshot::from_hdr(&histogram.to_hdr(), Unit::None).unwrap());
+        let mut reference_bytes = Vec::new();
+        V2DeflateSerializer::new().serialize(&hdr, &mut reference_bytes).unwrap();
+        for bytes in [&reference_bytes, &histogram.to_hdr_v2()] {
+            let parsed = HistogramSnapshot::from_hdr_v2(bytes, Unit::None).unwrap();
+            assert!(parsed.buckets().eq(histogram.buckets()));
+            assert_eq!(parsed, HistogramSnapshot::from_hdr(&histogram.to_hdr(), Unit::None).unwrap());
         }
     }
 }
@@ -139,13 +139,13 @@ fn histograms_from_two_processes_merge() {
         let metric = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
         metric.histogram().unwrap()
     };
-    let (mine, theirs, all) = (register(&one), register(&two), register(&both));
+    let (first, second, all) = (register(&one), register(&two), register(&both));
     for round in 0..10_000 {
         let value = random.next() >> (random.next() % 64);
-        (if round % 3 == 0 { &mine } else { &theirs }).record(value);
+        (if round % 3 == 0 { &first } else { &second }).record(value);
         all.record(value);
     }
-    let read = |registry: &Registry| {
+    let round_trip = |registry: &Registry| {
         let json = to_json(&by_hand(registry).refresh());
         let mut families = JsonSnapshot::parse(&json).unwrap().families;
         match families.remove(0).series.remove(0).value {
@@ -153,14 +153,14 @@ fn histograms_from_two_processes_merge() {
             other => panic!("{other:?}"),
         }
     };
-    let mut merged = read(&one);
-    merged.merge(&read(&two)).unwrap();
+    let mut merged = round_trip(&one);
+    merged.merge(&round_trip(&two)).unwrap();
     let all = by_hand(&both).refresh().histogram("wait_seconds").unwrap();
     assert_eq!(merged, *all);
     assert_eq!(merged.quantile(0.99), all.quantile(0.99));
     // Subtracting one input leaves the other.
-    let since = merged.since(&read(&one)).unwrap();
-    assert_eq!((since.count(), since.sum()), (read(&two).count(), read(&two).sum()));
+    let since = merged.since(&round_trip(&one)).unwrap();
+    assert_eq!((since.count(), since.sum()), (round_trip(&two).count(), round_trip(&two).sum()));
 }
 
 const HDR: &str = "\"hdr\":\"";
@@ -184,13 +184,13 @@ fn omitted_optional_fields_are_derived() {
         base64::Engine::encode(&base64::engine::general_purpose::STANDARD, histogram.to_hdr_v2());
     let (count, sum) = (histogram.count(), histogram.sum());
     let json = external_json(&format!("\"count\":\"{count}\",\"sum\":\"{sum}\",{HDR}{hdr}\""));
-    let read = JsonSnapshot::parse(&json).unwrap();
-    assert_eq!(read.unix_time, Duration::from_nanos(5));
-    let JsonValue::Histogram(read) = &read.families[0].series[0].value else { panic!() };
-    assert_eq!((read.count(), read.sum(), read.unit()), (count, sum, Unit::Bytes));
-    assert!(read.buckets().eq(histogram.buckets()));
-    let ends = (read.buckets().next().unwrap().0, read.buckets().last().unwrap().1);
-    assert_eq!((read.min(), read.max()), (Some(ends.0), Some(ends.1)));
+    let parsed = JsonSnapshot::parse(&json).unwrap();
+    assert_eq!(parsed.unix_time, Duration::from_nanos(5));
+    let JsonValue::Histogram(parsed) = &parsed.families[0].series[0].value else { panic!() };
+    assert_eq!((parsed.count(), parsed.sum(), parsed.unit()), (count, sum, Unit::Bytes));
+    assert!(parsed.buckets().eq(histogram.buckets()));
+    let extremes = (parsed.buckets().next().unwrap().0, parsed.buckets().last().unwrap().1);
+    assert_eq!((parsed.min(), parsed.max()), (Some(extremes.0), Some(extremes.1)));
     let invalid = [
         (
             format!("\"count\":1,\"sum\":\"{sum}\",{HDR}{hdr}\""),
@@ -222,22 +222,22 @@ fn omitted_optional_fields_are_derived() {
     ];
     for (fields, reason) in invalid {
         let error = JsonSnapshot::parse(&external_json(&fields)).unwrap_err().to_string();
-        let at = "cannot read this JSON snapshot at $.families[0].series[0].value";
-        assert!(error.starts_with(&format!("{at}{reason}")) || error.contains(reason), "{error}");
-        assert!(error.starts_with(at), "{error}");
+        let prefix = "cannot read this JSON snapshot at $.families[0].series[0].value";
+        assert!(error.starts_with(&format!("{prefix}{reason}")) || error.contains(reason), "{error}");
+        assert!(error.starts_with(prefix), "{error}");
     }
 }
 
 #[test]
 fn invalid_documents_are_rejected_with_a_location() {
     let error = |json: &str| JsonSnapshot::parse(json.as_bytes()).unwrap_err().to_string();
-    let at = "cannot read this JSON snapshot at";
-    assert_eq!(error(""), format!("{at} line 1 column 0: EOF while parsing a value"));
-    assert_eq!(error("{\n\"a\":]"), format!("{at} line 2 column 5: expected value"));
-    assert_eq!(error("[]"), format!("{at} $: an object was expected, not []"));
-    assert_eq!(error("{}"), format!("{at} $: the field \"format\" is missing"));
+    let prefix = "cannot read this JSON snapshot at";
+    assert_eq!(error(""), format!("{prefix} line 1 column 0: EOF while parsing a value"));
+    assert_eq!(error("{\n\"a\":]"), format!("{prefix} line 2 column 5: expected value"));
+    assert_eq!(error("[]"), format!("{prefix} $: an object was expected, not []"));
+    assert_eq!(error("{}"), format!("{prefix} $: the field \"format\" is missing"));
     let newer = "{\"format\":\"tachometer\",\"version\":3}";
-    assert_eq!(error(newer), format!("{at} $: expected format \"tachometer\" and version 1 to 2"));
+    assert_eq!(error(newer), format!("{prefix} $: expected format \"tachometer\" and version 1 to 2"));
     assert!(error(&"[".repeat(100_000)).contains("recursion limit"));
     let long = vec![b' '; limits::MAX_JSON_BYTES + 1];
     assert!(matches!(JsonSnapshot::parse(&long), Err(Error::Unreadable { .. })));
@@ -245,34 +245,34 @@ fn invalid_documents_are_rejected_with_a_location() {
 
 #[test]
 fn corrupt_documents_and_histograms_never_panic() {
-    let whole = to_json(&by_hand(&odd_registry()).refresh());
-    for end in (0..whole.len() - 2).step_by(31) {
-        assert!(JsonSnapshot::parse(&whole[..end]).is_err(), "cut at {end}");
+    let intact = to_json(&by_hand(&odd_registry()).refresh());
+    for end in (0..intact.len() - 2).step_by(31) {
+        assert!(JsonSnapshot::parse(&intact[..end]).is_err(), "cut at {end}");
     }
     let mut random = Random::new(3);
-    let mut below = |most: usize| (random.next() % most as u64) as usize;
-    let mut read = 0;
+    let mut random_below = |limit: usize| (random.next() % limit as u64) as usize;
+    let mut parsed_count = 0;
     for _ in 0..500 {
-        let mut json = whole.clone();
-        for _ in 0..=below(3) {
-            let at = below(json.len());
-            json[at] = b"0123456789-.\"{}[],:eAn\\"[below(23)];
+        let mut json = intact.clone();
+        for _ in 0..=random_below(3) {
+            let at = random_below(json.len());
+            json[at] = b"0123456789-.\"{}[],:eAn\\"[random_below(23)];
         }
         if let Ok(snapshot) = JsonSnapshot::parse(&json) {
-            read += 1;
+            parsed_count += 1;
             exercise(&snapshot);
         }
     }
-    assert!(read > 0, "damage to a string or a digit should still parse");
+    assert!(parsed_count > 0, "damage to a string or a digit should still parse");
     for histogram in histograms() {
-        let whole = histogram.to_hdr_v2();
+        let intact = histogram.to_hdr_v2();
         for _ in 0..30 {
-            let mut bytes = whole.clone();
-            let at = below(bytes.len());
-            bytes[at] = below(256) as u8;
-            bytes.truncate(below(2 * whole.len()).max(1));
-            if let Ok(read) = HistogramSnapshot::from_hdr_v2(&bytes, Unit::None) {
-                assert!(read.quantile(0.5).is_some() || read.is_empty());
+            let mut bytes = intact.clone();
+            let at = random_below(bytes.len());
+            bytes[at] = random_below(256) as u8;
+            bytes.truncate(random_below(2 * intact.len()).max(1));
+            if let Ok(parsed) = HistogramSnapshot::from_hdr_v2(&bytes, Unit::None) {
+                assert!(parsed.quantile(0.5).is_some() || parsed.is_empty());
             }
         }
     }
@@ -296,8 +296,8 @@ fn compressed(payload: &[u8]) -> Vec<u8> {
     let mut zlib = flate2::write::ZlibEncoder::new(Vec::new(), flate2::Compression::best());
     zlib.write_all(payload).unwrap();
     let zlib = zlib.finish().unwrap();
-    let head = [0x1C84_9314u32.to_be_bytes(), (zlib.len() as u32).to_be_bytes()];
-    [&head.concat()[..], &zlib].concat()
+    let header = [0x1C84_9314u32.to_be_bytes(), (zlib.len() as u32).to_be_bytes()];
+    [&header.concat()[..], &zlib].concat()
 }
 
 fn payload(cookie: u32, offset: u32, figures: u32, low: u64, counts: &[u8]) -> Vec<u8> {
@@ -311,9 +311,10 @@ fn unsupported_histograms_are_rejected_with_a_reason() {
     const COOKIE: u32 = 0x1C84_9313;
     let error = |bytes: &[u8]| match HistogramSnapshot::from_hdr_v2(bytes, Unit::None) {
         Err(error) => error.to_string(),
-        Ok(read) => panic!("{} values", read.count()),
+        Ok(parsed) => panic!("{} values", parsed.count()),
     };
-    // In zigzag, 2 encodes a count of one. These bytes encode -2^63, which is a run of zeros.
+    // Counts are zigzag-encoded, so the byte 2 is a count of one. A negative count is a run of
+    // empty buckets, and `run` encodes -2^63.
     let run = [0xFF; 9];
     for (bytes, reason) in [
         (compressed(&payload(COOKIE, 0, 4, 1, &[2])), "the histogram has 4 significant figures"),

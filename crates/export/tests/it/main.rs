@@ -9,6 +9,7 @@ mod golden;
 mod graphite;
 mod influx;
 mod json;
+mod json_expansion;
 mod openmetrics;
 mod openmetrics_scrape;
 mod otlp;
@@ -24,4 +25,3 @@ use test_support::counting::Counting;
 
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
-mod json_expansion;

@@ -82,10 +82,10 @@ h{h="odd \"one\"\\"} 0
 "##;
     assert_eq!(page_of(&engine), expected);
     // Without the optional `_created` lines.
-    let bare = OpenMetricsEncoder::new().created(false).to_vec(&engine.refresh());
-    let without: String =
+    let actual = OpenMetricsEncoder::new().created(false).to_vec(&engine.refresh());
+    let expected_without_created: String =
         expected.split_inclusive('\n').filter(|line| !line.contains("_created")).collect();
-    assert_eq!(String::from_utf8(bare).unwrap(), without);
+    assert_eq!(String::from_utf8(actual).unwrap(), expected_without_created);
     // Streaming gives the same output, with both a cold and a warm encoder.
     let mut encoder = OpenMetricsEncoder::new();
     let (mut buffer, mut out) = (Vec::new(), Vec::new());
@@ -164,7 +164,7 @@ fn the_strict_parser_reads_float_metrics_with_any_values() {
 
 /// Returns a registry with every type, unusual labels, empty and full histograms, and conflicting
 /// names.
-fn everything() -> Registry {
+fn registry_with_every_type() -> Registry {
     let registry = Registry::new();
     for (value, label) in [(1, ODD), (2, ""), (3, "plain")] {
         let counter = registry.metric("requests_total", "Requests\nin \\ two lines.");
@@ -173,7 +173,6 @@ fn everything() -> Registry {
         gauge.set([f64::NAN, f64::NEG_INFINITY, 1e300][value as usize - 1]);
         let histogram = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
         let histogram = histogram.label("odd", label).histogram().unwrap();
-        // The first stays empty.
         for at in 1..value * 20 {
             let trace = u128::from(at) << 64 | 7;
             histogram.record_with_exemplar(1 << at, trace.to_be_bytes(), at.to_be_bytes());
@@ -201,7 +200,7 @@ fn everything() -> Registry {
 #[test]
 #[ignore = "needs Python's prometheus_client"]
 fn the_strict_parser_reads_every_number() {
-    let registry = everything();
+    let registry = registry_with_every_type();
     let engine = by_hand(&registry);
     engine.refresh();
     let now = engine.refresh();

@@ -30,11 +30,11 @@ fn contains_exemplar(body: &str, exemplar: &Exemplar) -> bool {
     // The remaining text looks like `0.25","timestamp":1700000000.25}`.
     let (value, after) = after.split_once("\",\"timestamp\":").unwrap();
     let time = &after[..after.find('}').unwrap()];
-    let near = |text: &str, expected: f64, tolerance: f64| {
+    let is_close = |text: &str, expected: f64, tolerance: f64| {
         (text.parse::<f64>().unwrap() - expected).abs() <= tolerance
     };
     let seconds = exemplar.value as f64 * 1e-9;
-    near(value, seconds, 1e-12 * seconds) && near(time, exemplar.unix_time.as_secs_f64(), 0.001)
+    is_close(value, seconds, 1e-12 * seconds) && is_close(time, exemplar.unix_time.as_secs_f64(), 0.001)
 }
 
 #[test]

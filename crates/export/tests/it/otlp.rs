@@ -17,11 +17,11 @@ const START: Duration = Duration::from_secs(1_700_000_000);
 const SECOND: Duration = Duration::from_secs(1);
 /// Characters that JSON must escape, and similar ones that it need not.
 const ODD: &str = "a \"quoted\" back\\slash, a\nline, \u{1}\u{7f}\t and ünïcödé \u{10FFFF}";
-const NAME: (&str, &str) = ("service.name", "orders");
+const SERVICE_NAME: (&str, &str) = ("service.name", "orders");
 
 fn encoders() -> [OtlpEncoder; 2] {
     [OtlpEncoder::protobuf(), OtlpEncoder::json()]
-        .map(|encoder| encoder.resource(NAME.0, NAME.1).unwrap())
+        .map(|encoder| encoder.resource(SERVICE_NAME.0, SERVICE_NAME.1).unwrap())
 }
 
 fn request(encoder: &mut OtlpEncoder, snapshot: &Snapshot) -> ExportMetricsServiceRequest {
@@ -30,7 +30,7 @@ fn request(encoder: &mut OtlpEncoder, snapshot: &Snapshot) -> ExportMetricsServi
 }
 
 /// Returns a new cumulative encoder of the same format.
-fn fresh(encoder: &OtlpEncoder, max_buckets: usize) -> OtlpEncoder {
+fn new_encoder_like(encoder: &OtlpEncoder, max_buckets: usize) -> OtlpEncoder {
     let [protobuf, json] = encoders();
     let is_json = encoder.content_type() == OtlpEncoder::JSON;
     if is_json { json } else { protobuf }.max_buckets(max_buckets).unwrap()
@@ -56,17 +56,17 @@ const UNITS: [(Unit, &str); 5] = [
 impl AllKinds {
     fn new(registry: &Registry) -> AllKinds {
         let metric = |name: String, unit| registry.metric(name, ODD).unit(unit).label("odd", ODD);
-        let all = |kind: &str| UNITS.map(|(unit, name)| (format!("{kind}_{name}"), unit));
+        let names_and_units = |kind: &str| UNITS.map(|(unit, name)| (format!("{kind}_{name}"), unit));
         let precisions = [Precision::One, Precision::Two, Precision::Three];
         AllKinds {
-            counters: all("counter").map(|(n, u)| metric(n, u).counter().unwrap()).into(),
-            up_downs: all("updown").map(|(n, u)| metric(n, u).up_down_counter().unwrap()).into(),
-            gauges: all("gauge").map(|(n, u)| metric(n, u).gauge().unwrap()).into(),
+            counters: names_and_units("counter").map(|(n, u)| metric(n, u).counter().unwrap()).into(),
+            up_downs: names_and_units("updown").map(|(n, u)| metric(n, u).up_down_counter().unwrap()).into(),
+            gauges: names_and_units("gauge").map(|(n, u)| metric(n, u).gauge().unwrap()).into(),
             histograms: precisions
                 .iter()
                 .flat_map(|precision| {
                     let kind = format!("histogram{}", precision.figures());
-                    all(&kind).map(|(n, u)| metric(n, u).precision(*precision).histogram().unwrap())
+                    names_and_units(&kind).map(|(n, u)| metric(n, u).precision(*precision).histogram().unwrap())
                 })
                 .collect(),
             family: registry.metric("by_peer_total", "").family(["peer", "empty"]).unwrap(),
@@ -74,19 +74,19 @@ impl AllKinds {
     }
 
     fn record(&self, random: &mut Random) {
-        let one = |random: &mut Random, of: usize| random.below(of as u64) as usize;
+        let pick_index = |random: &mut Random, of: usize| random.below(of as u64) as usize;
         for _ in 0..random.below(40) {
             let value = random.magnitude(63);
             match random.below(7) {
-                0 => self.counters[one(random, 5)].add(value >> random.below(20)),
-                1 => self.up_downs[one(random, 5)].add(value as i64 - (1 << 62)),
-                2 => self.gauges[one(random, 5)].set(f64::from_bits(random.next())),
+                0 => self.counters[pick_index(random, 5)].add(value >> random.below(20)),
+                1 => self.up_downs[pick_index(random, 5)].add(value as i64 - (1 << 62)),
+                2 => self.gauges[pick_index(random, 5)].set(f64::from_bits(random.next())),
                 3 => {
                     let peer = format!("{ODD}{}", random.below(30));
                     self.family.at([&peer, ""]).inc();
                 }
                 4 => {
-                    let histogram = &self.histograms[one(random, 15)];
+                    let histogram = &self.histograms[pick_index(random, 15)];
                     let trace = u128::from(random.next()) << 64 | u128::from(random.next());
                     // Some exemplars have no span ID, and some have an invalid trace ID.
                     let span = random.next() * random.below(4).min(1);
@@ -96,7 +96,7 @@ impl AllKinds {
                     histogram.record_with_exemplar(random.magnitude(bits), trace, span);
                 }
                 _ => {
-                    let histogram = &self.histograms[one(random, 15)];
+                    let histogram = &self.histograms[pick_index(random, 15)];
                     let (times, bits) = (random.below(50), random.below(63) as u32);
                     for _ in 0..times {
                         histogram.record(random.magnitude(bits));
@@ -133,7 +133,7 @@ fn random_snapshots_decode_to_the_recorded_values() {
         let buckets = [2, 3, 7, 160, 161, 3_000][random.below(6) as usize];
         for encoder in encoders() {
             let mut encoder = encoder.temporality(temporality).max_buckets(buckets).unwrap();
-            let mut receiver = Receiver::new(temporality, buckets, &[NAME]);
+            let mut receiver = Receiver::new(temporality, buckets, &[SERVICE_NAME]);
             for round in 0..8 {
                 clock.advance(Duration::from_nanos(random.magnitude(36)));
                 all_kinds.record(random);
@@ -147,7 +147,7 @@ fn random_snapshots_decode_to_the_recorded_values() {
                 next.receive(&decode(encoder.content_type(), &body), &snapshot);
                 // The encoder's caches do not affect the output.
                 if temporality == Temporality::Cumulative {
-                    assert_eq!(body, fresh(&encoder, buckets).to_vec(&snapshot));
+                    assert_eq!(body, new_encoder_like(&encoder, buckets).to_vec(&snapshot));
                 }
                 // One request in three is lost. The next covers its time span, with or without a
                 // rollback.
@@ -273,7 +273,7 @@ fn a_large_request_is_written_in_parts() {
         assert!(writes.largest < 2 * Sink::FULL, "{} bytes at once", writes.largest);
         let request = decode(encoder.content_type(), &whole);
         assert_eq!(request.resource_metrics.len(), writes.count);
-        Receiver::new(Temporality::Cumulative, limits::DEFAULT_OTLP_BUCKETS, &[NAME])
+        Receiver::new(Temporality::Cumulative, limits::DEFAULT_OTLP_BUCKETS, &[SERVICE_NAME])
             .receive(&request, &snapshot);
     }
 }
@@ -300,7 +300,7 @@ fn a_failed_write_is_never_committed() {
         let mut encoder = encoder.temporality(Temporality::Delta);
         assert!(encoder.write(&snapshot, &mut Vec::new(), &mut FailingWriter).is_err());
         encoder.commit();
-        Receiver::new(Temporality::Delta, limits::DEFAULT_OTLP_BUCKETS, &[NAME])
+        Receiver::new(Temporality::Delta, limits::DEFAULT_OTLP_BUCKETS, &[SERVICE_NAME])
             .receive(&request(&mut encoder, &snapshot), &snapshot);
     }
 }
@@ -348,7 +348,7 @@ fn start_times_never_exceed_timestamps() {
     assert_eq!(engine.snapshot().series().next().unwrap().created, START + 10 * SECOND);
     for mut encoder in encoders() {
         let snapshot = engine.refresh();
-        Receiver::new(Temporality::Cumulative, limits::DEFAULT_OTLP_BUCKETS, &[NAME])
+        Receiver::new(Temporality::Cumulative, limits::DEFAULT_OTLP_BUCKETS, &[SERVICE_NAME])
             .receive(&request(&mut encoder, &snapshot), &snapshot);
     }
 }
@@ -361,12 +361,12 @@ fn the_default_service_name_includes_the_executable() {
     let exe = std::env::current_exe().unwrap();
     let name = format!("unknown_service:{}", exe.file_name().unwrap().to_str().unwrap());
     for encoder in [OtlpEncoder::protobuf(), OtlpEncoder::json()] {
-        let more = encoder.resource("host.name", ODD).unwrap().scope("shard", "7").unwrap();
+        let configured = encoder.resource("host.name", ODD).unwrap().scope("shard", "7").unwrap();
         let attributes = [("service.name", &*name), ("host.name", ODD)];
         let mut receiver =
             Receiver::new(Temporality::Cumulative, limits::DEFAULT_OTLP_BUCKETS, &attributes);
         receiver.scope = vec![("shard".to_owned(), "7".to_owned())];
-        let mut encoder = more;
+        let mut encoder = configured;
         receiver.receive(&request(&mut encoder, &snapshot), &snapshot);
         // Setting an attribute again, even after a request, replaces its value.
         let mut encoder = encoder.resource("host.name", "n1").unwrap();
@@ -387,8 +387,8 @@ fn an_engine_without_series_makes_an_empty_request() {
 fn updates_of_rejected_handles_are_a_separate_sum() {
     own_process(|| {
         // Static handles use the global registry, hence the separate process.
-        static WRONG: Counter = Counter::new("wrong name", "Not a name.");
-        WRONG.add(3);
+        static INVALID: Counter = Counter::new("wrong name", "Not a name.");
+        INVALID.add(3);
         let engine = Engine::builder().own_metrics(false).start().unwrap();
         let snapshot = engine.refresh();
         assert_eq!(snapshot.rejected_records(), [("wrong name".to_owned(), 3)]);
@@ -430,9 +430,9 @@ fn start_times_are_stable_across_a_clock_jump() {
     let counter = registry.counter("work_total", "Work.").unwrap();
     let engine = by_hand_with(&registry, &clock);
     let mut encoder = OtlpEncoder::protobuf();
-    let mut times = |passed: Duration| {
+    let mut request_times = |elapsed: Duration| {
         counter.inc();
-        clock.advance(passed);
+        clock.advance(elapsed);
         let request = request(&mut encoder, &engine.refresh());
         encoder.commit();
         let metric = &request.resource_metrics[0].scope_metrics[0].metrics[0];
@@ -440,17 +440,17 @@ fn start_times_are_stable_across_a_clock_jump() {
         let point = &sum.data_points[0];
         (point.start_time_unix_nano, point.time_unix_nano)
     };
-    let first = times(10 * SECOND);
+    let first = request_times(10 * SECOND);
     // The clock was a day ahead and is corrected.
     clock.set_wall(START + 20 * SECOND);
     for _ in 0..3 {
-        let (start, time) = times(10 * SECOND);
+        let (start, time) = request_times(10 * SECOND);
         assert!(start == first.0 && time > first.1);
     }
-    let corrected = times(limits::CLOCK_PATIENCE);
-    assert!(corrected.1 < first.0, "the clock is followed");
+    let corrected = request_times(limits::CLOCK_PATIENCE);
+    assert!(corrected.1 < first.0, "timestamps follow the corrected clock");
     for _ in 0..3 {
-        let (start, time) = times(10 * SECOND);
+        let (start, time) = request_times(10 * SECOND);
         assert!(start == corrected.0 && time > corrected.1);
     }
 }

@@ -45,11 +45,11 @@ fn a_warm_request_does_not_allocate() {
             record(round);
             let now = engine.refresh();
             body.clear();
-            let warm = allocations(|| {
+            let count = allocations(|| {
                 encoder.encode(&now, &mut body);
                 encoder.commit();
             });
-            assert_eq!(warm, 0, "round {round}, {temporality:?}");
+            assert_eq!(count, 0, "round {round}, {temporality:?}");
         }
         assert!(body.len() > 50_000, "too little output: {} bytes", body.len());
     }

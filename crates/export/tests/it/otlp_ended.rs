@@ -15,16 +15,16 @@ use test_support::random::Random;
 const START: Duration = Duration::from_secs(1_700_000_000);
 const SECOND: Duration = Duration::from_secs(1);
 const IDLE: Duration = Duration::from_secs(60);
-const NAME: (&str, &str) = ("service.name", "orders");
-const BOTH: [Temporality; 2] = [Temporality::Cumulative, Temporality::Delta];
+const SERVICE_NAME: (&str, &str) = ("service.name", "orders");
+const TEMPORALITIES: [Temporality; 2] = [Temporality::Cumulative, Temporality::Delta];
 
 fn encoders(temporality: Temporality) -> [OtlpEncoder; 2] {
     [OtlpEncoder::protobuf(), OtlpEncoder::json()]
-        .map(|encoder| encoder.resource(NAME.0, NAME.1).unwrap().temporality(temporality))
+        .map(|encoder| encoder.resource(SERVICE_NAME.0, SERVICE_NAME.1).unwrap().temporality(temporality))
 }
 
 fn receiver(temporality: Temporality) -> Receiver {
-    Receiver::new(temporality, limits::DEFAULT_OTLP_BUCKETS, &[NAME])
+    Receiver::new(temporality, limits::DEFAULT_OTLP_BUCKETS, &[SERVICE_NAME])
 }
 
 fn request(encoder: &mut OtlpEncoder, snapshot: &Snapshot) -> ExportMetricsServiceRequest {
@@ -74,31 +74,31 @@ fn engine() -> (ManualClock, Families, Engine) {
 
 #[test]
 fn an_expired_series_is_ended_once_and_may_restart() {
-    for temporality in BOTH {
+    for temporality in TEMPORALITIES {
         for mut encoder in encoders(temporality) {
             let (clock, families, engine) = engine();
             let mut receiver = receiver(temporality);
             // Delta counters and histograms get no markers.
-            let ends = if temporality == Temporality::Delta { 2 } else { 4 };
+            let expected_markers = if temporality == Temporality::Delta { 2 } else { 4 };
             let mut ended = [0, 0];
             let mut balance_to_restore = 0;
             for round in 0..20 {
-                families.record("stays", round);
+                families.record("active", round);
                 // The series is idle past its expiry, twice.
                 if round % 10 < 2 {
-                    families.record("goes", round + 100);
+                    families.record("expiring", round + 100);
                     balance_to_restore += round as i64 + 100;
                 }
                 // An up-down counter expires only at zero.
                 if round % 10 == 1 {
-                    families.up_downs.at(["goes"]).add(std::mem::take(&mut balance_to_restore));
+                    families.up_downs.at(["expiring"]).add(std::mem::take(&mut balance_to_restore));
                 }
                 clock.advance(IDLE / 4);
                 let now = engine.refresh();
                 ended[round as usize / 10] += send(&mut encoder, &mut receiver, &now);
                 encoder.commit();
             }
-            assert_eq!(ended, [ends, ends], "{temporality:?}, {}", encoder.content_type());
+            assert_eq!(ended, [expected_markers, expected_markers], "{temporality:?}, {}", encoder.content_type());
         }
     }
 }
@@ -107,7 +107,7 @@ fn an_expired_series_is_ended_once_and_may_restart() {
 fn randomly_added_and_removed_series_are_tracked() {
     for seed in 0..12 {
         let random = &mut Random::new(seed);
-        let temporality = BOTH[seed as usize % 2];
+        let temporality = TEMPORALITIES[seed as usize % 2];
         for mut encoder in encoders(temporality) {
             let (clock, families, engine) = engine();
             let mut receiver = receiver(temporality);
@@ -117,8 +117,8 @@ fn randomly_added_and_removed_series_are_tracked() {
                     families.record(&format!("{key}"), random.below(1_000));
                 }
                 clock.advance(SECOND);
-                let share = random.below(5);
-                let now = engine.refresh().filtered(|_, _| random.below(4) < share);
+                let kept_quarters = random.below(5);
+                let now = engine.refresh().filtered(|_, _| random.below(4) < kept_quarters);
                 let mut next = receiver.clone();
                 send(&mut encoder, &mut next, &now);
                 // One request in three is lost. Cumulative requests count as delivered unless
@@ -140,21 +140,21 @@ fn randomly_added_and_removed_series_are_tracked() {
 
 #[test]
 fn a_repeated_request_has_the_same_markers() {
-    for temporality in BOTH {
+    for temporality in TEMPORALITIES {
         for mut encoder in encoders(temporality) {
             let (clock, families, engine) = engine();
             let mut receiver = receiver(temporality);
-            families.record("goes", 1);
+            families.record("expiring", 1);
             send(&mut encoder, &mut receiver, &engine.refresh());
             encoder.commit();
             clock.advance(SECOND);
-            let gone = engine.refresh().filtered(|_, _| false);
-            let first = encoder.to_vec(&gone);
-            assert_eq!(encoder.to_vec(&gone), first, "the same snapshot once more");
+            let after_removal = engine.refresh().filtered(|_, _| false);
+            let first = encoder.to_vec(&after_removal);
+            assert_eq!(encoder.to_vec(&after_removal), first, "encoding is repeatable");
             encoder.rollback();
             clock.advance(SECOND);
             let later = engine.refresh().filtered(|_, _| false);
-            assert!(send(&mut encoder, &mut receiver, &later) > 0, "after one that was lost");
+            assert!(send(&mut encoder, &mut receiver, &later) > 0, "markers are resent after a loss");
             encoder.commit();
             let request = request(&mut encoder, &later);
             assert!(request.resource_metrics.is_empty(), "{request:?}");
@@ -172,16 +172,16 @@ fn many_end_markers_are_written_in_parts() {
         let mut receiver = receiver(Temporality::Cumulative);
         send(&mut encoder, &mut receiver, &engine.refresh());
         clock.advance(SECOND);
-        let gone = engine.refresh().filtered(|name, _| name == "level");
-        let request = request(&mut encoder, &gone);
+        let after_removal = engine.refresh().filtered(|name, _| name == "level");
+        let request = request(&mut encoder, &after_removal);
         let parts = request.resource_metrics.len();
         assert!(parts > 5, "{parts} parts");
         // Streaming writes the markers part by part.
         encoder.rollback();
         let (mut all, mut buffer) = (Vec::new(), Vec::new());
-        encoder.write(&gone, &mut buffer, &mut all).unwrap();
+        encoder.write(&after_removal, &mut buffer, &mut all).unwrap();
         assert!(buffer.capacity() < 4 * Sink::FULL, "{} bytes", buffer.capacity());
-        receiver.receive(&decode(encoder.content_type(), &all), &gone);
+        receiver.receive(&decode(encoder.content_type(), &all), &after_removal);
         assert_eq!(receiver.ended, 3 * 2_000);
     }
 }
@@ -215,34 +215,34 @@ fn a_restarted_series_counts_from_zero() {
     let sizes: Family<Histogram, 1> = metric.family(["key"]).unwrap();
     let engine = by_hand_with(&registry, &clock);
     let mut encoder = OtlpEncoder::protobuf().temporality(Temporality::Delta);
-    let after = |by: Duration| {
-        clock.advance(by);
+    let snapshot_after = |elapsed: Duration| {
+        clock.advance(elapsed);
         engine.refresh()
     };
     family.at(["a"]).add(5);
     for _ in 0..5 {
         sizes.at(["a"]).record(100);
     }
-    let first = after(SECOND);
+    let first = snapshot_after(SECOND);
     encoder.to_vec(&first);
     encoder.commit();
-    for by in [SECOND, IDLE, SECOND, SECOND] {
-        after(by);
+    for elapsed in [SECOND, IDLE, SECOND, SECOND] {
+        snapshot_after(elapsed);
     }
-    assert!(engine.snapshot().is_empty(), "it has expired");
-    let gone = engine.snapshot();
+    assert!(engine.snapshot().is_empty(), "the series have expired");
+    let after_removal = engine.snapshot();
     family.at(["a"]).add(7);
     for _ in 0..7 {
         sizes.at(["a"]).record(100);
     }
     // The count exceeds the old total, but all of it belongs to the new series.
-    let back = after(SECOND);
-    let request = request(&mut encoder, &back);
+    let after_restart = snapshot_after(SECOND);
+    let request = request(&mut encoder, &after_restart);
     let metrics = &request.resource_metrics[0].scope_metrics[0].metrics;
     let Some(Data::Sum(sum)) = &metrics[0].data else { panic!("{metrics:?}") };
     assert_eq!(sum.data_points[0].value, Some(Number::AsInt(7)));
     let start = sum.data_points[0].start_time_unix_nano;
-    assert_eq!(u128::from(start), gone.unix_time().as_nanos());
+    assert_eq!(u128::from(start), after_removal.unix_time().as_nanos());
     let Some(Data::ExponentialHistogram(sizes)) = &metrics[1].data else { panic!("{metrics:?}") };
     assert_eq!((sizes.data_points[0].count, sizes.data_points[0].sum), (7, Some(700.0)));
     assert_eq!(sizes.data_points[0].start_time_unix_nano, start);

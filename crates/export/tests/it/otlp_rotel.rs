@@ -50,7 +50,7 @@ impl Node {
         Node { registry, clock, engine, latency }
     }
 
-    fn after_work(&self, values: u64) -> Arc<Snapshot> {
+    fn record_and_snapshot(&self, values: u64) -> Arc<Snapshot> {
         self.clock.advance(Duration::from_secs(10));
         self.registry.counter("work_total", "Rounds.").unwrap().inc();
         for index in 0..values {
@@ -65,14 +65,14 @@ impl Node {
 
 /// A point as the collector prints it. Buckets are `(low, high, count)`.
 #[derive(Clone, Debug, Default)]
-struct Printed {
+struct PrintedPoint {
     fields: BTreeMap<String, String>,
     attributes: BTreeMap<String, String>,
     buckets: Vec<(f64, f64, u64)>,
 }
 
 /// The points of `service`, in order.
-fn points(text: &str, service: &str) -> Vec<Printed> {
+fn points(text: &str, service: &str) -> Vec<PrintedPoint> {
     let resource = format!("     -> service.name: Str({service})");
     let parts = text.split("ResourceMetrics #").filter(|part| part.contains(&resource));
     let mut points = Vec::new();
@@ -80,16 +80,16 @@ fn points(text: &str, service: &str) -> Vec<Printed> {
         assert!(part.contains("\nInstrumentationScope tachometer "), "{part}");
         for metric in part.split("\nMetric #").skip(1) {
             // The metric's fields precede those of its points.
-            let mut point = Printed::default();
-            let (mut seen, mut in_exemplars) = (0, false);
+            let mut point = PrintedPoint::default();
+            let (mut point_count, mut in_exemplars) = (0, false);
             for line in metric.lines() {
                 // Exemplars come last in a point, and their fields must not overwrite the point's.
                 in_exemplars |= line == "Exemplars:";
-                if POINT_HEADINGS.iter().any(|begin| line.starts_with(begin)) {
-                    if seen > 0 {
+                if POINT_HEADINGS.iter().any(|heading| line.starts_with(heading)) {
+                    if point_count > 0 {
                         points.push(point.clone());
                     }
-                    seen += 1;
+                    point_count += 1;
                     point.attributes.clear();
                     for key in POINT_FIELDS.iter() {
                         point.fields.remove(*key);
@@ -98,18 +98,18 @@ fn points(text: &str, service: &str) -> Vec<Printed> {
                     in_exemplars = false;
                 }
                 if !in_exemplars {
-                    point.read(line, seen > 0);
+                    point.parse_line(line, point_count > 0);
                 }
             }
-            assert!(seen > 0, "a metric without points: {metric}");
+            assert!(point_count > 0, "a metric without points: {metric}");
             points.push(point);
         }
     }
     points
 }
 
-impl Printed {
-    fn read(&mut self, line: &str, in_point: bool) {
+impl PrintedPoint {
+    fn parse_line(&mut self, line: &str, in_point: bool) {
         if let Some(bucket) = line.strip_prefix("Bucket ") {
             // `(low, high], Count: n`, or `[0, 0]` for zeros.
             let (bounds, count) = bucket.split_once(", Count: ").unwrap();
@@ -119,12 +119,12 @@ impl Printed {
         } else if let Some((key, value)) =
             line.trim_start_matches("     -> ").split_once(": ").filter(|pair| !pair.1.is_empty())
         {
-            let into = if in_point && line.starts_with("     -> ") {
+            let target = if in_point && line.starts_with("     -> ") {
                 &mut self.attributes
             } else {
                 &mut self.fields
             };
-            into.insert(key.to_owned(), value.to_owned());
+            target.insert(key.to_owned(), value.to_owned());
         }
     }
 
@@ -147,16 +147,16 @@ struct Expectation<'a> {
     /// For deltas, the last acknowledged snapshot.
     before: Option<&'a Snapshot>,
     /// Whether the collector can read integers in this encoding.
-    integers: bool,
+    reads_integers: bool,
 }
 
 impl Expectation<'_> {
     const CUMULATIVE: Self =
-        Expectation { temporality: Temporality::Cumulative, before: None, integers: true };
+        Expectation { temporality: Temporality::Cumulative, before: None, reads_integers: true };
 }
 
 /// Asserts that the collector's output for `service` matches `now`.
-fn check(text: &str, service: &str, now: &Snapshot, expectation: &Expectation<'_>) {
+fn assert_printed(text: &str, service: &str, now: &Snapshot, expectation: &Expectation<'_>) {
     let points = points(text, service);
     assert_eq!(points.len(), now.len());
     let nanoseconds = |time: Duration| time.as_nanos().to_string();
@@ -195,28 +195,28 @@ fn check(text: &str, service: &str, now: &Snapshot, expectation: &Expectation<'_
     }
 }
 
-fn check_value(series: &SeriesView<'_>, point: &Printed, expectation: &Expectation<'_>) {
+fn check_value(series: &SeriesView<'_>, point: &PrintedPoint, expectation: &Expectation<'_>) {
     let labels = series.labels.iter().map(|(key, value)| (key.as_str(), value.as_str()));
     let (name, labels) = (series.definition.name.as_str(), labels.collect::<Vec<_>>());
-    let integer = |value: String| {
-        assert_eq!(point.text("Value"), if expectation.integers { value } else { String::new() });
+    let assert_integer = |value: String| {
+        assert_eq!(point.text("Value"), if expectation.reads_integers { value } else { String::new() });
     };
     let before = expectation.before;
     let data = (point.text("DataType"), point.text("IsMonotonic"));
     match series.value {
         Value::Counter(count) => {
             assert_eq!(data, ("Sum", "true"));
-            let then = before.and_then(|before| before.counter_with(name, &labels).ok());
-            let count = count - then.unwrap_or(0);
+            let earlier = before.and_then(|before| before.counter_with(name, &labels).ok());
+            let count = count - earlier.unwrap_or(0);
             if series.definition.unit == Unit::Nanoseconds {
                 assert_eq!(point.number("Value"), count as f64 / 1e9)
             } else {
-                integer(count.to_string())
+                assert_integer(count.to_string())
             }
         }
         Value::UpDownCounter(count) => {
             assert_eq!(data, ("Sum", "false"));
-            integer(count.to_string());
+            assert_integer(count.to_string());
         }
         Value::Gauge(value) => {
             assert_eq!(data.0, "Gauge");
@@ -224,9 +224,9 @@ fn check_value(series: &SeriesView<'_>, point: &Printed, expectation: &Expectati
         }
         Value::Histogram(histogram) => {
             assert_eq!(data.0, "ExponentialHistogram");
-            let then = before.and_then(|before| before.histogram_with(name, &labels).ok());
-            match then {
-                Some(then) => check_histogram(&histogram.since(&then).unwrap(), point),
+            let earlier = before.and_then(|before| before.histogram_with(name, &labels).ok());
+            match earlier {
+                Some(earlier) => check_histogram(&histogram.since(&earlier).unwrap(), point),
                 None => check_histogram(histogram, point),
             }
         }
@@ -234,22 +234,22 @@ fn check_value(series: &SeriesView<'_>, point: &Printed, expectation: &Expectati
     }
 }
 
-fn check_histogram(histogram: &HistogramSnapshot, point: &Printed) {
+fn check_histogram(histogram: &HistogramSnapshot, point: &PrintedPoint) {
     assert_eq!(point.text("Count"), histogram.count().to_string());
     assert_eq!(point.number("Sum"), histogram.sum_exported());
-    let near = |a: f64, b: Option<u64>| (a - b.unwrap() as f64 / 1e9).abs() <= 0.008 * a;
-    assert!(near(point.number("Min"), histogram.min()), "{point:?}");
-    assert!(near(point.number("Max"), histogram.max()), "{point:?}");
+    let is_close = |a: f64, b: Option<u64>| (a - b.unwrap() as f64 / 1e9).abs() <= 0.008 * a;
+    assert!(is_close(point.number("Min"), histogram.min()), "{point:?}");
+    assert!(is_close(point.number("Max"), histogram.max()), "{point:?}");
     // Each HDR bucket belongs to the collector's bucket that contains its lowest value.
     let mut counts = vec![0; point.buckets.len()];
     for (low, _, count) in histogram.buckets() {
         let lowest = low as f64 / 1e9;
-        let holds = |bucket: &(f64, f64, u64)| match low {
+        let contains_lowest = |bucket: &(f64, f64, u64)| match low {
             0 => bucket.1 == 0.0,
             // The collector computes bounds by multiplication, so allow for rounding.
             _ => bucket.0 * (1.0 - 1e-9) < lowest && lowest <= bucket.1 * (1.0 + 1e-9),
         };
-        counts[point.buckets.iter().position(holds).expect("a bucket for every value")] += count;
+        counts[point.buckets.iter().position(contains_lowest).expect("a bucket for every value")] += count;
     }
     assert!(counts.iter().eq(point.buckets.iter().map(|bucket| &bucket.2)), "{point:?}");
 }
@@ -278,14 +278,14 @@ fn body(encoder: OtlpEncoder, service: &str, snapshot: &Snapshot) -> Vec<u8> {
 #[ignore = "needs rotel"]
 fn a_collector_decodes_protobuf() {
     let rotel = Rotel::start();
-    let snapshot = Node::new(true).after_work(10_000);
+    let snapshot = Node::new(true).record_and_snapshot(10_000);
     let http = body(OtlpEncoder::protobuf(), "by-http", &snapshot);
     assert_eq!(send::http(rotel.http, OtlpEncoder::PROTOBUF, &http), 200);
     let grpc = body(OtlpEncoder::protobuf(), "by-grpc", &snapshot);
     assert_eq!(send::grpc(rotel.grpc, &grpc), 0);
     for service in ["by-http", "by-grpc"] {
         let text = rotel.printed(is_fully_printed(service, &snapshot));
-        check(&text, service, &snapshot, &Expectation::CUMULATIVE);
+        assert_printed(&text, service, &snapshot, &Expectation::CUMULATIVE);
     }
     // The collector does reject invalid input.
     assert_eq!(send::http(rotel.http, OtlpEncoder::PROTOBUF, b"\x0a\xff"), 400);
@@ -296,13 +296,13 @@ fn a_collector_decodes_protobuf() {
 fn a_collector_decodes_json() {
     let rotel = Rotel::start();
     // No histograms: this collector accepts some 64-bit integers only as JSON numbers, although the
-    // mapping specifies strings, and drops what it cannot read. Newer versions of its library
-    // accept them, and `otlp.rs` decodes with one of those.
-    let snapshot = Node::new(false).after_work(0);
+    // mapping specifies strings, and drops what it cannot read. Newer versions of its decoding
+    // library accept strings, and `otlp.rs` tests with such a version.
+    let snapshot = Node::new(false).record_and_snapshot(0);
     let json = body(OtlpEncoder::json(), "json", &snapshot);
     assert_eq!(send::http(rotel.http, OtlpEncoder::JSON, &json), 200);
     let text = rotel.printed(is_fully_printed("json", &snapshot));
-    check(&text, "json", &snapshot, &Expectation { integers: false, ..Expectation::CUMULATIVE });
+    assert_printed(&text, "json", &snapshot, &Expectation { reads_integers: false, ..Expectation::CUMULATIVE });
 }
 
 #[test]
@@ -315,7 +315,7 @@ fn a_collector_decodes_deltas() {
     for (round, is_delivered) in [true, false, true].into_iter().enumerate() {
         let service = format!("round-{round}");
         encoder = encoder.resource("service.name", &service).unwrap();
-        let snapshot = node.after_work(1_000 * (round as u64 + 1));
+        let snapshot = node.record_and_snapshot(1_000 * (round as u64 + 1));
         let body = encoder.to_vec(&snapshot);
         if is_delivered {
             assert_eq!(send::grpc(rotel.grpc, &body), 0);
@@ -323,7 +323,7 @@ fn a_collector_decodes_deltas() {
             let before = committed.as_deref();
             let expectation =
                 Expectation { temporality: Temporality::Delta, before, ..Expectation::CUMULATIVE };
-            check(&text, &service, &snapshot, &expectation);
+            assert_printed(&text, &service, &snapshot, &expectation);
             encoder.commit();
             committed = Some(snapshot);
         }
@@ -342,21 +342,21 @@ fn exemplars(text: &str) -> Vec<[String; 4]> {
 
 #[test]
 #[ignore = "needs rotel"]
-fn a_collector_decodes_exemplars_and_ends() {
+fn a_collector_decodes_exemplars_and_end_markers() {
     let rotel = Rotel::start();
     let node = Node::new(true);
     let latency = node.latency.as_ref().unwrap();
     latency.record_with_exemplar(1_500_000, *b"a trace, 16 byte", *b"8 a span");
     latency.record_with_exemplar(30_000_000, [0xAB; 16], [0xCD; 8]);
-    let before = node.after_work(10);
-    let after = node.after_work(10).filtered(|name, _| name == "work_total");
+    let before = node.record_and_snapshot(10);
+    let after = node.record_and_snapshot(10).filtered(|name, _| name == "work_total");
     let mut encoder = OtlpEncoder::protobuf().resource("service.name", "before").unwrap();
     assert_eq!(send::grpc(rotel.grpc, &encoder.to_vec(&before)), 0);
     let mut encoder = encoder.resource("service.name", "after").unwrap();
     assert_eq!(send::http(rotel.http, OtlpEncoder::PROTOBUF, &encoder.to_vec(&after)), 200);
 
     let text = rotel.printed(is_fully_printed("before", &before));
-    check(&text, "before", &before, &Expectation::CUMULATIVE);
+    assert_printed(&text, "before", &before, &Expectation::CUMULATIVE);
     let time = before.unix_time().as_nanos().to_string();
     let expected = [
         ["612074726163652c2031362062797465", "382061207370616e", &time, "0.0015"],

@@ -40,7 +40,7 @@ impl Node {
     }
 
     /// Records commits with latencies from 10 µs to a few milliseconds, skewed towards short ones.
-    fn work(&self, commits: u64) {
+    fn record_commits(&self, commits: u64) {
         for index in 0..commits {
             self.commits.inc();
             let spread = index.wrapping_mul(0x9E37_79B9_7F4A_7C15) >> 54;
@@ -76,20 +76,20 @@ fn quantile(buckets: &[(f64, f64)], q: f64) -> (f64, f64, f64) {
 #[ignore = "needs Prometheus"]
 fn prometheus_reads_what_was_recorded() {
     let node = node();
-    node.work(100_000);
+    node.record_commits(100_000);
     let prometheus = Prometheus::scraping(node.listener.local_addr());
     prometheus.wait_for("up", 1.0);
     prometheus.wait_for("raft_commits_total{node=\"n1\"}", 100_000.0);
     prometheus.wait_for("raft_load_ratio", 0.625);
-    let odd = ODD.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
-    prometheus.wait_for(&format!("raft_follower_lag_entries{{peer=\"{odd}\"}}"), -17.0);
+    let escaped_odd = ODD.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
+    prometheus.wait_for(&format!("raft_follower_lag_entries{{peer=\"{escaped_odd}\"}}"), -17.0);
 
     // The count, sum and buckets match the scrape response, and the quantiles follow from them.
     let (page, snapshot) = (node.page(), node.engine.snapshot());
     let histogram = snapshot.histogram("raft_commit_latency_seconds").unwrap();
-    let near = |value: f64, expected: f64| (value - expected).abs() <= 1e-9 * expected.abs();
+    let is_close = |value: f64, expected: f64| (value - expected).abs() <= 1e-9 * expected.abs();
     let sum = prometheus.query("raft_commit_latency_seconds_sum").unwrap();
-    assert!(near(sum, histogram.sum_exported()), "{sum}");
+    assert!(is_close(sum, histogram.sum_exported()), "{sum}");
     prometheus.wait_for("raft_commit_latency_seconds_count", histogram.count() as f64);
     let buckets = buckets(&page);
     assert_eq!(buckets.len(), 23);
@@ -109,7 +109,7 @@ fn prometheus_reads_what_was_recorded() {
         let query = format!("histogram_quantile({q}, raft_commit_latency_seconds_bucket)");
         let queried = prometheus.query(&query).unwrap();
         let (from, to, expected) = quantile(&buckets, q);
-        assert!(near(queried, expected), "{q}: {queried}, not {expected}");
+        assert!(is_close(queried, expected), "{q}: {queried}, not {expected}");
         // The engine's more precise quantile lies in the same bucket.
         let precise = histogram.quantile(q).unwrap() as f64 * 1e-9;
         assert!(
@@ -120,7 +120,7 @@ fn prometheus_reads_what_was_recorded() {
 
     // Scraping continues over the same connection, and counters never reset.
     for round in 2..=5 {
-        node.work(100_000);
+        node.record_commits(100_000);
         prometheus.wait_for("raft_commits_total", f64::from(round) * 100_000.0);
     }
     assert_eq!(prometheus.query("resets(raft_commits_total[5m])"), Some(0.0));
@@ -131,7 +131,7 @@ fn prometheus_reads_what_was_recorded() {
     let page = OpenMetricsEncoder::new().to_vec(&node.engine.snapshot());
     let page = String::from_utf8(page).unwrap();
     let samples = page.lines().filter(|line| !line.starts_with('#')).count();
-    // The bare encoder also writes the zeros that the listener omits.
+    // The encoder alone also writes the zeros that the listener omits.
     let scraped = prometheus.query("scrape_samples_scraped").unwrap();
     assert!(0.0 < scraped && scraped < samples as f64, "{scraped} of {samples}");
 
@@ -192,7 +192,7 @@ fn prometheus_scrapes_over_tls() {
 #[ignore = "needs Prometheus"]
 fn promtool_reports_no_problems() {
     let node = node();
-    node.work(1_000);
+    node.record_commits(1_000);
     node.page();
     let page = node.page();
     let mut promtool = Command::new("promtool")

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 use tachometer::{
-    Buckets, Encoder as _, Engine, Family as Peers, Histogram, HistogramSnapshot, ManualClock,
+    Buckets, Encoder as _, Engine, Family as MetricFamily, Histogram, HistogramSnapshot, ManualClock,
     Precision, ProtobufEncoder, Registry, Snapshot, Unit, Value,
 };
 use test_support::prometheus::page::Page;
@@ -34,7 +34,7 @@ fn registry() -> Registry {
     for (precision, name) in precisions() {
         let metric = registry.metric(name, "Waited.").unit(Unit::Nanoseconds).precision(precision);
         let histogram = metric.label("peer", ODD).histogram().unwrap();
-        for value in spread() {
+        for value in log_spaced_values() {
             histogram.record(value);
         }
     }
@@ -65,7 +65,7 @@ fn precisions() -> [(Precision, &'static str); 3] {
 }
 
 /// Returns values from 1 ns to an hour, evenly spaced on a logarithmic scale.
-fn spread() -> impl Iterator<Item = u64> {
+fn log_spaced_values() -> impl Iterator<Item = u64> {
     let steps = 4_000;
     let octaves = (3600.0 * SECOND as f64).log2();
     (0..=steps).map(move |at| (octaves * f64::from(at) / f64::from(steps)).exp2().round() as u64)
@@ -86,10 +86,10 @@ fn text_samples(engine: &Engine) -> HashMap<String, f64> {
     samples.map(sample).collect()
 }
 
-fn as_text(name: &str, labels: &[(String, String)], le: Option<f64>) -> String {
+fn text_series_key(name: &str, labels: &[(String, String)], le: Option<f64>) -> String {
     let escape = |text: &str| text.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n");
-    let own = labels.iter().map(|(key, value)| format!("{key}=\"{}\"", escape(value)));
-    let all: Vec<_> = own.chain(le.map(|le| format!("le=\"{}\"", protobuf::le(le)))).collect();
+    let rendered = labels.iter().map(|(key, value)| format!("{key}=\"{}\"", escape(value)));
+    let all: Vec<_> = rendered.chain(le.map(|le| format!("le=\"{}\"", protobuf::le(le)))).collect();
     if all.is_empty() { name.to_owned() } else { format!("{name}{{{}}}", all.join(",")) }
 }
 
@@ -106,8 +106,8 @@ fn protobuf_matches_the_snapshot_and_the_text_format() {
         let wanted = text
             .remove(&key)
             .unwrap_or_else(|| panic!("{key} is duplicated or missing from the text format"));
-        let near = (value - wanted).abs() <= 1e-15 * wanted.abs();
-        assert!(value == wanted || near || value.is_nan() && wanted.is_nan(), "{key}: {value}");
+        let is_close = (value - wanted).abs() <= 1e-15 * wanted.abs();
+        assert!(value == wanted || is_close || value.is_nan() && wanted.is_nan(), "{key}: {value}");
     };
     for series in snapshot.series() {
         let (family, metric) = metrics.next().unwrap();
@@ -127,17 +127,17 @@ fn protobuf_matches_the_snapshot_and_the_text_format() {
                 assert!(histogram.classic.iter().map(|bucket| bucket.0).eq(bounds.iter().copied()));
                 for &(bound, count) in &histogram.classic {
                     assert_matches_text(
-                        as_text(&name("_bucket"), &metric.labels, Some(bound)),
+                        text_series_key(&name("_bucket"), &metric.labels, Some(bound)),
                         count as f64,
                     );
                 }
-                let infinite = as_text(&name("_bucket"), &metric.labels, Some(f64::INFINITY));
+                let infinite = text_series_key(&name("_bucket"), &metric.labels, Some(f64::INFINITY));
                 assert_matches_text(infinite, histogram.count as f64);
                 assert_matches_text(
-                    as_text(&name("_count"), &metric.labels, None),
+                    text_series_key(&name("_count"), &metric.labels, None),
                     histogram.count as f64,
                 );
-                assert_matches_text(as_text(&name("_sum"), &metric.labels, None), histogram.sum);
+                assert_matches_text(text_series_key(&name("_sum"), &metric.labels, None), histogram.sum);
                 check_native(histogram, values);
             }
             Value::Counter(_) => assert!(family.kind == 0 && metric.counter.is_some()),
@@ -145,7 +145,7 @@ fn protobuf_matches_the_snapshot_and_the_text_format() {
         }
         if let Some(value) = value {
             assert!(metric.histogram.is_none());
-            assert_matches_text(as_text(&family.name, &metric.labels, None), value);
+            assert_matches_text(text_series_key(&family.name, &metric.labels, None), value);
         }
     }
     assert_eq!(metrics.next(), None);
@@ -153,10 +153,10 @@ fn protobuf_matches_the_snapshot_and_the_text_format() {
 }
 
 /// Asserts that each HDR bucket is counted entirely in the native bucket that has its lowest value.
-fn check_native(seen: &protobuf::Histogram, values: &HistogramSnapshot) {
-    assert_eq!(seen.count, values.count());
-    assert_eq!(seen.schema, [3, 6, 8][usize::from(values.precision().figures()) - 1]);
-    assert!(seen.zero_threshold > 0.0 && seen.zero_threshold < 1e-9);
+fn check_native(decoded_histogram: &protobuf::Histogram, values: &HistogramSnapshot) {
+    assert_eq!(decoded_histogram.count, values.count());
+    assert_eq!(decoded_histogram.schema, [3, 6, 8][usize::from(values.precision().figures()) - 1]);
+    assert!(decoded_histogram.zero_threshold > 0.0 && decoded_histogram.zero_threshold < 1e-9);
     let (mut zeros, mut expected) = (0, BTreeMap::new());
     for (low, _, count) in values.buckets() {
         let lowest = low as f64 / values.unit().divisor() as f64;
@@ -164,19 +164,19 @@ fn check_native(seen: &protobuf::Histogram, values: &HistogramSnapshot) {
             zeros += count;
             continue;
         }
-        let width = f64::powi(2.0, seen.schema as i32);
-        let mut index = (lowest.ln() / std::f64::consts::LN_2 * width).ceil();
+        let buckets_per_octave = f64::powi(2.0, decoded_histogram.schema as i32);
+        let mut index = (lowest.ln() / std::f64::consts::LN_2 * buckets_per_octave).ceil();
         // Correct for rounding in the logarithm. Bounds at powers of two are exact.
-        while ((index - 1.0) / width).exp2() >= lowest {
+        while ((index - 1.0) / buckets_per_octave).exp2() >= lowest {
             index -= 1.0;
         }
-        while (index / width).exp2() < lowest {
+        while (index / buckets_per_octave).exp2() < lowest {
             index += 1.0;
         }
         *expected.entry(index as i64).or_insert(0) += count;
     }
-    assert_eq!(seen.zero_count, zeros);
-    assert_eq!(seen.native, Vec::from_iter(expected));
+    assert_eq!(decoded_histogram.zero_count, zeros);
+    assert_eq!(decoded_histogram.native, Vec::from_iter(expected));
 }
 
 #[test]
@@ -191,7 +191,7 @@ fn output_is_streamed_in_bounded_chunks() {
     let whole = encoder.to_vec(&snapshot);
     let (mut buffer, mut streamed) = (Vec::new(), Vec::new());
     encoder.write(&snapshot, &mut buffer, &mut streamed).unwrap();
-    assert!(streamed == whole, "the same bytes");
+    assert!(streamed == whole, "streaming must not change the output");
     assert!(whole.len() > 800_000 && buffer.capacity() < 200_000, "{}", buffer.capacity());
     let families = families(&whole).unwrap();
     assert_eq!(families.len(), 1);
@@ -223,17 +223,17 @@ fn start_times_are_per_series_and_layout_changes_are_rendered() {
 #[test]
 fn a_single_value_lands_in_the_right_bucket_at_any_magnitude() {
     let registry = Registry::new();
-    let lone: Peers<Histogram, 1> = registry.metric("lone", "Alone.").family(["value"]).unwrap();
+    let by_value: MetricFamily<Histogram, 1> = registry.metric("lone", "Alone.").family(["value"]).unwrap();
     for bit in [0, 6, 20, 61, 63] {
         for part in 0..70u64 {
             let value = (1u64 << bit) + ((1u128 << bit) * u128::from(part) / 70) as u64;
-            lone.handle([&value.to_string()]).record(value);
+            by_value.handle([&value.to_string()]).record(value);
         }
     }
     let snapshot = by_hand(&registry).refresh();
     let family = &decoded(&snapshot)[0];
     for (metric, series) in family.metrics.iter().zip(snapshot.series()) {
-        let Value::Histogram(values) = series.value else { panic!("a histogram") };
+        let Value::Histogram(values) = series.value else { panic!("expected a histogram") };
         let histogram = metric.histogram.as_ref().unwrap();
         check_native(histogram, values);
     }

@@ -46,7 +46,7 @@ fn registry() -> Registry {
     registry
 }
 
-fn read(version: RemoteWriteVersion, message: &[u8]) -> Request {
+fn decode_request(version: RemoteWriteVersion, message: &[u8]) -> Request {
     match version {
         V1 => protobuf::request_v1(message).unwrap(),
         V2 => protobuf::request_v2(message).unwrap(),
@@ -64,7 +64,7 @@ fn requests(encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot) -> Vec<Reques
     encoder.encode_messages(snapshot, |message| messages.push(message.to_vec()));
     let bodies: Vec<_> = encoder.encode(snapshot).map(decompress).collect();
     assert!(bodies == messages, "one snapshot gives the same requests twice");
-    messages.iter().map(|message| read(version, message)).collect()
+    messages.iter().map(|message| decode_request(version, message)).collect()
 }
 
 fn all_series(encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot) -> Vec<Series> {
@@ -73,7 +73,7 @@ fn all_series(encoder: &mut RemoteWriteEncoder, snapshot: &Snapshot) -> Vec<Seri
 
 /// Returns the names of the series that have a staleness marker.
 fn stale_series(series: &[Series]) -> Vec<String> {
-    let marker = |series: &&Series| {
+    let has_marker = |series: &&Series| {
         let samples = series.samples.iter().map(|sample| sample.0);
         let sums = series.histograms.iter().map(|histogram| histogram.sum);
         samples.chain(sums).any(|value| value.to_bits() == STALE)
@@ -82,7 +82,7 @@ fn stale_series(series: &[Series]) -> Vec<String> {
         Some(label) => format!("{}/{label}", series.name()),
         None => series.name().to_owned(),
     };
-    series.iter().filter(marker).map(name).collect()
+    series.iter().filter(has_marker).map(name).collect()
 }
 
 #[test]
@@ -98,41 +98,42 @@ fn both_versions_match_the_protobuf_exposition() {
         };
         let mut series = request.series.iter();
         for (index, family) in families.iter().enumerate() {
+            // Maps the exposition's type numbers to those of remote write.
             let kind = [1, 2, 0, 0, 3][family.kind as usize];
-            let described = (kind, family.help.clone(), family.unit.clone());
+            let metadata_of_family = (kind, family.help.clone(), family.unit.clone());
             match version {
                 V1 => {
                     let all = (
                         family.name.clone(),
-                        described.0,
-                        described.1.clone(),
-                        described.2.clone(),
+                        metadata_of_family.0,
+                        metadata_of_family.1.clone(),
+                        metadata_of_family.2.clone(),
                     );
                     assert_eq!(request.metadata[index], all);
                 }
                 V2 => assert!(request.metadata.is_empty()),
             }
             for metric in &family.metrics {
-                let seen = series.next().unwrap();
+                let actual = series.next().unwrap();
                 let mut labels = metric.labels.clone();
                 labels.push(("__name__".to_owned(), family.name.clone()));
                 labels.sort();
-                assert_eq!(seen.labels, labels);
+                assert_eq!(actual.labels, labels);
                 let created = match (version, metric.created) {
                     (V2, Some(created)) => created / 1_000_000,
                     _ => 0,
                 };
-                assert_eq!(seen.created, created);
-                assert_eq!(seen.metadata, (version == V2).then(|| described.clone()));
+                assert_eq!(actual.created, created);
+                assert_eq!(actual.metadata, (version == V2).then(|| metadata_of_family.clone()));
                 if let Some(value) = metric.counter.or(metric.gauge) {
-                    assert_eq!(seen.samples, [(value, time, created)]);
-                    assert!(seen.histograms.is_empty());
+                    assert_eq!(actual.samples, [(value, time, created)]);
+                    assert!(actual.histograms.is_empty());
                 }
                 if let Some(mut histogram) = metric.histogram.clone() {
                     histogram.classic.clear();
                     (histogram.time, histogram.created) = (time, created);
-                    assert_eq!(seen.histograms, [histogram]);
-                    assert!(seen.samples.is_empty());
+                    assert_eq!(actual.histograms, [histogram]);
+                    assert!(actual.samples.is_empty());
                 }
             }
         }
@@ -156,8 +157,8 @@ fn a_native_histogram_has_no_more_buckets_than_its_limit() {
         assert!((limit / 2..=limit).contains(&coarse.native.len()), "{}", coarse.native.len());
         let mut expected = BTreeMap::new();
         for (index, count) in &fine.native {
-            let wide = 1 << (fine.schema - coarse.schema);
-            *expected.entry((index + wide - 1).div_euclid(wide)).or_insert(0) += count;
+            let merge_factor = 1 << (fine.schema - coarse.schema);
+            *expected.entry((index + merge_factor - 1).div_euclid(merge_factor)).or_insert(0) += count;
         }
         assert_eq!(coarse.native, Vec::from_iter(expected));
     }
@@ -177,15 +178,15 @@ fn a_classic_histogram_is_a_series_for_each_bound() {
         }
         for family in protobuf::families(&page).unwrap().iter().filter(|family| family.kind == 4) {
             let histogram = family.metrics[0].histogram.as_ref().unwrap();
-            let mut take = |suffix: &str, le: Option<String>| {
+            let mut remove_value = |suffix: &str, le: Option<String>| {
                 values.remove(&(format!("{}{suffix}", family.name), le)).unwrap()
             };
             for &(bound, count) in &histogram.classic {
-                assert_eq!(take("_bucket", Some(protobuf::le(bound))), count as f64);
+                assert_eq!(remove_value("_bucket", Some(protobuf::le(bound))), count as f64);
             }
-            assert_eq!(take("_bucket", Some("+Inf".to_owned())), histogram.count as f64);
-            assert_eq!(take("_count", None), histogram.count as f64);
-            assert_eq!(take("_sum", None), histogram.sum);
+            assert_eq!(remove_value("_bucket", Some("+Inf".to_owned())), histogram.count as f64);
+            assert_eq!(remove_value("_count", None), histogram.count as f64);
+            assert_eq!(remove_value("_sum", None), histogram.sum);
         }
         assert!(values.keys().all(|(name, _)| !name.contains("wait") && !name.contains("sizes")));
     }
@@ -202,16 +203,16 @@ fn many_series_are_split_into_requests_within_the_limits() {
     for version in [V1, V2] {
         let whole = all_series(&mut RemoteWriteEncoder::new(version), &snapshot);
         assert_eq!(whole.len(), snapshot.len());
-        let mut few = RemoteWriteEncoder::new(version).max_series(7);
-        let split = requests(&mut few, &snapshot);
+        let mut limited_series = RemoteWriteEncoder::new(version).max_series(7);
+        let split = requests(&mut limited_series, &snapshot);
         assert!(split.iter().all(|request| request.series.len() + request.metadata.len() <= 7));
         assert!(split.len() >= whole.len() / 7);
         assert_eq!(Vec::from_iter(split.into_iter().flat_map(|request| request.series)), whole);
 
-        let mut small = RemoteWriteEncoder::new(version).max_bytes(4_000);
+        let mut limited_bytes = RemoteWriteEncoder::new(version).max_bytes(4_000);
         let (mut sizes, mut split) = (Vec::new(), Vec::new());
-        small.encode_messages(&snapshot, |message| {
-            let request = read(version, message);
+        limited_bytes.encode_messages(&snapshot, |message| {
+            let request = decode_request(version, message);
             sizes.push((message.len(), request.series.len() + request.metadata.len()));
             split.extend(request.series);
         });
@@ -221,11 +222,11 @@ fn many_series_are_split_into_requests_within_the_limits() {
         assert!(large.iter().all(|size| size.1 == 1), "{large:?}");
         assert!(sizes.len() > 5 && large.len() <= 3, "{sizes:?}");
 
-        let mut alone = RemoteWriteEncoder::new(version).max_bytes(1);
-        let alone = requests(&mut alone, &snapshot);
-        let of = |request: &Request| request.series.len() + request.metadata.len();
-        assert!(alone.iter().all(|request| of(request) == 1));
-        assert_eq!(Vec::from_iter(alone.into_iter().flat_map(|request| request.series)), whole);
+        let mut singletons = RemoteWriteEncoder::new(version).max_bytes(1);
+        let singletons = requests(&mut singletons, &snapshot);
+        let entry_count = |request: &Request| request.series.len() + request.metadata.len();
+        assert!(singletons.iter().all(|request| entry_count(request) == 1));
+        assert_eq!(Vec::from_iter(singletons.into_iter().flat_map(|request| request.series)), whole);
     }
 }
 
@@ -238,7 +239,7 @@ fn a_removed_series_gets_one_staleness_marker() {
             let family: Family<Histogram, 1> =
                 family.buckets(Buckets::Fixed(&[5.0])).family(["key"]).unwrap();
             let engine = by_hand_with(&registry, &clock);
-            let after = |time: Duration| {
+            let snapshot_after = |time: Duration| {
                 clock.advance(time);
                 engine.refresh()
             };
@@ -248,7 +249,7 @@ fn a_removed_series_gets_one_staleness_marker() {
             assert!(stale_series(&first).is_empty());
             // Expiry takes several snapshots: detect idleness, pass the deadline, retire, remove.
             let expire = || {
-                let [.., last] = [1, 10, 1, 1].map(|seconds| after(seconds * SECOND));
+                let [.., last] = [1, 10, 1, 1].map(|seconds| snapshot_after(seconds * SECOND));
                 last
             };
             let second = expire();
@@ -263,24 +264,24 @@ fn a_removed_series_gets_one_staleness_marker() {
             assert_eq!(series.len(), first.len());
             let times = series.iter().flat_map(|s| s.samples.iter().map(|s| s.1));
             assert!(times.into_iter().all(|time| time == second.unix_time().as_millis() as u64));
-            assert!(stale_series(&all_series(&mut encoder, &after(SECOND))).is_empty());
+            assert!(stale_series(&all_series(&mut encoder, &snapshot_after(SECOND))).is_empty());
 
             // A new series with the same labels gives a reset instead of a staleness marker.
             family.at(["x"]).record(7);
-            all_series(&mut encoder, &after(SECOND));
+            all_series(&mut encoder, &snapshot_after(SECOND));
             assert_eq!(expire().select("idle", &[]).count(), 0);
             family.at(["x"]).record(7);
-            let series = all_series(&mut encoder, &after(SECOND));
+            let series = all_series(&mut encoder, &snapshot_after(SECOND));
             assert!(stale_series(&series).is_empty());
             let histograms = series.iter().filter(|s| s.name() == "idle");
             let resets = histograms.map(|s| s.histograms[0].reset);
             assert_eq!(Vec::from_iter(resets), if classic { vec![] } else { vec![1] });
-            let series = all_series(&mut encoder, &after(SECOND));
+            let series = all_series(&mut encoder, &snapshot_after(SECOND));
             assert!(series.iter().flat_map(|s| &s.histograms).all(|h| h.reset == 0));
 
             // `end` marks every series as stale, and a second call has nothing left to mark.
             let ends: Vec<_> = encoder.end(clock_time(&engine) + SECOND).map(decompress).collect();
-            let ends = ends.iter().flat_map(|message| read(version, message).series);
+            let ends = ends.iter().flat_map(|message| decode_request(version, message).series);
             assert_eq!(stale_series(&Vec::from_iter(ends)).len(), series.len());
             assert_eq!(encoder.end(clock_time(&engine) + 2 * SECOND).len(), 0);
         }
@@ -294,20 +295,20 @@ fn clock_time(engine: &Engine) -> Duration {
 #[test]
 fn falling_back_resends_the_markers_and_metadata() {
     let (registry, clock) = (registry(), ManualClock::at(1_700_000_000 * SECOND));
-    let with = by_hand_with(&registry, &clock).refresh();
-    let without = Registry::new();
-    without.gauge("load_ratio", "Load.").unwrap().set(1.0);
+    let full = by_hand_with(&registry, &clock).refresh();
+    let reduced = Registry::new();
+    reduced.gauge("load_ratio", "Load.").unwrap().set(1.0);
     clock.advance(SECOND);
-    let without = by_hand_with(&without, &clock).refresh();
+    let reduced = by_hand_with(&reduced, &clock).refresh();
     let mut encoder = RemoteWriteEncoder::new(V2);
-    all_series(&mut encoder, &with);
-    let refused = stale_series(&all_series(&mut encoder, &without));
+    all_series(&mut encoder, &full);
+    let markers = stale_series(&all_series(&mut encoder, &reduced));
     assert_eq!(V2.answer(415, false), RemoteWriteAnswer::FallBack);
     encoder.set_version(V1);
-    let again = requests(&mut encoder, &without);
-    assert_eq!(stale_series(&again[0].series), refused);
-    assert_eq!(again[0].metadata.len(), 1);
-    assert_eq!(refused.len(), with.len() - 1);
+    let resent = requests(&mut encoder, &reduced);
+    assert_eq!(stale_series(&resent[0].series), markers);
+    assert_eq!(resent[0].metadata.len(), 1);
+    assert_eq!(markers.len(), full.len() - 1);
 }
 
 #[test]
@@ -336,19 +337,19 @@ fn timestamps_are_unique_and_metadata_is_sent_each_minute() {
     let (registry, clock) = (registry(), ManualClock::at(1_700_000_000 * SECOND));
     let engine = by_hand_with(&registry, &clock);
     let mut encoder = RemoteWriteEncoder::new(V1);
-    let mut sent = |engine: &Engine| {
+    let mut send = |engine: &Engine| {
         let request = requests(&mut encoder, &engine.refresh()).remove(0);
         (request.series[0].samples.first().unwrap().1, request.metadata.len())
     };
-    assert_eq!(sent(&engine), (1_700_000_000_000, 6));
-    assert_eq!(sent(&engine), (1_700_000_000_001, 0));
-    assert_eq!(sent(&engine), (1_700_000_000_002, 0));
+    assert_eq!(send(&engine), (1_700_000_000_000, 6));
+    assert_eq!(send(&engine), (1_700_000_000_001, 0));
+    assert_eq!(send(&engine), (1_700_000_000_002, 0));
     clock.advance(59 * SECOND);
-    assert_eq!(sent(&engine), (1_700_000_059_000, 0));
+    assert_eq!(send(&engine), (1_700_000_059_000, 0));
     clock.advance(SECOND);
-    assert_eq!(sent(&engine), (1_700_000_060_000, 6));
+    assert_eq!(send(&engine), (1_700_000_060_000, 6));
     registry.gauge("another", "Another.").unwrap().set(1.0);
-    assert_eq!(sent(&engine).1, 7);
+    assert_eq!(send(&engine).1, 7);
 }
 
 #[test]
@@ -402,9 +403,9 @@ fn wait_for(address: SocketAddr, promql: &str, expected: Option<f64>) {
     wait(|| {
         let value = query(address, promql);
         // VictoriaMetrics keeps about twelve digits.
-        let near =
+        let is_close =
             |(value, expected): (f64, f64)| (value - expected).abs() <= 1e-11 * expected.abs();
-        let is_match = value == expected || value.zip(expected).is_some_and(near);
+        let is_match = value == expected || value.zip(expected).is_some_and(is_close);
         is_match.then_some(()).ok_or_else(|| format!("{promql} is {value:?}, not {expected:?}"))
     });
 }

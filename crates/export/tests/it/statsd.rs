@@ -48,7 +48,7 @@ struct Receiver {
 }
 
 impl Receiver {
-    fn of(server: Server) -> Receiver {
+    fn new(server: Server) -> Receiver {
         Receiver { server, ..Receiver::default() }
     }
 
@@ -56,11 +56,11 @@ impl Receiver {
         let text = std::str::from_utf8(datagram).unwrap();
         assert!(!text.is_empty() && !text.ends_with('\n'));
         for line in text.lines() {
-            self.line(line);
+            self.receive_line(line);
         }
     }
 
-    fn line(&mut self, line: &str) {
+    fn receive_line(&mut self, line: &str) {
         self.lines += 1;
         let (name, rest) = line.split_once(':').unwrap_or_else(|| panic!("{line:?}"));
         let mut parts = rest.split('|');
@@ -158,7 +158,7 @@ fn lines_match_the_documented_format() {
 #[test]
 fn unusual_labels_never_merge_two_series() {
     for server in Server::ALL {
-        let (mut receiver, mut encoder) = (Receiver::of(server), server.encoder());
+        let (mut receiver, mut encoder) = (Receiver::new(server), server.encoder());
         send(&mut encoder, &by_hand(&odd_registry()), &mut receiver);
         let odd = receiver.counters.iter().filter(|(name, _)| name.starts_with("odd_total"));
         let mut counts: Vec<_> = odd.map(|(_, count)| *count as u64).collect();
@@ -209,7 +209,7 @@ fn fractional_seconds_are_not_lost() {
         let metric = registry.metric("busy_seconds_total", "Busy.").unit(Unit::Nanoseconds);
         let busy = metric.counter().unwrap();
         let engine = by_hand(&registry);
-        let (mut receiver, mut encoder) = (Receiver::of(server), server.encoder());
+        let (mut receiver, mut encoder) = (Receiver::new(server), server.encoder());
         for _ in 0..10 {
             busy.add(400_000_000);
             send(&mut encoder, &engine, &mut receiver);
@@ -226,12 +226,12 @@ fn percentiles_survive_telegraf_sampling() {
     for server in [Server::Telegraf, Server::Statsd] {
         let registry = Registry::new();
         let sizes = registry.histogram("size", "Sizes.").unwrap();
-        // Over two decades, evenly on a logarithmic scale.
+        // The values span two decades, evenly spaced on a logarithmic scale.
         let value = |rank: f64| 1_000.0 * 100f64.powf(rank);
         for at in 0..VALUES {
             sizes.record(value(at as f64 / VALUES as f64) as u64);
         }
-        let mut receiver = Receiver::of(server);
+        let mut receiver = Receiver::new(server);
         send(&mut server.encoder(), &by_hand(&registry), &mut receiver);
         let (mut kept, mut random) = (Vec::new(), 1u64);
         for &(value, count) in &receiver.histograms["size"] {
@@ -262,7 +262,7 @@ fn totals_are_correct_when_series_expire_and_restart() {
     let (mut encoder, mut receiver) = (StatsdEncoder::new(), Receiver::default());
     let mut sent = BTreeMap::<String, u64>::new();
     for round in 0..30u64 {
-        // Paths are idle past their expiry in rotation, and new paths appear over time.
+        // The paths take turns being idle past their expiry, and new paths appear over time.
         for path in (0..6).filter(|path| (round / 4) % 3 == path % 3 || round > 4 * path) {
             let path = format!("/{path}");
             family.at([&*path]).add(round + 1);
@@ -284,7 +284,7 @@ fn a_histogram_keeps_its_count_and_its_shape() {
         let metric = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
         let histogram = metric.histogram().unwrap();
         let engine = by_hand(&registry);
-        let (mut receiver, mut encoder) = (Receiver::of(server), server.encoder());
+        let (mut receiver, mut encoder) = (Receiver::new(server), server.encoder());
         for round in 0..3 {
             for step in 0..20_000u32 {
                 let power = f64::from(step) / 20_000.0 * f64::from(decades);
@@ -303,9 +303,10 @@ fn a_histogram_keeps_its_count_and_its_shape() {
         let sum: f64 = values.iter().map(|(value, count)| value * *count as f64).sum();
         let exact = all.sum() as f64 / unit;
         assert!((sum - exact).abs() <= 0.004 * exact, "{decades} decades: {sum}, not {exact}");
-        // The error starts at two significant figures, and grows as buckets are merged.
+        // The error is that of two significant figures for a narrow range, and grows as buckets are
+        // merged.
         let error = [(1, 0.02), (3, 0.05), (9, 0.2), (15, 0.5)];
-        let error = error.iter().find(|(most, _)| decades <= *most).unwrap().1;
+        let error = error.iter().find(|(max_decades, _)| decades <= *max_decades).unwrap().1;
         for q in [0.1, 0.5, 0.9, 0.99] {
             let rank = (q * count as f64).ceil() as u64;
             let mut below = 0;
@@ -327,7 +328,7 @@ fn a_plain_statsd_timer_keeps_the_mean_and_percentiles() {
         let registry = Registry::new();
         let metric = registry.metric("wait_seconds", "Waited.").unit(Unit::Nanoseconds);
         let wait = metric.histogram().unwrap();
-        // Most are about a millisecond, one in fifty takes a hundred times as long.
+        // Most values are about a millisecond. One in fifty is a hundred times as long.
         for at in 0..values {
             wait.record(if at % 50 == 7 { 100_000_000 } else { 1_000_000 + at % 1_000 * 100 });
         }
@@ -342,13 +343,13 @@ fn a_plain_statsd_timer_keeps_the_mean_and_percentiles() {
             count += 1.0 / rate;
         }
         assert_eq!(count.round() as u64, values);
-        let near = |value: f64, expected: f64| (value / expected - 1.0).abs() < 0.02;
+        let is_close = |value: f64, expected: f64| (value / expected - 1.0).abs() < 0.02;
         let mean = timers.iter().sum::<f64>() / timers.len() as f64;
-        assert!(near(mean, all.sum() as f64 / values as f64 / 1e6), "{mean}");
+        assert!(is_close(mean, all.sum() as f64 / values as f64 / 1e6), "{mean}");
         timers.sort_by(f64::total_cmp);
         for q in [0.5, 0.9] {
             let upper = timers[(q * timers.len() as f64).round() as usize - 1];
-            assert!(near(upper, all.quantile(q).unwrap() as f64 / 1e6), "{q}: {upper}");
+            assert!(is_close(upper, all.quantile(q).unwrap() as f64 / 1e6), "{q}: {upper}");
         }
     }
 }
@@ -373,9 +374,9 @@ fn datagrams_respect_the_limit_and_keep_lines_whole() {
             let mut whole = datagrams.join(&b'\n');
             whole.push(b'\n');
             assert_eq!(whole, page, "nothing is lost or split");
-            let zero = |datagram: &&[u8]| datagram.ends_with(b":0|g");
-            let starts = |pair: &[&[u8]]| zero(&pair[0]) && pair[1].starts_with(b"more.index");
-            assert!(!datagrams.windows(2).any(starts), "a zero without its value");
+            let ends_with_reset = |datagram: &&[u8]| datagram.ends_with(b":0|g");
+            let splits_negative_gauge = |pair: &[&[u8]]| ends_with_reset(&pair[0]) && pair[1].starts_with(b"more.index");
+            assert!(!datagrams.windows(2).any(splits_negative_gauge), "a zero without its value");
         }
     }
     let error = StatsdEncoder::new().datagram_bytes(100).unwrap_err().to_string();
@@ -398,13 +399,13 @@ fn a_delta_has_only_the_changes_since_the_acknowledged_snapshot() {
     assert_eq!(receiver.counters["large_total"], 5.0);
     assert_eq!(receiver.histograms.len(), 1);
     assert_eq!(receiver.histograms["empty"], [(77.0, 1_000_000)]);
-    let gauges = |snapshot: &Snapshot| {
-        let gauge = |value| match value {
+    let gauge_count = |snapshot: &Snapshot| {
+        let is_sent_as_gauge = |value| match value {
             Value::UpDownCounter(_) => true,
             Value::Gauge(value) => value.is_finite(),
             _ => false,
         };
-        snapshot.series().filter(|series| gauge(series.value)).count()
+        snapshot.series().filter(|series| is_sent_as_gauge(series.value)).count()
     };
-    assert_eq!(receiver.gauges.len(), gauges(&early), "gauges are always sent");
+    assert_eq!(receiver.gauges.len(), gauge_count(&early), "gauges are always sent");
 }

@@ -33,7 +33,7 @@ fn histograms(bundles: &[Bundle]) -> Vec<String> {
 }
 
 /// Returns the selectors from which a dashboard's variables take their values.
-fn variables(dashboard: &Value) -> impl Iterator<Item = String> {
+fn variable_selectors(dashboard: &Value) -> impl Iterator<Item = String> {
     let all = dashboard["templating"]["list"].as_array().unwrap().iter();
     all.filter_map(|variable| {
         let arguments = variable["query"]["query"].as_str()?.strip_prefix("label_values(")?;
@@ -46,7 +46,7 @@ fn expressions(bundles: &[Bundle]) -> BTreeSet<String> {
     let mut all = BTreeSet::new();
     for dashboard in generate::grafana(bundles).iter().map(Dashboard::to_json) {
         all.extend(queries(&dashboard, "1m"));
-        all.extend(variables(&dashboard));
+        all.extend(variable_selectors(&dashboard));
     }
     for file in generate::rules(bundles).unwrap() {
         let rules = file.groups().iter().flat_map(|group| group.rules());
@@ -56,7 +56,7 @@ fn expressions(bundles: &[Bundle]) -> BTreeSet<String> {
 }
 
 /// Returns whether an expression names the native and the classic form of a histogram.
-fn forms(expression: &str, histogram: &str) -> (bool, bool) {
+fn named_forms(expression: &str, histogram: &str) -> (bool, bool) {
     let words = expression.split(|c: char| !c.is_ascii_alphanumeric() && !"_:".contains(c));
     let suffixes: Vec<_> = words.filter_map(|word| word.strip_prefix(histogram)).collect();
     let is_classic = ["_bucket", "_count", "_sum"].iter().any(|part| suffixes.contains(part));
@@ -68,13 +68,13 @@ fn every_expression_over_a_histogram_names_both_forms() {
     let bundles = bundles();
     let expressions = expressions(&bundles);
     for histogram in histograms(&bundles) {
-        let mut uses = 0;
+        let mut use_count = 0;
         for expression in &expressions {
-            let (native, classic) = forms(expression, &histogram);
+            let (native, classic) = named_forms(expression, &histogram);
             assert_eq!(native, classic, "{histogram} in {expression}");
-            uses += usize::from(native);
+            use_count += usize::from(native);
         }
-        assert!(uses > 0, "no expression uses {histogram}");
+        assert!(use_count > 0, "no expression uses {histogram}");
     }
 }
 
@@ -146,17 +146,17 @@ fn prometheus_returns_data_for_classic_and_native_histograms() {
         data["result"].as_array().unwrap().clone()
     };
 
-    let mut with_data = 0;
+    let mut nonempty_count = 0;
     for expression in expressions(&bundles) {
-        if histograms.iter().all(|name| forms(&expression, name) == (false, false)) {
+        if histograms.iter().all(|name| named_forms(&expression, name) == (false, false)) {
             continue;
         }
         let has_data = ["classic", "native", "both"]
             .map(|instance| !results(&expression, instance).is_empty());
         assert_eq!(has_data, [has_data[0]; 3], "{expression}");
-        with_data += usize::from(has_data[0]);
+        nonempty_count += usize::from(has_data[0]);
     }
-    assert!(with_data > 2 * histograms.len(), "{with_data} expressions returned data");
+    assert!(nonempty_count > 2 * histograms.len(), "{nonempty_count} expressions returned data");
 
     let dashboard = Dashboard::of_bundle(&Waits::declaration()).to_json();
     let heat_map = &queries(&dashboard, "1m")[0];

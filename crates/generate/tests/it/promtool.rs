@@ -8,20 +8,20 @@ use tachometer::declare::Bundle;
 use tachometer::generate::{self, Scrape};
 
 /// Creates a directory with the rule files of all bundles.
-fn folder(name: &str) -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR"))
+fn write_rule_files(name: &str) -> PathBuf {
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR"))
         .join(format!("generate-{name}-{}", std::process::id()));
-    let _ = std::fs::remove_dir_all(&folder);
-    std::fs::create_dir_all(&folder).unwrap();
+    let _ = std::fs::remove_dir_all(&directory);
+    std::fs::create_dir_all(&directory).unwrap();
     for file in generate::rules(&tachometer::catalogue::declarations()).unwrap() {
-        std::fs::write(folder.join(file.name()), file.to_yaml()).unwrap();
+        std::fs::write(directory.join(file.name()), file.to_yaml()).unwrap();
     }
-    folder
+    directory
 }
 
 /// Runs `promtool`, and returns whether it succeeded and its output.
-fn promtool(folder: &Path, arguments: &[&str]) -> (bool, String) {
-    let output = Command::new("promtool").args(arguments).current_dir(folder).output().unwrap();
+fn promtool(directory: &Path, arguments: &[&str]) -> (bool, String) {
+    let output = Command::new("promtool").args(arguments).current_dir(directory).output().unwrap();
     let text = [output.stdout, output.stderr].concat();
     (output.status.success(), String::from_utf8_lossy(&text).into_owned())
 }
@@ -29,7 +29,7 @@ fn promtool(folder: &Path, arguments: &[&str]) -> (bool, String) {
 #[test]
 #[ignore = "needs promtool"]
 fn promtool_accepts_the_generated_files() {
-    let folder = folder("check");
+    let directory = write_rule_files("check");
     let mut scrape = Scrape::new(["127.0.0.1:9464", "[::1]:9464", "node-1.example:80"])
         .job("it's a job")
         .honor_labels(true);
@@ -40,12 +40,12 @@ fn promtool_accepts_the_generated_files() {
     }
     let arguments: Vec<_> =
         ["check", "rules"].into_iter().chain(names.iter().map(String::as_str)).collect();
-    let (succeeded, output) = promtool(&folder, &arguments);
+    let (succeeded, output) = promtool(&directory, &arguments);
     assert!(succeeded, "{output}");
-    std::fs::write(folder.join("prometheus.yml"), scrape.to_yaml().unwrap()).unwrap();
-    let (succeeded, output) = promtool(&folder, &["check", "config", "prometheus.yml"]);
+    std::fs::write(directory.join("prometheus.yml"), scrape.to_yaml().unwrap()).unwrap();
+    let (succeeded, output) = promtool(&directory, &["check", "config", "prometheus.yml"]);
     assert!(succeeded && output.contains(&format!("{} rule files found", names.len())), "{output}");
-    let _ = std::fs::remove_dir_all(folder);
+    let _ = std::fs::remove_dir_all(directory);
 }
 
 /// Returns a `promtool` test file with two cases for each alert of a bundle: one that fires and one
@@ -82,12 +82,12 @@ fn each_alert_fires_only_on_its_fault() {
         assert!(alerts.contains(&scenario.alert), "{} is not a declared alert", scenario.alert);
     }
     let tests: Vec<_> = bundles.iter().map(|bundle| (bundle.id(), unit_tests(bundle))).collect();
-    let folder = folder("test");
+    let directory = write_rule_files("test");
     for (name, tests) in tests {
         let file = format!("{name}.test.yml");
-        std::fs::write(folder.join(&file), tests).unwrap();
-        let (succeeded, output) = promtool(&folder, &["test", "rules", &file]);
+        std::fs::write(directory.join(&file), tests).unwrap();
+        let (succeeded, output) = promtool(&directory, &["test", "rules", &file]);
         assert!(succeeded, "{name}: {output}");
     }
-    let _ = std::fs::remove_dir_all(folder);
+    let _ = std::fs::remove_dir_all(directory);
 }

@@ -28,13 +28,13 @@ pub(super) type NamedFormat = (&'static str, Box<dyn Format>);
 /// The formats whose output depends on one snapshot alone.
 pub(super) fn stateless() -> Vec<NamedFormat> {
     vec![
-        ("text", page(TextEncoder::new())),
-        ("openmetrics", page(OpenMetricsEncoder::new())),
+        ("text", boxed(TextEncoder::new())),
+        ("openmetrics", boxed(OpenMetricsEncoder::new())),
         ("protobuf", Box::new(ProtobufEncoder::new())),
-        ("graphite", page(GraphiteEncoder::new())),
-        ("influx", page(InfluxEncoder::new().with_buckets(true))),
-        ("csv", page(CsvEncoder::new().with_hdr(true))),
-        ("json", page(JsonEncoder::new())),
+        ("graphite", boxed(GraphiteEncoder::new())),
+        ("influx", boxed(InfluxEncoder::new().with_buckets(true))),
+        ("csv", boxed(CsvEncoder::new().with_hdr(true))),
+        ("json", boxed(JsonEncoder::new())),
     ]
 }
 
@@ -54,21 +54,21 @@ pub(super) fn stateful() -> Vec<NamedFormat> {
         ("statsd", Box::new(StatsdEncoder::new())),
         ("statsd-plain", Box::new(StatsdEncoder::plain())),
         ("statsd-whole", Box::new(StatsdEncoder::new().distributions().whole_counters())),
-        ("graphite-push", plain_for_push(GraphiteEncoder::new())),
-        ("influx-push", plain_for_push(InfluxEncoder::new())),
+        ("graphite-push", boxed_for_push(GraphiteEncoder::new())),
+        ("influx-push", boxed_for_push(InfluxEncoder::new())),
     ]
 }
 
 /// An encoder that needs no delivery reports.
 struct PlainEncoder<E>(E);
 
-fn page(encoder: impl Encoder + 'static) -> Box<dyn Format> {
+fn boxed(encoder: impl Encoder + 'static) -> Box<dyn Format> {
     Box::new(PlainEncoder(encoder))
 }
 
-fn plain_for_push(mut encoder: impl Encoder + 'static) -> Box<dyn Format> {
+fn boxed_for_push(mut encoder: impl Encoder + 'static) -> Box<dyn Format> {
     encoder.prepare_for_push();
-    page(encoder)
+    boxed(encoder)
 }
 
 impl<E: Encoder> Format for PlainEncoder<E> {

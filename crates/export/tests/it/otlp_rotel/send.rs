@@ -4,12 +4,12 @@ use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 
 /// Posts a body; returns the status.
-pub fn http(to: SocketAddr, content_type: &str, body: &[u8]) -> u16 {
-    let mut stream = TcpStream::connect(to).unwrap();
+pub fn http(address: SocketAddr, content_type: &str, body: &[u8]) -> u16 {
+    let mut stream = TcpStream::connect(address).unwrap();
     let length = body.len();
     write!(
         stream,
-        "POST /v1/metrics HTTP/1.1\r\nHost: {to}\r\nContent-Type: {content_type}\r\n\
+        "POST /v1/metrics HTTP/1.1\r\nHost: {address}\r\nContent-Type: {content_type}\r\n\
          Content-Length: {length}\r\nConnection: close\r\n\r\n"
     )
     .unwrap();
@@ -22,17 +22,17 @@ pub fn http(to: SocketAddr, content_type: &str, body: &[u8]) -> u16 {
 }
 
 /// Calls `MetricsService/Export`; returns the status, which is zero for success.
-pub fn grpc(to: SocketAddr, body: &[u8]) -> u32 {
+pub fn grpc(address: SocketAddr, body: &[u8]) -> u32 {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build().unwrap();
-    runtime.block_on(call(to, body))
+    runtime.block_on(call(address, body))
 }
 
-async fn call(to: SocketAddr, body: &[u8]) -> u32 {
+async fn call(address: SocketAddr, body: &[u8]) -> u32 {
     const PATH: &str = "opentelemetry.proto.collector.metrics.v1.MetricsService/Export";
-    let stream = tokio::net::TcpStream::connect(to).await.unwrap();
+    let stream = tokio::net::TcpStream::connect(address).await.unwrap();
     let (client, connection) = h2::client::handshake(stream).await.unwrap();
     let connection = tokio::spawn(connection);
-    let request = http::Request::post(format!("http://{to}/{PATH}"))
+    let request = http::Request::post(format!("http://{address}/{PATH}"))
         .header("content-type", "application/grpc")
         .header("te", "trailers")
         .body(())
